@@ -1,7 +1,7 @@
 // The CLI's I/O, using the `node:*` modules available on Node, Bun and Deno.
 import { spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
-import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -42,6 +42,8 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     confirm,
     writeFile: writeWhole,
     makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),
+    realPath: (path) => readable(path, () => realpath(path)),
+    importModule: async (path) => (await import("./import-module.ts")).importModule(path),
     storage: async (url) => (await import("./snapshot-storage.ts")).snapshotStorage(url),
     archive: async (url, keyFile, keyLines) =>
       (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env, keyLines),
@@ -192,7 +194,8 @@ async function writeWhole(path: string, content: Uint8Array | ReadableStream<Uin
 async function fileInfo(path: string): Promise<FileInfo | null> {
   try {
     const found = await stat(path);
-    return { isDirectory: found.isDirectory(), size: found.size };
+    const isDirectory = found.isDirectory();
+    return { isDirectory, size: found.size, ...(!isDirectory && !found.isFile() && { isSpecial: true }) };
   } catch {
     return null;
   }

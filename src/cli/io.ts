@@ -63,6 +63,10 @@ export interface CliIo {
   listDir(path: string): Promise<string[]>;
   /** Returns null if the path does not exist. */
   stat(path: string): Promise<FileInfo | null>;
+  /** The absolute path, with links resolved. Absent if there are no links and no working directory. */
+  realPath?(path: string): Promise<string>;
+  /** Runs a JavaScript or TypeScript file, and returns its exports. Absent if unsupported. */
+  importModule?(path: string): Promise<Record<string, unknown>>;
 
   /** Starts `args[0]` with the rest as arguments, without a shell. The child inherits stdout and stderr. */
   spawn(args: readonly string[], options: SpawnOptions): ChildHandle;
@@ -187,6 +191,8 @@ export interface VersionInfo {
 export interface FileInfo {
   isDirectory: boolean;
   size: number;
+  /** Set for a pipe, a socket or a device. */
+  isSpecial?: true;
 }
 
 export interface SpawnOptions {

@@ -69,7 +69,8 @@ export const queryRoutes: readonly RouteRow[] = [
   },
 ];
 
-const queryBody: Decoder<QueryDraft> = record(
+/** A prepared query. */
+export const queryBody: Decoder<QueryDraft> = record(
   {
     ID: string,
     Name: string,

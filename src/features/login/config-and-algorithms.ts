@@ -89,6 +89,12 @@ const jwtFields = object(
 );
 const kubernetesFields = object({ Host: string, CACert: string, ServiceAccountJWT: string }, { strict: true });
 
+/** The decoder of `Config` for each type of method. */
+export const CONFIG_DECODERS: ReadonlyMap<unknown, Decoder<unknown>> = new Map<unknown, Decoder<unknown>>([
+  ["jwt", jwtFields],
+  ["kubernetes", kubernetesFields],
+]);
+
 /** Validates a method's type and configuration. @throws OperationalError `refused` */
 export function parseMethodConfig({ Type, Config }: MethodDefinition): MethodConfig {
   try {

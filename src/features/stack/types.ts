@@ -123,6 +123,6 @@ export const idOf = ({ kind, name }: Named): string => `${kind} ${name}`;
 
 /** A binding rule has no name, so what it binds serves as one. */
 export function bindingRuleName({ AuthMethod, BindType, BindName, BindVars, Selector }: Body): string {
-  const variable = (BindVars as { Name?: string } | null | undefined)?.Name;
+  const variable = (BindVars as { name?: string } | null | undefined)?.name;
   return `${AuthMethod}: ${BindType} ${BindName}${variable ? `(${variable})` : ""}${Selector ? ` if ${Selector}` : ""}`;
 }

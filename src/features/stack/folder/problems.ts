@@ -1,0 +1,39 @@
+// Collects what is wrong with a folder, so that one run shows all of it.
+import { eitherOf, nearest } from "../../../util/did-you-mean.ts";
+import { foldSnake } from "../../../util/decode-json.ts";
+import { quote } from "../../../util/quote.ts";
+import type { Place, Problem } from "../types.ts";
+
+/** Further problems are only counted. */
+export const PROBLEMS_MAX = 1000;
+/** A longer word is no typo, and would be slow to compare. */
+const TYPO_CHARS_MAX = 100;
+
+/** The problems of one folder. */
+export class Problems {
+  readonly #listed: Problem[] = [];
+  /** It includes those that are not listed. */
+  count = 0;
+
+  add({ path, line }: Place, message: string): void {
+    if (++this.count <= PROBLEMS_MAX) this.#listed.push({ path, line, message });
+  }
+
+  /** By path and line. */
+  list(dir: string): Problem[] {
+    const sorted = this.#listed.toSorted((a, b) => (a.path === b.path ? a.line - b.line : a.path < b.path ? -1 : 1));
+    const more = this.count - sorted.length;
+    return more > 0 ? [...sorted, { path: dir, line: 0, message: `${more} more problems are not listed` }] : sorted;
+  }
+}
+
+/** A place as editors take it. */
+export const shownPlace = ({ path, line }: Place): string => (line > 0 ? `${path}:${line}` : path);
+
+/** Suggests the names that are close to `word`, or else lists all. */
+export function expectedNames(word: string, names: readonly string[]): string {
+  const folded = new Map(names.map((name) => [foldSnake(name), name]));
+  const meant = word.length > TYPO_CHARS_MAX ? [] : nearest(foldSnake(word), folded.keys());
+  if (meant.length === 0) return `expected ${eitherOf(names)}`;
+  return `did you mean ${eitherOf(meant.map((name) => quote(folded.get(name)!)))}?`;
+}
