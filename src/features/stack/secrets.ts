@@ -35,3 +35,19 @@ export function masker(records: readonly StackRecord[], variables: Variables): (
   const longestFirst = [...spellings].sort((a, b) => b.length - a.length);
   return (text) => longestFirst.reduce((done, secret) => done.replaceAll(secret, MASK), text);
 }
+
+/** The fields that are secret wherever their value comes from. */
+const SECRET_FIELDS = new Set(["PrivateKey", "ServiceAccountJWT", "OIDCClientSecret"]);
+
+/** The paths of such fields in a value. */
+export function secretPaths(value: unknown): Secret["path"][] {
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([field, inner]) => {
+    const step = Array.isArray(value) ? Number(field) : field;
+    const isSecret = SECRET_FIELDS.has(field) && typeof inner === "string" && inner !== "";
+    return isSecret ? [[step]] : secretPaths(inner).map((path) => [step, ...path]);
+  });
+}
+
+/** True if a value has such a field. */
+export const hasSecretField = (value: unknown): boolean => secretPaths(value).length > 0;

@@ -1,0 +1,65 @@
+// Policies, roles, auth methods and binding rules. They name each other by name, because IDs differ between datacenters.
+import { RESERVED_ID_PREFIX } from "../../../acl/builtin.ts";
+import { ClientError, segment, type Transport } from "../../../client/transport.ts";
+import { listIn, pruned, unindexed, without } from "../bodies.ts";
+import { bindingRuleName, type Body, type Kind } from "../types.ts";
+import { type KindApi, mapReads, type Names, type Present, readWhole } from "./kind.ts";
+
+/** True for the error of an agent without ACLs. */
+export const isAclOff = (error: unknown): boolean =>
+  error instanceof ClientError && error.body.includes("ACL support disabled");
+
+interface Shape {
+  readonly list: string;
+  /** The field that stands in a record's path. */
+  readonly key: "ID" | "Name";
+  /** The list leaves some fields out. */
+  readonly isSummarized: boolean;
+}
+
+function presentOf(kind: Kind, stored: Body): Present {
+  const body = pruned({
+    ...without(unindexed(stored), "ID", "Name"),
+    Policies: listIn(stored, "Policies")
+      .map(({ Name }) => String(Name))
+      .sort()
+      .map((Name) => ({ Name })),
+    TemplatedPolicies: listIn(stored, "TemplatedPolicies").map((each) => without(each, "TemplateID")),
+  });
+  return { kind, name: kind === "binding-rule" ? bindingRuleName(body) : String(stored["Name"]), body, stored };
+}
+
+function aclKind(kind: Kind, { list, key, isSummarized }: Shape): KindApi {
+  const pathOf = (stored: Body): string => `acl/${kind}/${segment(String(stored[key]))}`;
+  return {
+    async read(api: Transport, names: Names) {
+      const listed = await readWhole(api, `acl/${list}`, "acl read").catch((error: unknown) => {
+        if (names === null && isAclOff(error)) return [];
+        throw error;
+      });
+      const own = listed.filter(({ ID }) => !String(ID).startsWith(RESERVED_ID_PREFIX));
+      const whole = isSummarized ? await mapReads(own, async (each) => (await api.read<Body>(pathOf(each))).value) : own;
+      return whole.map((stored) => presentOf(kind, stored));
+    },
+    needs: (_name, _body, access) => [{ resource: "acl", name: "", access }],
+    // These routes cannot compare and set, so it looks once more, just before.
+    async write(api, { name, body }, present) {
+      const path = present === undefined ? `acl/${kind}` : pathOf(present.stored);
+      if (present !== undefined) {
+        const { value } = await api.read<Body | null>(path, {}, {}, null);
+        if (value?.["ModifyIndex"] !== present.stored.ModifyIndex) return false;
+      }
+      if (body === null) await api.write("DELETE", path);
+      else await api.write("PUT", path, {}, {}, kind === "binding-rule" ? body : { ...body, Name: name });
+      return true;
+    },
+  };
+}
+
+/** The four kinds. */
+export const aclKinds: Readonly<Record<"policy" | "role" | "auth-method" | "binding-rule", KindApi>> = {
+  policy: aclKind("policy", { list: "policies", key: "ID", isSummarized: true }),
+  role: aclKind("role", { list: "roles", key: "ID", isSummarized: false }),
+  "auth-method": aclKind("auth-method", { list: "auth-methods", key: "Name", isSummarized: true }),
+  "binding-rule": aclKind("binding-rule", { list: "binding-rules", key: "ID", isSummarized: false }),
+};

@@ -1,0 +1,47 @@
+// Keys.
+import type { WireKeyValue } from "../../../client/kv-requests.ts";
+import { ClientError, segments, type Transport } from "../../../client/transport.ts";
+import { quote } from "../../../util/quote.ts";
+import { RESERVED_PREFIX } from "../types.ts";
+import { hidden, type KindApi, mapReads, type Present, readWhole } from "./kind.ts";
+
+/** With more top folders than this, all keys are read at once. */
+const PREFIXES_MAX = 200;
+
+/** A key's top folder, or the key itself. */
+const prefixOf = (key: string): string => /^[^/]*\/?/.exec(key)![0];
+
+/** Keys of others may be hidden here. rights.ts asks about each of ours that is missing. */
+async function readBelow(api: Transport, prefix: string): Promise<WireKeyValue[]> {
+  try {
+    return (await api.read<WireKeyValue[]>(`kv/${segments(prefix)}`, {}, { recurse: true }, [])).value;
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.status !== 403) throw error;
+    throw hidden(`key_prefix ${quote(prefix)} list`);
+  }
+}
+
+const presentOf = (entry: WireKeyValue): Present => ({
+  kind: "key",
+  name: entry.Key,
+  body: { Value: entry.Value ?? "", ...(entry.Flags ? { Flags: entry.Flags } : {}) },
+  stored: { ModifyIndex: entry.ModifyIndex },
+  ...(entry.Session ? { objection: "a session holds it" } : {}),
+});
+
+/** The kind. */
+export const keys: KindApi = {
+  async read(api, names) {
+    if (names === null) {
+      const all = await readWhole<WireKeyValue>(api, "kv/", 'key_prefix "" read', { recurse: true });
+      return all.filter(({ Key }) => !Key.startsWith(RESERVED_PREFIX)).map(presentOf);
+    }
+    const prefixes = new Set(Array.from(names, prefixOf));
+    const lists = await mapReads(prefixes.size > PREFIXES_MAX ? [""] : [...prefixes], (each) => readBelow(api, each));
+    return lists.flatMap((list) => list.filter(({ Key }) => names.has(Key)).map(presentOf));
+  },
+  needs: (name, _body, access) => [{ resource: "key", name, access }],
+  operations: ({ name, body }, present) => [
+    { KV: { Verb: body ? "cas" : "delete-cas", Key: name, Index: present?.stored.ModifyIndex ?? 0, ...body } },
+  ],
+};

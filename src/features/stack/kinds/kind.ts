@@ -1,0 +1,66 @@
+// What every kind of record can do, through the public API alone.
+import type { Need } from "../../../acl/rights.ts";
+import { CliError } from "../../../cli/cli-error.ts";
+import { ClientError, type Query, type Transport } from "../../../client/transport.ts";
+import type { Uint64 } from "../../../types/records.ts";
+import type { Body, Named } from "../types.ts";
+
+/** How many reads are under way at a time. */
+const READS_AT_ONCE = 8;
+
+/** A record as a server has it. */
+export interface Present extends Named {
+  /** As a folder would have it. */
+  readonly body: Body;
+  /** The server's own form, with its ID and its index. */
+  readonly stored: Body & { readonly ModifyIndex?: Uint64 };
+  /** Why it is not a setting, such as a key that a session holds. */
+  readonly objection?: string;
+}
+
+/** One write. A null body deletes the record. */
+export interface Step extends Named {
+  readonly body: Body | null;
+}
+
+/** The names that matter. Null stands for all. */
+export type Names = ReadonlySet<string> | null;
+
+/** How one kind is read and written. */
+export type KindApi = {
+  /** Returns at least those of the names that exist. */
+  read(api: Transport, names: Names): Promise<Present[]>;
+  /** The rights that it takes to read or write a record. `body` is null if the record is known only by name. */
+  needs(name: string, body: Body | null, access: "read" | "write"): Need[];
+} & (
+  | {
+      /** The write, as operations of a transaction. */
+      operations(step: Step, present: Present | undefined): Body[];
+    }
+  | {
+      /** Returns false if the record is no longer `present`. */
+      write(api: Transport, step: Step, present: Present | undefined): Promise<boolean>;
+    }
+);
+
+/** The error for a token that cannot see all that is needed. */
+export const hidden = (rights: string): CliError =>
+  new CliError(`The token cannot see all that is needed, so nothing was planned. It lacks ${rights}.`);
+
+/** Reads a list, which is empty if it is missing. @throws CliError that names `rights` if any of it is hidden. */
+export async function readWhole<T = Body>(api: Transport, path: string, rights: string, query?: Query): Promise<T[]> {
+  const { value, filteredByAcls } = await api.read<T[] | null>(path, {}, query, []).catch((error: unknown) => {
+    const isDenied = error instanceof ClientError && error.status === 403 && !error.body.includes("ACL not found");
+    throw isDenied ? hidden(rights) : error;
+  });
+  if (filteredByAcls) throw hidden(rights);
+  return value ?? [];
+}
+
+/** Like `map`, with a few calls at a time. */
+export async function mapReads<T, R>(items: readonly T[], read: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = [];
+  for (let at = 0; at < items.length; at += READS_AT_ONCE)
+    results.push(...(await Promise.all(items.slice(at, at + READS_AT_ONCE).map(read))));
+  return results;
+}

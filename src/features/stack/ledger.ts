@@ -1,0 +1,117 @@
+// What each stack owns, and what it wrote there. The list is spread over keys below RESERVED_PREFIX. A record stays on
+// its page, so each page can be written alone.
+import { CliError } from "../../cli/cli-error.ts";
+import type { WireKeyValue } from "../../client/kv-requests.ts";
+import type { Transport } from "../../client/transport.ts";
+import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
+import { text, utf8 } from "../../util/bytes.ts";
+import { isObject } from "../../util/is-object.ts";
+import { quote } from "../../util/quote.ts";
+import { type Present, readWhole, type Step } from "./kinds/kind.ts";
+import { type Kind, KINDS, type Named, RESERVED_PREFIX, type Secret } from "./types.ts";
+
+const FORMAT = 1;
+/** A page takes no further record from this size. Its entries may still grow, and it stays far below a value's limit. */
+const PAGE_BYTES = 96 * 1024;
+
+/** What a stack remembers of one record. */
+export interface Entry {
+  /** The hash of what was applied. While a run is unfinished, also those of what it means to write. */
+  readonly Hashes: readonly string[];
+  readonly Secrets?: readonly Secret[];
+  readonly Seed?: true;
+}
+
+/** Entries by `idOf`. */
+export type Entries = ReadonlyMap<string, Entry>;
+
+interface Page {
+  readonly stack: string;
+  readonly env: string;
+  readonly entries: Entries;
+  readonly key: Present;
+}
+
+/** The kind and the name in an ID. */
+export function namedBy(id: string): Named {
+  const space = id.indexOf(" ");
+  return { kind: id.slice(0, space) as Kind, name: id.slice(space + 1) };
+}
+
+/** The prefix of one stack's pages. */
+export const prefixOf = (stack: string): string => `${RESERVED_PREFIX}${encodeURIComponent(stack).replaceAll(".", "%2E")}/`;
+
+function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
+  let page: { Format?: number; Stack?: unknown; Env?: unknown; Owned?: Record<string, Entry> } | null = null;
+  try {
+    page = JSON.parse(text(decodeBase64(Value ?? "")));
+  } catch {
+    // It is refused below.
+  }
+  const entries = Object.entries(isObject(page?.Owned) ? page.Owned : {});
+  const isKnown = ([id, entry]: [string, Entry]): boolean => KINDS.includes(namedBy(id).kind) && Array.isArray(entry?.Hashes);
+  if (page?.Format !== FORMAT || typeof page.Stack !== "string" || !entries.every(isKnown))
+    throw new CliError(
+      `The key ${quote(Key)} should list what a stack owns, but this version cannot read it. If a later version wrote it, ` +
+        "use that one. Otherwise delete the key: the next apply adopts the records again.",
+    );
+  const key = { kind: "key", name: Key, body: { Value }, stored: { ModifyIndex } } as const;
+  return { stack: page.Stack, env: String(page.Env), entries: new Map(entries), key };
+}
+
+/** The pages of all stacks, at one moment. */
+export class Ledger {
+  readonly #pages: readonly Page[];
+
+  private constructor(pages: readonly Page[]) {
+    this.#pages = pages;
+  }
+
+  /** @throws CliError if a page is hidden or damaged. */
+  static async read(api: Transport): Promise<Ledger> {
+    const rights = `key_prefix ${quote(RESERVED_PREFIX)} read`;
+    const all = await readWhole<WireKeyValue>(api, `kv/${RESERVED_PREFIX}`, rights, { recurse: true });
+    return new Ledger(all.filter(({ Key }) => /\/\d+$/.test(Key)).map(pageOf));
+  }
+
+  /** Every record that has an owner. */
+  get owners(): Map<string, { stack: string; entry: Entry }> {
+    return new Map(this.#pages.flatMap(({ stack, entries }) => Array.from(entries, ([id, entry]) => [id, { stack, entry }])));
+  }
+
+  entriesOf(stack: string): Entries {
+    return new Map(this.#own(stack).flatMap(({ entries }) => [...entries]));
+  }
+
+  /** The environment of the last `apply`, or undefined before the first. */
+  envOf(stack: string): string | undefined {
+    return this.#own(stack)[0]?.env;
+  }
+
+  /** The writes that make `entries` the stack's list, each with the key that it replaces. */
+  writesFor(stack: string, env: string, entries: Entries): [Step, Present | undefined][] {
+    const own = this.#own(stack);
+    const pages = new Map(own.map((page) => [page.key.name, [...page.entries.keys()].filter((id) => entries.has(id))]));
+    const placed = new Set([...pages.values()].flat());
+    const sizeOf = (id: string): number => utf8(JSON.stringify([id, entries.get(id)])).length;
+    const fresh = [...entries.keys()].filter((id) => !placed.has(id)).toReversed();
+    for (let number = 0; fresh.length > 0; number++) {
+      const name = prefixOf(stack) + number;
+      const ids = pages.get(name) ?? [];
+      pages.set(name, ids);
+      let bytes = ids.reduce((sum, id) => sum + sizeOf(id), 0);
+      for (; bytes < PAGE_BYTES && fresh.length > 0; bytes += sizeOf(ids.at(-1)!)) ids.push(fresh.pop()!);
+    }
+    const keys = new Map(own.map(({ key }) => [key.name, key]));
+    return [...pages].flatMap(([name, ids]): [Step, Present | undefined][] => {
+      const Owned = Object.fromEntries(ids.map((id) => [id, entries.get(id)]));
+      const Value = encodeBase64(utf8(JSON.stringify({ Format: FORMAT, Stack: stack, Env: env, Owned })));
+      if (ids.length > 0 && keys.get(name)?.body["Value"] === Value) return [];
+      return [[{ kind: "key", name, body: ids.length === 0 ? null : { Value } }, keys.get(name)]];
+    });
+  }
+
+  #own(stack: string): Page[] {
+    return this.#pages.filter((page) => page.stack === stack);
+  }
+}

@@ -1,0 +1,72 @@
+// A plan in a file. It holds the folder's records and the hashes of what was reviewed, but no secret.
+import { CliError } from "../../cli/cli-error.ts";
+import { text, utf8 } from "../../util/bytes.ts";
+import { parseJson, stringifyJson } from "../../util/json.ts";
+import { quote } from "../../util/quote.ts";
+import type { Waivers } from "./guards.ts";
+import type { Planned } from "./plan.ts";
+import { bodyIn, bodyWith, type Variables } from "./secrets.ts";
+import type { Identity } from "./survey.ts";
+import { KINDS, type Stack } from "./types.ts";
+
+const FORMAT = "proconsul plan 1";
+
+/** What somebody has agreed to. */
+export interface Review extends Identity {
+  readonly courses: readonly (readonly [id: string, hashes: readonly string[]])[];
+}
+
+/** The content of the file. */
+export interface SavedPlan {
+  readonly stack: Stack;
+  readonly waivers: Waivers;
+  readonly review: Review;
+}
+
+/** The review of a plan that was shown. */
+export const reviewOf = ({ survey: { datacenter, servers }, courses }: Planned): Review => ({
+  datacenter,
+  servers,
+  courses: [...courses],
+});
+
+/** The file's bytes. */
+export function encodePlan({ stack, waivers, review }: SavedPlan): Uint8Array {
+  const records = stack.records.map((record) => ({ ...record, body: bodyWith(record, () => "") }));
+  return utf8(`${stringifyJson({ format: FORMAT, stack: { ...stack, records }, waivers, review })}\n`);
+}
+
+/** @throws CliError if it is no plan, or a variable is not set. */
+export function decodePlan(path: string, bytes: Uint8Array, variables: Variables): SavedPlan {
+  let saved: (SavedPlan & { format?: string }) | null = null;
+  try {
+    saved = parseJson(text(bytes)) as SavedPlan;
+  } catch {
+    // It is refused below.
+  }
+  const records = saved?.stack?.records;
+  const isWhole = Array.isArray(records) && Array.isArray(saved?.review?.courses) && saved.waivers !== undefined;
+  if (saved?.format !== FORMAT || !isWhole || !saved.stack.records.every((each) => KINDS.includes(each?.kind) && each.body))
+    throw new CliError(`${quote(path)} is neither a folder, nor a file from "proconsul plan -out" of this version.`);
+  const names = saved.stack.records.flatMap(({ secrets = [] }) => secrets.map(({ variable }) => variable));
+  const unset = [...new Set(names)].filter((name) => variables[name] === undefined);
+  if (unset.length > 0) throw new CliError(`A saved plan holds no secrets. Set ${unset.join(", ")}, as for the plan.`);
+  const filled = saved.stack.records.map((record) => ({ ...record, body: bodyIn(record, variables) }));
+  return { ...saved, stack: { ...saved.stack, records: filled } };
+}
+
+/**
+ * A new plan may be the reviewed one, or what a run that was stopped has left of it.
+ * @throws CliError otherwise.
+ */
+export function requireReviewed(review: Review, { survey, courses }: Planned): void {
+  const isKnown = review.servers.length > 0 && survey.servers.length > 0;
+  if (review.datacenter !== survey.datacenter || (isKnown && !survey.servers.some((id) => review.servers.includes(id))))
+    throw new CliError(`Nothing was written. The plan was made for other servers, of the datacenter ${quote(review.datacenter)}. Check the address.`);
+  const reviewed = new Map(review.courses);
+  for (const [id, course] of courses) {
+    const allowed = reviewed.get(id) ?? [];
+    if (course.at(-1) === allowed.at(-1) && allowed.includes(course[0]!)) continue;
+    throw new CliError(`Nothing was written. The plan is stale: ${id} has changed since it was made. Make a new plan.`);
+  }
+}

@@ -1,0 +1,53 @@
+// Reads all that a plan needs, and makes sure that none of it is hidden.
+import { toRead } from "../../acl/rights.ts";
+import type { Transport } from "../../client/transport.ts";
+import { hidden } from "./kinds/kind.ts";
+import { type Entries, Ledger, namedBy, prefixOf } from "./ledger.ts";
+import { lackedRights, toReadAll } from "./rights.ts";
+import { KIND_APIS, readState, type State, type Tick } from "./state.ts";
+import { idOf, type Named, type Stack } from "./types.ts";
+
+/** Which datacenter this is. Staging and production may have the same name, but not the same servers. */
+export interface Identity {
+  readonly datacenter: string;
+  /** Their node IDs. Empty if the token may not see them. */
+  readonly servers: readonly string[];
+}
+
+/** A datacenter, as far as it concerns one stack. */
+export interface Survey extends Identity {
+  readonly ledger: Ledger;
+  readonly owned: Entries;
+  /** The records that the stack wants or owns. */
+  readonly named: readonly Named[];
+  readonly live: State;
+}
+
+/** @throws ClientError */
+export async function identityOf(api: Transport): Promise<Identity> {
+  const servers = (await api.read<{ ID: string; Datacenter: string }[] | null>("catalog/service/consul")).value ?? [];
+  const datacenter =
+    api.identity({}).datacenter || servers[0]?.Datacenter || (await api.read<string[]>("catalog/datacenters")).value[0]!;
+  return { datacenter, servers: servers.map(({ ID }) => ID).filter((id) => id !== "") };
+}
+
+/** @throws CliError that names the right, if the token cannot see something. */
+export async function surveyOf(api: Transport, stack: Stack, tick: Tick): Promise<Survey> {
+  const identity = await identityOf(api);
+  const ledger = await Ledger.read(api);
+  const owned = ledger.entriesOf(stack.name);
+  const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
+  const named = [...stack.records, ...[...owned.keys()].filter((id) => !wanted.has(id)).map(namedBy)];
+  const live = await readState(api, named, tick);
+  const needs = named.flatMap((each) => {
+    if (live.has(idOf(each))) return [];
+    const body = wanted.get(idOf(each))?.body ?? null;
+    // Its service is not known, so only the right to see all shows that it is gone.
+    const isNameless = body === null && (each.kind === "service" || each.kind === "url");
+    return isNameless ? [toReadAll("service")] : KIND_APIS[each.kind].needs(each.name, body, "read");
+  });
+  if (named.some(({ kind }) => kind === "config")) needs.push(toReadAll("service"), toReadAll("intention"));
+  const lacked = await lackedRights(api, [toRead("key", `${prefixOf(stack.name)}0`), ...needs]);
+  if (lacked !== "") throw hidden(lacked);
+  return { ...identity, ledger, owned, named, live };
+}

@@ -1,0 +1,96 @@
+// Carries out steps, in a datacenter and in a rehearsal alike.
+import { CliError } from "../../cli/cli-error.ts";
+import { ClientError, segments, type Transport } from "../../client/transport.ts";
+import type { Uint64 } from "../../types/records.ts";
+import { decodeBase64 } from "../../util/base64.ts";
+import { utf8 } from "../../util/bytes.ts";
+import { parseJson, stringifyJson } from "../../util/json.ts";
+import { quote } from "../../util/quote.ts";
+import { readEntry } from "./kinds/config-entries.ts";
+import type { Present, Step } from "./kinds/kind.ts";
+import { KIND_APIS, type State } from "./state.ts";
+import { type Body, idOf } from "./types.ts";
+
+/** One of a transaction's 128 operations checks the lock. */
+const KEYS_MAX = 127;
+/** Below the default limit on a transaction, with room for the field names. */
+const TRANSACTION_BYTES = 480 * 1024;
+const TOO_LARGE = 413;
+
+/** A step, and the record that it expects to find. */
+export type Write = readonly [step: Step, present: Present | undefined];
+
+/** The record is not as it was read. */
+export class Conflict extends CliError {}
+
+const sizeOf = ([{ name, body }]: Write): number => 2 * utf8(name).length + String(body?.["Value"] ?? "").length + 80;
+
+/** Groups writes of keys into as few transactions as the default limits allow. */
+export function batchesOf(writes: readonly Write[]): Write[][] {
+  const batches: Write[][] = [];
+  let bytes = Infinity;
+  for (const write of writes) {
+    if (bytes + sizeOf(write) > TRANSACTION_BYTES || batches.at(-1)!.length === KEYS_MAX) {
+      batches.push([]);
+      bytes = 0;
+    }
+    batches.at(-1)!.push(write);
+    bytes += sizeOf(write);
+  }
+  return batches;
+}
+
+/** Writes to one datacenter, whose records were `state`. Its methods throw Conflict or ClientError. */
+export class Writer {
+  readonly #api: Transport;
+  readonly #state: State;
+  readonly #guards: readonly Body[];
+  /** Only a config entry can have several steps. */
+  readonly #written = new Set<string>();
+
+  /** @param guards operations that every transaction begins with. */
+  constructor(api: Transport, state: State, guards: readonly Body[] = []) {
+    this.#api = api;
+    this.#state = state;
+    this.#guards = guards;
+  }
+
+  async write(step: Step): Promise<void> {
+    const id = idOf(step);
+    const present = this.#written.has(id) ? await readEntry(this.#api, step.name) : this.#state.get(id);
+    const kind = KIND_APIS[step.kind];
+    if ("operations" in kind) return this.#transact(kind.operations(step, present));
+    if (!(await kind.write(this.#api, step, present))) throw new Conflict("it is not as it was read");
+    if (step.kind === "config") this.#written.add(id);
+  }
+
+  /** Writes one of `batchesOf`. A server with lower limits gets it in parts. */
+  async writeKeys(batch: readonly Write[]): Promise<void> {
+    const kind = KIND_APIS.key;
+    try {
+      await this.#transact(batch.flatMap((write) => ("operations" in kind ? kind.operations(...write) : [])));
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.status !== TOO_LARGE) throw error;
+      if (batch.length === 1) return this.#putLarge(batch[0]!);
+      await this.writeKeys(batch.slice(0, batch.length >> 1));
+      await this.writeKeys(batch.slice(batch.length >> 1));
+    }
+  }
+
+  /** In base64, a value may be too large for a transaction and still fit in a key. */
+  async #putLarge([{ name, body }, present]: Write): Promise<void> {
+    const query = { cas: present?.stored.ModifyIndex ?? 0, flags: body?.["Flags"] as Uint64 | undefined };
+    const value = decodeBase64(String(body?.["Value"]));
+    const response = await this.#api.send({ method: "PUT", path: `kv/${segments(name)}`, query, body: value });
+    if ((await response.text()).trim() !== "true") throw new Conflict(`the key ${quote(name)} is not as it was read`);
+  }
+
+  async #transact(operations: readonly Body[]): Promise<void> {
+    const body = stringifyJson([...this.#guards, ...operations]);
+    const response = await this.#api.send({ method: "PUT", path: "txn", body, outcomes: [409] });
+    const reply = await response.text();
+    if (response.ok) return;
+    const [first] = (parseJson(reply) as { Errors: { OpIndex: number; What: string }[] }).Errors;
+    throw new Conflict(first!.OpIndex < this.#guards.length ? "this run has lost its lock" : first!.What);
+  }
+}
