@@ -76,6 +76,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     },
     checkRuntime: async (config) => (await import("./old-bun.ts")).checkOldBun(config),
     checkRefusal: async (spec) => (await import("./checks/system-checks.ts")).checkRefusal(spec),
+    memoryAgent: async (datacenter) => (await import("../testing/memory-agent.ts")).startMemoryAgent(datacenter),
     runAgent,
   };
 }

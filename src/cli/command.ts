@@ -58,6 +58,8 @@ export interface CliFeatures {
   /** Loads the features themselves, and with them most of an agent. */
   all(): Promise<readonly Pick<Feature, "validate">[]>;
   consulSnapshots(): Promise<ConsulSnapshots>;
+  /** `validate` for a folder of settings. Returns the exit code, or null if it is an agent's configuration. */
+  validateFolder?(call: Invocation, dir: string): Promise<number | null>;
 }
 
 /** The parts of `snapshot` that know Consul's format. `state` is the `state.bin` of one of its snapshots. */

@@ -3,7 +3,7 @@
 
 import type { CheckSpec } from "../check/spec.ts";
 import type { ClientStorage } from "../client/replica-storage.ts";
-import type { ClientFetch } from "../client/transport.ts";
+import type { ClientFetch, Transport } from "../client/transport.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
 import type { Peers } from "../platform.ts";
@@ -120,6 +120,9 @@ export interface CliIo {
 
   /** Says why an agent on this machine could never run a check, or returns null. */
   checkRefusal?(spec: CheckSpec): Promise<string | null>;
+
+  /** Starts an agent with ACLs that keeps its data in memory, and calls nobody. Absent if unsupported. */
+  memoryAgent?(datacenter: string): Promise<{ transport: Transport; close(): Promise<void> }>;
 
   /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
   runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;

@@ -11,6 +11,7 @@ import { mesh } from "./mesh/index.ts";
 import { migration, type MigrationOptions } from "./migration/index.ts";
 import { page } from "./page/index.ts";
 import { setup } from "./setup/index.ts";
+import { stack } from "./stack/index.ts";
 
 /** The options of `createAgent`. */
 export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, MigrationOptions {}
@@ -28,5 +29,6 @@ export const features: readonly Feature<AgentOptions>[] = [
   history,
   setup,
   alerts,
+  stack,
   onDemand,
 ];

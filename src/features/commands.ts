@@ -26,7 +26,9 @@ export const cliFeatures: CliFeatures = {
     ["invite", async () => (await import("./setup/commands/invite.ts")).inviteCommands],
     ["recovery-file", async () => (await import("./setup/commands/recovery-file.ts")).recoveryFileCommands],
     [["lock-out", "authority"], async () => (await import("./setup/commands/lock-out.ts")).lockOutCommands],
+    [["plan", "apply", "dump"], async () => (await import("./stack/commands.ts")).stackCommands],
   ],
   all: async () => (await import("./all.ts")).features,
+  validateFolder: async (call, dir) => (await import("./stack/validate.ts")).validateFolder(call, dir),
   consulSnapshots: async () => (await import("./migration/commands/snapshots.ts")).consulSnapshots,
 };

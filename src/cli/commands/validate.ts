@@ -13,7 +13,11 @@ export const validate: Command = {
   synopsis: "Checks configuration files",
   operands: "[options] FILE_OR_DIRECTORY ...",
   help: `Checks the given files and directories together, as the agent would
-when it starts. The exit code is 0 when it would start with them.`,
+when it starts. The exit code is 0 when it would start with them.
+
+A folder for "plan" and "apply" is checked without a server, as if the
+datacenter had nothing else.`,
+  flagsAnywhere: true,
   flags: [
     {
       name: "config-format",
@@ -21,6 +25,7 @@ when it starts. The exit code is 0 when it would start with them.`,
       placeholder: "format",
       usage: '"hcl" or "json": the format of all files, whatever their extension.',
     },
+    { name: "env", type: "string", placeholder: "name", usage: "For a folder of settings: only this environment." },
     { name: "quiet", type: "bool", usage: "Print only errors." },
     {
       name: "skip-certificates",
@@ -31,6 +36,9 @@ when it starts. The exit code is 0 when it would start with them.`,
   async run(call) {
     const { flags, args } = call;
     if (args.length === 0) throw new UsageError("Must specify at least one config file or directory");
+    const isOneFolder = args.length === 1 && (await call.io.stat(args[0]!).catch(() => null))?.isDirectory === true;
+    const code = isOneFolder ? await call.features.validateFolder?.(call, args[0]!) : null;
+    if (typeof code === "number") return code;
     const format = flags.string("config-format");
     if (format !== "" && format !== "hcl" && format !== "json")
       throw new CliError("-config-format must be either 'hcl' or 'json'");

@@ -73,7 +73,11 @@ async function requireRights(api: Transport, { plan }: Planned): Promise<void> {
   const needs = plan.changes.flatMap(({ kind, name, action, before, after }) =>
     [before, after].flatMap((body) => (body && action !== "keep" ? KIND_APIS[kind].needs(name, body, "write") : [])),
   );
-  const lacked = await lackedRights(api, [toWrite("key", LOCK_KEY), toWrite("key", `${prefixOf(plan.stack)}0`), ...needs]);
+  const lacked = await lackedRights(api, [
+    toWrite("key", LOCK_KEY),
+    toWrite("key", `${prefixOf(plan.stack)}0`),
+    ...needs,
+  ]);
   if (lacked !== "") throw new CliError(`Nothing was written. The token lacks ${lacked}.`);
 }
 
@@ -129,5 +133,7 @@ async function verify({ api, startAgent, tick, clock }: Applier, { survey, steps
     differing = ids.filter((id) => hashNow(id) !== courses.get(id)!.at(-1));
   }
   if (differing.length > 0)
-    throw new CliError(`All writes were accepted, but ${differing.length} records read back otherwise, such as ${differing[0]}. "proconsul plan" shows how.`);
+    throw new CliError(
+      `All writes were accepted, but ${differing.length} records read back otherwise, such as ${differing[0]}. "proconsul plan" shows how.`,
+    );
 }

@@ -31,9 +31,13 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick): Promise
   const warnings = leftOut.slice(0, NAMED_MAX).map((each) => `Left out ${idOf(each)}: ${each.objection}.`);
   if (leftOut.length > NAMED_MAX) warnings.push(`Left out ${leftOut.length - NAMED_MAX} more like these.`);
   for (const other of new Set(Array.from(owners.values(), (owner) => owner.stack)))
-    if (other !== stack) warnings.push(`The stack ${quote(other)} owns some of these records, so a plan here needs -stack with that name, or those files removed.`);
+    if (other !== stack)
+      warnings.push(
+        `The stack ${quote(other)} owns some of these records, so a plan here needs -stack with that name, or those files removed.`,
+      );
   const variables = new Set(records.flatMap(({ secrets = [] }) => secrets.map(({ variable }) => variable)));
-  if (variables.size > 0) warnings.push(`Secrets are not in the files. Before a plan, set ${[...variables].join(", ")}.`);
+  if (variables.size > 0)
+    warnings.push(`Secrets are not in the files. Before a plan, set ${[...variables].join(", ")}.`);
   return { records, warnings };
 }
 

@@ -38,27 +38,37 @@ export async function stopsOf(
   const ownerOf = (record: Named): string => owners.get(idOf(record))?.stack ?? stack.name;
   for (const other of new Set(stack.records.map(ownerOf).filter((owner) => owner !== stack.name))) {
     const theirs = some(stack.records.filter((record) => ownerOf(record) === other));
-    stops.push(`The stack ${quote(other)} owns ${theirs}. Keep each record in one folder. If this folder is that stack, add -stack with that name.`);
+    stops.push(
+      `The stack ${quote(other)} owns ${theirs}. Keep each record in one folder. If this folder is that stack, add -stack with that name.`,
+    );
   }
   const deletions = plan.changes.filter(({ action }) => action === "delete").length;
   const isUnrelated = deletions >= UNRELATED_MIN && !stack.records.some((record) => owned.has(idOf(record)));
   if (!deleteAll && stack.records.length === 0 && owned.size > 0)
     stops.push(`The folder is empty. To delete all that the stack ${quote(stack.name)} owns, add -delete-all.`);
   else if (!deleteAll && isUnrelated)
-    stops.push(`The folder has none of the records that the stack ${quote(stack.name)} owns. If another folder has that name too, give this one its own with -stack. To replace them all, add -delete-all.`);
+    stops.push(
+      `The folder has none of the records that the stack ${quote(stack.name)} owns. If another folder has that name too, give this one its own with -stack. To replace them all, add -delete-all.`,
+    );
   stops.push(...(await misplacedUrls(api, plan, survey)));
   if (overwrite) return stops;
 
   const env = ledger.envOf(stack.name) ?? stack.env;
   const flag = (name: string): string => (name === "" ? "no -env" : `-env ${quote(name)}`);
   if (env !== stack.env)
-    stops.push(`This datacenter was applied with ${flag(env)}, and now has ${flag(stack.env)}. Check the address. To switch, add -overwrite.`);
+    stops.push(
+      `This datacenter was applied with ${flag(env)}, and now has ${flag(stack.env)}. Check the address. To switch, add -overwrite.`,
+    );
   const byHand = plan.changes.filter(({ isChangedByHand }) => isChangedByHand);
   if (byHand.length > 0)
-    stops.push(`Changed by hand since the last apply: ${some(byHand)}. Put that into the folder, or undo it with -overwrite.`);
+    stops.push(
+      `Changed by hand since the last apply: ${some(byHand)}. Put that into the folder, or undo it with -overwrite.`,
+    );
   const objections = plan.changes.flatMap((change) => {
     const objection = live.get(idOf(change))?.objection;
-    return objection === undefined || change.action === "keep" ? [] : `${some([change])} is not a setting: ${objection}.`;
+    return objection === undefined || change.action === "keep"
+      ? []
+      : `${some([change])} is not a setting: ${objection}.`;
   });
   if (objections.length > 0)
     stops.push(`${objections.slice(0, NAMED_MAX).join(" ")} Take it out of the folder, or add -overwrite.`);
@@ -68,9 +78,14 @@ export async function stopsOf(
 /** A URL belongs to the agent that checks it. Through another agent, it would be registered twice. */
 async function misplacedUrls(api: Transport, { changes }: Plan, { owned }: Survey): Promise<string[]> {
   const missing = changes.filter((each) => each.kind === "url" && each.action === "add" && owned.has(idOf(each)));
-  const nodes = await nodesOfUrls(api, missing.map(({ after }) => String(after?.["Name"])));
+  const nodes = await nodesOfUrls(
+    api,
+    missing.map(({ after }) => String(after?.["Name"])),
+  );
   const found = missing.find((each) => nodes.has(each.name) && !owned.get(idOf(each))!.Hashes.includes(ABSENT));
-  return found ? [`The agent on ${quote(nodes.get(found.name)!)} checks ${some([found])}. Use that agent's address.`] : [];
+  return found
+    ? [`The agent on ${quote(nodes.get(found.name)!)} checks ${some([found])}. Use that agent's address.`]
+    : [];
 }
 
 /** A server lets a policy or an auth method go, and silently drops what names it. */
@@ -94,7 +109,10 @@ export async function oversizedKeys(api: Transport, records: readonly Wanted[], 
     if (!(error instanceof ClientError) || error.status !== 403) throw error;
   });
   const limit = self?.value.DebugConfig?.KVMaxValueSize;
-  const why = limit === undefined ? "by default. The token needs agent read to learn of a higher limit" : "(limits.kv_max_value_size)";
+  const why =
+    limit === undefined
+      ? "by default. The token needs agent read to learn of a higher limit"
+      : "(limits.kv_max_value_size)";
   return large
     .filter((each) => bytesOf(each) > (limit ?? VALUE_BYTES_DEFAULT))
     .map((each) => ({

@@ -39,7 +39,8 @@ export function namedBy(id: string): Named {
 }
 
 /** The prefix of one stack's pages. */
-export const prefixOf = (stack: string): string => `${RESERVED_PREFIX}${encodeURIComponent(stack).replaceAll(".", "%2E")}/`;
+export const prefixOf = (stack: string): string =>
+  `${RESERVED_PREFIX}${encodeURIComponent(stack).replaceAll(".", "%2E")}/`;
 
 function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
   let page: { Format?: number; Stack?: unknown; Env?: unknown; Owned?: Record<string, Entry> } | null = null;
@@ -49,7 +50,8 @@ function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
     // It is refused below.
   }
   const entries = Object.entries(isObject(page?.Owned) ? page.Owned : {});
-  const isKnown = ([id, entry]: [string, Entry]): boolean => KINDS.includes(namedBy(id).kind) && Array.isArray(entry?.Hashes);
+  const isKnown = ([id, entry]: [string, Entry]): boolean =>
+    KINDS.includes(namedBy(id).kind) && Array.isArray(entry?.Hashes);
   if (page?.Format !== FORMAT || typeof page.Stack !== "string" || !entries.every(isKnown))
     throw new CliError(
       `The key ${quote(Key)} should list what a stack owns, but this version cannot read it. If a later version wrote it, ` +
@@ -76,7 +78,9 @@ export class Ledger {
 
   /** Every record that has an owner. */
   get owners(): Map<string, { stack: string; entry: Entry }> {
-    return new Map(this.#pages.flatMap(({ stack, entries }) => Array.from(entries, ([id, entry]) => [id, { stack, entry }])));
+    return new Map(
+      this.#pages.flatMap(({ stack, entries }) => Array.from(entries, ([id, entry]) => [id, { stack, entry }])),
+    );
   }
 
   entriesOf(stack: string): Entries {

@@ -37,7 +37,9 @@ export class Lock {
     const session = { Name: "proconsul apply", TTL, LockDelay: "1ms", Behavior: "delete" };
     const { ID } = await api.write<{ ID: string }>("PUT", "session/create", {}, {}, session).catch((error: unknown) => {
       if (!(error instanceof ClientError) || error.status !== 403) throw error;
-      throw new CliError('Nothing was written. For its lock, the token needs session write on the agent\'s node, as in session_prefix "".');
+      throw new CliError(
+        'Nothing was written. For its lock, the token needs session write on the agent\'s node, as in session_prefix "".',
+      );
     });
     const lock = new Lock(api, clock, ID, startMs);
     try {
@@ -78,5 +80,7 @@ export class Lock {
 async function busy(api: Transport): Promise<CliError> {
   const [holder] = (await api.read<WireKeyValue[]>(`kv/${LOCK_KEY}`, {}, {}, [])).value;
   const whose = holder?.Session ? ` (session ${holder.Session})` : "";
-  return new CliError(`Nothing was written, because another apply is under way${whose}. Try again, or raise -lock-wait.`);
+  return new CliError(
+    `Nothing was written, because another apply is under way${whose}. Try again, or raise -lock-wait.`,
+  );
 }

@@ -57,7 +57,7 @@ class Search {
   /** Tries the steps until no more succeed, and returns the rest. */
   async settle(steps: readonly Done[]): Promise<Done[]> {
     let pending = steps.toSorted((a, b) => rankOf(a) - rankOf(b));
-    for (let count = Infinity; pending.length > 0 && pending.length < count; ) {
+    for (let count = Infinity; pending.length > 0 && pending.length < count;) {
       count = pending.length;
       const rest: Done[] = [];
       for (const step of pending) if (!(await this.#attempt(step))) rest.push(step);
@@ -89,7 +89,8 @@ class Search {
     const entries: { step: Step; mentions: Set<string> }[] = [];
     for (const step of all.filter(({ kind }) => kind === "config")) {
       const now = await readEntry(this.#api, step.name);
-      if (now !== undefined || stuck.includes(step)) entries.push({ step, mentions: mentionsIn([now?.body, step.body]) });
+      if (now !== undefined || stuck.includes(step))
+        entries.push({ step, mentions: mentionsIn([now?.body, step.body]) });
     }
     const removed: Step[] = [];
     for (const kind of REMOVABLE) {
@@ -114,7 +115,10 @@ class Search {
     } catch (error) {
       if (!(error instanceof ClientError || error instanceof Conflict)) throw error;
       const other = `${idOf(step)} exists in another spelling, because such names ignore case`;
-      this.reasons.set(step, error instanceof ClientError ? error.body || error.message : step.kind === "config" ? other : error.message);
+      this.reasons.set(
+        step,
+        error instanceof ClientError ? error.body || error.message : step.kind === "config" ? other : error.message,
+      );
       return false;
     }
   }
@@ -139,9 +143,10 @@ function mentionsIn(value: unknown, found: Set<string> = new Set()): Set<string>
 /** The entries that share a service with the stuck ones, also through others. The defaults of proxies concern all. */
 function relatedTo(stuck: readonly Step[], entries: readonly { step: Step; mentions: Set<string> }[]): Step[] {
   if (stuck.some(({ name }) => name.startsWith("proxy-defaults/"))) return entries.map(({ step }) => step);
-  const byService = new Map<string, typeof entries[number][]>();
+  const byService = new Map<string, (typeof entries)[number][]>();
   for (const entry of entries)
-    for (const service of entry.mentions) if (byService.get(service)?.push(entry) === undefined) byService.set(service, [entry]);
+    for (const service of entry.mentions)
+      if (byService.get(service)?.push(entry) === undefined) byService.set(service, [entry]);
   const starts = new Set(stuck);
   const related = new Set(entries.filter(({ step }) => starts.has(step)));
   for (const { mentions } of related)

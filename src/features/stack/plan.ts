@@ -53,7 +53,8 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
   try {
     const goals = goalsOf(stack, survey);
     const { transport } = rehearsal.agent;
-    const isTried = (step: Step): boolean => isRehearsed(step) && (step.body !== null || rehearsal.state.has(idOf(step)));
+    const isTried = (step: Step): boolean =>
+      isRehearsed(step) && (step.body !== null || rehearsal.state.has(idOf(step)));
     const { done, refused } = await carryOut(transport, rehearsal.state, goals.filter(isTried), tick);
     const problems = [
       ...Array.from(refused, ([step, why]) => problemOf(step, why, stack)),
@@ -65,7 +66,8 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
     const untried = goals.filter((step) => !isTried(step));
     const planned = compare(stack, survey, rehearsal.state, end, [...untried, ...done]);
     const { plan } = planned;
-    for (const [id, why] of rehearsal.leftOut) plan.notes.push(`The rehearsal is without ${id}, which it refused: ${why}`);
+    for (const [id, why] of rehearsal.leftOut)
+      plan.notes.push(`The rehearsal is without ${id}, which it refused: ${why}`);
     plan.stops.push(...(await stopsOf(api, stack, planned, waivers)));
     const startBefore = async (): Promise<MemoryAgent> => (await rehearse()).agent;
     await addImpact(plan, { live: api, after: rehearsal.agent, startBefore });
@@ -82,12 +84,16 @@ function goalsOf({ records }: Stack, { named, live, owned }: Survey): Step[] {
     live.has(idOf(record)) || owned.get(idOf(record))?.Hashes.includes(ABSENT) === false;
   // Deleting a node would take the services of others with it.
   const shared = new Set(
-    [...live.values()].filter((each) => each.kind === "service" && !owned.has(idOf(each))).map(({ body }) => body["Node"]),
+    [...live.values()]
+      .filter((each) => each.kind === "service" && !owned.has(idOf(each)))
+      .map(({ body }) => body["Node"]),
   );
   const unwanted = named.filter((each) => !wanted.has(idOf(each)) && live.has(idOf(each)));
   return [
     ...records.filter((record) => !(record.isSeed && isSown(record))),
-    ...unwanted.filter(({ kind, name }) => kind !== "node" || !shared.has(name)).map((each) => ({ ...each, body: null })),
+    ...unwanted
+      .filter(({ kind, name }) => kind !== "node" || !shared.has(name))
+      .map((each) => ({ ...each, body: null })),
   ];
 }
 

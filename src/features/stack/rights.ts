@@ -34,7 +34,9 @@ export async function lackedRights(api: Transport, needs: readonly Need[]): Prom
       // Before Consul 1.10, the operator's right stood for the mesh's.
       const isOld = error instanceof ClientError && /Invalid ACL resource.*mesh/.test(error.body);
       if (!isOld) throw error;
-      return ask(batch.map(([words, need]) => [words, need.resource === "mesh" ? { ...need, resource: "operator" } : need]));
+      return ask(
+        batch.map(([words, need]) => [words, need.resource === "mesh" ? { ...need, resource: "operator" } : need]),
+      );
     }
   };
   const lacked = await mapReads(batches, ask).then(

@@ -46,7 +46,11 @@ export function decodePlan(path: string, bytes: Uint8Array, variables: Variables
   }
   const records = saved?.stack?.records;
   const isWhole = Array.isArray(records) && Array.isArray(saved?.review?.courses) && saved.waivers !== undefined;
-  if (saved?.format !== FORMAT || !isWhole || !saved.stack.records.every((each) => KINDS.includes(each?.kind) && each.body))
+  if (
+    saved?.format !== FORMAT ||
+    !isWhole ||
+    !saved.stack.records.every((each) => KINDS.includes(each?.kind) && each.body)
+  )
     throw new CliError(`${quote(path)} is neither a folder, nor a file from "proconsul plan -out" of this version.`);
   const names = saved.stack.records.flatMap(({ secrets = [] }) => secrets.map(({ variable }) => variable));
   const unset = [...new Set(names)].filter((name) => variables[name] === undefined);
@@ -62,7 +66,9 @@ export function decodePlan(path: string, bytes: Uint8Array, variables: Variables
 export function requireReviewed(review: Review, { survey, courses }: Planned): void {
   const isKnown = review.servers.length > 0 && survey.servers.length > 0;
   if (review.datacenter !== survey.datacenter || (isKnown && !survey.servers.some((id) => review.servers.includes(id))))
-    throw new CliError(`Nothing was written. The plan was made for other servers, of the datacenter ${quote(review.datacenter)}. Check the address.`);
+    throw new CliError(
+      `Nothing was written. The plan was made for other servers, of the datacenter ${quote(review.datacenter)}. Check the address.`,
+    );
   const reviewed = new Map(review.courses);
   for (const [id, course] of courses) {
     const allowed = reviewed.get(id) ?? [];

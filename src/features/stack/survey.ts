@@ -27,7 +27,9 @@ export interface Survey extends Identity {
 export async function identityOf(api: Transport): Promise<Identity> {
   const servers = (await api.read<{ ID: string; Datacenter: string }[] | null>("catalog/service/consul")).value ?? [];
   const datacenter =
-    api.identity({}).datacenter || servers[0]?.Datacenter || (await api.read<string[]>("catalog/datacenters")).value[0]!;
+    api.identity({}).datacenter ||
+    servers[0]?.Datacenter ||
+    (await api.read<string[]>("catalog/datacenters")).value[0]!;
   return { datacenter, servers: servers.map(({ ID }) => ID).filter((id) => id !== "") };
 }
 

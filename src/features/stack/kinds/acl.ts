@@ -38,7 +38,9 @@ function aclKind(kind: Kind, { list, key, isSummarized }: Shape): KindApi {
         throw error;
       });
       const own = listed.filter(({ ID }) => !String(ID).startsWith(RESERVED_ID_PREFIX));
-      const whole = isSummarized ? await mapReads(own, async (each) => (await api.read<Body>(pathOf(each))).value) : own;
+      const whole = isSummarized
+        ? await mapReads(own, async (each) => (await api.read<Body>(pathOf(each))).value)
+        : own;
       return whole.map((stored) => presentOf(kind, stored));
     },
     needs: (_name, _body, access) => [{ resource: "acl", name: "", access }],

@@ -18,7 +18,9 @@ function settingsOf(checks: readonly Body[]): Body[] {
 
 function serviceOf(stored: Body): Body {
   // Servers assign these.
-  const addresses = Object.entries(stored["TaggedAddresses"] ?? {}).filter(([tag]) => !tag.startsWith("consul-virtual"));
+  const addresses = Object.entries(stored["TaggedAddresses"] ?? {}).filter(
+    ([tag]) => !tag.startsWith("consul-virtual"),
+  );
   return { ...without(unindexed(stored), "Datacenter"), TaggedAddresses: Object.fromEntries(addresses) };
 }
 
@@ -66,7 +68,10 @@ function checkOperations(Node: unknown, ServiceID: unknown, body: Body, present:
     before.delete(check["CheckID"]);
     return { Check: { Verb: "set", Check: { ...check, Node, ServiceID, Status, Output } } };
   });
-  return [...sets, ...Array.from(before.keys(), (CheckID) => ({ Check: { Verb: "delete", Check: { Node, CheckID } } }))];
+  return [
+    ...sets,
+    ...Array.from(before.keys(), (CheckID) => ({ Check: { Verb: "delete", Check: { Node, CheckID } } })),
+  ];
 }
 
 /** Reading nodes also returns their services. */

@@ -38,7 +38,9 @@ export async function nodesOfUrls(api: Transport, services: readonly string[]): 
 export const urls: KindApi = {
   async read(api, names) {
     const all = Object.values((await api.read<Record<string, Body>>("agent/services")).value).map(presentOf);
-    return all.filter(({ name, body }) => names?.has(name) ?? (body["URL"] !== undefined && body["Interval"] !== undefined));
+    return all.filter(
+      ({ name, body }) => names?.has(name) ?? (body["URL"] !== undefined && body["Interval"] !== undefined),
+    );
   },
   needs: (_name, body, access) => (body === null ? [] : [{ resource: "service", name: String(body["Name"]), access }]),
   async write(api, { name: ID, body }) {

@@ -1,0 +1,185 @@
+// `plan`, `apply` and `dump`. Not in Consul.
+import { count } from "../../causes/words.ts";
+import { CliError, type Command, type Invocation, UsageError } from "../../cli/command.ts";
+import { confirm, yesFlag } from "../../cli/confirm.ts";
+import { attempt } from "../../cli/error-text.ts";
+import type { FlagSpec } from "../../config/flag-parser.ts";
+import { quote } from "../../util/quote.ts";
+import { apply, hasWork } from "./apply.ts";
+import { dumpOf } from "./dump.ts";
+import { readFolder } from "./folder/read.ts";
+import { filesOf } from "./folder/write.ts";
+import type { Waivers } from "./guards.ts";
+import { makePlan, type Planned } from "./plan.ts";
+import { report } from "./report/index.ts";
+import { usesColour } from "./report/progress.ts";
+import { running, sparingly, stackIn } from "./run.ts";
+import { decodePlan, encodePlan, requireReviewed, reviewOf, type SavedPlan } from "./saved-plan.ts";
+import { masker } from "./secrets.ts";
+import type { Plan, Stack } from "./types.ts";
+
+const FORMATS = ["text", "markdown", "json"] as const;
+const LOCK_WAIT_MS = 60_000;
+const HAS_CHANGES = 2;
+
+const stackFlags: readonly FlagSpec[] = [
+  { name: "env", type: "string", placeholder: "name", usage: "Also use the files in env/NAME." },
+  { name: "stack", type: "string", placeholder: "name", usage: "The stack's name, instead of the folder's." },
+  { name: "overwrite", type: "bool", usage: "Undo the changes that were made by hand." },
+  { name: "delete-all", type: "bool", usage: "Allow a plan that deletes all that the stack owns." },
+];
+
+const waiversOf = ({ flags }: Invocation): Waivers => ({
+  overwrite: flags.bool("overwrite"),
+  deleteAll: flags.bool("delete-all"),
+});
+
+/** The report escapes users' text itself, and may have colours. */
+function show({ io }: Invocation, plan: Plan, stack: Stack, format: (typeof FORMATS)[number] = "text"): void {
+  // A server's words in a note may quote a secret.
+  const mask = masker(stack.records, io.env);
+  const changes = plan.changes.map((change) => ({ ...change, notes: change.notes.map(mask) }));
+  const shown = { ...plan, changes, notes: plan.notes.map(mask) };
+  io.stdout(`${report(shown, { format, colour: format === "text" && usesColour(io) }).trimEnd()}\n`);
+}
+
+const planCommand: Command = {
+  name: "plan",
+  synopsis: "Shows what applying a folder of settings would change",
+  operands: "[options] DIR",
+  help: `Compares the folder with the datacenter, and shows what would change and what
+that would break. It writes nothing there. The exit code is 1 if "apply" would
+stop. See docs/plan-apply.md.
+
+    $ proconsul plan infra -env production`,
+  http: true,
+  flagsAnywhere: true,
+  flags: [
+    ...stackFlags,
+    { name: "out", type: "string", placeholder: "file", usage: 'Save the plan, for "apply FILE".' },
+    { name: "format", type: "string", usage: '"text" (the default), "markdown" or "json".' },
+    { name: "detailed-exitcode", type: "bool", usage: "Exit with 2 if there is something to change." },
+  ],
+  async run(call) {
+    const [dir, given] = [call.operand("DIR"), call.flags.string("format", "text")];
+    const format = FORMATS.find((each) => each === (given === "pretty" ? "text" : given));
+    if (format === undefined) throw new UsageError(`Unknown format ${quote(given)}: use "text", "markdown" or "json"`);
+    return running(call, async (run) => {
+      const [stack, waivers] = [await stackIn(call, dir), waiversOf(call)];
+      run.hideSecretsOf(stack);
+      const planned = await makePlan({ ...run, api: (await call.client()).transport }, stack, waivers);
+      run.pause();
+      show(call, planned.plan, stack, format);
+      if (planned.plan.stops.length > 0) return 1;
+      const out = call.flags.string("out");
+      if (out !== "") await call.writeFile(out, encodePlan({ stack, waivers, review: reviewOf(planned) }), 0o600);
+      return call.flags.bool("detailed-exitcode") && planned.steps.length > 0 ? HAS_CHANGES : 0;
+    });
+  },
+};
+
+async function savedPlanAt(call: Invocation, path: string): Promise<SavedPlan | null> {
+  if ((await call.io.stat(path))?.isDirectory !== false) return null;
+  const saved = decodePlan(path, await call.readFile(path), call.io.env);
+  for (const [flag, value] of Object.entries({ env: saved.stack.env, stack: saved.stack.name }))
+    if (call.flags.has(flag) && call.flags.string(flag) !== value)
+      throw new UsageError(`The saved plan was made with -${flag}=${quote(value)}`);
+  return saved;
+}
+
+const applyCommand: Command = {
+  name: "apply",
+  synopsis: "Makes a datacenter match a folder of settings",
+  operands: "[options] DIR_OR_PLAN",
+  help: `Shows the plan, asks, and writes it. It deletes only what this stack has
+applied. If it is stopped, the same command finishes the work. A plan from
+"plan -out" is applied without a question, and only if it is not stale.
+
+    $ proconsul apply infra -env production`,
+  http: true,
+  flagsAnywhere: true,
+  flags: [
+    ...stackFlags,
+    yesFlag,
+    { name: "lock-wait", type: "duration", usage: "How long to wait for another apply. Default: 1m." },
+  ],
+  async run(call) {
+    const { io, flags } = call;
+    const path = call.operand("DIR_OR_PLAN");
+    const saved = await savedPlanAt(call, path);
+    return running(call, async (run) => {
+      const stack = saved?.stack ?? (await stackIn(call, path));
+      run.hideSecretsOf(stack);
+      const { overwrite, deleteAll } = waiversOf(call);
+      const waivers = {
+        overwrite: overwrite || !!saved?.waivers.overwrite,
+        deleteAll: deleteAll || !!saved?.waivers.deleteAll,
+      };
+      const lockWaitMs = flags.has("lock-wait") ? flags.number("lock-wait") / 1e6 : LOCK_WAIT_MS;
+      const applier = { ...run, api: (await call.client()).transport, clock: io, lockWaitMs };
+      let review = saved?.review;
+      let isShown = false;
+      const present = (planned: Planned): void => {
+        run.pause();
+        if (review !== undefined) requireReviewed(review, planned);
+        const isStopped = planned.plan.stops.length > 0;
+        if (!isShown || isStopped) show(call, planned.plan, stack);
+        isShown = true;
+        if (isStopped) throw new CliError("Nothing was written.");
+      };
+
+      const first = await makePlan(applier, stack, waivers);
+      const asks = saved === null && !flags.bool("yes") && first.plan.changes.length > 0;
+      // Without a question, only the plan that is made under the lock is shown.
+      if (asks || first.plan.stops.length > 0 || !hasWork(first)) present(first);
+      else if (review !== undefined) requireReviewed(review, first);
+      if (!hasWork(first)) return 0;
+      if (asks) await confirm(call, `Apply this to the datacenter ${quote(first.plan.datacenter)}?`);
+      if (!flags.bool("yes")) review ??= reviewOf(first);
+      const { plan } = await sparingly(call, () => apply(applier, stack, waivers, first, present));
+      run.pause();
+      if (plan.changes.length > 0) call.print(`Applied ${count(plan.changes.length, "change")}.`);
+      return 0;
+    });
+  },
+};
+
+const dumpCommand: Command = {
+  name: "dump",
+  synopsis: "Writes a datacenter's settings into a folder",
+  operands: "[options] DIR",
+  help: `Writes keys, config entries, outside services, ACL records and prepared queries
+as files that "plan" and "apply" read. Tokens are left out. The folder must be
+new or empty.`,
+  http: true,
+  flagsAnywhere: true,
+  async run(call) {
+    const { io } = call;
+    const dir = call.operand("DIR");
+    const found = await io.stat(dir);
+    if (found !== null && (!found.isDirectory || (await io.listDir(dir)).some((name) => !name.startsWith("."))))
+      throw new CliError(`${quote(dir)} is not an empty folder. Name a new one.`);
+    return running(call, async ({ tick, pause }) => {
+      const { transport } = await call.client();
+      const makeDir = (path: string): Promise<void> =>
+        attempt("Failed to make a folder", async () => io.makeDir?.(path));
+      await makeDir(dir);
+      const { stack } = await readFolder(io, dir, { env: "", variables: {} });
+      const { records, warnings } = await dumpOf(transport, stack.name, tick);
+      const files = [...filesOf(records)];
+      for (const folder of new Set(files.map(([path]) => `${dir}/${path}`.replace(/\/[^/]*$/, ""))))
+        await makeDir(folder);
+      for (const [at, [path, content]] of files.entries()) {
+        await tick("Writing", at, files.length);
+        await attempt("Failed to write file", () => io.writeFile(`${dir}/${path}`, content));
+      }
+      pause();
+      for (const warning of warnings) call.warn(warning);
+      call.printRow(`Wrote ${count(records.length, "record")} to ${dir}. Look for secrets in it before you commit it.`);
+      return 0;
+    });
+  },
+};
+
+/** The three commands. */
+export const stackCommands: readonly Command[] = [planCommand, applyCommand, dumpCommand];
