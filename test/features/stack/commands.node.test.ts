@@ -1,0 +1,204 @@
+// The commands, with real files, against an agent in this process.
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { startTestAgent } from "../../../runtimes/testing/index.ts";
+import { runCli } from "../../support/commands.ts";
+import { temporaryDir } from "../../support/eventually.ts";
+
+const io = nodeCliIo([], { version: "0.0.0", revision: "", buildDate: "" }, async () => 1);
+const ACL = { acl: { enabled: true, default_policy: "deny", tokens: { initial_management: "root", agent: "root" } } };
+const SPLITTER = 'Kind = "service-splitter"\nName = "api"\nSplits = [{ Weight = 100 }]\n';
+const DEFAULTS = 'Kind = "service-defaults"\nName = "api"\nProtocol = "http"\n';
+
+async function site(t: TestContext, files: Record<string, string>) {
+  const [agent, { path: root, remove }] = [await startTestAgent({ config: ACL }), temporaryDir()];
+  t.after(() => agent.close().then(remove));
+  const write = (more: Record<string, string | null>, dir = "infra"): void => {
+    mkdirSync(join(root, dir), { recursive: true });
+    for (const [name, content] of Object.entries(more)) {
+      const path = join(root, dir, name);
+      mkdirSync(dirname(path), { recursive: true });
+      if (content === null) rmSync(path);
+      else writeFileSync(path, content);
+    }
+  };
+  write(files);
+  const state = {
+    writes: 0,
+    answer: async () => false,
+    env: { CONSUL_HTTP_TOKEN: "root" } as Record<string, string>,
+    agent,
+  };
+  /** A word that begins with ./ is a path in the site's folder. */
+  const type = async (line: string, code = 0): Promise<string> => {
+    let output = "";
+    const print = (text: unknown): void => void (output += text);
+    state.writes = 0;
+    const fetch = (url: string, init?: RequestInit) => {
+      if (init?.method !== "GET" && !url.includes("/internal/")) state.writes += 1;
+      return state.agent.fetch(url, init);
+    };
+    const args = line.split(" ").map((word) => word.replace(/^\.\//, `${root}/`));
+    const got = await runCli({
+      ...io,
+      args,
+      env: state.env,
+      stdout: print,
+      stderr: print,
+      fetch,
+      confirm: () => state.answer(),
+    });
+    assert.equal(got, code, `${line}\n${output}`);
+    return output;
+  };
+  const stops = async (line: string, why: RegExp): Promise<void> => {
+    assert.match(await type(line, 1), why);
+    assert.equal(state.writes, 0, line);
+  };
+  return { root, write, type, stops, state };
+}
+
+test("plan, a question, apply, and then nothing to do", async (t) => {
+  const { type, stops, state } = await site(t, { "keys/a": "1\n", "config/1.hcl": SPLITTER, "config/2.hcl": DEFAULTS });
+  assert.match(await type("plan ./infra -detailed-exitcode", 2), /3 to add/);
+  await stops("apply ./infra", /Nothing was changed/);
+  state.answer = async () => true;
+  assert.match(await type("apply ./infra"), /Applied 3 changes/);
+  assert.equal(await type("kv get a"), "1\n");
+  assert.match(await type("plan ./infra -detailed-exitcode"), /No changes/);
+  await type("apply ./infra -yes");
+  assert.equal(state.writes, 0);
+});
+
+test("a record that was changed or deleted by hand stops it, and a seed does not", async (t) => {
+  const files = { "keys/a": "1", "keys/b": "1", "keys.hcl": 'key "n" { value = "0"\nseed = true }' };
+  const { type, stops } = await site(t, files);
+  await type("apply ./infra -yes");
+  await type("kv put n 7");
+  await type("plan ./infra -detailed-exitcode");
+  await type("kv put a 2");
+  await type("kv delete b");
+  await stops("apply ./infra -yes", /Changed by hand since the last apply: key "a", key "b"/);
+  await type("apply ./infra -yes -overwrite");
+  assert.deepEqual([await type("kv get a"), await type("kv get b"), await type("kv get n")], ["1\n", "1\n", "7\n"]);
+});
+
+test("only what was reviewed is applied", async (t) => {
+  const { type, stops, write, state } = await site(t, { "keys/a": "1" });
+  await type("plan ./infra -out ./saved");
+  write({ "keys/a": "not reviewed" });
+  await type("kv put a somebody");
+  await stops("apply ./saved", /stale: key a/);
+  await type("kv delete a");
+  const first = state.agent;
+  state.agent = await startTestAgent({ config: ACL });
+  await stops("apply ./saved", /made for other servers/).finally(() => state.agent.close());
+  state.agent = first;
+  await type("apply ./saved");
+  assert.equal(await type("kv get a"), "1\n");
+  await stops("apply ./infra/keys/a", /neither a folder, nor a file from/);
+
+  write({ "keys/b": "2" });
+  state.answer = async () => (await first.client.kv.put("b", "during the question")) === true;
+  assert.match(await type("apply ./infra", 1), /stale: key b/);
+  assert.equal(await type("kv get a"), "1\n");
+});
+
+test("a token that sees or writes only a part stops it, and the right is named", async (t) => {
+  const { type, stops, state, write } = await site(t, { "keys/a/1": "1", "keys/b/1": "1", "config/d.hcl": DEFAULTS });
+  const as = async (...rules: string[]): Promise<void> => {
+    const put = async (path: string, body: object) =>
+      (await state.agent.fetch(`/v1/acl/${path}?token=root`, { method: "PUT", body: JSON.stringify(body) })).json();
+    const { ID } = await put("policy", { Name: crypto.randomUUID(), Rules: rules.join("\n") });
+    state.env["CONSUL_HTTP_TOKEN"] = (await put("token", { Policies: [{ ID }] })).SecretID;
+  };
+  const rule = (what: string, name: string, level: string): string =>
+    `${what}_prefix "${name}" { policy = "${level}" }`;
+  const [keys, services] = [rule("key", "", "write"), rule("service", "", "write")];
+  await as(keys, services, rule("key", "b/", "deny"));
+  await stops("plan ./infra", /lacks key "b\/1" read/);
+  await as(keys, rule("service", "api", "write"));
+  await stops("apply ./infra -yes", /lacks service_prefix "" read/);
+  await as(rule("key", "a/", "write"), rule("key", "b/", "write"), services);
+  await stops("plan ./infra", /lacks key "proconsul\/stacks\/infra\/0" read/);
+  await as(keys, rule("service", "", "read"));
+  await type("plan ./infra");
+  await stops("apply ./infra -yes", /lacks service "api" write/);
+  await stops("dump ./copy", /lacks node_prefix "" read/);
+  await as(keys, services, rule("session", "", "write"));
+  await type("apply ./infra -yes");
+  write({ "acl/policies/p.hcl": "" });
+  await stops("plan ./infra", /lacks acl read/);
+  state.env = {};
+  await stops("plan ./infra", /cannot see all/);
+});
+
+test("an empty, missing or unrelated folder, another stack and another environment stop it", async (t) => {
+  const five = Object.fromEntries([..."abcde"].map((name) => [`keys/${name}`, "1"]));
+  const { type, stops, write } = await site(t, { ...five, "env/live/keys/a": "2", "env/test/keys/a": "3" });
+  await type("apply ./infra -env live -yes");
+  await stops("apply ./infra -env test -yes", /was applied with -env "live"/);
+  write({ "keys/a": "1" }, "other");
+  await stops("apply ./other -yes -overwrite", /The stack "infra" owns key "a"/);
+  write({ "keys/z": "1" }, "team/infra");
+  await stops("apply ./team/infra -yes -overwrite", /has none of the records/);
+  await stops("apply ./missing -stack infra -yes -delete-all -overwrite", /missing/);
+  write({}, "empty");
+  await stops("apply ./empty -stack infra -yes -overwrite", /The folder is empty/);
+  await type("apply ./empty -stack infra -yes -overwrite -delete-all");
+  assert.equal(await type("kv get -keys -separator= /"), "");
+});
+
+test("a secret is in no output, no saved plan and no dump, also after it leaves the folder", async (t) => {
+  const { type, stops, write, state, root } = await site(t, {
+    "keys.hcl": 'key "db" { from_env = "DB" }',
+    "keys/a": "1",
+  });
+  const said: string[] = [];
+  for (const secret of ["first-secret", "second-secret"]) {
+    state.env["DB"] = secret;
+    for (const format of ["text", "json", "markdown"])
+      said.push(await type(`plan ./infra -out ./saved -format ${format}`));
+    state.env["DB"] = "another-secret";
+    await stops("apply ./saved", /stale/);
+    state.env["DB"] = secret;
+    said.push(await type("apply ./saved"), readFileSync(join(root, "saved"), "utf8"));
+    assert.equal(await type("kv get db"), `${secret}\n`);
+  }
+  said.push(await type("dump ./copy/infra"));
+  for (const file of readdirSync(join(root, "copy"), { recursive: true, withFileTypes: true }))
+    if (file.isFile()) said.push(readFileSync(join(file.parentPath, file.name), "utf8"));
+  await type("plan ./copy/infra -detailed-exitcode");
+  write({ "keys.hcl": null });
+  said.push(await type("plan ./infra -format json"));
+  for (const secret of ["first-secret", "second-secret"])
+    for (const spelling of [secret, btoa(secret)]) assert.ok(!said.join().includes(spelling), spelling);
+  await stops("dump ./infra", /not an empty folder/);
+});
+
+test("what a server would refuse is named by its file, by plan and without a server", async (t) => {
+  const files = {
+    "config/s.hcl": SPLITTER,
+    "acl/roles/r.hcl": 'policies = ["nowhere"]',
+    "env/live/config/d.hcl": DEFAULTS,
+  };
+  const { type, stops, write } = await site(t, files);
+  await stops("apply ./infra -yes", /r\.hcl.*nowhere[^]*s\.hcl.*protocol|s\.hcl.*protocol[^]*r\.hcl.*nowhere/);
+  await stops("validate ./infra", /r\.hcl.*nowhere/);
+  write({ "acl/policies/nowhere.hcl": "" });
+  assert.match(await type("validate ./infra"), /with -env live is valid: 4 records/);
+  await type("apply ./infra -env live -yes");
+  write({ "acl/policies/nowhere.hcl": null });
+  await stops("plan ./infra -env live", /r\.hcl.*names policy nowhere, which is no longer in the folder/);
+});
+
+test("a key that a session holds is neither dumped nor overwritten", async (t) => {
+  const { type, stops, state } = await site(t, { "keys/leader": "1" });
+  const { ID } = await (await state.agent.fetch("/v1/session/create?token=root", { method: "PUT" })).json();
+  await type(`kv put -acquire -session ${ID} leader me`);
+  await stops("apply ./infra -yes", /key "leader" is not a setting: a session holds it/);
+  assert.match(await type("dump ./copy"), /Left out key leader[^]*Wrote 0 records/);
+});

@@ -1,0 +1,77 @@
+// `plan` and `apply` against a real Consul, a Worker and a released version, and as a program on each runtime.
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { consulOnPath } from "../../../scripts/compare-consul/agents.ts";
+import { Transport } from "../../../src/client/transport.ts";
+import { LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
+import { eventually } from "../../support/eventually.ts";
+import { RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
+import { runtimeCommand } from "../../system/conformance/agent-process.ts";
+import { releasedTool } from "../../system/upgrades/released.ts";
+import { Machine } from "../setup/machines.ts";
+import { assertProperties, seedsFrom } from "./datacenter.ts";
+
+const token = "7f1d5c7e-0a51-4c0e-9d0b-3f4a6b8c2d10";
+const acl = (field: string) => ({ enabled: true, default_policy: "deny", tokens: { [field]: token, agent: token } });
+const SEEDS = seedsFrom(100, Number(process.env["STACK_SEEDS"] ?? 6));
+const version = consulOnPath();
+
+async function whenReady(api: Transport): Promise<Transport> {
+  const isReady = () =>
+    api.read<unknown[]>("health/service/consul").then(
+      ({ value }) => value.length > 0,
+      () => false,
+    );
+  await eventually("the server in the catalog", isReady, 60_000);
+  return api;
+}
+
+test("random stacks go over each other in Consul", { skip: version === null && "there is no consul" }, async (t) => {
+  const isOld = Number(/ v1\.(\d+)/.exec(version!)![1]) < 14;
+  const config = { acl: acl(isOld ? "master" : "initial_management"), disable_update_check: true };
+  const consul = await startAgentProcess(["consul"], {
+    config: { ...config, ...(!isOld && { ports: { grpc_tls: -1 } }) },
+    token,
+  });
+  t.after(() => consul.stop());
+  await assertProperties(await whenReady(new Transport({ address: consul.base, token })), SEEDS, isOld);
+});
+
+test("random stacks go over each other in fbef0ca0", async (t) => {
+  const command = [...runtimeCommand("node"), releasedTool("fbef0ca0")];
+  const old = await startAgentProcess(command, { config: { acl: acl("initial_management") }, token });
+  t.after(() => old.stop());
+  await assertProperties(await whenReady(new Transport({ address: old.base, token })), SEEDS);
+});
+
+test("random stacks go over each other in a Worker", async (t) => {
+  const worker = await LocalWorker.start({ bindings: { CONFIG: JSON.stringify({ acl: acl("initial_management") }) } });
+  t.after(() => worker.stop());
+  const fetch = (url: string, init: RequestInit) => worker.fetch(url.replace(/^.*?\/v1\//, "/v1/"), init);
+  await assertProperties(await whenReady(new Transport({ token, fetch })), SEEDS);
+});
+
+for (const runtime of RUNTIMES)
+  test(`the program applies a typed folder on ${runtime}`, async (t) => {
+    const agent = await startAgentProcess(toolCommand("node"));
+    t.after(() => agent.stop());
+    const machine = await Machine.create(t, "laptop", runtime);
+    machine.ports["http"] = agent.ports["http"]!;
+    mkdirSync(join(machine.dir, "infra"));
+    const config = '[{ Kind: "service-defaults", Name: "web", Protocol: "http" }]';
+    writeFileSync(
+      join(machine.dir, "infra/proconsul.config.ts"),
+      `export default (env: string) => ({ keys: { env }, config: ${config} });`,
+    );
+    for (const line of [
+      "apply infra -env live -yes",
+      "plan infra -env live -detailed-exitcode",
+      "validate infra -env live",
+    ]) {
+      const { code, out, err } = await machine.run(line.split(" "));
+      assert.deepEqual([code, err], [0, ""], out);
+    }
+    assert.equal((await machine.run(["kv", "get", "env"])).out, "live\n");
+  });
