@@ -11,7 +11,9 @@ import { type Present, readWhole, type Step } from "./kinds/kind.ts";
 import { type Kind, KINDS, type Named, RESERVED_PREFIX, type Secret } from "./types.ts";
 
 const FORMAT = 1;
-/** A page takes no further record from this size. Its entries may still grow, and it stays far below a value's limit. */
+/**
+ * A page takes no further record from this size. Its entries may still grow, and it stays far below a value's limit.
+ */
 const PAGE_BYTES = 96 * 1024;
 
 /** What a stack remembers of one record. */

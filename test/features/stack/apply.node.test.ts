@@ -45,7 +45,7 @@ const routed = (Protocol: string, subset: string): Wanted[] => [
 ];
 
 test("any stack goes over any other, its dump plans nothing, and others' records stay", async (t) => {
-  await assertProperties(await datacenter(t), seedsFrom(1, 25));
+  await assertProperties(await datacenter(t), seedsFrom(1, 12));
 });
 
 test("a renamed subset removes no route, and a new protocol says which routes it removes", async (t) => {

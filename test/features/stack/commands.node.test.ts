@@ -35,7 +35,7 @@ async function site(t: TestContext, files: Record<string, string>) {
   /** A word that begins with ./ is a path in the site's folder. */
   const type = async (line: string, code = 0): Promise<string> => {
     let output = "";
-    const print = (text: unknown): void => void (output += text);
+    const print = (text: string | Uint8Array): void => void (output += Buffer.from(text));
     state.writes = 0;
     const fetch = (url: string, init?: RequestInit) => {
       if (init?.method !== "GET" && !url.includes("/internal/")) state.writes += 1;

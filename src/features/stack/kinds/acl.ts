@@ -1,4 +1,5 @@
-// Policies, roles, auth methods and binding rules. They name each other by name, because IDs differ between datacenters.
+// Policies, roles, auth methods and binding rules. They name each other by name, because IDs differ between
+// datacenters.
 import { RESERVED_ID_PREFIX } from "../../../acl/builtin.ts";
 import { ClientError, segment, type Transport } from "../../../client/transport.ts";
 import { listIn, pruned, unindexed, without } from "../bodies.ts";
