@@ -58,8 +58,7 @@ export async function apply(
 
 /** Applies a stack without asking, as for a test. @throws FolderError, or Error with the plan's stops */
 export async function applyStack(api: Transport, stack: Stack, startAgent: StartAgent): Promise<void> {
-  const clock = { now: () => performance.now(), sleep: systemClock.sleep };
-  const applier = { api, startAgent, clock, lockWaitMs: 60_000, tick: async () => {} };
+  const applier = { api, startAgent, clock: systemClock, lockWaitMs: 60_000, tick: async () => {} };
   const waivers = { overwrite: false, deleteAll: false };
   const accept = ({ plan }: Planned): void => {
     if (plan.stops.length > 0) throw new Error(plan.stops.join("\n"));
