@@ -5,6 +5,7 @@ import { type AgentOptions, features } from "./features/all.ts";
 import { type RunningAgent, startAgent } from "./http/running-agent.ts";
 
 export type { AgentOptions } from "./features/all.ts";
+export type { StackConfig } from "./features/stack/config-types.ts";
 export type { AgentConfig } from "./config/config-types.ts";
 export type * from "./platform.ts";
 export { OperationalError } from "./types/error.ts";

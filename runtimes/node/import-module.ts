@@ -1,10 +1,13 @@
 // Runs a user's module, which may be TypeScript.
-import { stat } from "node:fs/promises";
-import { resolve } from "node:path";
-import { pathToFileURL } from "node:url";
+import { builtin } from "./builtin.ts";
 
 /** Returns the module's exports. @throws Error from the module, or one that says why this runtime cannot load it. */
 export async function importModule(path: string): Promise<Record<string, unknown>> {
+  const [{ stat }, { resolve }, { pathToFileURL }] = await Promise.all([
+    builtin("fs/promises"),
+    builtin("path"),
+    builtin("url"),
+  ]);
   const { mtimeMs, size } = await stat(path);
   // A runtime loads an address only once, but the file may change while a process runs. Bun heeds a query only in a
   // path.

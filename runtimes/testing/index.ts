@@ -1,108 +1,27 @@
-// `proconsul/testing`: a real agent for an application's tests. It holds its data in memory and opens no port. It uses
-// only web APIs, so it runs on Node, Bun, Deno and in workerd.
-import { buildConfig } from "../../src/config/agent-config.ts";
-import { parseAgentFlags } from "../../src/config/agent-flags.ts";
-import { MemoryBlobs } from "../../src/host/memory-store.ts";
-import { createAgent, type RunningAgent } from "../../src/index.ts";
-import type { Peers } from "../../src/platform.ts";
+// `proconsul/testing`: a real agent for an application's tests. It holds its data in memory and opens no port. Except
+// to read a folder, it uses only web APIs, so it runs on Node, Bun, Deno and in workerd.
 import { OperationalError } from "../../src/types/error.ts";
-import { assert } from "../../src/util/assert.ts";
-import { uuid } from "../../src/util/bytes.ts";
-import { BrowserPlatform } from "../browser/platform.ts";
-import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
-import { type SettledOptions, Settler } from "./settled.ts";
+import { type EmptyAgentOptions, startEmptyAgent, type TestAgent } from "./empty-agent.ts";
 
+export type { TestAgent } from "./empty-agent.ts";
 export type { SettledOptions } from "./settled.ts";
 
-/** An agent for tests. */
-export interface TestAgent extends InProcessAgent {
-  /**
-   * Waits until new checks have run once, the catalog has all registrations, and every replica that reads from this
-   * agent has the changes made so far.
-   * @throws TimeoutError that says what is unfinished
-   */
-  settled(options?: SettledOptions): Promise<void>;
-}
-
 /** Options for `startTestAgent`. */
-export interface TestAgentOptions {
-  /** The keys of a configuration file, such as `{ datacenter: "eu", acl: { enabled: true } }`. */
-  config?: Readonly<Record<string, unknown>>;
-  /** Sends the agent's own requests, such as HTTP checks. Defaults to the global `fetch`. */
-  fetch?: (request: Request) => Response | Promise<Response>;
-}
-
-const DEFAULTS = { node_name: "test", log_level: "error", disable_coordinates: true, ports: { serf_wan: -1 } };
-
-/** The platform of a page, except that it calls no other agent. */
-class LonePlatform extends BrowserPlatform {
-  override readonly peers: Peers = {
-    call: (address) => Promise.reject(new OperationalError("unreachable", `${address}: a test agent has no peers`)),
-  };
-  /** Cleared at the end, so that no late timer keeps the program alive. */
-  isRunning = true;
-
-  override wakeAt(at: number | null): void {
-    super.wakeAt(this.isRunning ? at : null);
-  }
+export interface TestAgentOptions extends EmptyAgentOptions {
+  /** A folder of settings to start with, as `proconsul apply` takes it. It needs a file system. */
+  folder?: string | URL;
+  /** The folder's environment, as in `-env`. */
+  env?: string;
 }
 
 /**
- * Starts a datacenter of one server, with no data. It is ready for any request when the promise resolves.
- * @throws OperationalError that names the setting, if `config` is invalid
+ * Starts a datacenter of one server, with no data but the folder's. It is ready for any request when the promise
+ * resolves.
+ * @throws OperationalError that names the setting if `config` is invalid, or lists all problems of `folder`
  */
-export async function startTestAgent(options: TestAgentOptions = {}): Promise<TestAgent> {
-  const flags = parseAgentFlags(["-dev"]);
-  assert(!("error" in flags), "-dev is a flag");
-  const own = { ...DEFAULTS, node_id: uuid(crypto.getRandomValues(new Uint8Array(16))) };
-  const result = buildConfig({
-    sources: [
-      { name: "the test agent", format: "json", text: JSON.stringify(own) },
-      { name: "config", format: "json", text: JSON.stringify(options.config ?? {}) },
-    ],
-    flags,
-    hostname: own.node_name,
-    interfaces: null,
-  });
-  if ("errors" in result) throw new OperationalError("invalid-request", result.errors.join("; "));
-  const { config } = result;
-  if (!config.server) throw new OperationalError("unsupported", "server: a test agent is always a server");
-
-  let running: RunningAgent | undefined;
-  let agent: InProcessAgent | undefined;
-  let settler: Settler | undefined;
-  const platform = new LonePlatform({
-    blobs: new MemoryBlobs(),
-    peerUrl: () => "",
-    logLevel: config.logLevel,
-    wake: () => running?.wake(),
-  });
-  const { fetch: send } = options;
-  if (send !== undefined) platform.fetch = async (request) => send(request);
-  const stop = async (): Promise<void> => {
-    if (settler !== undefined) settler.isClosed = true;
-    try {
-      await running?.stop();
-    } finally {
-      platform.isRunning = false;
-      platform.wakeAt(null);
-    }
-  };
-  let hasStopped = false;
-  const stopped = (): void => {
-    hasStopped = true;
-    agent?.close().catch(() => {});
-  };
-  try {
-    running = await createAgent({ config, platform, stopped });
-    // Run any timer that fired while the agent was starting.
-    running.wake();
-    await untilLeading(running, () => hasStopped);
-  } catch (error) {
-    await stop();
-    throw error;
-  }
-  const made = (settler = new Settler(running.agent.local));
-  agent = inProcess(running, stop, (init) => made.note(init));
-  return { ...agent, settled: (given) => made.settled(given) };
+export async function startTestAgent({ folder, env = "", ...options }: TestAgentOptions = {}): Promise<TestAgent> {
+  if (folder !== undefined) return (await import("./from-folder.ts")).startFromFolder(folder, env, options);
+  if (env !== "")
+    throw new OperationalError("invalid-request", "env: it names an environment of `folder`, so set that too");
+  return startEmptyAgent(options);
 }

@@ -125,6 +125,11 @@ test("settled() names a check that does not end, and rejects once the agent is c
   await assert.rejects(agent.settled(), /the agent is closed/);
 });
 
+test("the test agent says why it cannot read a folder", async () => {
+  const isWorker = globalThis.navigator?.userAgent === "Cloudflare-Workers";
+  await assert.rejects(startTestAgent({ folder: "no-such-folder" }), isWorker ? /no file system/ : /no such folder/);
+});
+
 test("the test agent's error for an invalid setting names the setting", async () => {
   await assert.rejects(startTestAgent({ config: { datacentre: "eu" } }), /datacentre/);
   await assert.rejects(startTestAgent({ config: { server: false } }), /always a server/);

@@ -17,6 +17,7 @@ export const texts: (string | undefined)[] = [operation.KV?.Verb, query.Template
 export const strictProgram = (dist: string): string => `
 import type * as app from "${dist}/client.js";
 import type { Client, ConfigEntryDefinition } from "${dist}/client/admin.js";
+import type { StackConfig } from "${dist}/index.js";
 declare const consul: Client, anyEntry: ConfigEntryDefinition;
 void consul.config.set(anyEntry);
 export const entries: app.ConfigEntryDefinition[] = [
@@ -42,6 +43,11 @@ export const roles: app.RoleDefinition[] = [
   { Name: "a", Policies: [{ Name: "a" }] },
   // @ts-expect-error
   { Name: "a", Policies: [{ ID: "a" }] },
+];
+export const stacks: StackConfig[] = [
+  { keys: { a: "1", b: { from_env: "B" } }, config: entries, roles, queries: [query] },
+  // @ts-expect-error
+  { config: [{ Kind: "service-spliter", Name: "api" }] },
 ];
 export const verbs: [app.TxnKVVerb, app.TxnCatalogVerb] = ["check-index", "delete-cas"];
 // @ts-expect-error

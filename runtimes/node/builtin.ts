@@ -1,0 +1,17 @@
+// Loads Node's modules so that no bundler sees them. Code that uses this can be in a Worker's bundle, if it never runs.
+import type * as fs from "node:fs/promises";
+import type * as path from "node:path";
+import type * as url from "node:url";
+
+interface Builtins {
+  "fs/promises": typeof fs;
+  path: typeof path;
+  url: typeof url;
+}
+
+/** The module `node:NAME`. It rejects where there is none. */
+export async function builtin<Name extends keyof Builtins>(name: Name): Promise<Builtins[Name]> {
+  const specifier = `node:${name}`;
+  // Bun 1.2.0 has no getBuiltinModule.
+  return (globalThis.process?.getBuiltinModule?.(specifier) ?? (await import(specifier))) as Builtins[Name];
+}
