@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import { unstable_readConfig as readConfig } from "wrangler";
 import { nodeCliIo } from "../../runtimes/node/cli-io.ts";
 import { ownPackage } from "../../runtimes/node/own-package.ts";
+import { startTestAgent } from "../../runtimes/testing/index.ts";
 import type { PackageSource } from "../../src/cli/io.ts";
 import "../support/environment.ts";
 import { temporaryDir } from "../support/eventually.ts";
@@ -49,6 +50,39 @@ test("`new worker` names the Worker after its folder, which may be a fresh repos
   assert.match(read("My Edge_DC!/wrangler.jsonc"), /"name": "my-edge-dc"/);
   assert.equal(JSON.parse(read("My Edge_DC!/package.json")).name, "my-edge-dc-worker");
   assert.equal(dependencyOf("My Edge_DC!"), URL_OF_GIT);
+});
+
+test("`new worker` writes settings that its own scripts plan and apply", async () => {
+  await newWorker([at("settings")]);
+  const { scripts } = JSON.parse(read("settings/package.json"));
+  for (const [flags, value] of [
+    [[], "false"],
+    [["-env", "staging"], "true"],
+  ]) {
+    await using agent = await startTestAgent();
+    for (const script of ["plan", "apply"]) {
+      assert.ok(read("settings/README.md").includes(`npm run ${script}`));
+      const [, command, dir] = scripts[script].split(" ");
+      const args = [command, at("settings", dir), ...flags, ...(script === "apply" ? ["-yes"] : [])];
+      let said = "";
+      const say = (text: unknown): void => void (said += String(text));
+      assert.equal(await runCli({ ...io, args, fetch: agent.fetch, stdout: say, stderr: say }), 0, said);
+      assert.match(said, /flags\/new-checkout/);
+    }
+    assert.equal(await (await agent.fetch("/v1/kv/flags/new-checkout?raw")).text(), value);
+  }
+});
+
+test("the manual's staging environment is a Worker of its own, with the datacenter's object", async () => {
+  await newWorker([at("two")]);
+  const page = readFileSync(join(import.meta.dirname, "../../docs/plan-apply.md"), "utf8");
+  const added = /```jsonc\n([^]*?)```/.exec(page)![1];
+  write({ "two/wrangler.jsonc": read("two/wrangler.jsonc").replace("{\n", `{\n${added}`) });
+  const config = at("two/wrangler.jsonc");
+  const [production, staging] = [readConfig({ config }), readConfig({ config, env: "staging" })];
+  assert.deepEqual([production.name, staging.name], ["two", "two-staging"]);
+  const objectsOf = ({ durable_objects, migrations }): unknown => structuredClone([durable_objects, migrations]);
+  assert.deepEqual(objectsOf(staging), objectsOf(production));
 });
 
 test("`new worker -package` accepts a URL, or an archive that it copies", async () => {

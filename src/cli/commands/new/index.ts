@@ -12,7 +12,8 @@ const newWorker: Command = {
   synopsis: "Writes a Cloudflare Worker project that is a datacenter",
   operands: "[options] DIR",
   help: `Writes a project with a test into DIR, which must be new or empty. Run it with
-"wrangler dev", and deploy it with "wrangler deploy".
+"wrangler dev", and deploy it with "wrangler deploy". Its settings are in
+DIR/infra, for "proconsul apply".
 
 The project depends on the package that runs this command: on the same commit
 if that came from git or is a clone, and otherwise on a copy in DIR/vendor.

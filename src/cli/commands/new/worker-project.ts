@@ -32,6 +32,8 @@ export function workerProject(project: WorkerProject): Map<string, string | Uint
     ["wrangler.jsonc", wranglerJson(project, objects)],
     ["src/index.ts", `export { default, ${classes} } from "proconsul/cloudflare";\n`],
     ["test/datacenter.test.js", TEST],
+    ["infra/keys/flags/new-checkout", "false\n"],
+    ["infra/env/staging/keys/flags/new-checkout", "true\n"],
     ["README.md", readme(name)],
     [".gitignore", "node_modules/\n.wrangler/\n.dev.vars*\n.env*\n"],
   ]);
@@ -45,7 +47,13 @@ function packageJson(name: string, proconsul: string): string {
     name: `${name}-worker`,
     private: true,
     type: "module",
-    scripts: { dev: "wrangler dev", deploy: "wrangler deploy", test: "node --test" },
+    scripts: {
+      dev: "wrangler dev",
+      deploy: "wrangler deploy",
+      test: "node --test",
+      plan: "proconsul plan infra",
+      apply: "proconsul apply infra",
+    },
     dependencies: { proconsul },
     devDependencies: { wrangler: "^4.164.0" },
     // npm and Bun each have a list of the install scripts that may run. Bun needs ours for a package from git.
@@ -135,6 +143,19 @@ npx wrangler secret put PROCONSUL_TOKEN      # a long random text: openssl rand 
 \`\`\`
 
 The API answers 403 until the secret is set. Clients send it as their Consul token.
+
+## Settings
+
+\`infra/\` holds the datacenter's settings. Each file in \`infra/keys/\` is a key.
+
+\`\`\`sh
+export CONSUL_HTTP_ADDR=localhost:8787      # or the deployed address, with the secret in CONSUL_HTTP_TOKEN
+npm run plan                                # shows what would change
+npm run apply
+npm run apply -- -env staging               # with the files in infra/env/staging/ on top
+\`\`\`
+
+Routes, policies and outside services go there too: see \`docs/plan-apply.md\` in Proconsul's package.
 
 ## Upgrade
 
