@@ -1,4 +1,4 @@
-// The type of proconsul.config.ts. It has only types, so that file needs no installed package to run.
+// The type of a stack's config module. These are only types, so that module needs no installed package to run.
 import type {
   AuthMethodDefinition,
   BindingRuleDefinition,
@@ -52,7 +52,7 @@ interface UrlDefinition {
 type CatalogDefinition = Pick<CatalogRegistration, "Node"> &
   Partial<Omit<CatalogRegistration, "Node" | "ID" | "Datacenter" | "SkipNodeUpdate">>;
 
-/** The default export of proconsul.config.ts. It may also be a function of the environment's name that returns this. */
+/** The default export of a stack's config module, or the result of that export for an environment's name. */
 export interface StackConfig {
   /** The stack's name. The default is that of the folder. */
   name?: string;

@@ -54,4 +54,9 @@ test("a module in TypeScript runs without the package, and is read again after a
       (await read()).problems.map(({ line, message }) => [line, message]),
       [[2, "no luck"]],
     );
+    writeFileSync(path, "\n\nexport default { a:: 1 };\n");
+    assert.deepEqual(
+      (await read()).problems.map(({ line }) => line),
+      [3],
+    );
   }));

@@ -1,4 +1,4 @@
-// proconsul.config.ts: the same records as typed data, from a program.
+// The config module: the same records as typed data, from a program.
 import { list, object, raw, string } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { readEntry } from "./config-entries.ts";
@@ -48,10 +48,17 @@ export async function readModule(files: FolderFiles, path: string, env: string, 
     if (isData(data)) return { ...readData(layer, spot), takesEnv };
     spot.expected("a default export that is an object, or a function that returns one");
   } catch (error) {
-    const line = /proconsul\.config\.m?[jt]s[^:\s]*:(\d+)/.exec((error as Error | null)?.stack ?? "")?.[1];
-    layer.problems.add({ path, line: Number(line ?? 0) }, messageOf(error));
+    layer.problems.add({ path, line: lineOf(error) }, messageOf(error));
   }
   return { takesEnv: true };
+}
+
+/** The module's line in an error, or 0. Bun gives a syntax error a position, and no stack. */
+function lineOf(error: unknown): number {
+  const { stack, position } = (error ?? {}) as { stack?: string; position?: { file?: string; line?: number } };
+  return Number(
+    /proconsul\.config\.m?[jt]s[^:\s]*:(\d+)/.exec(`${position?.file}:${position?.line} ${stack}`)?.[1] ?? 0,
+  );
 }
 
 function readData(layer: Layer, spot: Spot): Omit<ModuleSettings, "takesEnv"> {
