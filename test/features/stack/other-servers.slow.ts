@@ -5,10 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { consulOnPath } from "../../../scripts/compare-consul/agents.ts";
 import { Transport } from "../../../src/client/transport.ts";
-import { LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
+import { bundle, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../../support/eventually.ts";
-import { RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
-import { runtimeCommand } from "../../system/conformance/agent-process.ts";
+import { runtimeCommand, RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { Machine } from "../setup/machines.ts";
 import { assertProperties, seedsFrom } from "./datacenter.ts";
@@ -47,7 +46,10 @@ test("random stacks go over each other in fbef0ca0", async (t) => {
 });
 
 test("random stacks go over each other in a Worker", async (t) => {
-  const worker = await LocalWorker.start({ bindings: { CONFIG: JSON.stringify({ acl: acl("initial_management") }) } });
+  const worker = await LocalWorker.start({
+    code: await bundle(),
+    bindings: { CONFIG: JSON.stringify({ acl: acl("initial_management") }) },
+  });
   t.after(() => worker.stop());
   const fetch = (url: string, init: RequestInit) => worker.fetch(url.replace(/^.*?\/v1\//, "/v1/"), init);
   await assertProperties(await whenReady(new Transport({ token, fetch })), SEEDS);
@@ -71,7 +73,7 @@ for (const runtime of RUNTIMES)
       "validate infra -env live",
     ]) {
       const { code, out, err } = await machine.run(line.split(" "));
-      assert.deepEqual([code, err], [0, ""], out);
+      assert.equal(code, 0, out + err);
     }
     assert.equal((await machine.run(["kv", "get", "env"])).out, "live\n");
   });

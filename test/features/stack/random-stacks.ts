@@ -1,10 +1,12 @@
 // Seeded random stacks that a server accepts. They draw on few names, so any two of them overlap and conflict.
+import { generateKeyPairSync } from "node:crypto";
 import { bindingRuleName, type Body, type Kind, type Wanted } from "../../../src/features/stack/types.ts";
 import { Random } from "../../../src/util/random.ts";
 
 const KEYS = ["a", "a/b", "a/", "A/b", "flags/ü 1", "flags/x.json", "q?#%", "con"];
 const VALUES = ["", "x", "x\n", "a\r\nb", '{"percent": 10}', "\uFEFFa", "\0\u0001"];
 const RULES = ['key_prefix "a/" { policy = "read" }\n', 'service "web" { policy = "write" }', ""];
+const PUBLIC_KEY = generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({ type: "spki", format: "pem" });
 /** An earlier one may send requests to a later one. */
 const SERVICES = ["web", "api", "db"];
 
@@ -106,7 +108,7 @@ export function randomRecords(seed: number, isOld = false): Wanted[] {
       ServiceIdentities: some([{ ServiceName: "web" }]),
     });
   for (const AuthMethod of isOld ? [] : some(["m1", "m2"])) {
-    const Config = { JWKSURL: "https://127.0.0.1:1/keys", ClaimMappings: { sub: "sub" } };
+    const Config = { JWTValidationPubKeys: [PUBLIC_KEY], ClaimMappings: { sub: "sub" } };
     add("auth-method", AuthMethod, { Type: "jwt", MaxTokenTTL: pick(["1h", "90m"]), Config });
     for (const BindName of some(["r1", "r2"])) {
       const rule = {
