@@ -31,7 +31,7 @@ export const isData = (value: unknown): value is Data => isObject(value) && !(va
 export const hasOnly = (data: Data, key: string): boolean => Object.hasOwn(data, key) && Object.keys(data).length === 1;
 
 /** What a value is, for a message. It never shows the value, which may be a secret. */
-export function sortOf(value: unknown): string {
+function sortOf(value: unknown): string {
   if (value === null || value === undefined) return "nothing";
   if (value instanceof FromEnv) return "from_env, which gives a string";
   if (typeof value === "object") return Array.isArray(value) ? "a list" : "an object";

@@ -35,7 +35,7 @@ export interface FoundFile {
 }
 
 /** The path of a folder's entry. */
-export const below = (dir: string, name: string): string => (/[/\\]$/.test(dir) ? dir + name : `${dir}/${name}`);
+const below = (dir: string, name: string): string => (/[/\\]$/.test(dir) ? dir + name : `${dir}/${name}`);
 
 async function inBatches<T, R>(items: readonly T[], each: (item: T) => Promise<R | null>): Promise<R[]> {
   const results: R[] = [];
