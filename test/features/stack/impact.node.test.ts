@@ -147,6 +147,8 @@ describe("a plan's impact on routes", () => {
       [],
     ]);
     const url = { Name: "api", URL: "http://127.0.0.1:1", Meta: { v: "v2" } };
+    assert.deepEqual(await notesOf(change("url", "v2", url, null)), [[]], "another instance with the same ID");
+    await live.put("catalog/register", { ...v2, Service: { ...v2.Service, Meta: { ...url.Meta, url: url.URL } } });
     assert.deepEqual(await notesOf(change("url", "v2", url, null)), [[allFail]]);
     assert.deepEqual(await notesOf(change("url", "v2", url, null), change("url", "other", null, url)), [[], []]);
   });
@@ -260,6 +262,13 @@ describe("a plan's impact on tokens", () => {
     assert.match(
       await stopsOf(policy("ci", deployer, 'acl = "write"')),
       /would lose key_prefix "proconsul\/stacks\/" write through/,
+    );
+    const sessions = `${deployer}\nsession_prefix "" { policy = "write" }`;
+    assert.match(await stopsOf(policy("ci", sessions, deployer)), /would lose session write through/);
+    const locked = `${deployer}\nkey "proconsul/stacks/lock" { policy = "read" }`;
+    assert.match(
+      await stopsOf(policy("ci", deployer, locked)),
+      /would lose key_prefix "proconsul\/stacks\/lock" write/,
     );
     assert.equal(await stopsOf(policy("ci", deployer, `${deployer}\n${reports("read")}`)), "");
     assert.deepEqual((await impactOf(t, live, [policy("ci", deployer, null)])).plan.stops, []);

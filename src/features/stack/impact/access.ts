@@ -16,6 +16,8 @@ export interface Access {
   readonly before: Records;
   readonly after: Records;
   readonly place: Place;
+  /** The node of the agent that is asked, or "" if the token may not know it. */
+  readonly node: string;
 }
 
 const byName = (links: readonly AclLink[] | null | undefined): AclLink[] =>
@@ -74,14 +76,18 @@ export async function readAccess(
   });
   const tokens = listed.map((token) => ({ ...token, ...grantsOf(token), Roles: byName(token.Roles) }));
   const yours = tokens.find(({ AccessorID }) => AccessorID === self?.AccessorID);
-  return { tokens, yours, before: before!, after: after!, place: await placeOf(live, datacenter, response.headers) };
+  return { tokens, yours, before: before!, after: after!, ...(await placeOf(live, datacenter, response.headers)) };
 }
 
-async function placeOf(live: Transport, datacenter: string, headers: Headers): Promise<Place> {
-  type Self = { DebugConfig?: { ACLDefaultPolicy?: string; ACLEnableKeyListPolicy?: boolean } };
-  const settings = (await live.read<Self>("agent/self").catch(nullIfFailed))?.value.DebugConfig;
+async function placeOf(live: Transport, datacenter: string, headers: Headers): Promise<Pick<Access, "place" | "node">> {
+  type Self = {
+    Config?: { NodeName: string };
+    DebugConfig?: { ACLDefaultPolicy?: string; ACLEnableKeyListPolicy?: boolean };
+  };
+  const { Config, DebugConfig: settings } = (await live.read<Self>("agent/self").catch(nullIfFailed))?.value ?? {};
   const policy = headers.get("X-Consul-Default-Acl-Policy") ?? settings?.ACLDefaultPolicy;
   // If the setting is hidden, a change of `list` is shown although it may have no effect.
   const enableKeyListPolicy = settings === undefined || settings.ACLEnableKeyListPolicy === true;
-  return { datacenter, defaultPolicy: policy === "allow" ? "allow" : "deny", enableKeyListPolicy };
+  const defaultPolicy = policy === "allow" ? "allow" : "deny";
+  return { place: { datacenter, defaultPolicy, enableKeyListPolicy }, node: Config?.NodeName ?? "" };
 }

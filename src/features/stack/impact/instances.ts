@@ -70,7 +70,10 @@ export async function copyInstances(
   const hidden = new Set(seen.hidden);
   await forEach(seen.instances, async ({ Node, Service, Checks }) => {
     const ids = [`node ${Node.Node}`, `service ${Node.Node}/${Service.ID}`, `url ${Service.ID}`];
-    const [node, service, url] = ids.map((id) => changed.get(fold(id)));
+    const [node, service, namesake] = ids.map((id) => changed.get(fold(id)));
+    // Other agents may have an instance with the same ID.
+    const url =
+      namesake?.before && namesake.before["URL"] === (Service["Meta"] as Body | null)?.["url"] ? namesake : undefined;
     if ([node, service, url].some((change) => change?.action === "delete")) return;
     const checks = (Checks ?? []).filter(({ CheckID }) =>
       [node, service].every((change) => keepsStatus(change, CheckID)),

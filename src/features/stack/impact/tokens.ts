@@ -118,7 +118,7 @@ function addNotes(
 }
 
 /** The rights that `apply` needs for itself, and that the token has only before the plan. */
-function lostRights(token: AclToken, proposal: Proposal, { place }: Access, stack: string): string[] {
+function lostRights(token: AclToken, proposal: Proposal, { place, node }: Access, stack: string): string[] {
   const rulesOf = (grants: Grants, records: Records): RuleSet =>
     new RuleSet(
       ruleSources(linksOf(grants, records), place.datacenter).map(({ rules }) => parsePolicy(rules)),
@@ -126,11 +126,14 @@ function lostRights(token: AclToken, proposal: Proposal, { place }: Access, stac
     );
   const grants = proposal.grantsAfter(token);
   const [old, next] = [rulesOf(token, proposal.before), grants && rulesOf(grants, proposal.after)];
-  const loses = (resource: "acl" | "key", name: string): boolean =>
+  const loses = (resource: "acl" | "key" | "session", name: string): boolean =>
     old.allows(resource, name, "write") && next?.allows(resource, name, "write") !== true;
-  const prefix = ["", stack, `${stack}/`].map((end) => RESERVED_PREFIX + end).find((name) => loses("key", name));
+  // The lock, and the stack's own list, may have rules of their own.
+  const keys = ["", "lock", `${encodeURIComponent(stack).replaceAll(".", "%2E")}/`].map((end) => RESERVED_PREFIX + end);
+  const prefix = keys.find((name) => loses("key", name));
   return [
     ...(loses("acl", "") ? ["acl write"] : []),
     ...(prefix === undefined ? [] : [`key_prefix "${prefix}" write`]),
+    ...(loses("session", node) ? ["session write"] : []),
   ];
 }
