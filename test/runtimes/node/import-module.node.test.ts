@@ -1,18 +1,19 @@
 // What a user is told when Node cannot load a module in TypeScript.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { stripTypeScriptTypes } from "node:module";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { buildSync } from "esbuild";
 
 test("a Node without TypeScript, and a CommonJS package, get advice", (t) => {
   const dir = mkdtempSync(join(tmpdir(), "module-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
-  const source = readFileSync(new URL("../../../runtimes/node/import-module.ts", import.meta.url), "utf8");
-  const call = 'await importModule("a.ts").catch((error) => console.log(error.message));';
-  writeFileSync(join(dir, "main.mjs"), `${stripTypeScriptTypes(source)}\n${call}`);
+  const contents = `import { importModule } from "../../../runtimes/node/import-module.ts";
+    await importModule("a.ts").catch((error) => console.log(error.message));`;
+  const stdin = { contents, resolveDir: import.meta.dirname };
+  buildSync({ stdin, bundle: true, platform: "node", format: "esm", outfile: join(dir, "main.mjs") });
   writeFileSync(join(dir, "a.ts"), "export default 1 as number;");
   const run = (type: string, ...flags: string[]) => {
     writeFileSync(join(dir, "package.json"), JSON.stringify({ type }));
