@@ -14,7 +14,7 @@ import { rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { lackedRights } from "./rights.ts";
 import { KIND_APIS, readState, type Tick } from "./state.ts";
 import { idOf, type Stack } from "./types.ts";
-import { batchesOf, type Write, Writer } from "./writer.ts";
+import { batchesOf, type Write, StepWriter } from "./writer.ts";
 
 /** A secondary datacenter shows a write only when it has copied it from the primary. */
 const VERIFY_PAUSES_MS = [200, 1000, 4000];
@@ -82,7 +82,7 @@ async function requireRights(api: Transport, { plan }: Planned): Promise<void> {
 
 async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): Promise<void> {
   const { plan, survey, steps, courses, entries } = planned;
-  const writer = new Writer(api, survey.live, [lock.guard]);
+  const writer = new StepWriter(api, survey.live, [lock.guard]);
   let [done, what] = [0, "the stack's ledger"];
   const record = async (ledger: Ledger, all: Entries): Promise<void> => {
     what = "the stack's ledger";

@@ -5,7 +5,7 @@ import { CHECKED_KINDS, partsOf, readEntry } from "./kinds/config-entries.ts";
 import type { Step } from "./kinds/kind.ts";
 import type { State, Tick } from "./state.ts";
 import { type Body, idOf, KINDS } from "./types.ts";
-import { Conflict, Writer } from "./writer.ts";
+import { Conflict, StepWriter } from "./writer.ts";
 
 /** These may be removed for a moment, in this order. Intentions never are, because that would change who may call. */
 const REMOVABLE = ["ingress-gateway", "service-router", "service-splitter", "service-resolver"];
@@ -43,13 +43,13 @@ class Search {
   readonly done: Done[] = [];
   readonly reasons = new Map<Step, string>();
   readonly #api: Transport;
-  readonly #writer: Writer;
+  readonly #writer: StepWriter;
   readonly #total: number;
   readonly #tick: Tick;
 
   constructor(api: Transport, state: State, total: number, tick: Tick) {
     this.#api = api;
-    this.#writer = new Writer(api, state);
+    this.#writer = new StepWriter(api, state);
     this.#total = total;
     this.#tick = tick;
   }

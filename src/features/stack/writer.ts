@@ -41,7 +41,7 @@ export function batchesOf(writes: readonly Write[]): Write[][] {
 }
 
 /** Writes to one datacenter, whose records were `state`. Its methods throw Conflict or ClientError. */
-export class Writer {
+export class StepWriter {
   readonly #api: Transport;
   readonly #state: State;
   readonly #guards: readonly Body[];
