@@ -2,7 +2,8 @@
 
 /** What the released types allowed: any kind, field and verb, and reading them back. */
 export const looseProgram = (dist: string): string => `
-import type { Client, ConfigArea, ConfigEntry, QueryDefinition, TxnOperation } from "${dist}/client/admin.js";
+import type { ConfigEntry, TxnOperation } from "${dist}/client.js";
+import type { Client, ConfigArea, QueryDefinition } from "${dist}/client/admin.js";
 declare const consul: Client, word: string, read: ConfigEntry, query: QueryDefinition, operation: TxnOperation;
 void consul.config.set({ Kind: "a-later-kind", Name: "a", Anything: 1 });
 void consul.config.set({ Kind: word });
