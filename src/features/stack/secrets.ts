@@ -7,7 +7,7 @@ import type { Body, Secret, StackRecord } from "./types.ts";
 export type Variables = Readonly<Record<string, string | undefined>>;
 
 /** What stands in the place of a secret. */
-export const MASK = "(secret)";
+const MASK = "(secret)";
 
 /** A copy of `value` with something else at `path`. It is unchanged if the path leads nowhere. */
 function replaced(value: unknown, [step, ...rest]: Secret["path"], by: unknown): unknown {

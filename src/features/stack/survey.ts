@@ -23,8 +23,7 @@ export interface Survey extends Identity {
   readonly live: State;
 }
 
-/** @throws ClientError */
-export async function identityOf(api: Transport): Promise<Identity> {
+async function identityOf(api: Transport): Promise<Identity> {
   const servers = (await api.read<{ ID: string; Datacenter: string }[] | null>("catalog/service/consul")).value ?? [];
   const datacenter =
     api.identity({}).datacenter ||

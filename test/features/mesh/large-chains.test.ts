@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileChain, compileChainInSteps } from "../../../src/features/mesh/config-entry/chain-compiler.ts";
-import { chainRows, leadingTo, visitReach } from "../../../src/features/mesh/config-entry/chain-reach.ts";
+import { chainRows, leadingTo, servicesIn, visitReach } from "../../../src/features/mesh/config-entry/chain-reach.ts";
 import type { EntryView } from "../../../src/features/mesh/config-entry/chain-rules.ts";
 import { discoveryChain } from "../../../src/features/mesh/endpoints/chains-and-exports.ts";
 import { newRequest, READ_STALE } from "../../../src/rpc/request.ts";
@@ -101,10 +101,11 @@ test("a chain reads only entries within its reach, and each of their services le
       ].filter(() => random.next() % 2 === 0);
     });
     const [view, reach] = [viewOf(entries), new Set<string>()];
+    const naming = (service: string) => entries.filter((each) => servicesIn(each).includes(service));
     visitReach(view, "big", (kind, name) => reach.add(`${kind}/${name}`).size > 0);
     compileChain(REQUEST, (kind, name) => {
       assert.ok(reach.has(`${kind}/${name}`), `${kind}/${name} in round ${round}`);
-      assert.ok(name === "global" || leadingTo(name, entries)?.has("big") !== false, `${name} in round ${round}`);
+      assert.ok(name === "global" || leadingTo(name, naming).has("big"), `${name} in round ${round}`);
       return view(kind, name);
     });
   }

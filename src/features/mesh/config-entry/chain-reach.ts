@@ -7,8 +7,6 @@ import { textSize } from "./text-size.ts";
 
 /** An entry of this size doubles the cost of each part of a chain, since any part may repeat it. */
 const COSTLY_CHARS = 4096;
-/** After this many rounds, checking every chain is cheaper than finding the right ones. */
-const ROUNDS_MAX = 8;
 
 /** Looks up an entry. */
 export type EntryView = (kind: string, name: string) => ConfigEntryInput | null;
@@ -26,8 +24,6 @@ export interface ChainReference {
 interface Outline {
   /** The services that it names, with its own. */
   readonly names: readonly string[];
-  /** The same in lower case. */
-  readonly folded: ReadonlySet<string>;
   /** How many routes, splits or failover targets it has. */
   readonly branches: number;
 }
@@ -49,7 +45,7 @@ function outlineOf(entry: ConfigEntryInput): Outline {
     if (typeof each?.Service === "string") names.add(each.Service);
     branches += each?.Datacenters?.length || 1;
   }
-  outlines.set(entry, (outline = { names: [...names], folded: new Set([...names].map(fold)), branches }));
+  outlines.set(entry, (outline = { names: [...names], branches }));
   return outline;
 }
 
@@ -125,28 +121,16 @@ export function chainRows(view: EntryView, service: string, askedChars: number, 
 }
 
 /**
- * The services whose chains may lead to a service, in lower case. Null if the ways there are too long to follow.
- * @param entries all routers, splitters and resolvers.
+ * The services whose chains may lead to a service, in lower case.
+ * @param naming the routers, splitters and resolvers that name a service.
  */
-export function leadingTo(service: string, entries: readonly ConfigEntryInput[]): Set<string> | null {
+export function leadingTo(service: string, naming: (service: string) => readonly ConfigEntryInput[]): Set<string> {
   // Requests pass through the splitters and resolvers of other services, but not through their routers.
   const [roots, passed] = [new Set([fold(service)]), new Set([fold(service)])];
-  for (let [round, latest] = [0, new Set(passed)]; latest.size > 0; round += 1) {
-    if (round === ROUNDS_MAX) return null;
-    const next = new Set<string>();
-    for (const entry of entries) {
-      if (!overlap(outlineOf(entry).folded, latest)) continue;
-      const name = fold(entry.Name);
-      roots.add(name);
-      if (entry.Kind !== "service-router" && !passed.has(name)) next.add(name);
+  for (const name of passed)
+    for (const { Kind, Name } of naming(name)) {
+      roots.add(fold(Name));
+      if (Kind !== "service-router") passed.add(fold(Name));
     }
-    for (const name of (latest = next)) passed.add(name);
-  }
   return roots;
-}
-
-function overlap(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
-  if (a.size > b.size) return overlap(b, a);
-  for (const name of a) if (b.has(name)) return true;
-  return false;
 }

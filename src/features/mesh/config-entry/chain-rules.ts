@@ -1,8 +1,8 @@
 // Validates discovery chains, which consist of routers, splitters and resolvers:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain.
 // An entry is refused if it would cause a protocol mismatch, a reference to a missing subset, or a cycle.
-import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { linkTerm } from "../../../state/tables/config.ts";
 import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { type ChainReference, type EntryView, leadingTo } from "./chain-reach.ts";
@@ -32,10 +32,15 @@ export const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
  */
 export function checkChains(state: StateStore, kind: string, name: string, view: EntryView): void {
   if (!CHAIN_KINDS.has(kind)) return;
-  const entries = ROUTING_KINDS.flatMap((each) => state.configEntries(each).value);
+  const stored = ROUTING_KINDS.filter((each) => state.hasConfigEntries(each));
+  const naming = (service: string): ConfigEntryInput[] =>
+    stored.flatMap((each) => state.configEntriesWith(each, linkTerm(service)).value);
   // The changed entry adds no way to its own service, so the stored entries are enough to find those ways.
-  const affected = kind === "proxy-defaults" ? null : leadingTo(name, entries);
-  const roots = new Set(entries.map(({ Name }) => Name).filter((root) => affected?.has(fold(root)) ?? true));
+  const affected = kind === "proxy-defaults" ? null : [...leadingTo(name, naming)].sort();
+  const entries = stored.flatMap(
+    (each) => affected?.flatMap((root) => state.configEntry(each, root).value ?? []) ?? state.configEntries(each).value,
+  );
+  const roots = new Set(entries.map(({ Name }) => Name));
   if (kind !== "proxy-defaults") roots.add(name);
   const walked: Walked = new Map();
   for (const root of roots) {
