@@ -1,5 +1,6 @@
 // Measures `proconsul plan` of a folder, and of one ten times as large, against a development agent: while all is new,
-// and after `apply`. It fails if applying the unchanged folder writes anything.
+// and after `apply`. It fails if applying the unchanged folder writes anything. The ratio is that of the command's CPU
+// times, which other load on the machine changes least.
 //
 //   node bench/plan.ts [--runtimes node,bun] [--keys 10000] [--entries 1000]
 import { execFile } from "node:child_process";
@@ -39,49 +40,54 @@ function writeFolder(dir: string, keys: number, entries: number): void {
   }
 }
 
-/** The seconds of each plan, by its name. */
-async function measure(keys: number, entries: number): Promise<Map<string, number>> {
+/** Runs a command of the tool, prints its times, and returns its CPU seconds. */
+async function timed(what: string, runtime: RuntimeName, words: readonly string[]): Promise<number> {
+  const start = performance.now();
+  const script = '"$@" >/dev/null && times';
+  const { stdout } = await promisify(execFile)("sh", ["-c", script, "sh", ...toolCommand(runtime), ...words]);
+  // The shell prints its own user and system time, and then its children's.
+  const [, , ...child] = Array.from(stdout.matchAll(/(\d+)m([\d.]+)s/g), ([, m, s]) => Number(m) * 60 + Number(s));
+  const cpu = child[0]! + child[1]!;
+  console.log(`  ${what}: ${((performance.now() - start) / 1000).toFixed(1)} s, ${cpu.toFixed(1)} s of CPU`);
+  return cpu;
+}
+
+async function lastIndex(base: string): Promise<string> {
+  const self = (await (await fetch(`${base}/v1/agent/self`)).json()) as { Stats: { raft: Record<string, string> } };
+  return self.Stats.raft["last_log_index"]!;
+}
+
+/** The CPU seconds of each plan, by its name. */
+async function measure(scale: number): Promise<Map<string, number>> {
+  const [keys, entries] = [Number(flags.keys) * scale, Number(flags.entries) * scale];
+  console.log(`${keys} keys and ${entries} config entries`);
   const agent = await startAgentProcess(toolCommand("node"), { config: { disable_coordinates: true } });
   const dir = join(agent.dir, "infra");
-  const run = async (runtime: RuntimeName, command: string, ...more: string[]): Promise<number> => {
-    const [program = "", ...words] = toolCommand(runtime);
-    const start = performance.now();
-    const args = [...words, command, `-http-addr=${agent.base}`, ...more, dir];
-    await promisify(execFile)(program, args, { maxBuffer: 2 ** 30 });
-    return (performance.now() - start) / 1000;
+  const target = [`-http-addr=${agent.base}`, dir];
+  const seconds = new Map<string, number>();
+  const plan = async (state: string, ...more: string[]): Promise<void> => {
+    for (const runtime of runtimes) {
+      const what = `plan on ${runtime}, ${state}`;
+      seconds.set(what, await timed(what, runtime, ["plan", ...more, ...target]));
+    }
   };
-  const lastIndex = async (): Promise<string> => {
-    const self = (await (await fetch(`${agent.base}/v1/agent/self`)).json()) as {
-      Stats: { raft: Record<string, string> };
-    };
-    return self.Stats.raft["last_log_index"]!;
+  const apply = async (state: string): Promise<string> => {
+    await timed(`apply on ${runtimes[0]}, ${state}`, runtimes[0]!, ["apply", "-yes", ...target]);
+    return lastIndex(agent.base);
   };
   try {
     writeFolder(dir, keys, entries);
-    const seconds = new Map<string, number>();
-    for (const runtime of runtimes) seconds.set(`${runtime}, all new`, await run(runtime, "plan"));
-    const empty = await lastIndex();
-    console.log(
-      `${keys} keys, ${entries} entries: applied in ${(await run(runtimes[0]!, "apply", "-yes")).toFixed(1)} s`,
-    );
-    for (const runtime of runtimes)
-      seconds.set(`${runtime}, unchanged`, await run(runtime, "plan", "-detailed-exitcode"));
-    const applied = await lastIndex();
-    await run(runtimes[0]!, "apply", "-yes");
-    const again = await lastIndex();
+    await plan("all new");
+    const [empty, applied] = [await lastIndex(agent.base), await apply("all new")];
+    await plan("unchanged", "-detailed-exitcode");
+    const again = await apply("unchanged");
     if (applied === empty || again !== applied) throw new Error(`the log went from ${empty} to ${applied} to ${again}`);
-    console.log(`applied again: the log stays at ${again}`);
+    console.log(`  the unchanged folder wrote nothing: the log stays at ${again}`);
     return seconds;
   } finally {
     await agent.stop();
   }
 }
 
-const small = await measure(Number(flags.keys), Number(flags.entries));
-const large = await measure(Number(flags.keys) * 10, Number(flags.entries) * 10);
-for (const [name, seconds] of small) {
-  const tenfold = large.get(name)!;
-  console.log(
-    `${name}: ${seconds.toFixed(1)} s; ten times as many ${tenfold.toFixed(1)} s; ratio ${(tenfold / seconds).toFixed(1)}`,
-  );
-}
+const [small, large] = [await measure(1), await measure(10)];
+for (const [what, seconds] of small) console.log(`${what}: ${(large.get(what)! / seconds).toFixed(1)} times the CPU`);
