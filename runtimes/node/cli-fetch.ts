@@ -128,6 +128,10 @@ class LightResponse {
     return new TextDecoder().decode(Buffer.concat(chunks));
   }
 
+  async json(): Promise<unknown> {
+    return JSON.parse(await this.text());
+  }
+
   whole(): Response {
     const raw = this.#message.rawHeaders;
     const headers = raw.flatMap((name, at): [string, string][] =>

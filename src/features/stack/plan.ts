@@ -1,5 +1,6 @@
 // Makes a plan: what differs between a folder and a datacenter, the writes that end that, and what speaks against them.
 import type { Transport } from "../../client/transport.ts";
+import { stringifyJson } from "../../util/json.ts";
 import { quote } from "../../util/quote.ts";
 import { ABSENT, hashOf } from "./bodies.ts";
 import { danglingLinks, oversizedKeys, stopsOf, type Waivers } from "./guards.ts";
@@ -13,6 +14,8 @@ import { readState, type State, type Tick } from "./state.ts";
 import { type Survey, surveyOf } from "./survey.ts";
 import { type Body, type Change, idOf, KINDS, type MemoryAgent, type Named, type Plan, type Problem } from "./types.ts";
 import type { Stack, Wanted } from "./types.ts";
+
+const USERS_MAX = 5;
 
 /** What planning needs. */
 export interface Planner {
@@ -99,8 +102,18 @@ function goalsOf({ records }: Stack, { named, live, owned }: Survey): Step[] {
 
 function problemOf(step: Step, why: string, { records, name }: Stack): Problem {
   const wanted = records.find((record) => record.kind === step.kind && record.name === step.name);
-  if (wanted !== undefined) return { ...wanted.place, message: why };
+  if (wanted !== undefined) return { ...wanted.place, message: why + usersOfSubset(why, wanted, records) };
   return { path: name, line: 0, message: `${idOf(step)} is no longer in the folder, but cannot be deleted: ${why}` };
+}
+
+/** A server blames the resolver for a missing subset, though the fault may be in the entries that still use it. */
+function usersOfSubset(why: string, resolver: Wanted, records: readonly Wanted[]): string {
+  const [, service, subset] = /service "(.*?)" does not have a subset named (".*?")/.exec(why) ?? [];
+  if (subset === undefined || resolver.name !== `service-resolver/${service}`) return "";
+  const uses = ({ kind, body }: Wanted): boolean =>
+    kind === "config" && [`"${service}"`, subset].every((word) => stringifyJson(body).includes(word));
+  const paths = records.filter((each) => each !== resolver && uses(each)).map(({ place }) => place.path);
+  return paths.length === 0 ? "" : `. It is named in ${paths.slice(0, USERS_MAX).join(", ")}`;
 }
 
 /** @param start and `end` are the rehearsal's records before and after the steps. */

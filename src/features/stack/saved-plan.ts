@@ -72,7 +72,11 @@ export function requireReviewed(review: Review, { survey, courses }: Planned): v
   const reviewed = new Map(review.courses);
   for (const [id, course] of courses) {
     const allowed = reviewed.get(id) ?? [];
-    if (course.at(-1) === allowed.at(-1) && allowed.includes(course[0]!)) continue;
-    throw new CliError(`Nothing was written. The plan is stale: ${id} has changed since it was made. Make a new plan.`);
+    const isAsFound = allowed.includes(course[0]!);
+    if (isAsFound && course.at(-1) === allowed.at(-1)) continue;
+    const why = isAsFound
+      ? "would get another value than it showed, as from a variable"
+      : "has changed since it was made";
+    throw new CliError(`Nothing was written. The plan is stale: ${id} ${why}. Make a new plan.`);
   }
 }

@@ -51,6 +51,11 @@ test("any stack goes over any other, its dump plans nothing, and others' records
 test("a renamed subset removes no route, and a new protocol says which routes it removes", async (t) => {
   const api = await datacenter(t);
   await applied(api, stackOf(routed("http", "v1")));
+  const halfRenamed = routed("http", "v1").with(2, routed("http", "v2")[2]!);
+  await assert.rejects(
+    planOf(api, stackOf(halfRenamed)),
+    /subset named "v1"\. It is named in config\/api-service-splitter/,
+  );
   const renamed = await applied(api, stackOf(routed("http", "v2")));
   assert.deepEqual(
     renamed.steps.map(({ name, body }) => [name, body !== null]),

@@ -163,7 +163,7 @@ test("a secret is in no output, no saved plan and no dump, also after it leaves 
     for (const format of ["text", "json", "markdown"])
       said.push(await type(`plan ./infra -out ./saved -format ${format}`));
     state.env["DB"] = "another-secret";
-    await stops("apply ./saved", /stale/);
+    await stops("apply ./saved", /stale: key db would get another value/);
     state.env["DB"] = secret;
     said.push(await type("apply ./saved"), readFileSync(join(root, "saved"), "utf8"));
     assert.equal(await type("kv get db"), `${secret}\n`);
@@ -188,6 +188,8 @@ test("what a server would refuse is named by its file, by plan and without a ser
   const { type, stops, write } = await site(t, files);
   await stops("apply ./infra -yes", /r\.hcl.*nowhere[^]*s\.hcl.*protocol|s\.hcl.*protocol[^]*r\.hcl.*nowhere/);
   await stops("validate ./infra", /r\.hcl.*nowhere/);
+  write({ "acl/policies/nowhere.hcl": 'acl = "read"\nkey "a" { policy = "reed" }\n' });
+  await stops("validate ./infra", /nowhere\.hcl:2: /);
   write({ "acl/policies/nowhere.hcl": "" });
   assert.match(await type("validate ./infra"), /with -env live is valid: 4 records/);
   await type("apply ./infra -env live -yes");

@@ -56,24 +56,31 @@ test("random stacks go over each other in a Worker", async (t) => {
 });
 
 for (const runtime of RUNTIMES)
-  test(`the program applies a typed folder on ${runtime}`, async (t) => {
-    const agent = await startAgentProcess(toolCommand("node"));
+  test(`the program applies a typed folder, and shows what a second plan would do, on ${runtime}`, async (t) => {
+    const agent = await startAgentProcess(toolCommand("node"), { config: { acl: acl("initial_management") }, token });
     t.after(() => agent.stop());
     const machine = await Machine.create(t, "laptop", runtime);
     machine.ports["http"] = agent.ports["http"]!;
+    const type = async (line: string, wanted = 0): Promise<string> => {
+      const { code, out, err } = await machine.run(line.split(" "), { env: { CONSUL_HTTP_TOKEN: token } });
+      assert.equal(code, wanted, out + err);
+      return out;
+    };
+    const write = (level: string, more: object[]): void => {
+      const config = JSON.stringify([{ Kind: "service-defaults", Name: "web", Protocol: "http" }, ...more]);
+      const policies = JSON.stringify([{ Name: "p", Rules: `key "a" { policy = "${level}" }` }]);
+      const module = `export default (env: string) => ({ keys: { env }, config: ${config}, policies: ${policies} });`;
+      writeFileSync(join(machine.dir, "infra/proconsul.config.ts"), module);
+    };
     mkdirSync(join(machine.dir, "infra"));
-    const config = '[{ Kind: "service-defaults", Name: "web", Protocol: "http" }]';
-    writeFileSync(
-      join(machine.dir, "infra/proconsul.config.ts"),
-      `export default (env: string) => ({ keys: { env }, config: ${config} });`,
-    );
-    for (const line of [
-      "apply infra -env live -yes",
-      "plan infra -env live -detailed-exitcode",
-      "validate infra -env live",
-    ]) {
-      const { code, out, err } = await machine.run(line.split(" "));
-      assert.equal(code, 0, out + err);
-    }
-    assert.equal((await machine.run(["kv", "get", "env"])).out, "live\n");
+    write("write", []);
+    await type("apply infra -env live -yes");
+    await type("plan infra -env live -detailed-exitcode");
+    assert.equal(await type("kv get env"), "live\n");
+
+    await type("acl token create -policy-name p");
+    await type("kv put env by-hand");
+    write("read", [{ Kind: "service-router", Name: "web", Routes: [{ Destination: { Service: "web" } }] }]);
+    const shown = await type("plan infra -env live", 1);
+    for (const words of [/1 token loses/, /Changed by hand/, /requests/]) assert.match(shown, words);
   });

@@ -239,7 +239,7 @@ describe("progress and colour", () => {
     ]));
 
   test("a log gets rare lines", () =>
-    assert.deepEqual(written("stdout", 20_000), ["Writing: 1,000 of 30,000\n", "Writing: 11,000 of 30,000\n"]));
+    assert.deepEqual(written("stdout", 25_000), ["Writing: 10,000 of 30,000\n", "Writing: 20,000 of 30,000\n"]));
 
   test("colour needs a terminal on standard output, and obeys NO_COLOR", () => {
     const has = (env: Record<string, string>, terminal = "stdout") =>

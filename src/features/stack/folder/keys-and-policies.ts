@@ -5,7 +5,9 @@ import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { utf8, wellFormed } from "../../../util/bytes.ts";
 import { bool, list, object, raw, string, uint64 } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
+import { finish } from "../../../util/interruptible-work.ts";
 import { quote } from "../../../util/quote.ts";
+import { checkRules } from "../../page/access/check-rules.ts";
 import { type Place, RESERVED_PREFIX } from "../types.ts";
 import { fieldsAt, nameAt, spotOf } from "./fields.ts";
 import { STRUCTURED } from "./file-names.ts";
@@ -79,8 +81,8 @@ function addPolicy(layer: Layer, name: string, Rules: unknown, place: Place): vo
   try {
     if (typeof Rules === "string") parsePolicy(Rules, { isNew: true });
   } catch (error) {
-    const message = messageOf(error);
-    layer.problems.add({ path: place.path, line: place.line || lineIn(message) }, `policy ${quote(name)}: ${message}`);
+    const line = place.line || (finish(checkRules(Rules as string)).Problem?.Line ?? 0);
+    layer.problems.add({ path: place.path, line }, `policy ${quote(name)}: ${messageOf(error)}`);
   }
   layer.add({ kind: "policy", name, body: { Rules }, place });
 }

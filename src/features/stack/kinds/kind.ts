@@ -45,7 +45,9 @@ export type KindApi = {
 
 /** The error for a token that cannot see all that is needed. */
 export const hidden = (rights: string): CliError =>
-  new CliError(`The token cannot see all that is needed, so nothing was planned. It lacks ${rights}.`);
+  new CliError(
+    `The token cannot see all that is needed, so nothing was done. It lacks ${rights}, or a rule denies a part of that.`,
+  );
 
 /** Reads a list, which is empty if it is missing. @throws CliError that names `rights` if any of it is hidden. */
 export async function readWhole<T = Body>(api: Transport, path: string, rights: string, query?: Query): Promise<T[]> {

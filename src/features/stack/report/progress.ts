@@ -29,12 +29,13 @@ export interface Progress {
 /** One line that is redrawn in a terminal, and a line every ten seconds anywhere else. */
 export function progressOf(io: Streams & Pick<CliIo, "stderr" | "now">): Progress {
   const isInPlace = isCapable(io, "stderr");
-  let dueAt: number | null = io.now() + QUIET_MS;
+  const quietMs = isInPlace ? QUIET_MS : LINE_MS;
+  let dueAt: number | null = io.now() + quietMs;
   let isDrawn = false;
   return {
     step(what, done, total) {
       const now = io.now();
-      if (now < (dueAt ??= now + QUIET_MS)) return;
+      if (now < (dueAt ??= now + quietMs)) return;
       dueAt = now + (isInPlace ? REDRAW_MS : LINE_MS);
       const amount = total > 0 ? `: ${numbers(done)} of ${numbers(total)}` : done > 0 ? `: ${numbers(done)}` : "";
       const line = cut(visible(what), WHAT_CHARS_MAX) + amount;
