@@ -4,6 +4,7 @@ import { readConfigEntry } from "../mesh/endpoints/config-entry.ts";
 import { CHECKED_KINDS, partsOf, readEntry } from "./kinds/config-entries.ts";
 import type { Step } from "./kinds/kind.ts";
 import type { State, Tick } from "./state.ts";
+import { StrictIngress } from "./strict-ingress.ts";
 import { type Body, idOf, KINDS } from "./types.ts";
 import { Conflict, StepWriter } from "./writer.ts";
 
@@ -30,7 +31,7 @@ function rankOf({ kind, name, body }: Step): number {
 
 /** Carries out the steps on an agent in memory, whose records are `state`. */
 export async function carryOut(api: Transport, state: State, steps: readonly Step[], tick: Tick): Promise<Ordered> {
-  const search = new Search(api, state, steps.length, tick);
+  const search = new Search(api, state, steps, tick);
   let stuck = await search.settle(steps);
   if (stuck.length > 0) stuck = await search.withBothSubsets(stuck);
   const refused = new Map(stuck.map((step) => [step, search.reasons.get(step)!]));
@@ -44,13 +45,15 @@ class Search {
   readonly reasons = new Map<Step, string>();
   readonly #api: Transport;
   readonly #writer: StepWriter;
+  readonly #strict: StrictIngress;
   readonly #total: number;
   readonly #tick: Tick;
 
-  constructor(api: Transport, state: State, total: number, tick: Tick) {
+  constructor(api: Transport, state: State, goals: readonly Step[], tick: Tick) {
     this.#api = api;
     this.#writer = new StepWriter(api, state);
-    this.#total = total;
+    this.#strict = new StrictIngress([...state.values()], goals);
+    this.#total = goals.length;
     this.#tick = tick;
   }
 
@@ -108,8 +111,14 @@ class Search {
 
   async #attempt(step: Done): Promise<boolean> {
     await this.#tick("Rehearsing", Math.min(this.done.length, this.#total), this.#total);
+    const objection = this.#strict.objectionTo(step);
+    if (objection !== undefined) {
+      this.reasons.set(step, objection);
+      return false;
+    }
     try {
       await this.#writer.write(step);
+      this.#strict.note(step);
       this.done.push(step);
       return true;
     } catch (error) {

@@ -69,6 +69,20 @@ test("a renamed subset removes no route, and a new protocol says which routes it
   );
 });
 
+test("a gateway's TCP listener never has a service of another protocol, which Consul would refuse", async (t) => {
+  const api = await datacenter(t);
+  const behind = (Protocol: string): Wanted[] => [
+    entry("service-defaults", "pay", { Protocol }),
+    entry("ingress-gateway", "in", { Listeners: [{ Port: 80, Protocol, Services: [{ Name: "pay" }] }] }),
+  ];
+  await applied(api, stackOf(behind("http")));
+  for (const protocol of ["tcp", "http"])
+    assert.deepEqual(
+      (await applied(api, stackOf(behind(protocol)))).steps.map(({ name, body }) => `${body ? "+" : "-"}${name}`),
+      ["-ingress-gateway/in", "+service-defaults/pay", "+ingress-gateway/in"],
+    );
+});
+
 const PAIRS: [string, Wanted[], Wanted[]][] = [
   ["random stacks", randomRecords(3), randomRecords(4)],
   ["a new protocol and a new subset", routed("http", "v1"), routed("grpc", "v2")],

@@ -64,6 +64,10 @@ export function randomRecords(seed: number, isOld = false): Wanted[] {
     if (random.below(2))
       entry("service-router", name, { Routes: [{ Match: { HTTP: { PathPrefix: "/a" } }, Destination: target() }] });
   }
+  for (const name of isOld ? [] : some(["in"])) {
+    const listener = { Port: 80, Protocol, Services: [{ Name: pick(SERVICES) }] };
+    entry("ingress-gateway", name, { Listeners: [listener] });
+  }
   if (!isOld && random.below(3) === 0)
     entry("mesh", "mesh", { TransparentProxy: { MeshDestinationsOnly: random.below(2) === 0 } });
 

@@ -1,0 +1,59 @@
+// The one rule that a rehearsal adds. Consul wants the service of a TCP listener to speak TCP, and Proconsul does not.
+// So no state on the way may break that rule, unless the first or the last one does.
+import type { ConfigEntryInput } from "../../types/records.ts";
+import { protocolOf } from "../mesh/config-entry/chain-rules.ts";
+import { readConfigEntry } from "../mesh/endpoints/config-entry.ts";
+import { listIn } from "./bodies.ts";
+import type { Step } from "./kinds/kind.ts";
+
+const INGRESS = "ingress-gateway/";
+const MATTERS = /^(?:ingress-gateway|service-defaults|proxy-defaults)\//;
+
+const matters = ({ kind, name }: Step): boolean => kind === "config" && MATTERS.test(name);
+
+function entryOf({ body }: Step): ConfigEntryInput | null {
+  try {
+    return body && readConfigEntry(body);
+  } catch {
+    // The rehearsal refuses it.
+    return null;
+  }
+}
+
+/** Follows the entries that the rule is about. */
+export class StrictIngress {
+  readonly #entries = new Map<string, ConfigEntryInput | null>();
+  readonly #gateways: readonly string[];
+  readonly #allowed: ReadonlySet<string>;
+
+  constructor(start: readonly Step[], goals: readonly Step[]) {
+    const names = [...start, ...goals].filter(matters).map(({ name }) => name);
+    this.#gateways = [...new Set(names)].filter((name) => name.startsWith(INGRESS));
+    for (const step of start) this.note(step);
+    this.#allowed = new Set([...this.#breachesAfter([]), ...this.#breachesAfter(goals)]);
+  }
+
+  /** The step has been accepted. */
+  note(step: Step): void {
+    if (this.#gateways.length > 0 && matters(step)) this.#entries.set(step.name, entryOf(step));
+  }
+
+  /** Why the step must wait, or undefined. */
+  objectionTo(step: Step): string | undefined {
+    return matters(step) ? this.#breachesAfter([step]).find((breach) => !this.#allowed.has(breach)) : undefined;
+  }
+
+  #breachesAfter(steps: readonly Step[]): string[] {
+    if (this.#gateways.length === 0) return [];
+    const changed = new Map(steps.filter(matters).map((step) => [step.name, entryOf(step)]));
+    const entry = (name: string): ConfigEntryInput | null =>
+      (changed.has(name) ? changed : this.#entries).get(name) ?? null;
+    return this.#gateways.flatMap((gateway) =>
+      listIn(entry(gateway), "Listeners")
+        .filter(({ Protocol }) => (Protocol || "tcp") === "tcp")
+        .flatMap((listener) => listIn(listener, "Services").map(({ Name }) => String(Name)))
+        .filter((service) => protocolOf((kind, name) => entry(`${kind}/${name}`), service) !== "tcp")
+        .map((service) => `${gateway} has a TCP listener for ${service}, which has another protocol`),
+    );
+  }
+}
