@@ -83,6 +83,18 @@ test("a gateway's TCP listener never has a service of another protocol, which Co
     );
 });
 
+test("a plan names the callers that lose their intention", async (t) => {
+  const api = await datacenter(t);
+  const to = (sources: Record<string, string>): Wanted[] => [
+    entry("service-intentions", "db", { Sources: Object.entries(sources).map(([Name, Action]) => ({ Name, Action })) }),
+  ];
+  await applied(api, stackOf(to({ a: "allow", b: "allow", c: "allow", d: "deny" })));
+  assert.deepEqual((await planOf(api, stackOf(to({ a: "allow", b: "deny" })))).plan.changes[0]!.notes, [
+    'calls from "b" are no longer allowed',
+    'calls from "c" lose their intention, and fail unless a wildcard or the default allows them',
+  ]);
+});
+
 const PAIRS: [string, Wanted[], Wanted[]][] = [
   ["random stacks", randomRecords(3), randomRecords(4)],
   ["a new protocol and a new subset", routed("http", "v1"), routed("grpc", "v2")],

@@ -1,7 +1,8 @@
-// Adds to a plan what its changes would do to routes and tokens, and who has changed a record by hand.
+// Adds to a plan what its changes would do to routes, callers and tokens, and who has changed a record by hand.
 import type { Transport } from "../../../client/transport.ts";
 import type { MemoryAgent, Plan } from "../types.ts";
 import { addAuthors } from "./authors.ts";
+import { addCallerImpact } from "./callers.ts";
 import { addRouteImpact } from "./routes.ts";
 import { addTokenImpact } from "./tokens.ts";
 
@@ -14,6 +15,7 @@ export async function addImpact(
   plan: Plan,
   input: { live: Transport; after: MemoryAgent; startBefore(): Promise<MemoryAgent> },
 ): Promise<void> {
+  addCallerImpact(plan);
   await addAuthors(plan, input.live);
   await addTokenImpact(plan, input.live, input.after.transport);
   await addRouteImpact(plan, input);

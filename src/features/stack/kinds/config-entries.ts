@@ -27,13 +27,15 @@ export function partsOf(name: string): [kind: string, name: string] {
   return [name.slice(0, slash), name.slice(slash + 1)];
 }
 
+/** Consul neither returns nor takes the name of the one `mesh` entry. */
+const asConsulHasIt = (entry: Body): Body => (entry["Kind"] === "mesh" ? without(entry, "Name") : entry);
+
 function presentOf(stored: Body): Present {
   const fields = Object.entries(without(unindexed(stored), "Status")).filter(([, value]) => !isZero(value));
   const Sources = listIn(stored, "Sources").map((source) => without(source, ...SOURCE_BOOKKEEPING));
-  // Consul leaves out the name of the one `mesh` entry.
   const { Kind, Name = Kind } = stored;
   const body = { Kind, Name, ...Object.fromEntries(fields), ...(Sources.length > 0 && { Sources }) };
-  return { kind: "config", name: `${Kind}/${Name}`, body, stored };
+  return { kind: "config", name: `${Kind}/${Name}`, body: asConsulHasIt(body), stored };
 }
 
 function needOf(kind: string, name: string, access: Need["access"]): Need {
@@ -74,7 +76,7 @@ export const configEntries: KindApi = {
   },
   async write(api, { name, body }, present) {
     const cas = present?.stored.ModifyIndex ?? 0;
-    if (body !== null) return api.write<boolean>("PUT", "config", {}, { cas }, body);
+    if (body !== null) return api.write<boolean>("PUT", "config", {}, { cas }, asConsulHasIt(body));
     const path = `config/${partsOf(name).map(segment).join("/")}`;
     return (await api.write<unknown>("DELETE", path, {}, { cas })) !== false;
   },

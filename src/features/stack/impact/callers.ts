@@ -1,0 +1,26 @@
+// Which callers lose the intention that allows them.
+import { quote } from "../../../util/quote.ts";
+import { listIn } from "../bodies.ts";
+import type { Body, Plan } from "../types.ts";
+
+const NAMED_MAX = 5;
+
+const allows = (source: Body): boolean =>
+  source["Action"] === "allow" || listIn(source, "Permissions").some(({ Action }) => Action === "allow");
+const nameOf = ({ Name, Peer }: Body): string => quote(String(Name)) + (Peer ? ` of peer ${quote(String(Peer))}` : "");
+
+/** It reads only the entry itself. A wildcard or the default may still let such a caller in, and the note says so. */
+export function addCallerImpact({ changes }: Plan): void {
+  for (const { kind, name, before, after, notes } of changes) {
+    if (kind !== "config" || !name.startsWith("service-intentions/")) continue;
+    const left = new Map(listIn(after, "Sources").map((source) => [nameOf(source), allows(source)]));
+    const allowed = listIn(before, "Sources").filter(allows).map(nameOf);
+    const note = (outcome: boolean | undefined, words: string): void => {
+      const callers = allowed.filter((caller) => left.get(caller) === outcome);
+      const more = callers.length > NAMED_MAX ? ` and ${callers.length - NAMED_MAX} more` : "";
+      if (callers.length > 0) notes.push(`calls from ${callers.slice(0, NAMED_MAX).join(", ")}${more} ${words}`);
+    };
+    note(false, "are no longer allowed");
+    note(undefined, "lose their intention, and fail unless a wildcard or the default allows them");
+  }
+}
