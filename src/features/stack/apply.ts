@@ -7,7 +7,8 @@ import type { Transport } from "../../client/transport.ts";
 import { quote } from "../../util/quote.ts";
 import { hashOf } from "./bodies.ts";
 import type { Waivers } from "./guards.ts";
-import { type Entries, Ledger, namedBy, prefixOf } from "./ledger.ts";
+import { hasId } from "./kinds/kind.ts";
+import { type Entries, Ledger, namedBy, prefixOf, withIds } from "./ledger.ts";
 import { type Clock, Lock, LOCK_KEY } from "./lock.ts";
 import { makePlan, type Planned, type Planner } from "./plan.ts";
 import { rehearsalOf, type StartAgent } from "./rehearsal.ts";
@@ -110,7 +111,8 @@ async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): 
       await writer.write(step);
       done += 1;
     }
-    await record(steps.length > 0 ? await Ledger.read(api) : survey.ledger, entries);
+    const ids = await readState(api, steps.filter(hasId), tick);
+    await record(steps.length > 0 ? await Ledger.read(api) : survey.ledger, withIds(entries, ids));
   } catch (error) {
     const rest = `At least ${done} of ${steps.length} writes are done. Run the same command again to finish.`;
     throw new CliError(`Failed to write ${what}: ${errorText(error)}\n${rest}`, { cause: error });

@@ -88,12 +88,15 @@ async function misplacedUrls(api: Transport, { changes }: Plan, { owned }: Surve
     : [];
 }
 
-/** A server lets a policy or an auth method go, and silently drops what names it. */
+/** A server lets a policy, a role or an auth method go, and what names it silently stops working. */
 export function danglingLinks(records: readonly Wanted[], goals: readonly Step[]): Problem[] {
   const deleted = new Set(goals.filter(({ body }) => body === null).map(idOf));
   return records.flatMap(({ kind, body, place }) => {
     const policies = kind === "role" ? listIn(body, "Policies").map(({ Name }) => `policy ${Name}`) : [];
-    const links = kind === "binding-rule" ? [`auth-method ${body["AuthMethod"]}`] : policies;
+    const links =
+      kind === "binding-rule"
+        ? [`auth-method ${body["AuthMethod"]}`, `${body["BindType"]} ${body["BindName"]}`]
+        : policies;
     const message = (id: string): string => `it names ${id}, which is no longer in the folder and would be deleted`;
     return links.filter((id) => deleted.has(id)).map((id) => ({ ...place, message: message(id) }));
   });

@@ -7,7 +7,7 @@ import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { isObject } from "../../util/is-object.ts";
 import { quote } from "../../util/quote.ts";
-import { type Present, readWhole, type Step } from "./kinds/kind.ts";
+import { hasId, type Present, readWhole, type Step } from "./kinds/kind.ts";
 import { type Kind, KINDS, type Named, RESERVED_PREFIX, type Secret } from "./types.ts";
 
 const FORMAT = 1;
@@ -22,10 +22,20 @@ export interface Entry {
   readonly Hashes: readonly string[];
   readonly Secrets?: readonly Secret[];
   readonly Seed?: true;
+  readonly ID?: string;
 }
 
 /** Entries by `idOf`. */
 export type Entries = ReadonlyMap<string, Entry>;
+
+/** The entries, with the IDs that their records have in `state`. */
+export function withIds(entries: Entries, state: ReadonlyMap<string, Present>): Entries {
+  const completed = Array.from(entries, ([id, entry]): [string, Entry] => {
+    const present = state.get(id);
+    return [id, present && hasId(present) ? { ...entry, ID: String(present.stored["ID"]) } : entry];
+  });
+  return new Map(completed);
+}
 
 interface Page {
   readonly stack: string;

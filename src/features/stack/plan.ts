@@ -6,7 +6,7 @@ import { ABSENT, hashOf } from "./bodies.ts";
 import { danglingLinks, oversizedKeys, stopsOf, type Waivers } from "./guards.ts";
 import { addImpact } from "./impact/index.ts";
 import type { Step } from "./kinds/kind.ts";
-import type { Entries, Entry } from "./ledger.ts";
+import { type Entries, type Entry, withIds } from "./ledger.ts";
 import { carryOut, type Done } from "./order.ts";
 import { isRehearsed, type Rehearsal, rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { hasSecretField } from "./secrets.ts";
@@ -147,7 +147,13 @@ function compare(stack: Stack, survey: Survey, start: State, end: State, steps: 
     changes.push({ kind, name, action, before, after, isSecret, isAdopted, isChangedByHand, notes });
   }
   const plan = { stack: stack.name, env: stack.env, datacenter, changes, notes: [], stops: [] };
-  return { plan, survey, steps: steps.filter((step) => written.has(idOf(step))), courses, entries };
+  return {
+    plan,
+    survey,
+    steps: steps.filter((step) => written.has(idOf(step))),
+    courses,
+    entries: withIds(entries, live),
+  };
 }
 
 const isSameKey = (a: Body | null, b: Body | null): boolean =>

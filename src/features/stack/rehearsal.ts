@@ -27,7 +27,8 @@ export async function rehearsalOf(
 ): Promise<Rehearsal> {
   const agent = await start();
   try {
-    const { refused } = await carryOut(agent.transport, new Map(), [...live.values()].filter(isRehearsed), tick);
+    const records = [...live.values()].filter((each) => isRehearsed(each) && !each.isAlias);
+    const { refused } = await carryOut(agent.transport, new Map(), records, tick);
     const state = await readState(agent.transport, named.filter(isRehearsed), tick);
     return { agent, state, leftOut: new Map(Array.from(refused, ([step, why]) => [idOf(step), why])) };
   } catch (error) {

@@ -1,7 +1,7 @@
 // Reads all that a plan needs, and makes sure that none of it is hidden.
 import { toRead } from "../../acl/rights.ts";
 import type { Transport } from "../../client/transport.ts";
-import { hidden } from "./kinds/kind.ts";
+import { hasId, hidden } from "./kinds/kind.ts";
 import { type Entries, Ledger, namedBy, prefixOf } from "./ledger.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
 import { KIND_APIS, readState, type State, type Tick } from "./state.ts";
@@ -39,7 +39,7 @@ export async function surveyOf(api: Transport, stack: Stack, tick: Tick): Promis
   const owned = ledger.entriesOf(stack.name);
   const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
   const named = [...stack.records, ...[...owned.keys()].filter((id) => !wanted.has(id)).map(namedBy)];
-  const live = await readState(api, named, tick);
+  const live = withAliases(await readState(api, named, tick), owned, new Set(named.map(idOf)));
   const needs = named.flatMap((each) => {
     if (live.has(idOf(each))) return [];
     const body = wanted.get(idOf(each))?.body ?? null;
@@ -51,4 +51,19 @@ export async function surveyOf(api: Transport, stack: Stack, tick: Tick): Promis
   const lacked = await lackedRights(api, [toRead("key", `${prefixOf(stack.name)}0`), ...needs]);
   if (lacked !== "") throw hidden(lacked);
   return { ...identity, ledger, owned, named, live };
+}
+
+/** A record that was renamed by hand is still the stack's. Otherwise `-overwrite` would add a second one beside it. */
+function withAliases(live: State, owned: Entries, named: ReadonlySet<string>): State {
+  const strays = [...live.values()].filter((each) => hasId(each) && !named.has(idOf(each)));
+  const byId = new Map(strays.map((each) => [`${each.kind} ${each.stored["ID"]}`, each]));
+  const all = new Map(live);
+  for (const [id, { ID }] of owned) {
+    const { kind, name } = namedBy(id);
+    const found = live.has(id) ? undefined : byId.get(`${kind} ${ID}`);
+    if (found === undefined) continue;
+    const body = kind === "binding-rule" ? found.body : { ...found.body, Name: found.name };
+    all.set(id, { ...found, name, body, isAlias: true });
+  }
+  return all;
 }

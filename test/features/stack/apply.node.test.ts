@@ -92,6 +92,7 @@ test("a plan names the callers that lose their intention", async (t) => {
   assert.deepEqual((await planOf(api, stackOf(to({ a: "allow", b: "deny" })))).plan.changes[0]!.notes, [
     'calls from "b" are no longer allowed',
     'calls from "c" lose their intention, and fail unless a wildcard or the default allows them',
+    'calls from "d" are no longer denied by name, and pass if a wildcard or the default allows them',
   ]);
 });
 

@@ -86,6 +86,44 @@ test("a record that was changed or deleted by hand stops it, and a seed does not
   assert.deepEqual([await type("kv get a"), await type("kv get b"), await type("kv get n")], ["1\n", "1\n", "7\n"]);
 });
 
+test("a record that was renamed by hand is a change by hand, which -overwrite undoes in place", async (t) => {
+  const { type, stops, write, state } = await site(t, {
+    "acl/policies/p.hcl": "",
+    "acl/roles/dev.hcl": 'policies = ["p"]',
+    "acl/auth-methods/m.hcl": 'type = "jwt"\nconfig { JWKSURL = "https://127.0.0.1:1/" }',
+    "acl/binding-rules/dev.hcl": 'auth_method = "m"\nbind_type = "role"\nbind_name = "dev"',
+    "queries/q.hcl": 'service { service = "web" }',
+  });
+  const call = (path: string, init?: RequestInit) => state.agent.fetch(`/v1/${path}?token=root`, init);
+  const edits = [
+    ["acl/policies", "acl/policy", "Name"],
+    ["acl/roles", "acl/role", "Name"],
+    ["acl/binding-rules", "acl/binding-rule", "BindName"],
+    ["query", "query", "Name"],
+  ] as const;
+  const ownIn = async (list: string) =>
+    (await (await call(list)).json()).filter(({ ID }) => !ID.startsWith("00000000-"));
+  await type("apply ./infra -yes");
+  for (const [list, path, field] of edits) {
+    const [record] = await ownIn(list);
+    const edited = await call(`${path}/${record.ID}`, {
+      method: "PUT",
+      body: JSON.stringify({ ...record, [field]: "other" }),
+    });
+    assert.equal(edited.status, 200);
+    await stops("apply ./infra -yes", /Changed by hand/);
+    await type("apply ./infra -yes -overwrite");
+    assert.deepEqual(
+      (await ownIn(list)).map((each) => [each.ID, each[field]]),
+      [[record.ID, record[field]]],
+    );
+    await type("apply ./infra -yes");
+    assert.equal(state.writes, 0);
+  }
+  write({ "acl/roles/dev.hcl": null });
+  await stops("plan ./infra", /dev\.hcl.*names role dev, which is no longer in the folder/);
+});
+
 test("only what was reviewed is applied", async (t) => {
   const { type, stops, write, state } = await site(t, { "keys/a": "1" });
   await type("plan ./infra -out ./saved");

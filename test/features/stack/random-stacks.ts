@@ -106,7 +106,8 @@ export function randomRecords(seed: number, isOld = false): Wanted[] {
   const policies = some(["p1", "p2", "p3"]);
   for (const name of policies)
     add("policy", name, { Rules: pick(RULES), ...pick([{}, { Description: "d", Datacenters: ["dc1"] }]) });
-  for (const name of some(["r1", "r2"]))
+  const roles = some(["r1", "r2"]);
+  for (const name of roles)
     add("role", name, {
       Policies: some(policies).map((Name) => ({ Name })),
       ServiceIdentities: some([{ ServiceName: "web" }]),
@@ -114,7 +115,7 @@ export function randomRecords(seed: number, isOld = false): Wanted[] {
   for (const AuthMethod of isOld ? [] : some(["m1", "m2"])) {
     const Config = { JWTValidationPubKeys: [PUBLIC_KEY], ClaimMappings: { sub: "sub" } };
     add("auth-method", AuthMethod, { Type: "jwt", MaxTokenTTL: pick(["1h", "90m"]), Config });
-    for (const BindName of some(["r1", "r2"])) {
+    for (const BindName of some(roles)) {
       const rule = {
         AuthMethod,
         BindType: "role",

@@ -16,7 +16,12 @@ export interface Present extends Named {
   readonly stored: Body & { readonly ModifyIndex?: Uint64 };
   /** Why it is not a setting, such as a key that a session holds. */
   readonly objection?: string;
+  /** It was renamed by hand, and stands here once more under the name that its stack gave it. */
+  readonly isAlias?: true;
 }
+
+/** These kinds have an ID, which stays when their name changes. */
+export const hasId = ({ kind }: Named): boolean => ["policy", "role", "binding-rule", "query"].includes(kind);
 
 /** One write. A null body deletes the record. */
 export interface Step extends Named {
