@@ -3,6 +3,7 @@ import { count } from "../../causes/words.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../../cli/command.ts";
 import { confirm, yesFlag } from "../../cli/confirm.ts";
 import { attempt } from "../../cli/error-text.ts";
+import type { CliIo } from "../../cli/io.ts";
 import type { FlagSpec } from "../../config/flag-parser.ts";
 import { quote } from "../../util/quote.ts";
 import { apply, hasWork } from "./apply.ts";
@@ -35,7 +36,7 @@ const waiversOf = ({ flags }: Invocation): Waivers => ({
 });
 
 /** The report escapes users' text itself, and may have colours. */
-function show({ io }: Invocation, plan: Plan, stack: Stack, format: (typeof FORMATS)[number] = "text"): void {
+function show(io: CliIo, plan: Plan, stack: Stack, format: (typeof FORMATS)[number] = "text"): void {
   // A server's words in a note may quote a secret.
   const mask = masker(stack.records, io.env);
   const changes = plan.changes.map((change) => ({ ...change, notes: change.notes.map(mask) }));
@@ -69,7 +70,7 @@ stop. See docs/plan-apply.md.
       run.hideSecretsOf(stack);
       const planned = await makePlan({ ...run, api: (await call.client()).transport }, stack, waivers);
       run.pause();
-      show(call, planned.plan, stack, format);
+      show(call.io, planned.plan, stack, format);
       if (planned.plan.stops.length > 0) return 1;
       const out = call.flags.string("out");
       if (out !== "") await call.writeFile(out, encodePlan({ stack, waivers, review: reviewOf(planned) }), 0o600);
@@ -123,7 +124,7 @@ applied. If it is stopped, the same command finishes the work. A plan from
         run.pause();
         if (review !== undefined) requireReviewed(review, planned);
         const isStopped = planned.plan.stops.length > 0;
-        if (!isShown || isStopped) show(call, planned.plan, stack);
+        if (!isShown || isStopped) show(io, planned.plan, stack);
         isShown = true;
         if (isStopped) throw new CliError("Nothing was written.");
       };
@@ -134,6 +135,9 @@ applied. If it is stopped, the same command finishes the work. A plan from
       if (asks || first.plan.stops.length > 0 || !hasWork(first)) present(first);
       else if (review !== undefined) requireReviewed(review, first);
       if (!hasWork(first)) return 0;
+      // Whoever is asked must see the plan, also if the output goes to a file.
+      if (asks && io.isTerminal?.("stdout") === false && io.isTerminal("stderr"))
+        show({ ...io, stdout: (text) => io.stderr(String(text)) }, first.plan, stack);
       if (asks) await confirm(call, `Apply this to the datacenter ${quote(first.plan.datacenter)}?`);
       if (!flags.bool("yes")) review ??= reviewOf(first);
       const { plan } = await sparingly(call, () => apply(applier, stack, waivers, first, present));

@@ -1,9 +1,8 @@
 // What keeps a plan from being applied, though a server would accept its writes.
 import { ClientError, type Transport } from "../../client/transport.ts";
 import { quote } from "../../util/quote.ts";
-import { ABSENT, listIn } from "./bodies.ts";
+import { listIn } from "./bodies.ts";
 import type { Step } from "./kinds/kind.ts";
-import { nodesOfUrls } from "./kinds/urls.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
 import { idOf, type Named, type Plan, type Problem, type Stack, type Wanted } from "./types.ts";
@@ -26,12 +25,11 @@ function some(all: readonly Named[]): string {
 }
 
 /** Each stop says what to do. */
-export async function stopsOf(
-  api: Transport,
+export function stopsOf(
   stack: Stack,
   { plan, survey }: { readonly plan: Plan; readonly survey: Survey },
   { overwrite, deleteAll }: Waivers,
-): Promise<string[]> {
+): string[] {
   const { ledger, owned, live } = survey;
   const stops: string[] = [];
   const { owners } = ledger;
@@ -50,7 +48,6 @@ export async function stopsOf(
     stops.push(
       `The folder has none of the records that the stack ${quote(stack.name)} owns. If another folder has that name too, give this one its own with -stack. To replace them all, add -delete-all.`,
     );
-  stops.push(...(await misplacedUrls(api, plan, survey)));
   if (overwrite) return stops;
 
   const env = ledger.envOf(stack.name) ?? stack.env;
@@ -73,19 +70,6 @@ export async function stopsOf(
   if (objections.length > 0)
     stops.push(`${objections.slice(0, NAMED_MAX).join(" ")} Take it out of the folder, or add -overwrite.`);
   return stops;
-}
-
-/** A URL belongs to the agent that checks it. Through another agent, it would be registered twice. */
-async function misplacedUrls(api: Transport, { changes }: Plan, { owned }: Survey): Promise<string[]> {
-  const missing = changes.filter((each) => each.kind === "url" && each.action === "add" && owned.has(idOf(each)));
-  const nodes = await nodesOfUrls(
-    api,
-    missing.map(({ after }) => String(after?.["Name"])),
-  );
-  const found = missing.find((each) => nodes.has(each.name) && !owned.get(idOf(each))!.Hashes.includes(ABSENT));
-  return found
-    ? [`The agent on ${quote(nodes.get(found.name)!)} checks ${some([found])}. Use that agent's address.`]
-    : [];
 }
 
 /** A server lets a policy, a role or an auth method go, and what names it silently stops working. */

@@ -23,6 +23,8 @@ export interface Entry {
   readonly Secrets?: readonly Secret[];
   readonly Seed?: true;
   readonly ID?: string;
+  /** The service of a URL, by which the catalog finds it. */
+  readonly Service?: string;
 }
 
 /** Entries by `idOf`. */

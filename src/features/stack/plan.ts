@@ -71,7 +71,7 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
     const { plan } = planned;
     for (const [id, why] of rehearsal.leftOut)
       plan.notes.push(`The rehearsal is without ${id}, which it refused: ${why}`);
-    plan.stops.push(...(await stopsOf(api, stack, planned, waivers)));
+    plan.stops.push(...stopsOf(stack, planned, waivers));
     const startBefore = async (): Promise<MemoryAgent> => (await rehearse()).agent;
     await addImpact(plan, { live: api, after: rehearsal.agent, startBefore });
     return planned;
@@ -163,10 +163,11 @@ const isSameKey = (a: Body | null, b: Body | null): boolean =>
 const sownHash = (entry: Entry | undefined, present: string): string =>
   entry?.Hashes.findLast((hash) => hash !== ABSENT) ?? present;
 
-const entryOf = ({ secrets, isSeed }: Wanted, hash: string): Entry => ({
+const entryOf = ({ kind, body, secrets, isSeed }: Wanted, hash: string): Entry => ({
   Hashes: [hash],
   ...(secrets?.length ? { Secrets: secrets } : {}),
   ...(isSeed ? { Seed: true } : {}),
+  ...(kind === "url" ? { Service: String(body["Name"]) } : {}),
 });
 
 const byKindAndName = (a: Named, b: Named): number =>

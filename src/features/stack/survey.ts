@@ -1,7 +1,10 @@
 // Reads all that a plan needs, and makes sure that none of it is hidden.
 import { toRead } from "../../acl/rights.ts";
+import { CliError } from "../../cli/cli-error.ts";
 import type { Transport } from "../../client/transport.ts";
+import { quote } from "../../util/quote.ts";
 import { hasId, hidden } from "./kinds/kind.ts";
+import { nodesOfUrls } from "./kinds/urls.ts";
 import { type Entries, Ledger, namedBy, prefixOf } from "./ledger.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
 import { KIND_APIS, readState, type State, type Tick } from "./state.ts";
@@ -50,6 +53,7 @@ export async function surveyOf(api: Transport, stack: Stack, tick: Tick): Promis
   if (named.some(({ kind }) => kind === "config")) needs.push(toReadAll("service"), toReadAll("intention"));
   const lacked = await lackedRights(api, [toRead("key", `${prefixOf(stack.name)}0`), ...needs]);
   if (lacked !== "") throw hidden(lacked);
+  await requireUrlsHere(api, owned, live);
   return { ...identity, ledger, owned, named, live };
 }
 
@@ -66,4 +70,19 @@ function withAliases(live: State, owned: Entries, named: ReadonlySet<string>): S
     all.set(id, { ...found, name, body, isAlias: true });
   }
   return all;
+}
+
+/** A URL belongs to the agent that checks it. Through another agent, it would look deleted. */
+async function requireUrlsHere(api: Transport, owned: Entries, live: State): Promise<void> {
+  const missing = [...owned].filter(([id, { Service }]) => Service !== undefined && !live.has(id));
+  const nodes = await nodesOfUrls(
+    api,
+    missing.map(([, { Service }]) => Service!),
+  );
+  const name = missing.map(([id]) => namedBy(id).name).find((each) => nodes.has(each));
+  if (name === undefined) return;
+  throw new CliError(
+    `Nothing was done, because the agent on ${quote(nodes.get(name)!)} checks the stack's URL ${quote(name)}. Use that ` +
+      'agent\'s address. If it is gone for good, remove it with "proconsul force-leave -prune".',
+  );
 }

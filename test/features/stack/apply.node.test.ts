@@ -96,6 +96,21 @@ test("a plan names the callers that lose their intention", async (t) => {
   ]);
 });
 
+test("a URL that another agent checks is not taken for deleted", async (t) => {
+  const api = await datacenter(t);
+  const place = { path: "services/pay.hcl", line: 1 };
+  const url: Wanted = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "http://127.0.0.1:1" }, place };
+  await applied(api, stackOf([url, key("a", "1")]));
+  const send = async (request: ClientRequest) =>
+    request.path === "agent/services" ? Response.json({}) : api.send(request);
+  const otherAgent = Object.assign(new Transport(), { send });
+  for (const records of [[url], [key("a", "1")]])
+    await assert.rejects(
+      planOf(otherAgent, stackOf(records)),
+      /the agent on "rehearsal-\w+" checks the stack's URL "pay-1"/,
+    );
+});
+
 const PAIRS: [string, Wanted[], Wanted[]][] = [
   ["random stacks", randomRecords(3), randomRecords(4)],
   ["a new protocol and a new subset", routed("http", "v1"), routed("grpc", "v2")],

@@ -28,6 +28,7 @@ async function site(t: TestContext, files: Record<string, string>) {
   write(files);
   const state = {
     writes: 0,
+    terminal: "",
     answer: async () => false,
     env: { CONSUL_HTTP_TOKEN: "root" } as Record<string, string>,
     agent,
@@ -50,6 +51,7 @@ async function site(t: TestContext, files: Record<string, string>) {
       stderr: print,
       fetch,
       confirm: () => state.answer(),
+      isTerminal: (stream) => stream === state.terminal,
     });
     assert.equal(got, code, `${line}\n${output}`);
     return output;
@@ -71,6 +73,12 @@ test("plan, a question, apply, and then nothing to do", async (t) => {
   assert.match(await type("plan ./infra -detailed-exitcode"), /No changes/);
   await type("apply ./infra -yes");
   assert.equal(state.writes, 0);
+});
+
+test("whoever is asked sees the plan, also if the output goes to a file", async (t) => {
+  const { type, state } = await site(t, { "keys/only-key": "1" });
+  state.terminal = "stderr";
+  assert.equal((await type("apply ./infra", 1)).split("key only-key").length, 3);
 });
 
 test("a record that was changed or deleted by hand stops it, and a seed does not", async (t) => {

@@ -9,7 +9,9 @@ const allows = (source: Body): boolean =>
   source["Action"] === "allow" || listIn(source, "Permissions").some(({ Action }) => Action === "allow");
 const nameOf = ({ Name, Peer }: Body): string => quote(String(Name)) + (Peer ? ` of peer ${quote(String(Peer))}` : "");
 
-/** It reads only the entry itself. A wildcard or the default may still decide for such a caller, and the note says so. */
+/**
+ * It reads only the entry itself. A wildcard or the default may still decide for such a caller, and the note says so.
+ */
 export function addCallerImpact({ changes }: Plan): void {
   for (const { kind, name, before, after, notes } of changes) {
     if (kind !== "config" || !name.startsWith("service-intentions/")) continue;
