@@ -23,6 +23,8 @@ const LONGEST =
 const NEEDS_QUIET = /\/(?:replacement|rollout|auto-certificates)\.slow\.ts$/;
 /** These share a process only with each other. The tests of a live migration replace its gzip streams. */
 const APART = /^test\/(?:runtimes(?=\/)|sim(?=\/)|features\/migration\/live(?=\/.*\.node\.test\.ts$))/;
+/** One process runs the whole table, which takes most of the usual limit. */
+const BAD_DAYS = { file: "test/system/bad-days/bad-days.slow.ts", limitMs: 45 * 60_000 };
 const LOG_LINES = 60;
 const SLOWEST = 5;
 
@@ -115,7 +117,10 @@ async function work(...queues: Job[][]): Promise<void> {
   for (const queue of queues)
     for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
       const fromMs = performance.now();
-      const run = await (job.runtime === "node" ? runOnNode(job.files) : runOnOther(job.runtime, job.files[0]!));
+      const limitMs = job.files.includes(BAD_DAYS.file) ? BAD_DAYS.limitMs : undefined;
+      const run = await (job.runtime === "node"
+        ? runOnNode(job.files, limitMs)
+        : runOnOther(job.runtime, job.files[0]!));
       note(job, run, performance.now() - fromMs);
     }
 }

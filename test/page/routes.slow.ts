@@ -84,7 +84,8 @@ test("web page: a client is not shown as having the new routes while it has the 
   await reopen("services/api");
   await visitor.sees(/(Accepted the routes.*){3}/, CLIENTS);
   await visitor.sees(/^Warning for .* and .*route 2: Destination.PrefixRewrite is ignored/, ".routes .note");
-  assert.equal(await page.locator(".routes .note").count(), 1);
+  await visitor.sees(/Warning for .*: No service named "reports" is registered/, ".routes");
+  assert.equal(await page.locator(".routes .note").count(), 2);
 
   const held = Promise.withResolvers<void>();
   await page.route(STATUS, (route) => held.promise.then(() => route.continue()));
