@@ -54,6 +54,7 @@ const TRIED_ELSEWHERE: [keys: string, file: string, word?: string][] = [
 /** These keep nobody out. A name that ends with a dot stands for its whole block. */
 const HARMLESS = `
 datacenter primary_datacenter node_name node_meta data_dir pid_file node_id disable_host_node_id locality. auto_reload_config
+ports.expose_min_port ports.expose_max_port
 ports.server ports.serf_lan ports.serf_wan ports.sidecar_min_port ports.sidecar_max_port tagged_addresses translate_wan_addrs
 advertise_addr advertise_addr_wan advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan_ipv4 advertise_addr_wan_ipv6
 domain alt_domain recursors dns_config. http_config.use_cache http_config.read_timeout http_config.read_header_timeout
