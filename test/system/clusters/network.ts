@@ -2,7 +2,6 @@
 // can always reach every server. A cut is one-way: it points the sender's neighbour table at an unused MAC address.
 // Frames are then dropped silently, as if a cable had been pulled.
 import { execFileSync } from "node:child_process";
-import { networkInterfaces } from "node:os";
 import type { Place } from "./group.ts";
 
 const NOBODY = "02:00:5e:00:00:ff";
@@ -167,9 +166,9 @@ export class Network {
 
 /** One that no interface has, such as the bridge of another test. */
 function freeSubnet(range: string, from: number): string {
-  const taken = Object.values(networkInterfaces()).flatMap((each) =>
-    each!.map(({ address }) => address.replace(/\.\d+$/, "")),
-  );
+  // Node does not list a bridge without a carrier, which still has its route.
+  const listed = execFileSync("ip", ["-4", "-o", "addr"], { encoding: "utf8" });
+  const taken = Array.from(listed.matchAll(/ inet (\d+\.\d+\.\d+)\./g), ([, subnet]) => subnet);
   for (let at = from; ; at += 1) {
     const subnet = `${range}.${at % SUBNETS}`;
     if (!taken.includes(subnet)) return subnet;
