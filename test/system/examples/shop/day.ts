@@ -252,7 +252,10 @@ export class Day {
     );
   }
 
-  /** Waits until each gateway has reached each part. The balancer may prefer one copy of a part for long. */
+  /**
+   * Waits until each gateway has reached each part, and has read the flag: in an outage it serves only what it knows.
+   * The balancer may prefer one copy of a part for long.
+   */
   async #allServe(): Promise<void> {
     const since = Date.now();
     const haveServed = async (): Promise<boolean> => {
@@ -262,9 +265,12 @@ export class Day {
         this.#copies
           .live(part)
           .some(({ port }) => answers.some((each) => each.gateway === gateway && each.port === port));
-      return this.#copies.live("gateway").every((gateway) => SERVICES.every((part) => reaches(gateway, part)));
+      const hasFlag = (gateway: Copy): boolean => answers.some((each) => each.gateway === gateway && each.checkout);
+      return this.#copies
+        .live("gateway")
+        .every((gateway) => hasFlag(gateway) && SERVICES.every((part) => reaches(gateway, part)));
     };
-    await eventually("each gateway reaches each part", haveServed, BACKOFF_MS + 2 * SLACK_MS);
+    await eventually("each gateway has the flag, and reaches each part", haveServed, BACKOFF_MS + 2 * SLACK_MS);
   }
 
   async #watchReports(): Promise<void> {
