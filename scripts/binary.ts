@@ -6,6 +6,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildCommit } from "./build-commit.ts";
+import { bunNotice, licencesOf } from "./licences.ts";
 import { buildPage } from "./page.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -45,27 +46,8 @@ export async function buildBinary(folder: string = join(root, "build")): Promise
   rmSync(metafile);
   // The executable has its own copy of the source maps.
   for (const name of readdirSync(folder)) if (name.endsWith(".map")) rmSync(join(folder, name));
-  writeFileSync(binary.licences, licencesOf([...pageInputs, ...Object.keys(inputs)]));
+  writeFileSync(binary.licences, licencesOf([...pageInputs, ...Object.keys(inputs)], [bunNotice()]));
   return binary;
-}
-
-function licencesOf(inputs: readonly string[]): string {
-  const packages = new Set(inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []));
-  const read = (...path: string[]): string =>
-    readFileSync(join(root, ...path), "utf8")
-      .replaceAll("\r", "")
-      .trim();
-  const described = (folder: string): { name: string; version: string } => JSON.parse(read(folder, "package.json"));
-  // Its package has no licence file. Our notice also covers Envoy's descriptors.
-  packages.delete("node_modules/@bufbuild/protobuf");
-  const sections = [...packages].sort().map((folder) => {
-    const { name, version } = described(folder);
-    const files = readdirSync(join(root, folder)).filter((file) => /^(?:licen[cs]e|copying|notice)/i.test(file));
-    if (files.length === 0) throw new Error(`${name} is bundled, but has no licence file`);
-    return [`${name} ${version}`, ...files.map((file) => read(folder, file))].join("\n\n");
-  });
-  const bun = read("packaging/bun-notice.txt").replaceAll("@VERSION@", described("node_modules/bun").version);
-  return `${[`Proconsul\n\n${read("LICENSE")}`, bun, read("packaging/protobuf-notice.txt"), ...sections].join(`\n\n${"=".repeat(80)}\n`)}\n`;
 }
 
 if (import.meta.main) console.log((await buildBinary()).executable);

@@ -11,7 +11,7 @@ const FOLDER = "PROCONSUL_TEST_BUILT";
 const SOURCE_FOLDERS = ["page", "packaging", "runtimes", "scripts", "src"];
 const SOURCE_FILES = ["package.json", "package-lock.json", "tsconfig.json", "tsup.config.ts"];
 /** One result of each step, so that a build that was interrupted does not count. */
-const RESULTS = ["dist/cli.js", "dist/index.js", "dist/index.d.ts", "dist/cloudflare.js"];
+const RESULTS = ["dist/cli.js", "dist/index.js", "dist/index.d.ts", "dist/cloudflare.js", "dist/LICENSES.txt"];
 
 /** Runs `npm run build`, if dist/ is missing or older than a source. @throws Error with its output */
 export async function buildIfStale(): Promise<void> {

@@ -40,7 +40,7 @@ describe("package", () => {
 
   test("the package contains only the built files and the documentation", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.js|(?:\.d-[\w-]{8})?\.d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|(?:tools\/)?package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.js|(?:\.d-[\w-]{8})?\.d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|dist\/LICENSES\.txt|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|(?:tools\/)?package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],
@@ -71,6 +71,13 @@ describe("package", () => {
       links.filter((link) => !existsSync(join(built.dir, "node_modules/proconsul", link))),
       [],
     );
+  });
+
+  test("the package has the licences of the code that it bundles", () => {
+    const installed = (path: string): string => readFileSync(join(built.dir, "node_modules/proconsul", path), "utf8");
+    const { dependencies } = JSON.parse(installed("package.json"));
+    for (const name of [...Object.keys(dependencies), "hono", "preact", "node-diff3"])
+      assert.match(installed("dist/LICENSES.txt"), new RegExp(`^=+\\n${name}[ ,]`, "m"));
   });
 
   test("installing the package prints no warning", () => assert.equal(built.warnings, ""));
