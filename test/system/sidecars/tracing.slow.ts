@@ -62,7 +62,7 @@ describe("tracing", { skip: envoyUnavailable() }, () => {
       }),
     );
     await eventually("ACLs work", () => site.ask("GET", "acl/token/self").catch(() => null));
-    const page = readFileSync(new URL("../../../docs/operating/connect-envoy.md", import.meta.url), "utf8");
+    const page = readFileSync(new URL("../../../docs/operating/xds.md", import.meta.url), "utf8");
     const entry = /```hcl\n([^]*?)```/.exec(page)![1]!.replace("9411", `${port_value}`);
     assert.equal(run("config write -", ROOT, entry.replace("protocol =", "Protocol =")).stderr, "");
     const { envoy_listener_tracing_json, ...rest } = (await site.ask("GET", "config/proxy-defaults/global")).Config;

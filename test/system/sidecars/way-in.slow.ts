@@ -47,7 +47,7 @@ test("a sidecar with a router by host is a way in, with TLS", { skip: envoyUnava
   const [reload, allow, start] = blocks("sh")[0]!.split("\n") as [string, string, string];
   run("proconsul config write -", defaults);
   // The edge has clusters of its own, and must keep the collector of this entry.
-  const manual = readFileSync(new URL("../../../docs/operating/connect-envoy.md", import.meta.url), "utf8");
+  const manual = readFileSync(new URL("../../../docs/operating/xds.md", import.meta.url), "utf8");
   let spans = "";
   const collector = createServer((request, reply) => {
     request.on("data", (chunk) => (spans += chunk)).on("end", () => reply.writeHead(202).end());
