@@ -31,7 +31,7 @@ const [nodeMajor = 0, nodeMinor = 0] = process.versions.node.split(".").map(Numb
 /** Node raised OpenSSL's security level in 24.5. */
 const isLevel2 = RUNTIME === "node" && nodeMajor * 100 + nodeMinor >= 2405;
 
-/** The differences from OpenSSL that docs/operating/tls.md lists. */
+/** The differences from OpenSSL that runtimes/node/DESIGN.md lists. */
 const DOCUMENTED: Record<string, Verdicts | false> = {
   "a leaf for any purpose": all(true),
   "a root with 1024 bits of RSA": RUNTIME !== "deno" && !isLevel2 && all(true),
