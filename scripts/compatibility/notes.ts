@@ -57,8 +57,8 @@ export const COMMAND_NOTES: Notes = {
   },
   differs: {
     "connect envoy":
-      "It runs [no gateways](way-in.md), ignores `envoy_bootstrap_json_tpl`, obeys [raw JSON](operating/connect-envoy.md#who-may-write-raw-json) only from some, and only warns about an untested Envoy.",
-    agent: "It cannot join Consul's agents. See [moving from Consul](operating/moving-from-consul.md).",
+      "It runs [no gateways](way-in.md), ignores `envoy_bootstrap_json_tpl`, obeys [raw JSON](operating/xds.md#who-may-write-raw-json) only from trusted writers, and only warns about an untested Envoy.",
+    agent: "It cannot join Consul's agents. See [coming from Consul](operating/moving-from-consul.md).",
     "acl auth-method create, login": LOGIN,
     "connect ca *": CA,
     debug: "It has no `-since` and no `ports` target.",

@@ -6,7 +6,7 @@ import { decodeCheckDefinition } from "../../src/config/definitions/check-defini
 import { checkRegistration } from "../../src/agent/local/registration.ts";
 import { configKeys } from "../../src/config/schema.ts";
 import { whyUnused } from "../../src/config/unused-key-reasons.ts";
-import { code, codeList, table } from "../reference/markdown.ts";
+import { codeList, table } from "../reference/markdown.ts";
 import { isServed, routeFor } from "../reference/served-routes.ts";
 import { CHECKS, COMMANDS, KEY_COUNT, list, OTHER_KEYS, ROUTES } from "./consul.ts";
 import { CHECK_NOTES, COMMAND_NOTES, KEY_NOTES, type Notes, ROUTE_NOTES } from "./notes.ts";
@@ -116,13 +116,5 @@ function section(title: string, items: Item[]): string[] {
       Array.from(notes, (note) => [codeList(names(note)), note]),
     );
   };
-  const working = names("").sort().map(code);
-  return [
-    `### ${title}`,
-    tableOf("not here", "why"),
-    tableOf("differs", "how"),
-    `<details><summary>The ${working.length} that work</summary>`,
-    working.join(", ").replaceAll(/(.{80,}?,) /g, "$1\n"),
-    "</details>",
-  ];
+  return [`### ${title}`, tableOf("not here", "why"), tableOf("differs", "how")];
 }
