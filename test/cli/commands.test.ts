@@ -738,6 +738,7 @@ primary_datacenter in their files is now ignored: update it when convenient.
       "PUT /v1/operator/primary?to=dc2&force=": { body: { ...movePlan(), PrimaryEpoch: 1, TakenOver: false } },
     },
     code: 1,
+    out: /Ignored: dc2 is behind\./,
     err: /dc1 has stepped down \(move 1\), but dc2 has not taken over yet/,
   },
   "operator primary move to an unreachable datacenter": {

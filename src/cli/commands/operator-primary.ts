@@ -48,7 +48,7 @@ still running, it steps down as soon as it learns of the move.
     const { operator } = await call.client();
     try {
       const plan = await operator.primaryPlan(to);
-      call.print(planText(plan));
+      call.print(planText(plan, isForced));
       if (plan.Impossible !== "") throw new CliError(`The primary cannot be moved: ${plan.Impossible}`);
       if (call.flags.bool("dry-run")) {
         call.print("\nThis was a dry run: nothing was changed.");
@@ -72,11 +72,11 @@ still running, it steps down as soon as it learns of the move.
   },
 };
 
-function planText({ From, To, Behind, Datacenters, Refusals, Impossible }: PrimaryMovePlan): string {
+function planText({ From, To, Behind, Datacenters, Refusals, Impossible }: PrimaryMovePlan, isForced: boolean): string {
   const lines = [`The primary moves from ${From} to ${To}.\n`, seenTable(Datacenters)];
   if (Impossible !== "") return lines.slice(1).join("\n");
   if (Behind === 0) lines.push(`\n${To} has all configuration entries of ${From}.`);
-  for (const refusal of Refusals) lines.push(`\nBlocked: ${refusal}.`);
+  for (const refusal of Refusals) lines.push(`\n${isForced ? "Ignored" : "Blocked"}: ${refusal}.`);
   return lines.join("\n");
 }
 

@@ -155,12 +155,12 @@ async function planRestore(call: Invocation, client: Client, { name }: Subject):
   const access = accessOf(call);
   const tokens =
     protection !== "protected"
-      ? ""
+      ? " So will its tokens."
       : access !== undefined
         ? ` Tokens follow -access=${access}.`
-        : " Your token and those of agents stay. In a datacenter from init, so do all that the restore did not add, and none returns.";
+        : " Your token and those of agents stay. Other tokens go back too, but a datacenter from init only loses those that the restore added.";
   return {
-    title: `The whole datacenter, including its tokens, will be as it was until the restore at ${localTime(Date.parse(restore.Time))}.${tokens}`,
+    title: `The whole datacenter will be as it was until the restore at ${localTime(Date.parse(restore.Time))}.${tokens}`,
     changes:
       lost.Rows.length === 0
         ? ["The journal shows no change since then."]

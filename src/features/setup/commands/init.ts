@@ -104,7 +104,7 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     if (isReadReplica && machine.isReadReplica !== true)
       call.warn("-read-replica had no effect: the invitation is not for a further server of this datacenter.");
     if (flags.bool("sidecars") && machine.hasMesh !== true)
-      call.warn("Sidecars also need connect { enabled = true } on all agents, and the servers do not have it.");
+      call.warn("Sidecars also need connect { enabled = true } on the servers, which do not have it.");
 
     const token = `${config.dataDir}/${FILES.managementToken}`;
     if (rebuild !== undefined) {
