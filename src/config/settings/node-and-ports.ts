@@ -82,7 +82,7 @@ export class NodeRows {
 }
 
 class PortRows {
-  /** The port for [xDS](../operating/grpc-ports.md) with TLS. Default: 8503 on a server that has a certificate. */
+  /** The port for [xDS](../operating/xds.md) with TLS. Default: 8503 on a server that has a certificate. */
   grpcTls: Row<number> = port("ports.grpc_tls", { unset: (reader) => (reader.bool("server") ? 8503 : -1) });
   /** The port of this listener. -1 disables it. */
   dns: Row<number> = port("ports.dns", { default: 8600, shown: "DNSPort" });
@@ -90,7 +90,7 @@ class PortRows {
   http: Row<number> = port("ports.http", { default: 8500, shown: "HTTPPort" });
   /** The port of this listener. -1 disables it. */
   https: Row<number> = port("ports.https", { default: -1, shown: "HTTPSPort" });
-  /** The port for [xDS](../operating/grpc-ports.md) without TLS. -1 disables it. */
+  /** The port for [xDS](../operating/xds.md) without TLS. -1 disables it. */
   grpc: Row<number> = port("ports.grpc", { default: -1, dev: 8502 });
   /** The port for DNS over TLS. -1 disables it. */
   dnsTls: Row<number> = port("ports.dns_tls", { default: -1 });

@@ -34,13 +34,21 @@ test("manual: links lead to existing files and headings", () => {
   });
 });
 
-test("manual: the README is short and links to every page", () => {
-  const readme = read("README.md");
+test("manual: the README is short, and every page is two clicks from it", () => {
+  const [readme, index] = [read("README.md"), "docs/README.md"];
   assert.ok(readme.split("\n").length <= 150);
+  assert.ok(readme.includes(`](${index})`));
+  const listed = [index, ...captures(read(index), /\]\(([^)#]+)\)/g).map((link) => join("docs", link))];
   assert.deepEqual(
-    pages.filter((page) => page.startsWith("docs/") && !readme.includes(`](${page})`)),
+    pages.filter((page) => page.startsWith("docs/") && !listed.includes(page)),
     [],
   );
+});
+
+test("manual: no page installs the package by its bare name, which a stranger could own", () => {
+  const isBare = (words: string): boolean => /(?:^| )(?:npm:)?proconsul(?:@\S+)?(?: |$)/.test(words);
+  assert.ok(isBare("-g hono proconsul@latest"));
+  assertAll(/\b(?:npm|pnpm|yarn|bun|deno) (?:i|install|add|dlx) ([^\n`#&;|]*)/g, (words) => !isBare(words));
 });
 
 test("every message quoted on the manual's troubleshooting page exists in the source", () => {
