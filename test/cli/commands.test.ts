@@ -738,7 +738,7 @@ primary_datacenter in their files is now ignored: update it when convenient.
       "PUT /v1/operator/primary?to=dc2&force=": { body: { ...movePlan(), PrimaryEpoch: 1, TakenOver: false } },
     },
     code: 1,
-    out: /Ignored: dc2 is behind\./,
+    out: "The primary moves from dc1 to dc2.\n\nDatacenter  Reachable  Primary  Move  In its files\ndc1         true       dc1      0     dc1\n\nIgnored: dc2 is behind.\n",
     err: /dc1 has stepped down \(move 1\), but dc2 has not taken over yet/,
   },
   "operator primary move to an unreachable datacenter": {
