@@ -22,7 +22,10 @@ export function obstaclesTo({ tag, home, manifest, changelog, variables }: Candi
   if (!/^\d+\.\d+\.\d+$/.test(version)) obstacles.push(`${version} is no release. Set a version without a suffix.`);
   if (entryOf(changelog, version) === "") obstacles.push(`Add an entry "## ${version} (YYYY-MM-DD)" to CHANGELOG.md.`);
   if (url?.replaceAll(/^git\+|\.git$/g, "") !== home)
-    obstacles.push(`npm's provenance needs the repository. Run: npm pkg set repository.url=git+${home}.git`);
+    obstacles.push(
+      "npm's provenance needs the repository. Run: " +
+        `npm pkg set repository.url=git+${home}.git repository.type=git && npx oxfmt package.json`,
+    );
   for (const name of ["DEBFULLNAME", "DEBEMAIL"])
     if (!variables[name]) obstacles.push(`Set the variable ${name}, for the maintainer of the Debian package.`);
   return obstacles;
