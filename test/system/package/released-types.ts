@@ -51,7 +51,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
   test("the package's types are compatible with those of each release, and definitions catch mistakes", async () => {
     const folder = join(built().dir, "released-types");
     write(join(folder, "current"), declarationsIn(join(built().dir, "node_modules/proconsul/dist")));
-    const files = ["0.1.0", "0.2.0", "fbef0ca0"].flatMap((version) => {
+    const files = ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0"].flatMap((version) => {
       const declarations = recordedTypes(version);
       write(join(folder, version), declarations);
       return Object.keys(declarations)
@@ -62,7 +62,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
           return file;
         });
     });
-    assert.equal(files.length, 31);
+    assert.equal(files.length, 44);
     const programs = {
       "loose-released.ts": looseProgram("./fbef0ca0"),
       "loose-current.ts": looseProgram("./current"),

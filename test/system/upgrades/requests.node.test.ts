@@ -27,7 +27,7 @@ function beyond(requests: Recorded[], earlier: Recorded[]): Recorded[] {
   return requests.filter((request) => !known.has(shape(request)));
 }
 
-for (const version of ["0.1.0", "0.2.0", "fbef0ca0"])
+for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0"])
   test(`the requests that ${version} accepted are still accepted`, async (t) => {
     const agent = await startTestAgent({ settings: settingsOf(version), platform });
     t.after(() => agent.stop());
@@ -35,7 +35,7 @@ for (const version of ["0.1.0", "0.2.0", "fbef0ca0"])
     await agent.advance(12_000);
     const requests = recordedRequests(version);
     assert.ok(requests.length > 5000);
-    const replayed = version === "fbef0ca0" ? beyond(requests, recordedRequests("0.2.0")) : requests;
+    const replayed = ["0.1.0", "0.2.0"].includes(version) ? requests : beyond(requests, recordedRequests("0.2.0"));
     const refused = [];
     for (const [method, path, body] of replayed) {
       const { status, text } = await agent.fetch(method, path, body, HEADERS);
