@@ -376,6 +376,24 @@ test("the simulator detects a watcher's decreasing index, outdated read or busy 
   assert.throws(early, /busy loop/);
 });
 
+test("the simulator lets only a released version give a missing key a lower index", () => {
+  const { a, sim, reference, watches } = watched();
+  const node = sim.nodes[0] as SimNode;
+  const answer = (question: string, index: number, digest: string): void =>
+    watches.answered(sim, watches.begin(sim, question, node, "", 0, 0), index, digest);
+  a.with(set("other", "1"));
+  answer("kv watch/b", 3, "");
+  answer(KEY, 3, first);
+  passes(sim, reference, watches);
+  answer("kv watch/b", 1, "");
+  fails(sim, /index goes back/, watches);
+  Object.assign(node, { isReleased: true });
+  answer("kv watch/b", 1, "");
+  passes(sim, watches);
+  answer(KEY, 2, first);
+  fails(sim, /index goes back/, watches);
+});
+
 test("the simulator does not mistake many watchers that wake together for a busy loop", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;

@@ -1,6 +1,7 @@
 // The seven rules for blocking queries:
 // (1) A query's index never decreases within one run of a server, nor across servers for default and consistent reads.
-//     The exception is an empty prefix at a released version, which has the lower index of its own last change.
+//     The exception is an empty answer at a released version. It has the index of its own last change, which is lower
+//     than the one that Consul and this version give.
 // (2) The index is at least 1.
 // (3) The answer is exactly the state at its index.
 // (4) A server wakes its waiting queries as soon as it applies a change.
@@ -194,7 +195,7 @@ export class Watches implements Checker {
         `${what}: ${this.#reference.nextChange(question, index)} was committed before it was asked`,
       );
     const isSameLife = server !== null && node.server === server;
-    const isExempt = asked.mayBeReleased && !isStale && question === PREFIX && digest === "";
+    const isExempt = asked.mayBeReleased && !isStale && digest === "";
     if (index < floor && !isExempt && (isSameLife || !isStale))
       sim.fail("index goes back", `${what}: ${floor} was shown before`);
     if (!isStale) this.#current.set(question, Math.max(index, this.#current.get(question) ?? 0));
