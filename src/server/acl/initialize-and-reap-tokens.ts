@@ -2,7 +2,7 @@
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anonymousToken, builtinPolicies } from "../../acl/builtin-records.ts";
-import { ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
+import { ANONYMOUS_SECRET_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { ACL_LEVEL } from "../../acl/rights.ts";
 import { managementToken } from "../../acl/new-token.ts";
 import type { Timer } from "../../host/timers.ts";
@@ -105,10 +105,11 @@ export class AclDuties implements ServerPart {
   get isSetUp(): boolean {
     const { state, federation } = this.#host.server;
     if (state.level < ACL_LEVEL || this.#missingToken !== undefined) return false;
+    if (!federation.isPrimary) return true;
+    // Data from a Consul without ACLs can have the anonymous token, and no policy.
+    if (state.aclPolicy(GLOBAL_MANAGEMENT_ID).value === null) return false;
     const secrets = [ANONYMOUS_SECRET_ID, this.#managementSecret];
-    return (
-      !federation.isPrimary || secrets.every((secret) => secret === "" || state.aclTokenBySecret(secret).value !== null)
-    );
+    return secrets.every((secret) => secret === "" || state.aclTokenBySecret(secret).value !== null);
   }
 
   /** The built-in records come last, so a missing first token has been deleted. A secondary copies them at any time. */
