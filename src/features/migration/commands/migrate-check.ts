@@ -8,9 +8,11 @@ import { createClient } from "../../../client/command-client.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
+import type { XdsUnobeyed } from "../../../types/xds.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { leftOutLines } from "../../../util/print-left-out.ts";
+import { printableLine } from "../../../cli/escape-control-characters.ts";
 import type { LeftOut } from "../consul/left-out.ts";
 import type { ConsulState } from "../consul/snapshot-to-rows.ts";
 import {
@@ -44,6 +46,7 @@ interface Comparison {
 }
 
 const HOLDERS_SHOWN = 10;
+const UNOBEYED_SHOWN = 50;
 const DAY_MS = 86_400_000;
 /** No compared setting depends on the machine, which may not be the one that the files are for. */
 const ANY_MACHINE = {
@@ -62,7 +65,7 @@ It changes nothing. With ACLs, it needs a management token.
 It also compares that agent's settings with Proconsul's defaults, or with the
 files in -config. Check one server and one client agent of each kind.
 
-    $ proconsul migrate check -config=/etc/proconsul.d http://127.0.0.1:8501
+    $ proconsul migrate check -config=/etc/proconsul.d http://127.0.0.1:18500
     $ proconsul migrate check -file=consul.snap`,
   flags: [
     { name: "file", type: "string", placeholder: "file", usage: "Read this snapshot instead of asking a Consul." },
@@ -84,9 +87,13 @@ files in -config. Check one server and one client agent of each kind.
     const state = await readConsulSnapshotFile(await snapshotOf(call)).catch(failed("Error reading the snapshot"));
     const survey = surveyOf(state);
     const text = describe(survey, call.io.now() - startMs);
+    const Unobeyed = await unobeyedIn(state);
     const comparison = await compare(call, state, config);
-    if (format === "json") call.print(stringifyJson({ ...survey, ...comparison }, true));
-    else call.print(`${text}\n${describeSettings(comparison, call.flags.strings("config").length > 0)}`);
+    if (format === "json") call.print(stringifyJson({ ...survey, Unobeyed, ...comparison }, true));
+    else
+      call.print(
+        `${text}\n${describeUnobeyed(Unobeyed)}${describeSettings(comparison, call.flags.strings("config").length > 0)}`,
+      );
     return 0;
   },
 };
@@ -139,6 +146,28 @@ function describeSettings({ Settings, SettingsUnknown, HistoryMs }: Comparison, 
       `Unlike Consul, Proconsul keeps deleted and overwritten values for ${kept}, secrets too. See journal.keep and journal.exclude.`,
     );
   return lines.join("\n");
+}
+
+/** The config entries that move, but then work differently. Those that deny traffic come first. */
+async function unobeyedIn({ rows }: ConsulState): Promise<XdsUnobeyed[]> {
+  const { unobeyedInEntry } = await import("../../mesh/xds/resources/unobeyed.ts");
+  const denies = ({ Problems }: XdsUnobeyed): number => Number(Problems.some(({ Effect }) => Effect === "denied"));
+  return Array.from(rows.of("config").values(), (entry) => ({
+    Kind: entry.Kind,
+    Name: entry.Name,
+    Problems: unobeyedInEntry(entry).map(({ effect, message }) => ({ Effect: effect, Message: message })),
+  }))
+    .filter(({ Problems }) => Problems.length > 0)
+    .sort((a, b) => denies(b) - denies(a));
+}
+
+function describeUnobeyed(entries: readonly XdsUnobeyed[]): string {
+  const lines = entries.flatMap(({ Kind, Name, Problems }) =>
+    Problems.map(({ Message }) => `  ${printableLine(`${Kind} ${Name}: ${Message}`)}\n`),
+  );
+  if (lines.length === 0) return "";
+  const more = lines.length > UNOBEYED_SHOWN ? "  For the rest, add -format=json.\n" : "";
+  return `These config entries will not work as in Consul:\n${lines.slice(0, UNOBEYED_SHOWN).join("")}${more}`;
 }
 
 function surveyOf({ index, rows, leftOut }: ConsulState): Survey {

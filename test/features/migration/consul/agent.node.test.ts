@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { ANONYMOUS_ACCESSOR_ID } from "../../../../src/acl/builtin.ts";
 import { ConsulDataDir } from "../../../../runtimes/node/storage/consul-data-dir.ts";
 import { nodeServiceShape } from "../../../../src/endpoint/api-format.ts";
 import { readConsulSnapshotFile } from "../../../../src/features/migration/consul-snapshot.ts";
@@ -10,7 +11,9 @@ import { takeOver } from "../../../../src/features/migration/take-over.ts";
 import { MemoryBlobs } from "../../../../src/host/memory-store.ts";
 import { packSnapshotFile, unpackSnapshotFile } from "../../../../src/server/snapshots/pack-snapshot-file.ts";
 import { text, utf8 } from "../../../../src/util/bytes.ts";
+import { aclOn, as } from "../../../agent/acl/fixture.ts";
 import { type FakeIo, run } from "../../../cli/fake-io.ts";
+import { Cluster } from "../../../server/cluster.ts";
 import { temporaryDir } from "../../../support/eventually.ts";
 import { snapshotTrial } from "../../../system/fuzz/consul-snapshots.ts";
 import { agentAtRecording, recorded, recordedFile, stateOf } from "./recorded.ts";
@@ -96,6 +99,35 @@ test("`migrate check` reports which data can and cannot be migrated", async () =
   assert.deepEqual([survey.Counts.Locks, survey.LockHolders, survey.MeshInstances], [2, ["Node-0"], 2]);
   const denied = await run("migrate check", { "GET /v1/snapshot": { status: 403, body: "Permission denied" } });
   assert.deepEqual([denied.code, /management token/.test(denied.err)], [1, true]);
+});
+
+test("ACLs can be turned on after a move from a Consul that has only the anonymous token", async (t) => {
+  let settings = {};
+  const cluster = await Cluster.start(1, { configOf: () => settings });
+  t.after(() => cluster.stop());
+  const server = await cluster.untilLeader();
+  const anonymous = { AccessorID: ANONYMOUS_ACCESSOR_ID, SecretID: "anonymous", CreateIndex: 5, ModifyIndex: 5 };
+  const file = await packSnapshotFile(stateOf([[TYPE.ACLToken, anonymous]]), 9, 0);
+  assert.equal((await cluster.run(server.fetch("PUT", "/v1/snapshot", file))).status, 200);
+  settings = { acl: aclOn({}, { initialManagement: "", agent: "" }) };
+  await server.crash();
+  await server.restart();
+  await cluster.untilLeader();
+  const { SecretID } = (await cluster.run(server.fetch("PUT", "/v1/acl/bootstrap"))).json();
+  assert.equal((await cluster.run(server.fetch("PUT", "/v1/acl/token", {}, as(SecretID)))).status, 200);
+});
+
+test("`migrate check` names the config entries that would work differently", async (t) => {
+  const { agent, ask, send } = await agentAtRecording();
+  t.after(() => agent.stop());
+  await ask("PUT", "/v1/config", { Kind: "service-defaults", Name: "plain", Protocol: "http" });
+  await ask("PUT", "/v1/config", { Kind: "service-defaults", Name: "web", Mode: "transparent" });
+  await ask("PUT", "/v1/config", { Kind: "terminating-gateway", Name: "out" });
+  const { bytes: body } = await send("GET", "/v1/snapshot");
+  const { io } = await run("snapshot save -format=consul c.snap", { "GET /v1/snapshot": { body } });
+  const { out } = await run("migrate check", { "GET /v1/snapshot": { body: io.files.get("c.snap") } });
+  assert.match(out, /will not work as in Consul:\n {2}service-defaults web: Mode.*\n {2}terminating-gateway out: /);
+  assert.doesNotMatch(out, /plain/);
 });
 
 test("`migrate check` reports settings that differ from Consul's and would change answers", async () => {
