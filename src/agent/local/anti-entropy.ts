@@ -47,6 +47,8 @@ export interface AntiEntropyOptions {
   logger: Logger;
   /** Interval between full syncs, excluding the stagger. */
   intervalMs?: number;
+  /** Called after each sync, whatever its outcome. */
+  synced?(): void;
   /** Called on an unexpected error, which indicates a bug. */
   failed(error: unknown): void;
 }
@@ -178,6 +180,7 @@ export class AntiEntropy {
     if (full) this.#measure();
     if (sent !== "failed") this.#hasHurried = false;
     this.#host.dispatch({ type: "done", ok: sent === "ok", refused: sent === "refused" });
+    this.#options.synced?.();
   }
 
   /** Retries an unanswered request as soon as after a new server. Only once, because the servers may be overloaded. */

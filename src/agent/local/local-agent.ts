@@ -69,6 +69,8 @@ export class LocalAgent {
   amend: ((record: LocalService) => Promise<AmendedService> | null) | null = null;
   /** A feature may set this, to send a check's next run to another address. */
   detour: CheckRunnerOptions["detour"] | null = null;
+  /** Each is called after every sync with the catalog. */
+  readonly afterSync: Set<() => void> = new Set();
   readonly #state: LocalState;
   readonly #options: LocalAgentOptions;
   readonly #persistence: LocalPersistence | null;
@@ -191,6 +193,7 @@ export class LocalAgent {
       random,
       logger: logs.logger("agent.anti_entropy"),
       intervalMs: this.#config.timings.antiEntropyIntervalMs,
+      synced: () => this.afterSync.forEach((listener) => listener()),
       failed,
     });
     this.#antiEntropy.start(this.onDemand?.summary.loaded());
@@ -242,6 +245,18 @@ export class LocalAgent {
   /** Why the servers refused the last update of a local service or check, if they did. */
   refusalOf(record: object): string | undefined {
     return this.#antiEntropy?.refusalOf(record);
+  }
+
+  /** Whether the servers refuse to record that a local check fails. Null until a sync has shown it. */
+  get hasRefusedFailure(): boolean | null {
+    if (this.#antiEntropy === null) return this.onDemand?.summary.isSynced === true ? false : null;
+    let isSure = true;
+    for (const record of this.#state.checks.values()) {
+      if (record.check.Status !== "critical") continue;
+      if (this.refusalOf(record) !== undefined) return true;
+      isSure &&= record.inSync;
+    }
+    return isSure ? false : null;
   }
 
   /** Called when a server becomes reachable. Schedules a full sync soon. */

@@ -10,7 +10,7 @@ import { hasLostAddress } from "../setup/own-address.ts";
 /** Its value is a `Trouble`. It exists only while that lasts. */
 export const TROUBLE_TAG = "trouble";
 /** An earlier one hides a later one. */
-export type Trouble = "address" | "servers" | "agent-token" | "dns-token";
+export type Trouble = "address" | "servers" | "agent-token" | "dns-token" | "registrations";
 
 const CHECK_MS = 30_000;
 /** Trouble must show twice, because the pool takes a moment to notice a dead server. */
@@ -55,7 +55,8 @@ async function troubleOf(agent: Agent): Promise<Trouble | ""> {
   if (!(await reachesServer(agent))) return "servers";
   if (await isDeleted(agent, tokens.agent)) return "agent-token";
   const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-  return servesDns && (await isDeleted(agent, tokens.dns)) ? "dns-token" : "";
+  if (servesDns && (await isDeleted(agent, tokens.dns))) return "dns-token";
+  return agent.local.hasRefusedFailure === true ? "registrations" : "";
 }
 
 /** The part that keeps the tag true. */

@@ -22,7 +22,7 @@ export const alerts: Feature = {
   ],
   attach(agent) {
     if (agent.config.server) return attachServer(agent);
-    return agent.platform.tls === undefined ? null : attachClient(agent);
+    return agent.platform.tls === undefined && !agent.config.acl.enabled ? null : attachClient(agent);
   },
 };
 

@@ -4,6 +4,7 @@ import { test, type TestContext } from "node:test";
 import type { AlertStatus } from "../../../src/types/alerts.ts";
 import { eventually } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
+import { AclWorker } from "./acl-worker.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const WAIT_MS = 4000;
@@ -48,4 +49,24 @@ test("an object without receivers sleeps while a service fails", async (t) => {
   assert.equal((await worker.json<AlertStatus>("/v1/alerts")).State, "off");
   await eventually("no alarm to be near", async () => ((await alarmOf(worker)).at ?? Infinity) > Date.now() + 70_000);
   await worker.sleepThrough({ ms: 1000 });
+});
+
+test("a failure that a deleted token keeps out of the catalog is told, also if the object is evicted", async (t) => {
+  const hook = await WebhookReceiver.start(t);
+  const alerts = { after: `${WAIT_MS}ms`, clear_after: "0s", receivers: [hook.settings()] };
+  const acl = await AclWorker.start({ CONFIG: JSON.stringify({ acl: { enabled: true }, alerts }) });
+  t.after(() => acl.worker.stop());
+  const token = await acl.token('service "web" { policy = "write" }');
+  const body = JSON.stringify({ Name: "web", Check: { CheckID: "alive", TTL: "1h", Status: "passing" } });
+  assert.equal(await acl.status(token.secret, "/v1/agent/service/register", { method: "PUT", body }), 200);
+  await eventually("the check", async () => (await acl.manage("/v1/health/checks/web", null, "GET"))[0]);
+  await eventually("alerts", async () => (await acl.manage("/v1/alerts", null, "GET")).State === "on");
+  await token.delete();
+  await acl.manage("/v1/agent/check/fail/alive", null);
+  await acl.worker.letSleep();
+
+  const [opened] = await hook.messages(1);
+  assert.deepEqual([opened.type, opened.data.name], ["alert.opened", "registrations"]);
+  await acl.manage("/v1/agent/service/deregister/web", null);
+  await eventually("its end", () => hook.arrivals.some((each) => /alert.closed.*"registrations"/.test(each.body)));
 });

@@ -58,6 +58,8 @@ export class Leading {
     });
     const hasClocks = [...this.dispatcher.machine.subjects.values()].some(({ clocks }) => clocks.size > 0);
     if (hasClocks || (this.#looked?.get(this.#wishes) ?? null) === null) this.look();
+    // A server that sleeps may not poll again after the sync.
+    host.agent.local.afterSync.add(this.#reportRefusals);
     this.#timers.poll = timers.after(0, () => this.#poll());
   }
 
@@ -103,6 +105,7 @@ export class Leading {
   stop(): void {
     this.#isStopped = true;
     this.dispatcher.stop();
+    this.#host.agent.local.afterSync.delete(this.#reportRefusals);
     for (const timer of Object.values(this.#timers)) this.#host.agent.timers.cancel(timer);
   }
 
@@ -217,9 +220,18 @@ export class Leading {
     this.#planLapse();
     const isBehind = continuousBackups.get(agent)?.isBehind;
     this.#servers.poll(this.#hadThree(), (name, text) => this.#report(name, text));
+    this.#reportRefusals();
     if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");
     this.#timers.poll = agent.timers.after(isBehind === null ? LOOK_MS : POLL_MS, () => this.#poll());
   }
+
+  readonly #reportRefusals = (): void => {
+    const text = this.#servers.refusedFailures;
+    if (text !== null) this.#report("registrations", text);
+    // It has woken for this alert, and only a sync can tell whether the trouble lasts.
+    else if (this.dispatcher.machine.subjects.has("datacenter/registrations"))
+      this.#host.agent.local.onDemand?.loadSoon();
+  };
 
   #report(name: string, text: string): void {
     if (name === "failure-tolerance" && this.#lacksTolerance !== (text !== "")) {

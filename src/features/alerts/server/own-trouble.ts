@@ -14,7 +14,7 @@ export const REPORT_PATH = "/rpc/1/alert-report";
 const CALL_MS = 5000;
 const REPORTS_MS = 60_000;
 const TAGS_MS = 10_000;
-const TROUBLES: Readonly<Record<Exclude<Trouble, "address">, (names: string) => string>> = {
+const TROUBLES: Readonly<Record<Exclude<Trouble, "address" | "registrations">, (names: string) => string>> = {
   servers: (names) => `No server answers the calls of ${names}.`,
   "agent-token": (names) => `The agent token of ${names} no longer resolves.`,
   "dns-token": (names) => `The DNS token of ${names} no longer resolves.`,
@@ -27,14 +27,16 @@ interface ServerReport {
   readonly receivers: string;
   /** Earlier versions do not say. */
   readonly hasLeader?: boolean;
+  readonly hasRefusedFailure?: boolean;
 }
 
-function reportOf({ agent: { platform, server }, settings }: AlertHost): ServerReport {
+function reportOf({ agent: { platform, server, local }, settings }: AlertHost): ServerReport {
   const receivers = settings.receivers
     .map(({ name }) => name)
     .sort()
     .join(", ");
-  return { expiresAtMs: nearExpiryMs(platform), receivers, hasLeader: server.leader !== null };
+  const hasRefusedFailure = local.hasRefusedFailure === true;
+  return { expiresAtMs: nearExpiryMs(platform), receivers, hasLeader: server.leader !== null, hasRefusedFailure };
 }
 
 /** Null if the server does not answer. */
@@ -93,6 +95,7 @@ export class ServerWatch {
   readonly #host: AlertHost;
   readonly #reports = new Map<string, ServerReport>();
   #tagsAtMs = -Infinity;
+  #refusedClients: readonly string[] = [];
 
   constructor(host: AlertHost) {
     this.#host = host;
@@ -106,6 +109,7 @@ export class ServerWatch {
       this.#tagsAtMs = agent.timers.now + TAGS_MS;
       report("address", addressTrouble(agent));
       report("client-agent", clientTrouble(agent));
+      this.#refusedClients = namesWith(agent, "registrations");
     }
     if (agent.timers.now < this.askAtMs) return;
     this.askAtMs = agent.timers.now + REPORTS_MS;
@@ -116,6 +120,19 @@ export class ServerWatch {
       certificateTrouble(members.map(({ name, tags }) => [name, Number(tags[EXPIRY_TAG] ?? 0)])),
     );
     void this.#ask().then((text) => report("certificate", text));
+  }
+
+  /** Sentences about failing checks that the catalog does not show, or "". Null if the leader cannot tell yet. */
+  get refusedFailures(): string | null {
+    const { local, server, config } = this.#host.agent;
+    const { raft, group } = server;
+    const own = local.hasRefusedFailure;
+    const followers = raft.configuration.servers
+      .filter(({ id }) => id !== raft.id && this.#reports.get(id)?.hasRefusedFailure === true)
+      .map(({ id }) => group.nameOf(id) || id);
+    const names = [...this.#refusedClients, ...followers, ...(own === true ? [config.nodeName] : [])];
+    if (names.length === 0) return own === null ? null : "";
+    return `A check fails on ${someOf(names.sort())}, but the catalog refuses the update, so callers may still be sent there. Run "proconsul doctor" at that agent.`;
   }
 
   /** Asks all servers, and warns of those with other receivers. Returns a sentence about their certificates, or "". */
@@ -177,6 +194,7 @@ export function ownEnding({ server, config }: Agent, name: string, after: string
     "client-certificate": "No client agent's certificate is about to expire any more",
     "client-agent": "No running client agent reports trouble any more",
     leader: `The server ${config.nodeName} has found a leader again`,
+    registrations: "The catalog shows every failing check again",
     storage: `The trouble with the storage of ${config.nodeName} is over`,
   };
   return ["recovered", `${sentences[name]}, ${after}.`];
