@@ -95,7 +95,7 @@ export class Wan {
       random,
       now: () => platform.now(),
       asked: (datacenter, isAnswered) => this.#counters(datacenter)[isAnswered ? "answered" : "failed"].add(1),
-      others: () => this.#others(),
+      others: () => this.others(),
     });
   }
 
@@ -260,7 +260,7 @@ export class Wan {
   }
 
   /** Lists the other datacenters, from the pool and the gateways. */
-  #others(): KnownDatacenter[] {
+  others(): KnownDatacenter[] {
     const pool = this.#pool;
     const own = pool?.coordinate ?? null;
     const others = new Map<string, { name: string; servers: KnownServer[] }>();

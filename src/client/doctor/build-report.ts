@@ -22,6 +22,7 @@ import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { otherAgents } from "./other-agents-check.ts";
+import { otherDatacenters } from "./other-datacenters-check.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
 import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
@@ -60,6 +61,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "dns-token": ofAgent(dnsToken),
   registrations: ofAgent(registrations),
   "other-agents": otherAgents,
+  "other-datacenters": otherDatacenters,
   routes,
   alerts,
   backup: backups,

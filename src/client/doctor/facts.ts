@@ -92,6 +92,16 @@ export interface LostAddress {
   Present: string[];
 }
 
+/** Another datacenter, of which a server finds no live server. */
+export interface LostDatacenter {
+  Name: string;
+  Primary: boolean;
+  /** It is reached through `remote_datacenters`, and not by gossip. */
+  ByGateway: boolean;
+  /** Its failed servers in the WAN pool. At most 16. */
+  Members: string[];
+}
+
 /** The last lock-out that an agent knows of. */
 export interface LockOutFacts {
   Finished: boolean;
@@ -148,6 +158,8 @@ export interface AgentFacts {
   /** Absent from older agents, and without gossip. */
   Reach?: Reach;
   LostAddress?: LostAddress;
+  /** Only from a server, and absent if there is none. At most 16. */
+  LostDatacenters?: LostDatacenter[];
   /** The agent's address, if it is new and no leader has heard of it. Of client agents, only those from `init` know. */
   MovedTo?: string;
   /** False on a server that has not caught up since its start, and has no `initial_management`. */

@@ -225,6 +225,9 @@ test("a second datacenter that joins by invitation replicates tokens and can inv
   const s1 = await founder(t);
   const { token } = s1;
   const [far, client] = [await Machine.create(t, "s1", "bun"), await Machine.create(t, "c1")];
+  const recovery = "operator/recovery-file";
+  const { Fingerprint } = (await s1.api("PUT", recovery, token)).json;
+  assert.equal((await s1.api("PUT", `${recovery}/saved`, token, { Fingerprint })).status, 200);
   assert.match((await far.setUp(await s1.invite(token, "-datacenter=dc2"))).out, /^Joined dc2 as server s1\./);
   await far.untilNodes(token, ["s1"]);
   await far.until(
@@ -232,6 +235,8 @@ test("a second datacenter that joins by invitation replicates tokens and can inv
     async () => (await far.api("GET", "acl/replication", token)).json?.ReplicatedTokenIndex > 0,
   );
   await s1.until("dc1 writes to dc2", async () => (await s1.api("PUT", "kv/a?dc=dc2", token, {})).status === 200);
+  // A rebuild from that file would not find dc2.
+  assert.deepEqual((await s1.api("GET", recovery, token)).json.Changed, ["the servers of other datacenters"]);
   // Now that dc2 exists, the flag selects it.
   assert.match((await client.setUp(await s1.invite(token, "-datacenter=dc2"))).out, /^Joined dc2 as client agent c1\./);
   await client.untilNodes(token, ["c1", "s1"]);

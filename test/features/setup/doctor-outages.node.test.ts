@@ -1,6 +1,7 @@
 // `doctor` with a server that is dead or cut off.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Cluster, type Node } from "../../server/cluster.ts";
 import { examine, found, three, type } from "./doctor-support.ts";
 
 test("`doctor` reports a dead read replica, until it is restarted or removed", async (t) => {
@@ -30,4 +31,30 @@ test("on a server that is cut off, `doctor` lists each unchecked check once", as
   await cluster.advance(3000);
   const { out } = await type(follower, "doctor");
   assert.equal(out.match(/\bclocks\b/g)?.length, 1, out);
+});
+
+test("`doctor` reports a lost datacenter on both sides, and its remedies work", async (t) => {
+  const cluster = await Cluster.federate(["dc1", "dc2"], 1, { configOf: () => ({ primaryDatacenter: "dc1" }) });
+  t.after(() => cluster.stop());
+  const [primary, secondary] = cluster.nodes;
+  const severityAt = async (node: Node): Promise<string | undefined> =>
+    (await examine(node)).Findings.find(({ Check }) => Check === "other-datacenters")?.Severity;
+  const severities = async (): Promise<unknown[]> => [await severityAt(primary), await severityAt(secondary)];
+  assert.deepEqual(await severities(), [undefined, undefined]);
+  cluster.cut([primary]);
+  await cluster.advance(120_000);
+  assert.deepEqual(await severities(), ["warning", "critical"]);
+
+  const { Otherwise } = await found(primary, "other-datacenters");
+  assert.equal((await type(primary, Otherwise!.Commands[0]!)).code, 0);
+  // A secondary misses its primary even if it knows none of its servers.
+  assert.equal((await type(secondary, `force-leave -prune -wan ${primary.name}.dc1`)).code, 0);
+  await cluster.advance(10_000);
+  assert.deepEqual(await severities(), [undefined, "critical"]);
+
+  const { Commands } = await found(secondary, "other-datacenters");
+  cluster.heal();
+  assert.equal((await type(secondary, Commands[0]!.replace(/<.*>/, primary.host))).code, 0);
+  await cluster.advance(10_000);
+  assert.deepEqual(await severities(), [undefined, undefined]);
 });

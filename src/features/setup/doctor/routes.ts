@@ -17,6 +17,7 @@ import { aclNotFound } from "../../../acl/permission-denied.ts";
 import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
 import { addressFacts } from "./address-facts.ts";
+import { lostDatacenters } from "./lost-datacenters.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
 import { reachOf } from "./probe-servers.ts";
 import { settingsOf } from "./server-settings.ts";
@@ -119,6 +120,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { caFile } = config.tls.internalRpc;
     const isBehind = agent.role.server?.reads.catchUp.isDone === false;
     const [heap, disk] = [host?.heap?.(), usage?.disk];
+    const LostDatacenters = lostDatacenters(agent);
     const LockOut = followers.get(agent)?.facts();
     // A Worker's settings are not its owner's words.
     const idle = isWorker ? [] : idleSettingWarnings(config);
@@ -147,6 +149,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Servers,
       ...(Reach && { Reach }),
       ...addresses,
+      ...(LostDatacenters.length > 0 && { LostDatacenters }),
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
       ...(config.server && agent.serverRole.forming.directory.hasLostLog && { LostLog: true }),
       KeepsTokens: config.acl.enableTokenPersistence,

@@ -11,6 +11,7 @@ import { changesBetween, fingerprintOf, formatRecovery, losesBackup, type Recove
 import type { RecoveryIssuer } from "./routes.ts";
 import { markSaved, savedMark } from "./saved-mark.ts";
 
+const LEFT = 3;
 const PORTS_MAX = 16;
 const WAN_SERVERS_MAX = 16;
 
@@ -19,7 +20,7 @@ function recoveryOf(agent: Agent, signer: Signer): Recovery {
   const { backup } = config;
   const { isPrimary, primary } = server.federation;
   const ports = [lan.pool.self, ...lan.pool.members].map(({ address }) => Number(splitHostPort(address).port));
-  const others = (wan?.members ?? []).filter(({ Name }) => !Name.endsWith(`.${datacenter}`));
+  const others = (wan?.members ?? []).filter(({ Name, Status }) => Status !== LEFT && !Name.endsWith(`.${datacenter}`));
   return {
     datacenter,
     primaryDatacenter: primary.Datacenter,

@@ -106,6 +106,7 @@ const ESSENTIALS: Readonly<Record<string, (recovery: Recovery) => unknown>> = {
   "the backup's URL": ({ backup }) => backup?.settings.to,
   "the backup's key": ({ backup }) => backup?.keys[0],
   "the replication token": ({ replicationToken }) => replicationToken,
+  "the servers of other datacenters": ({ joinWan }) => joinWan.toSorted(),
 };
 
 /** A short digest of each essential part. They are keyed, because a URL may hold a weak password. */
