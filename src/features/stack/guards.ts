@@ -68,7 +68,9 @@ export function stopsOf(
       : `${some([change])} is not a setting: ${objection}.`;
   });
   if (objections.length > 0)
-    stops.push(`${objections.slice(0, NAMED_MAX).join(" ")} Take it out of the folder, or add -overwrite.`);
+    stops.push(
+      `${objections.slice(0, NAMED_MAX).join(" ")} Take it out of the folder. To write it anyway, or to delete it once it is out, add -overwrite.`,
+    );
   return stops;
 }
 

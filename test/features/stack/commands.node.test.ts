@@ -250,3 +250,10 @@ test("a key that a session holds is neither dumped nor overwritten", async (t) =
   await stops("apply ./infra -yes", /key "leader" is not a setting: a session holds it/);
   assert.match(await type("dump ./copy"), /Left out key leader[^]*Wrote 0 records/);
 });
+
+test("the keys of a released lock and a semaphore are not dumped", async (t) => {
+  const { type } = await site(t, {});
+  await type("kv put -flags=3304740253564472344 lock");
+  await type("kv put -flags=16210313421097356768 semaphore/.lock {}");
+  assert.match(await type("dump ./copy"), /Left out key lock: it belongs to a lock[^]*Wrote 0 records/);
+});

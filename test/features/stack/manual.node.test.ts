@@ -57,7 +57,8 @@ test("the manual leads from a dump to an applied change, with the rights that it
   for (const line of blocks("sh")[0].trim().replaceAll(/ +#.*/g, "").split("\n")) {
     const [, text, file] = /^echo '(.*)' > (.*)$/.exec(line) ?? [];
     if (file) writeFileSync(join(path, file), `${text}\n`);
-    else if (line.startsWith("mkdir -p ")) mkdirSync(join(path, line.split(" ")[2]), { recursive: true });
+    else if (line.startsWith("mkdir -p "))
+      for (const folder of line.split(" ").slice(2)) mkdirSync(join(path, folder), { recursive: true });
     else await type(line, line.startsWith("proconsul apply") ? writer : reader);
   }
   const stored = await agent.fetch("/v1/kv/flags/new-checkout?raw", { headers: { "X-Consul-Token": reader } });

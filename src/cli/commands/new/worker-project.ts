@@ -34,6 +34,7 @@ export function workerProject(project: WorkerProject): Map<string, string | Uint
     ["test/datacenter.test.js", TEST],
     ["infra/keys/flags/new-checkout", "false\n"],
     ["infra/env/staging/keys/flags/new-checkout", "true\n"],
+    ["infra/env/production/.gitkeep", ""],
     ["README.md", readme(name)],
     [".gitignore", "node_modules/\n.wrangler/\n.dev.vars*\n.env*\n"],
   ]);
@@ -150,8 +151,8 @@ The API answers 403 until the secret is set. Clients send it as their Consul tok
 
 \`\`\`sh
 export CONSUL_HTTP_ADDR=localhost:8787      # or the deployed address, with the secret in CONSUL_HTTP_TOKEN
-npm run plan                                # shows what would change
-npm run apply
+npm run plan -- -env production             # shows what would change
+npm run apply -- -env production
 npm run apply -- -env staging               # with the files in infra/env/staging/ on top
 \`\`\`
 

@@ -1,5 +1,7 @@
 // Keys.
 import type { WireKeyValue } from "../../../client/kv-requests.ts";
+import { lockFlags } from "../../../client/lock.ts";
+import { semaphoreFlags } from "../../../client/semaphore.ts";
 import { ClientError, segments, type Transport } from "../../../client/transport.ts";
 import { quote } from "../../../util/quote.ts";
 import { RESERVED_PREFIX } from "../types.ts";
@@ -26,6 +28,7 @@ const presentOf = (entry: WireKeyValue): Present => ({
   name: entry.Key,
   body: { Value: entry.Value ?? "", ...(entry.Flags ? { Flags: entry.Flags } : {}) },
   stored: { ModifyIndex: entry.ModifyIndex },
+  ...(entry.Flags === lockFlags || entry.Flags === semaphoreFlags ? { objection: "it belongs to a lock" } : {}),
   ...(entry.Session ? { objection: "a session holds it" } : {}),
 });
 
