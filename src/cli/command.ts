@@ -40,6 +40,8 @@ export interface Command {
   readonly passthrough?: boolean;
   /** Skips flag parsing and passes every argument in `args`. */
   readonly raw?: boolean;
+  /** The exit code for a mistake, where 1 is an answer. */
+  readonly failureCode?: number;
   /** Left out of the lists of commands. */
   readonly hidden?: boolean;
   /** Returns the exit code. Absent for a command group. @throws CliError, UsageError, ClientError */

@@ -22,8 +22,10 @@ export function operandsFault(command: Command, flags: readonly FlagSpec[], word
   const isMany = operands.includes("...");
   const flag = words
     .map((word) => /^--?([^=]+)/.exec(word)?.[1])
-    .find((word) => flags.some((spec) => spec.name === word));
-  const first = `Options come before the arguments: ${[program, name, `-${flag}`, ...names].join(" ")}`;
+    .map((word) => flags.find((spec) => spec.name === word))
+    .find((spec) => spec !== undefined);
+  const option = `-${flag?.name}${flag?.type === "bool" ? "" : "=VALUE"}`;
+  const first = `Options come before the arguments: ${[program, name, option, ...names].join(" ")}`;
   if (isMany) return flag === undefined ? null : first;
   if (words.length <= names.length) return null;
   const needed = names.filter((each) => !each.startsWith("[")).length;

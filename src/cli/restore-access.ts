@@ -74,7 +74,7 @@ export function accessText({ Mode, Added, LeftOut, Removed, Stayed, Anonymous, C
     Added > 0 &&
       `Tokens that become valid: ${Added}.${Mode === "replace" ? " Any that were deleted since are among them." : ""}`,
     LeftOut > 0 &&
-      `Tokens of the snapshot that stay invalid: ${LeftOut}. To bring them back, restore with -access=merge.`,
+      `Tokens of the snapshot that stay invalid: ${LeftOut}.${Mode === "keep" || Mode === "undo" ? " To bring them back, restore with -access=merge." : ""}`,
     Removed > 0 && `Tokens that end: ${Removed}. To spare them, restore with -access=keep or -access=merge.`,
     Mode === "replace" && Stayed > 0 && `Tokens that stay, because they are yours or an agent's: ${Stayed}.`,
     Anonymous === "snapshot" && "The anonymous token gets the rights that it has in the snapshot.",

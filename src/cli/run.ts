@@ -86,7 +86,7 @@ async function runCommand(
   }
   if ("fault" in parsed) {
     io.stderr(`${parsed.fault}\n${helpHint(command)}\n`);
-    return 1;
+    return command.failureCode ?? 1;
   }
   const ignored = ignoredOperands(command, parsed.flags.args);
   if (ignored !== null) io.stderr(`${ignored}\n`);
@@ -97,7 +97,7 @@ async function runCommand(
     else if (error instanceof CliError || error instanceof OperationalError) io.stderr(`${printable(error.message)}\n`);
     else if (error instanceof ClientError) io.stderr(`Error querying Consul agent: ${printable(errorText(error))}\n`);
     else throw error;
-    return 1;
+    return command.failureCode ?? 1;
   }
 }
 

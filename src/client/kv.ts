@@ -49,8 +49,11 @@ export function kvArea(
     empty: T,
     { waitUntil = clientWaitUntil, ...options }: FollowOptions = {},
     hiding?: Hiding<WireKeyValue[]>,
-  ): KvReplica<T> =>
-    feedOf<WireKeyValue[]>(keyPath(key), { recurse }, options, [], hiding).open(codec, decode, empty, waitUntil)[0];
+  ): KvReplica<T> => {
+    if (!codec) throw new TypeError("pass a codec, such as json()");
+    const feed = feedOf<WireKeyValue[]>(keyPath(key), { recurse }, options, [], hiding);
+    return feed.open(codec, decode, empty, waitUntil)[0];
+  };
   const requests = kvRequests(transport);
   return {
     ...requests,

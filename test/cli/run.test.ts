@@ -210,14 +210,16 @@ test("commands refuse too many or too few operands before sending any request", 
     const [min, max] = OPERANDS[name] ?? [0, 0];
     const given = (count: number): Promise<Awaited<ReturnType<typeof run>>> =>
       run([...name.split(" "), ...Array<string>(count).fill("x")]);
+    // For this command, 1 means "denied".
+    const code = name === "intention check" ? 2 : 1;
     if (min > 0) {
       const few = await given(min - 1);
-      assert.deepEqual([few.code, few.lines], [1, []], name);
+      assert.deepEqual([few.code, few.lines], [code, []], name);
       assert.notEqual(few.err, "", name);
     }
     if (max === Infinity || IGNORING.includes(name)) continue;
     const many = await given(max + 1);
-    assert.deepEqual([many.code, many.out, many.lines], [1, "", []], name);
+    assert.deepEqual([many.code, many.out, many.lines], [code, "", []], name);
     assert.match(many.err, /^Too many arguments \(expected /, name);
   }
 });
@@ -228,6 +230,7 @@ test("an option after the arguments is refused, and the error shows the right or
       "kv get a -recurse",
       /^Too many arguments \(expected 1, got 2\)\nOptions come before the arguments: proconsul kv get -recurse /,
     ],
+    ["kv put a b -flags=3", /: proconsul kv put -flags=VALUE KEY /],
     ["join 10.0.0.1 -wan", /^Options come before the arguments: proconsul join -wan ADDRESS \.\.\.\n/],
     ["kv put a hello world", /^Too many arguments \(expected 1 or 2, got 3\)\. Text with spaces needs quotes\.\n/],
   ];

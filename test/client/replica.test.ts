@@ -483,3 +483,8 @@ test("client cache: a lookup takes microseconds", async () => {
   assert.ok(microseconds < 20, `${microseconds} µs`);
   await client.close();
 });
+
+test("following a key without a codec says what is missing, and starts no watch", () => {
+  const { kv } = createClient({ fetch: () => assert.fail("no request is sent") });
+  for (const follow of [kv.follow, kv.followTree]) assert.throws(() => follow("a", undefined as never), /pass a codec/);
+});

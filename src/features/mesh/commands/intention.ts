@@ -174,6 +174,7 @@ const check: Command = {
   synopsis: "Tells whether a connection is allowed",
   operands: "[options] SRC DST",
   help: "Exits with 0 if SRC may connect to DST, with 1 if it may not, and with 2 if the check fails.",
+  failureCode: 2,
   http: true,
   async run(call) {
     const pair = pairOf(call);

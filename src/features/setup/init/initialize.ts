@@ -159,6 +159,7 @@ export async function checkUnused(
   throw new OperationalError(
     "conflict",
     `${found[0]} exists, so this machine has been set up before. Nothing was changed. ` +
+      (stored.every(isLeftOver) ? `If its data is lost, remove ${found.join(" and ")}, and try again. ` : "") +
       "To set up another agent, use -config-dir and -data-dir.",
   );
 }
