@@ -125,3 +125,12 @@ test("a backup replay fails if the snapshot before its log objects is missing", 
   await writer.append([new Uint8Array(0)], { ...end, logIndex: end.logIndex + 1, index: end.index + 1 });
   await assert.rejects(replay(storage.archive()), { message: /lacks its newest state/, intactIndex: end.index });
 });
+
+test("a restore by time is not called proven if the log before its snapshot is lost", async () => {
+  const { storage, archive, store } = await sample();
+  const at = { atMs: Date.UTC(2026, 11, 24) + store.lastIndex * 1000 };
+  assert.equal((await replay(archive, { at })).isTimeCertain, true);
+  storage.objects.delete(storage.names(/runs\/000002/)[0]!);
+  const { store: restored, isTimeCertain } = await replay(storage.archive(), { at });
+  assert.deepEqual([restored.hash(), isTimeCertain], [store.hash(), false]);
+});

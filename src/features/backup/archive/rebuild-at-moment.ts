@@ -44,7 +44,7 @@ export interface Replayed {
   readonly gapUntil: Position | null;
   /** True if the replay ran into the end of the archive. */
   readonly isNewest: boolean;
-  /** False if a later write may have a time before the moment, in a part of the log that could not be searched. */
+  /** False if the clock may have gone back past the moment, in a part of the log that could not be searched. */
   readonly isTimeCertain: boolean;
   /**
    * Compares the state hash with the servers'. This may advance `store` past the moment, to the end of a piece.
@@ -111,7 +111,8 @@ export async function replay(archive: Archive, options: ReplayOptions = {}): Pro
     "index" in at ||
     (place.isCertain &&
       !(await hasGap(archive, found, path.slice(place.stretch))) &&
-      hiddenAfter(run.record.number) === undefined &&
+      // An earlier run counts too: only its log shows whether the clock was set back before a snapshot.
+      hiddenAfter(0) === undefined &&
       !((await checkedEnd(archive, found, timeline, claim)) instanceof ArchiveDamaged));
   return {
     store,
