@@ -70,7 +70,7 @@ interface Asked {
   dueMs: number | null;
   /** True if this server answers the query from its own store, without forwarding it. */
   readonly isOwn: boolean;
-  /** True if a server of a released version may answer. */
+  /** True if a released version may answer. A follower can forward the read, so any agent counts. */
   readonly mayBeReleased: boolean;
 }
 
@@ -119,7 +119,7 @@ export class Watches implements Checker {
       floor: isStale ? (this.#shownBy(node.server).get(question) ?? 0) : (this.#current.get(question) ?? 0),
       dueMs: null,
       isOwn: isStale && index > 0,
-      mayBeReleased: (node.server === null ? sim.nodes : [node]).some(({ isReleased }) => isReleased === true),
+      mayBeReleased: sim.nodes.some(({ isReleased }) => isReleased === true),
     };
     // Other queries are checked only when they are answered.
     if (asked.isOwn && asked.server !== null) {
