@@ -88,7 +88,7 @@ export function registrations({ Unsynced, NotLoaded, Node }: AgentFacts): Verdic
       Severity: "critical",
       Problem: `The agent cannot update the catalog for ${names}, so DNS keeps the last health that it knew. For ${first.ID}: ${first.Reason}`,
       Remedy:
-        "A registration keeps the token that made it. Register it again with a token of its own, or change the token in its file and reload. A program that registers itself must do so again.",
+        "A registration keeps the token that made it. Register it again with a token of its own, or change the token in its file and reload. If a program registers itself, give it a new token with its former rights instead, and let it register again.",
       Commands: [
         "proconsul acl token create -service-identity=<service>",
         "proconsul services register -token=<SecretID> <file>",

@@ -19,7 +19,7 @@ function findingOf({ Name, Primary, ByGateway, Members }: LostDatacenter): Findi
       : `The datacenter ${Name} cannot be reached.`,
     Remedy: ByGateway
       ? "Run doctor there, and check its address and token in remote_datacenters."
-      : "Run doctor there. If it is well, as after a rebuild at new addresses, join it again.",
+      : "Run doctor there. If it is well, as after a rebuild at new addresses, join it again. Use a token from before the loss, or join from its side.",
     Commands: ByGateway ? [] : ["proconsul join -wan <address of its server>"],
   };
   if (Primary || Members.length === 0) return finding;
