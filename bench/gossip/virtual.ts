@@ -2,7 +2,7 @@
 //   node --max-old-space-size=7500 bench/gossip/virtual.ts [--members 1000] [--seed 1] [--seconds 60] [--progress]
 //     [scenario …]
 // The scenarios are idle, dead, loss, restart, rack, partition and start. They share one pool, except for the start.
-// docs/performance.md has the heap settings for 5,000 members.
+// bench/README.md has the heap settings for 5,000 members.
 //
 // Times are virtual, and the network has no limit on bandwidth. Bytes are what a member sends: every message of one
 // member in 50 is encoded, and ENVELOPE_BYTES are added. CPU time is this process's, so it includes the network and the
