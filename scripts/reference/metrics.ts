@@ -2,6 +2,7 @@
 import { openStream } from "../../src/features/mesh/xds/server.ts";
 import { CATALOG_NAMES } from "../../src/http/route-metrics.ts";
 import type { Platform } from "../../src/platform.ts";
+import { loadAllLazy } from "../../src/util/lazy.ts";
 import type { Labels } from "../../src/util/metric-instruments.ts";
 import { MemoryObjects } from "../../test/features/backup/support.ts";
 import { startTestAgent, type TestAgent } from "../../test/support/agent.ts";
@@ -52,6 +53,7 @@ async function populateWithCa(server: TestAgent): Promise<void> {
   // A route's metrics exist from its first request on.
   for (const path of CATALOG_NAMES.keys()) await server.fetch("OPTIONS", path.replace("*", "any"));
   // The metrics of xDS exist from the first stream on.
+  await loadAllLazy();
   openStream(server.agent, { token: null, address: "", send: () => true, end() {} });
   await server.settle();
 }
