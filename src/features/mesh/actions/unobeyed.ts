@@ -40,22 +40,18 @@ type Subject = readonly [record: object, Kind: string, Name: string, needs: read
 
 async function rowsOf({ timers }: Agent, subjects: readonly Subject[]): Promise<Row[]> {
   if (subjects.length === 0) return [];
-  const [{ judgeEntry, judgeProxy }, pace] = [await loadBuilders(), pacer(timers)];
+  const [{ denyingFirst, judgeEntry, judgeProxy, shownProblem }, pace] = [await loadBuilders(), pacer(timers)];
   const rows: Row[] = [];
   for (const [record, Kind, Name, Needs] of subjects) {
     if (!judged.has(record)) {
       const problems = await inTurns(timers, (Kind === PROXY ? judgeProxy : judgeEntry)(record as never));
-      judged.set(
-        record,
-        problems.map(({ effect, message }) => ({ Effect: effect, Message: message })),
-      );
+      judged.set(record, problems.map(shownProblem));
       await pace(BUILD_BYTES + stringifyJson(record).length);
     }
     const Problems = judged.get(record)!;
     if (Problems.length > 0) rows.push({ Kind, Name, Problems, Needs });
   }
-  const denies = ({ Problems }: Row): number => Number(Problems[0]!.Effect === "denied");
-  return rows.sort((a, b) => denies(b) - denies(a)).slice(0, ROWS_MAX);
+  return rows.sort(denyingFirst).slice(0, ROWS_MAX);
 }
 
 /** A row that the asker may not read keeps only its kind and its worst effect, so that it is no pass. */

@@ -3,6 +3,7 @@ import { CliError, type Command, type Invocation, UsageError } from "../../../cl
 import { readConfigFiles } from "../../../cli/config-files.ts";
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { errorText, failed } from "../../../cli/error-text.ts";
+import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { fetchSnapshot, openSnapshot } from "../../../cli/snapshot-file.ts";
 import { createClient } from "../../../client/command-client.ts";
 import { ClientError } from "../../../client/transport.ts";
@@ -12,7 +13,6 @@ import type { XdsUnobeyed } from "../../../types/xds.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { leftOutLines } from "../../../util/print-left-out.ts";
-import { printableLine } from "../../../cli/escape-control-characters.ts";
 import type { LeftOut } from "../consul/left-out.ts";
 import type { ConsulState } from "../consul/snapshot-to-rows.ts";
 import {
@@ -150,15 +150,14 @@ function describeSettings({ Settings, SettingsUnknown, HistoryMs }: Comparison, 
 
 /** The config entries that move, but then work differently. Those that deny traffic come first. */
 async function unobeyedIn({ rows }: ConsulState): Promise<XdsUnobeyed[]> {
-  const { unobeyedInEntry } = await import("../../mesh/xds/resources/unobeyed.ts");
-  const denies = ({ Problems }: XdsUnobeyed): number => Number(Problems.some(({ Effect }) => Effect === "denied"));
+  const { denyingFirst, shownProblem, unobeyedInEntry } = await import("../../mesh/xds/resources/unobeyed.ts");
   return Array.from(rows.of("config").values(), (entry) => ({
     Kind: entry.Kind,
     Name: entry.Name,
-    Problems: unobeyedInEntry(entry).map(({ effect, message }) => ({ Effect: effect, Message: message })),
+    Problems: unobeyedInEntry(entry).map(shownProblem),
   }))
     .filter(({ Problems }) => Problems.length > 0)
-    .sort((a, b) => denies(b) - denies(a));
+    .sort(denyingFirst);
 }
 
 function describeUnobeyed(entries: readonly XdsUnobeyed[]): string {

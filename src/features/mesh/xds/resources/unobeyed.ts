@@ -3,6 +3,7 @@
 import type { Intention } from "../../../../types/intention.ts";
 import { NO_GATEWAYS } from "../../../../types/no-gateways.ts";
 import type { ConfigEntry, ConfigEntryInput, NodeService } from "../../../../types/records.ts";
+import type { XdsProblem, XdsUnobeyed } from "../../../../types/xds.ts";
 import { finish, type Work } from "../../../../util/interruptible-work.ts";
 import { stringifyJson } from "../../../../util/json.ts";
 import { compileChain, compileChainInSteps } from "../../config-entry/chain-compiler.ts";
@@ -54,6 +55,14 @@ export function* judgeEntry(entry: ConfigEntryInput): Work<Problem[]> {
 
 /** The problems of a registered proxy or gateway, without its central defaults. */
 export const judgeProxy = (instance: NodeService): Work<Problem[]> => problemsOf(() => instance, null);
+
+/** A problem in the API's form. */
+export const shownProblem = ({ effect, message }: Problem): XdsProblem => ({ Effect: effect, Message: message });
+
+const denies = ({ Problems }: XdsUnobeyed): number => Number(Problems.some(({ Effect }) => Effect === "denied"));
+
+/** Sorts the records that deny traffic first. */
+export const denyingFirst = (a: XdsUnobeyed, b: XdsUnobeyed): number => denies(b) - denies(a);
 
 /** Upstreams that bring all of an entry's fields into play. */
 function upstreamsFor(service: string, entry: ConfigEntryInput): Upstream[] {
