@@ -3,7 +3,6 @@ import { ANONYMOUS_ACCESSOR_ID } from "../../../acl/builtin.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { splitHostPort } from "../../../agent/pool/member-address.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { joinHostPort } from "../../../util/ip-address.ts";
 import { continuousBackups } from "../../backup/status.ts";
 import { conflict } from "../lock-out/rotation.ts";
 import type { Signer } from "../lock-out/signer.ts";
@@ -11,7 +10,6 @@ import { changesBetween, fingerprintOf, formatRecovery, losesBackup, type Recove
 import type { RecoveryIssuer } from "./routes.ts";
 import { markSaved, savedMark } from "./saved-mark.ts";
 
-const LEFT = 3;
 const PORTS_MAX = 16;
 const WAN_SERVERS_MAX = 16;
 
@@ -20,7 +18,9 @@ function recoveryOf(agent: Agent, signer: Signer): Recovery {
   const { backup } = config;
   const { isPrimary, primary } = server.federation;
   const ports = [lan.pool.self, ...lan.pool.members].map(({ address }) => Number(splitHostPort(address).port));
-  const others = (wan?.members ?? []).filter(({ Name, Status }) => Status !== LEFT && !Name.endsWith(`.${datacenter}`));
+  const others = (wan?.pool?.members ?? []).filter(
+    ({ name, status }) => status !== "left" && !name.endsWith(`.${datacenter}`),
+  );
   return {
     datacenter,
     primaryDatacenter: primary.Datacenter,
@@ -44,7 +44,7 @@ function recoveryOf(agent: Agent, signer: Signer): Recovery {
       keys: continuousBackups.get(agent)?.keyLines ?? [],
     },
     gossipPorts: [...new Set(ports)].slice(0, PORTS_MAX),
-    joinWan: others.slice(0, WAN_SERVERS_MAX).map(({ Addr, Port }) => joinHostPort(Addr, Port)),
+    joinWan: others.slice(0, WAN_SERVERS_MAX).map(({ address }) => address),
     replicationToken: isPrimary ? "" : tokens.replication,
   };
 }
