@@ -19,7 +19,7 @@ export function obstaclesTo({ tag, home, manifest, changelog, variables }: Candi
   const url = typeof repository === "string" ? repository : repository?.url;
   const obstacles: string[] = [];
   if (tag !== `v${version}`) obstacles.push(`The tag is ${tag}, but package.json says ${version}. Make them agree.`);
-  if (!/^\d+\.\d+\.\d+$/.test(version)) obstacles.push(`${version} is no release. Set a version without a suffix.`);
+  if (!/^\d+\.\d+\.\d+$/.test(version)) obstacles.push(`${version} is not a release. Set a version without a suffix.`);
   if (entryOf(changelog, version) === "") obstacles.push(`Add an entry "## ${version} (YYYY-MM-DD)" to CHANGELOG.md.`);
   if (url?.replaceAll(/^git\+|\.git$/g, "") !== home)
     obstacles.push(
@@ -31,7 +31,7 @@ export function obstaclesTo({ tag, home, manifest, changelog, variables }: Candi
   return obstacles;
 }
 
-/** The version's entry. Its links lead to the files at the tag, because a release's page is in no folder. */
+/** The version's entry. Its links lead to the files at the tag, because relative links break on a release's page. */
 export function releaseNotes({ tag, home, manifest, changelog }: Candidate): string {
   return entryOf(changelog, manifest.version).replaceAll(/\]\((?!https?:|#)/g, () => `](${home}/blob/${tag}/`);
 }

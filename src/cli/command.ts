@@ -40,7 +40,7 @@ export interface Command {
   readonly passthrough?: boolean;
   /** Skips flag parsing and passes every argument in `args`. */
   readonly raw?: boolean;
-  /** The exit code for a mistake, where 1 is an answer. */
+  /** The exit code for an error. The default is 1, which some commands need for an answer. */
   readonly failureCode?: number;
   /** Left out of the lists of commands. */
   readonly hidden?: boolean;

@@ -4,7 +4,7 @@ import { type Finding, forShell, type Verdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
 
-/** Null unless one is lost. To a server that is cut off or renamed, all seem so. */
+/** Null unless one is lost. Also null on a server that is cut off or renamed, because that is then the cause. */
 export function otherDatacenters(facts: Facts): Verdict | null {
   const { agent } = facts;
   if (agent instanceof Unknown || isLeaderless(facts) || renamedDatacenter(agent) !== null) return null;

@@ -228,7 +228,7 @@ export class Leading {
   readonly #reportRefusals = (): void => {
     const text = this.#servers.refusedFailures;
     if (text !== null) this.#report("registrations", text);
-    // It has woken for this alert, and only a sync can tell whether the trouble lasts.
+    // The server has woken for this alert, and only a sync can tell whether the trouble lasts.
     else if (this.dispatcher.machine.subjects.has("datacenter/registrations"))
       this.#host.agent.local.onDemand?.loadSoon();
   };

@@ -1,4 +1,4 @@
-// The other datacenters of which a server finds no live server. It asks nobody, so a broken link costs no time.
+// Lists the other datacenters that seem to have no live server. It asks nobody, so a broken link costs no time.
 import type { Agent } from "../../../agent/agent.ts";
 import type { LostDatacenter } from "../../../client/doctor/facts.ts";
 
