@@ -10,8 +10,10 @@ import { ACL_MARK } from "../../../runtimes/cloudflare/acl-mismatch.ts";
 /** The instance count of each datacenter, and the crash countdown. Both outlive an instance, but not the process. */
 const instances = new Map<string, number>();
 let crashAfter = Number.POSITIVE_INFINITY;
+/** The countdown waits here for the next request, because an idle object runs statements too. */
+let plannedCrash: number | null = null;
 
-/** Aborts on `/test/evict`, or at the n-th SQL statement after `/test/crash?after=n`. */
+/** Aborts on `/test/evict`, or n SQL statements into the request that follows `/test/crash?after=n`. */
 export class DatacenterObject extends Product {
   readonly #state: ObjectState;
   readonly #made: number;
@@ -37,7 +39,8 @@ export class DatacenterObject extends Product {
         this.#state.abort("evicted by a test");
         return new Response();
       case "/test/crash":
-        crashAfter = Number(searchParams.get("after"));
+        crashAfter = Number.POSITIVE_INFINITY;
+        plannedCrash = Number(searchParams.get("after"));
         return new Response();
       case "/test/instances":
         return Response.json(this.#made);
@@ -56,6 +59,8 @@ export class DatacenterObject extends Product {
             .next().value?.[0],
         );
       default:
+        crashAfter = plannedCrash ?? crashAfter;
+        plannedCrash = null;
         return super.fetch(request);
     }
   }
