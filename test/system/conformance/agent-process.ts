@@ -72,6 +72,8 @@ export interface AgentProcessOptions {
   group?: boolean;
   /** Passes no configuration file, for a command that may not read one. */
   flagsOnly?: boolean;
+  /** Extra time for a command that installs packages before it starts the agent. */
+  installMs?: number;
   /** Takes over the folder and the ports of an agent that was killed. */
   after?: Pick<AgentProcess, "dir" | "ports">;
 }
@@ -138,7 +140,7 @@ export async function startAgentProcess(
       rmSync(dir, { recursive: true, force: true });
     },
   };
-  const deadline = performance.now() + READY_MS;
+  const deadline = performance.now() + (options.installMs ?? 0) + READY_MS;
   // With ACLs on, the catalog may be hidden, so having a leader must do.
   const asker = token ?? (config["acl"] === undefined ? undefined : "");
   while (!(await isReady(agent.base, node, role === "client" || asker !== undefined, asker))) {

@@ -10,7 +10,8 @@ import { buildIfStale } from "../../support/built.ts";
 import "../../support/environment.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const STEP_MS = 300_000;
+/** The time limit for one program. An install depends on the registry, and npm pauses for a minute between tries. */
+export const STEP_MS = 300_000;
 
 export interface BuiltPackage {
   /** The folder that it is installed in. */

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { temporaryDir } from "../../support/process.ts";
 import { startAgentProcess } from "../conformance/agent-process.ts";
-import { makeRepository, succeed } from "./built-package.ts";
+import { makeRepository, STEP_MS, succeed } from "./built-package.ts";
 import { root, section } from "./console-examples.ts";
 
 /** What a first start may install, apart from a newer Node. */
@@ -58,7 +58,11 @@ describe("a fresh clone", () => {
       const { clone, cache, words } = await machineWith(runtime);
       for (const isFirst of [true, false]) {
         const typed = words(command.startsWith("npm") ? `${command} --` : command);
-        const agent = await startAgentProcess(typed, { group: true, flagsOnly: true });
+        const agent = await startAgentProcess(typed, {
+          group: true,
+          flagsOnly: true,
+          installMs: isFirst ? STEP_MS : 0,
+        });
         try {
           await fetch(`${agent.base}/v1/kv/greeting`, { method: "PUT", body: "hello" });
           assert.equal(await (await fetch(`${agent.base}/v1/kv/greeting?raw`)).text(), "hello");
