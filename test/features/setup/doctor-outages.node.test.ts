@@ -58,3 +58,25 @@ test("`doctor` reports a lost datacenter on both sides, and its remedies work", 
   await cluster.advance(10_000);
   assert.deepEqual(await severities(), [undefined, undefined]);
 });
+
+test("`doctor` reports a lost gateway until it answers, and advises no join", async (t) => {
+  const east = { name: "east", address: "https://east.example", token: "a-token-of-the-gateway" };
+  const cluster = new Cluster({
+    configOf: ({ datacenter }) => ({
+      gossipWan: null,
+      ...(datacenter === "dc1" ? { remoteDatacenters: [east] } : { gatewayToken: east.token }),
+    }),
+  });
+  t.after(() => cluster.stop());
+  for (const name of ["dc1", "east"]) await cluster.start(name, 1);
+  const [near, far] = cluster.nodes;
+  await cluster.untilLeaders();
+  await cluster.advance(60_000);
+  const { Problem, Remedy, Commands, Otherwise } = await found(near, "other-datacenters");
+  assert.match(`${Problem} ${Remedy}`, /east cannot be reached.*remote_datacenters/);
+  assert.deepEqual([Commands, Otherwise], [[], undefined]);
+
+  cluster.gateways.set(east.address, far);
+  await cluster.advance(60_000);
+  assert.ok((await examine(near)).Findings.every(({ Check }) => Check !== "other-datacenters"));
+});

@@ -1,6 +1,6 @@
 // What must not start, and which invitations must not be made, with real processes.
 import assert from "node:assert/strict";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startAgent } from "../../../runtimes/node/index.ts";
@@ -127,4 +127,15 @@ test("a datacenter that was not set up by `init` refuses to create an invitation
   t.after(() => agent.stop());
   const { status, text } = await agent.fetch("PUT", "/v1/operator/invitation", {});
   assert.match(`${status} ${text}`, /^409 Invitations need servers that were set up by "proconsul init"/);
+});
+
+test("`init` names files to remove only if the data is lost, and works after that", async (t) => {
+  const s1 = await Machine.create(t, "s1", "bun");
+  assert.equal((await s1.init()).code, 0);
+  assert.match((await s1.init()).err, /Nothing was changed\. To set up another agent/);
+  rmSync(s1.dataDir, { recursive: true });
+  const { err } = await s1.init();
+  const [, paths] = /If its data is lost, remove (.*), and try again/.exec(err) ?? assert.fail(err);
+  for (const path of paths.split(" and ")) rmSync(path);
+  assert.equal((await s1.init()).code, 0);
 });

@@ -97,7 +97,9 @@ test("a new init takes over a lost datacenter's tokens once, and an undo takes t
 
   await other.ok("PUT snapshot", file);
   const later = await other.ok("PUT acl/token", {});
-  assert.equal((await other.cli("undo -yes restore")).code, 0);
+  const undone = await other.cli("undo -yes restore");
+  assert.equal(undone.code, 0);
+  assert.match(undone.out + undone.err, /a datacenter from init only loses those that the restore added/);
   assert.deepEqual(await other.valid(lost.owner, other.owner, later.SecretID), [false, true, true]);
   assert.equal((await other.ask("GET kv/a", "")).status, 403);
 });
