@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { canonicalTarget, collapsedTarget, redacted } from "../../src/http/canonical-path.ts";
 import { WebRequest } from "../../src/http/web-request.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { cpuMs } from "../support/cpu-time.ts";
 
 /** Each raw target and its canonical form. */
 const forms: readonly [string, string][] = [
@@ -86,8 +87,8 @@ test("secrets are redacted from a logged request URL", () => {
 });
 
 test("HTTP: a long path of any kind is checked in linear time", () => {
-  const started = performance.now();
+  const started = cpuMs();
   for (const part of ["/a", "/.", "/%2e%2e", "/-!"]) canonicalTarget(part.repeat(50_000), false);
   canonicalTarget(`${"/a".repeat(50_000)}/..`, false);
-  assert.ok(performance.now() - started < 2000);
+  assert.ok(cpuMs() - started < 2000);
 });

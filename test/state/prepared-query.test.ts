@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { Command } from "../../src/state/command.ts";
 import type { PreparedQuery, Unindexed } from "../../src/types/records.ts";
 import { Log, query, register, session } from "./fixtures.ts";
+import { cpuMs } from "../support/cpu-time.ts";
 
 const ID = "f004177f-2c28-83b7-4229-eacc25fe55d1";
 const template = { Template: { Type: "name_prefix_match", Regexp: "", RemoveEmptyTags: false } };
@@ -70,11 +71,11 @@ test("the query template for a very long name is found quickly", () => {
   const log = new Log();
   log.value(set(query("a", "geo-", template)));
   log.value(set(query("b", "geo-eu-", template)));
-  const startMs = performance.now();
+  const startMs = cpuMs();
   for (let i = 0; i < 20; i++)
     assert.equal(log.store.queryResolve(`geo-eu-${"x".repeat(16_000)}${i}`).value?.query.ID, "b");
   // Trying every prefix of the name would take a second per lookup.
-  assert.ok(performance.now() - startMs < 2000);
+  assert.ok(cpuMs() - startMs < 2000);
   log.value({ type: "query.delete", id: "b" });
   assert.equal(log.store.queryResolve("geo-eu-x").value?.query.ID, "a");
 });

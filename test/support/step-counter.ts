@@ -3,6 +3,7 @@
 // Import this before the product, because V8 counts blocks only in code that it compiles afterwards.
 import { Session } from "node:inspector";
 import { setImmediate } from "node:timers/promises";
+import { cpuMs } from "./cpu-time.ts";
 
 const PRODUCT = new URL("../../src/", import.meta.url).href;
 /** These mostly loop over single bytes, so four of their blocks make a step. */
@@ -57,11 +58,6 @@ function take(): Turn {
   });
   builtInSteps = 0;
   return { steps: Math.round(steps), busiest };
-}
-
-function cpuMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
 }
 
 /**
