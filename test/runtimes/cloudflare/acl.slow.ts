@@ -133,6 +133,8 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     assert.equal(await far.status(token, "/v1/kv/a"), 404);
     const remote = `remote_datacenters = [{ name = "far", address = "${far.worker.base}", token = "${token}" }]`;
     const acl = await start(t, { CONFIG: `${ACL_ON}\n${remote}` });
+    // A Worker that is still loading can miss its first ping.
+    await until("the link is up", async () => (await acl.status(SECRET, "/v1/kv/a?dc=far")) === 404);
     await acl.manage("/v1/kv/a?dc=far", 1);
     for (const asker of ["", "anonymous", "unknown"])
       for (const path of ["/v1/kv/a?dc=far", "/dns-query?name=consul.service.far.consul"])
