@@ -20,7 +20,7 @@ const MOSTLY_WAITS = /^test\/runtimes\/.*\.test\.ts$|\/(?:cloudflare\/acl|acl-al
 const LONGEST =
   /\/(?:conformance|leaves|sleep|checkers|readme)\.node\.test\.ts$|\/(?:package|git-install|fresh-clone|shop|bad-days|sim\/runs)\.slow\.ts$/;
 /** These allow no failed request or no warning, which starved servers cannot promise. They run last, alone. */
-const NEEDS_QUIET = /\/(?:replacement|rollout|auto-certificates|setup\/datacenter)\.slow\.ts$/;
+const NEEDS_QUIET = /\/(?:replacement|rollout|nemesis|auto-certificates|setup\/datacenter)\.slow\.ts$/;
 /** These share a process only with each other. The tests of a live migration replace its gzip streams. */
 const APART = /^test\/(?:runtimes(?=\/)|sim(?=\/)|features\/migration\/live(?=\/.*\.node\.test\.ts$))/;
 /** One process runs the whole table, which takes most of the usual limit. */
