@@ -6,23 +6,35 @@ import { backoffMs } from "../../util/backoff.ts";
 import { hasLostAddress } from "./own-address.ts";
 
 const CHECK_MS = 3000;
-/** The pause grows to this, so that servers that have all lost their address seldom pass the lead on. */
-const CHECK_MS_MAX = 60_000;
+/** A server that gets the lead back holds it for longer each time: the others may have lost their address too. */
+const HOLD_MS_MAX = 60_000;
 
-/** The part that hands the lead to another voter then. */
+/** The part that hands the lead to another voter then. It tries until that works. */
 export function yieldingLead(agent: Agent): ServerPart {
   const { server, timers, log } = agent;
   let timer: Timer | null = null;
-  // A transfer can fail, and the server can be elected again, so it keeps trying while the address is gone.
-  let tries = 0;
-  const checkLater = (): void => void (timer = timers.after(backoffMs(tries, CHECK_MS, CHECK_MS_MAX), check));
-  const check = (): void => {
+  let termsWithoutAddress = 0;
+  const check = (isRetry: boolean): void => {
     const mustYield = hasLostAddress(agent) && server.group.servers.filter(({ voter }) => voter).length > 1;
-    tries = mustYield ? tries + 1 : 0;
-    checkLater();
-    if (!mustYield) return;
-    log.error("this machine no longer has the agent's address, so the server gives up the lead: restart the agent");
-    server.group.transfer(null).catch((error: unknown) => log.warn("failed to give up the lead", { error }));
+    timer = timers.after(CHECK_MS, () => check(mustYield));
+    if (!mustYield) {
+      termsWithoutAddress = 0;
+      return;
+    }
+    if (!isRetry) {
+      termsWithoutAddress += 1;
+      log.error("this machine no longer has the agent's address, so the server gives up the lead: restart the agent");
+    }
+    server.group.transfer(null).catch((error: unknown) => {
+      // A new leader cannot reach this server, so a transfer that has worked can time out too.
+      if (server.leading && !isRetry) log.warn("no other server has taken the lead yet: trying again", { error });
+    });
   };
-  return { led: checkLater, lost: () => timers.cancel(timer) };
+  return {
+    led() {
+      if (!hasLostAddress(agent)) termsWithoutAddress = 0;
+      timer = timers.after(backoffMs(termsWithoutAddress, CHECK_MS, HOLD_MS_MAX), () => check(false));
+    },
+    lost: () => timers.cancel(timer),
+  };
 }

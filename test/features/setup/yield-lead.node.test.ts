@@ -21,14 +21,25 @@ async function start(t: TestContext) {
 
 const times = (node: Node, text: string): number => node.logs.filter(({ message }) => message.includes(text)).length;
 
-test("a leader without its address tries again if the transfer fails", async (t) => {
+test("a leader without its address repeats a failed transfer every 3 s, and warns once", async (t) => {
   const { cluster, leader, moved } = await start(t);
   const transfer = t.mock.method(leader.running!.agent.server.group, "transfer");
-  transfer.mock.mockImplementationOnce(() => Promise.reject(new Error("too slow")));
+  for (const call of [0, 1, 2]) transfer.mock.mockImplementationOnce(() => Promise.reject(new Error("slow")), call);
   moved.add(leader);
-  await cluster.advance(15_000);
-  assert.equal(times(leader, "failed to give up the lead"), 1);
+  await cluster.advance(13_000);
+  assert.equal(times(leader, "trying again"), 1);
   assert.notEqual((await cluster.untilLeader()).name, leader.name);
+});
+
+test("a transfer that times out after the lead has passed gives no warning", async (t) => {
+  const { cluster, leader, moved } = await start(t);
+  const { group } = leader.running!.agent.server;
+  const transfer = group.transfer.bind(group);
+  t.mock.method(group, "transfer", () => transfer(null).then(() => Promise.reject(new Error("timed out"))));
+  moved.add(leader);
+  await cluster.advance(5000);
+  assert.notEqual((await cluster.untilLeader()).name, leader.name);
+  assert.deepEqual([times(leader, "gives up the lead"), times(leader, "trying again")], [1, 0]);
 });
 
 test("a server without its address gives up the lead each time it gets it", async (t) => {
