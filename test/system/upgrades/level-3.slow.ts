@@ -1,20 +1,28 @@
-// A rolling upgrade from fbef0ca0, the first build with level 3, in a datacenter that its `init` has set up.
+// A rolling upgrade from each release with level 3, in a datacenter that its `init` has set up.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { VERSION } from "../../../src/version.ts";
 import { Machine } from "../../features/setup/machines.ts";
 import { toolFile } from "../../support/built.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
-import { releasedTool } from "./released.ts";
+import { releasedTool, type Version } from "./released.ts";
 
-const RELEASED = [...runtimeCommand("node"), releasedTool("fbef0ca0")];
 const CURRENT = [...runtimeCommand("node"), toolFile()];
 const PAUSE_MS = 20;
 
-test("servers of fbef0ca0 keep writes, invitations and alerts through an upgrade and a downgrade", async (t) => {
+for (const [version, shownAs] of [
+  ["fbef0ca0", "0.2.0"],
+  ["0.3.0", "0.3.0"],
+] as const)
+  test(`servers of ${version} keep writes, invitations and alerts through an upgrade and a downgrade`, (t) =>
+    upgrade(t, version, shownAs));
+
+async function upgrade(t: TestContext, version: Version, shownAs: string): Promise<void> {
+  const earlier = [...runtimeCommand("node"), releasedTool(version)];
   const hook = await WebhookReceiver.start(t);
   const settings = {
     ports: { grpc_tls: -1 },
@@ -26,7 +34,7 @@ test("servers of fbef0ca0 keep writes, invitations and alerts through an upgrade
   };
   const released = async (name: string, invitation?: string): Promise<Machine> => {
     const machine = await Machine.create(t, name);
-    machine.command = RELEASED;
+    machine.command = earlier;
     const { code, err } = await machine.init(invitation);
     assert.equal(code, 0, err);
     writeFileSync(join(machine.configDir, "more.json"), JSON.stringify(settings));
@@ -86,7 +94,8 @@ test("servers of fbef0ca0 keep writes, invitations and alerts through an upgrade
   // The doctor of either version sees both.
   for (const server of servers.slice(0, 2)) {
     const { out } = await server.run(["doctor", "-format=json", `-token=${token}`]);
-    assert.match(out, /different versions: 0\.2\.0[^(]* \(s[23][^)]+s[23]\), 0\.3\S* \(s1\)/);
+    const versions = /different versions: ([\d.]+)[^(]* \(s[23][^)]+s[23]\), ([^+\s]+)\S* \(s1\)/.exec(out);
+    assert.deepEqual(versions?.slice(1), [shownAs, VERSION], out);
   }
   for (const server of servers.slice(1)) await replace(server, CURRENT);
 
@@ -95,7 +104,7 @@ test("servers of fbef0ca0 keep writes, invitations and alerts through an upgrade
   await first.until("the alert's end", () => hook.arrivals.some(({ body }) => body.includes("alert.closed")));
   const messages = new Map((await hook.messages(2)).map(({ id, type }) => [id, type]));
   assert.deepEqual([...messages.values()], ["alert.opened", "alert.closed"]);
-  await replace(first, RELEASED);
+  await replace(first, earlier);
   const client = await Machine.create(t, "c1");
   await client.setUp(unused);
   await client.untilNodes(token, ["c1", "s1", "s2", "s3"]);
@@ -107,4 +116,4 @@ test("servers of fbef0ca0 keep writes, invitations and alerts through an upgrade
       const keys = new Set(await read(server, "kv/upgrade?keys&stale"));
       return acknowledged.flat().every((key) => keys.has(key));
     });
-});
+}

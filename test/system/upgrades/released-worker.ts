@@ -1,5 +1,4 @@
-// The Workers of 0.1.0 (commit 6d2ec94), 0.2.0 (95ee2ee1) and fbef0ca0 as they were released. scripts/keep-worker.ts
-// made the files.
+// The Workers of the versions in released.ts, as they were released. scripts/keep-worker.ts made the files.
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import type { WorkerCode } from "../../runtimes/cloudflare/local-worker.ts";

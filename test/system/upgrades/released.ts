@@ -1,5 +1,5 @@
 // The released versions, as modules and as the `proconsul` command, for tests that run several versions together.
-// scripts/keep-release.ts created the files, from the commits 6d2ec94, 95ee2ee1 and fbef0ca0.
+// scripts/keep-release.ts created the files, from the commits 6d2ec94, 95ee2ee1, fbef0ca0 and 8f859b5b.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,8 +19,8 @@ export interface Release {
   readonly decode: typeof decode;
 }
 
-/** The last one is a commit. It has level 3, but calls itself 0.2.0. */
-export type Version = "0.1.0" | "0.2.0" | "fbef0ca0";
+/** The third is a commit. It has level 3, but calls itself 0.2.0. */
+export type Version = "0.1.0" | "0.2.0" | "fbef0ca0" | "0.3.0";
 
 /** The file that runs the released command, on any runtime. */
 export function releasedTool(version: Version = "0.1.0"): string {

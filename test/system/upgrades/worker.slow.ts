@@ -47,24 +47,25 @@ test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgra
   assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.1.0");
 });
 
-test("a Worker of fbef0ca0 keeps all its data at level 3 through an upgrade and a downgrade", async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
-  const options = { bindings: { ...VARIABLES }, dir };
-  const autopilot = "/v1/operator/autopilot/configuration";
-  let worker = await started(t, { ...options, code: releasedWorker("fbef0ca0") });
-  await fill(worker, (await startWeb(t)).url);
-  assert.equal((await worker.put(autopilot, { RedundancyZoneTag: "zone" })).status, 200);
-  const written = [...(await answers(worker)), ...(await answers(worker, [autopilot]))];
-  for (const [round, code] of [await bundle(), releasedWorker("fbef0ca0")].entries()) {
-    await worker.stop();
-    worker = await started(t, { ...options, code });
-    await assertAnswers(worker, written);
-    assert.match(await worker.text("/v1/agent/self"), /"level": ?"3"/);
-    if (round === 0) assert.equal(await (await worker.put("/v1/kv/other?dc=dc2", "new")).text(), "true");
-  }
-  assert.equal(await worker.text("/v1/kv/other?raw&dc=dc2"), "new");
-});
+for (const version of ["fbef0ca0", "0.3.0"])
+  test(`a Worker of ${version} keeps all its data at level 3 through an upgrade and a downgrade`, async (t) => {
+    const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
+    t.after(() => rmSync(dir, { recursive: true, force: true }));
+    const options = { bindings: { ...VARIABLES }, dir };
+    const autopilot = "/v1/operator/autopilot/configuration";
+    let worker = await started(t, { ...options, code: releasedWorker(version) });
+    await fill(worker, (await startWeb(t)).url);
+    assert.equal((await worker.put(autopilot, { RedundancyZoneTag: "zone" })).status, 200);
+    const written = [...(await answers(worker)), ...(await answers(worker, [autopilot]))];
+    for (const [round, code] of [await bundle(), releasedWorker(version)].entries()) {
+      await worker.stop();
+      worker = await started(t, { ...options, code });
+      await assertAnswers(worker, written);
+      assert.match(await worker.text("/v1/agent/self"), /"level": ?"3"/);
+      if (round === 0) assert.equal(await (await worker.put("/v1/kv/other?dc=dc2", "new")).text(), "true");
+    }
+    assert.equal(await worker.text("/v1/kv/other?raw&dc=dc2"), "new");
+  });
 
 test("a Worker of fbef0ca0 opens an object that remembers removed services, and leaves that memory intact", async (t) => {
   const hook = await WebhookReceiver.start(t);
