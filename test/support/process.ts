@@ -15,6 +15,7 @@ import { childEnvironment, type RuntimeName, runtimeCommand } from "../system/co
 import { toolFile } from "./built.ts";
 
 export { eventually, temporaryDir } from "./eventually.ts";
+export { killTree } from "./kill-tree.ts";
 export { type RuntimeName, RUNTIMES } from "../system/conformance/agent-process.ts";
 
 export interface AgentOptions {
