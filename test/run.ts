@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { buildPage } from "../scripts/page.ts";
 import { buildForAll, compileCache } from "./support/built.ts";
-import { runOnNode } from "./support/node-runs.ts";
-import { OTHERS, runOnOther } from "./support/other-runs.ts";
-import { emptyReport, type FileReport, refuseSkips, requireSameTests, type Run } from "./support/reports.ts";
+import { runOnNode } from "./support/runner/node-runs.ts";
+import { OTHERS, runOnOther } from "./support/runner/other-runs.ts";
+import { emptyReport, type FileReport, refuseSkips, requireSameTests, type Run } from "./support/runner/reports.ts";
 import { dependsOnRuntime, filesOfTests, isPortable, root, startsPrograms, suiteOf, SUITES } from "./support/suites.ts";
 
 /** Tests that use sockets or start programs wait about half of the time. Of the slow tests, only these do. */

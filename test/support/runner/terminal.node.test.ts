@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { root } from "./suites.ts";
+import { root } from "../suites.ts";
 
 /** Small files that compare what programs write. They run on Bun and Deno too. */
 const FILES = ["support/environment.test.ts", "dns/dig.test.ts"];

@@ -6,9 +6,9 @@ import { join, resolve } from "node:path";
 import { type EventData, run } from "node:test";
 import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
-import "./environment.ts";
+import "../environment.ts";
 import { emptyReport, type FileReport, type Run, WHOLE_FILE } from "./reports.ts";
-import { root } from "./suites.ts";
+import { root } from "../suites.ts";
 
 /** The time limit for one process. It is generous, because the machine may be busy. */
 export const PROCESS_LIMIT_MS: number = 20 * 60_000;

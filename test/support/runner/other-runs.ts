@@ -8,7 +8,7 @@ import { join, resolve } from "node:path";
 import { parseJunit } from "./junit.ts";
 import { PROCESS_LIMIT_MS } from "./node-runs.ts";
 import { type Run, WHOLE_FILE } from "./reports.ts";
-import { root } from "./suites.ts";
+import { root } from "../suites.ts";
 
 /** Bun's own limit for one test is five seconds. */
 const TEST_LIMIT_MS = 300_000;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { before, test, type TestContext } from "node:test";
-import { temporaryDir } from "./eventually.ts";
+import { temporaryDir } from "../eventually.ts";
 import { runOnNode } from "./node-runs.ts";
 import { OTHERS, runOnOther } from "./other-runs.ts";
 import { refuseSkips, requireSameTests, type Run } from "./reports.ts";
