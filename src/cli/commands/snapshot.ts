@@ -35,7 +35,7 @@ With -format=consul, the file is one that "consul snapshot restore" accepts.
 Pass a snapshot of that Consul as -base, so that the file suits its version
 and keeps its Connect CA and peerings:
 
-    $ proconsul snapshot save -format=consul -base=consul.snap back.snap`,
+    $ proconsul snapshot save -format=consul -base consul.snap back.snap`,
   flags: [
     {
       name: "append-filename",

@@ -79,3 +79,11 @@ test("the benchmarks, tests and npm scripts that the manual names exist", () => 
   const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
   assertAll(/npm run (?:-s )?([\w:]+)/g, (name) => name in scripts);
 });
+
+test("the manual and the help write -bind 127.0.0.1 with a space, because PowerShell splits the other form at the dot", () => {
+  const split = /(?<!^ExecStart=.*)[ `"(](-[a-z][\w-]*=[^\s`"'$]*\.[\w/])/gm;
+  assert.equal(captures("agent -bind=127.0.0.1 -data-dir=./data -node=a.", split).length, 2);
+  const manual = pages.filter((page) => page !== "CHANGELOG.md").map(read);
+  const texts = [...manual, ...commandTable.map(({ help = "" }) => help)];
+  assert.deepEqual(captures(texts.join("\n"), split), []);
+});

@@ -39,7 +39,7 @@ ${WHERE}`,
 With -at, it restores only that moment and writes nothing. Exits with 1 if
 anything is damaged.
 
-    $ proconsul backup verify -key-file=backup.key s3://acme-backup/consul
+    $ proconsul backup verify -key-file backup.key s3://acme-backup/consul
 
 ${WHERE}`,
     flags: [

@@ -75,7 +75,7 @@ const certCreate: Command = {
   help: `Writes a new certificate and key, signed by the CA from "tls ca create".
 The files are numbered, as in dc1-server-consul-0.pem, and never overwritten.
 
-    $ proconsul tls cert create -server -additional-dnsname=consul.example.com
+    $ proconsul tls cert create -server -additional-dnsname consul.example.com
     $ proconsul tls cert create -client`,
   flags: [
     domainFlag,

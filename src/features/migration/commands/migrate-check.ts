@@ -65,8 +65,8 @@ It changes nothing. With ACLs, it needs a management token.
 It also compares that agent's settings with Proconsul's defaults, or with the
 files in -config. Check one server and one client agent of each kind.
 
-    $ proconsul migrate check -config=/etc/proconsul.d http://127.0.0.1:18500
-    $ proconsul migrate check -file=consul.snap`,
+    $ proconsul migrate check -config /etc/proconsul.d http://127.0.0.1:18500
+    $ proconsul migrate check -file consul.snap`,
   flags: [
     { name: "file", type: "string", placeholder: "file", usage: "Read this snapshot instead of asking a Consul." },
     {

@@ -36,7 +36,7 @@ Every other machine joins with an invitation from "proconsul invite create":
 After the loss of every server, it brings the datacenter back from its backup
 and the file from "proconsul recovery-file save":
 
-    $ proconsul init -rebuild=dc1.recovery
+    $ proconsul init -rebuild dc1.recovery
 
 It starts no agent, and changes nothing on a machine that has data or keys.`,
   flags: [

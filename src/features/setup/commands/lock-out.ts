@@ -42,7 +42,7 @@ const replace: Command = {
   help: `Gives all agents a new authority, new certificates and a new gossip key, while
 they keep working. Agents that are off catch up when they return.
 
-    $ proconsul authority replace -stolen=s3 -new-token-file=management-2.token
+    $ proconsul authority replace -stolen=s3 -new-token-file management-2.token
 
 A stolen server knows every token. So -stolen also writes a new management token
 to the file, and deletes all other tokens that can manage ACLs or read the gossip
@@ -78,7 +78,7 @@ const show: Command = {
   synopsis: "Prints the certificate of the agents' authority",
   help: `After "authority replace", put it wherever the old one was trusted:
 
-    $ proconsul authority show -out=/etc/proconsul.d/tls/agent-ca.pem`,
+    $ proconsul authority show -out /etc/proconsul.d/tls/agent-ca.pem`,
   http: true,
   flags: [{ name: "out", type: "string", placeholder: "path", usage: "Replaces this file instead of printing." }],
   async run(call) {

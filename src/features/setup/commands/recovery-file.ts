@@ -46,7 +46,7 @@ const backup: Command = {
   help: `Prints the backup block, and writes its keys to the key file. It needs no agent.
 Put both on each server, and make key_file the key's full path there.
 
-    $ proconsul recovery-file backup -key-file=backup.key dc1.recovery`,
+    $ proconsul recovery-file backup -key-file backup.key dc1.recovery`,
   flags: [{ name: "key-file", type: "string", placeholder: "path", usage: "Where to write the archive's keys." }],
   async run(call) {
     const [path, keyFile] = [call.operand("FILE"), call.flags.string("key-file")];

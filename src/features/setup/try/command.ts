@@ -35,7 +35,7 @@ or not tried. It works under a key prefix and a service name of its own, and
 removes them, also after Ctrl-C. The service is in maintenance, so it sends no
 alert. The report holds no token, and no password or query of a URL.
 
-  $ proconsul try -http-addr=https://proconsul.example.workers.dev
+  $ proconsul try -http-addr https://proconsul.example.workers.dev
 
 The token needs key:write on the prefix "proconsul-try/", service:write on the
 prefix "proconsul-try-", and session:write, node:read and agent:read on the
