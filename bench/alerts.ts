@@ -22,7 +22,6 @@ const { values: flags } = parseArgs({
 const [NODES, INSTANCES, SERVICES, RACK] = [5000, 50_000, 500, 100];
 /** Longer than a chat message waits for further alerts. */
 const QUIET_MS = 7000;
-const WAIT_MS = 120_000;
 
 const chat: string[] = [];
 const receiver = createServer((request, response) => {
@@ -64,7 +63,7 @@ async function row(name: string, server: AgentProcess, messages: number, work: (
   chat.length = 0;
   const stallMs = await stallOf(server, async () => {
     await work();
-    await eventually("a chat message", () => chat.length >= wanted, WAIT_MS);
+    await eventually("a chat message", () => chat.length >= wanted);
     await sleep(QUIET_MS);
   });
   console.log(`${name.padEnd(40)} chat messages: ${chat.length}, longest stall: ${stallMs} ms`);
@@ -86,7 +85,7 @@ async function measure(runtime: string): Promise<void> {
     await fill(first);
     const voters = async (): Promise<boolean> =>
       (await send(first, "GET", "/v1/operator/raft/configuration")).text.split('"Voter":true').length === 3;
-    await eventually("two voters", voters, WAIT_MS);
+    await eventually("two voters", voters);
     // The snapshot that follows the filling is not part of any result.
     await sleep(QUIET_MS);
     await row(`${runtime}: nothing happens`, first, 0, async () => {});

@@ -24,7 +24,6 @@ const { values: flags } = parseArgs({
 });
 const runtime = flags.runtime as RuntimeName;
 const keys = Number(flags.keys);
-const PATIENCE_MS = 180_000;
 const WRITERS = 32;
 
 assert.equal(unavailable(flags.storage), false);
@@ -54,7 +53,7 @@ try {
       .send("GET", "/v1/operator/backup")
       .then((reply) => reply.json())
       .catch(() => ({}));
-  await eventually("the first proof", async () => (await status()).ProvenAgeMs, PATIENCE_MS);
+  await eventually("the first proof", async () => (await status()).ProvenAgeMs);
   console.log("The servers have proven their first snapshot. Writing the keys.");
   // No later snapshot is taken, so the restore replays every write.
   let written = 0;
@@ -73,7 +72,7 @@ try {
   };
   await Promise.all(Array.from({ length: WRITERS }, write));
   const before = await allKeys(old);
-  await eventually("everything is stored", async () => (await status()).LagMs === 0, PATIENCE_MS);
+  await eventually("everything is stored", async () => (await status()).LagMs === 0);
   await killServers();
   console.log("The servers are gone. Restoring.");
 

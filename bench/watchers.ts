@@ -105,7 +105,7 @@ async function followed(path: string, write: (at: number) => Promise<unknown>): 
       if (!isOver) throw error;
     });
   for (let at = 0; at < WATCHERS; at++) follow("0");
-  await eventually("all have their first answer", () => answers >= WATCHERS, 60_000);
+  await eventually("all have their first answer", () => answers >= WATCHERS);
   const beforeMs = await untilIdle();
   for (let at = 0; at < 20; at++) {
     await write(at);

@@ -17,7 +17,6 @@ import { eventually, temporaryDir } from "../test/support/eventually.ts";
 const INSIDE = "--inside";
 /** It is on a file system of the namespace, and short enough for the paths of sockets. */
 const dir = "/run/proof";
-const WAIT_MS = 60_000;
 const ROOT_TOKEN = "11111111-2222-4333-8444-555555555555";
 /** Leaving out `env_*` turns off the fingerprinters that ask a cloud's metadata server. */
 const FINGERPRINTERS = "arch,cni,consul,cpu,host,memory,network,nomad,plugins_cni,signal,storage";
@@ -122,7 +121,7 @@ async function prove(prefix: string, envoy: string): Promise<void> {
       .then((reply) => reply.json())
       .catch(() => null);
   const step = async <T>(what: string, holds: () => T | Promise<T>): Promise<NonNullable<Exclude<T, false>>> => {
-    const value = await eventually(what, holds, WAIT_MS);
+    const value = await eventually(what, holds);
     console.log(`ok  ${what}`);
     return value;
   };

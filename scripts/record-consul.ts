@@ -5,7 +5,7 @@ import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { stringifyJson } from "../src/util/json.ts";
-import { consulVersion, Lab, type LabAgent, PATIENCE_MS } from "../test/features/migration/consul/lab.ts";
+import { consulVersion, Lab, type LabAgent } from "../test/features/migration/consul/lab.ts";
 import { answersOf, APP_TOKEN, fillSample } from "../test/features/migration/consul/sample.ts";
 import { certificate } from "../test/support/certificate.ts";
 import { eventually } from "../test/support/eventually.ts";
@@ -43,7 +43,7 @@ const lab = new Lab();
 try {
   const consul = await lab.server("consul", "old", { connect: { enabled: true } });
   await fillSample(consul.ask, certificate().cert);
-  await eventually("the coordinate is stored", () => consul.ask("GET", "/v1/coordinate/node/edge"), PATIENCE_MS);
+  await eventually("the coordinate is stored", () => consul.ask("GET", "/v1/coordinate/node/edge"));
   const answers = await answersOf(consul.ask);
   await consul.run("consul", "snapshot", "save", `${target}.snap`);
   const dataDir = await recordDataDir(consul);

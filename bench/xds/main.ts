@@ -5,7 +5,7 @@
 //   node bench/xds/main.ts --intentions 10                gives the service of each sidecar ten intentions
 //   node bench/xds/main.ts --idle ../before/agent.ts      compares an agent without streams with another version
 import { parseArgs } from "node:util";
-import { eventually } from "../../test/support/eventually.ts";
+import { within } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/ports.ts";
 import type { AgentProcess } from "../../test/system/conformance/agent-process.ts";
 import { send } from "../incoming/stall.ts";
@@ -69,11 +69,11 @@ async function measure(runtime: string, row: string): Promise<void> {
     const connect = async (some: typeof who): Promise<void> => {
       clients.push(...some.map(([token, proxy]) => new BenchClient(port, token, proxy)));
       const isServed = ({ counts }: BenchClient): boolean => counts.endpoints > 0 && (!isProxy || counts.secret > 0);
-      await eventually("all are served", () => clients.every(isServed), PATIENCE_MS);
+      await within(PATIENCE_MS, "all are served", () => clients.every(isServed));
     };
     const isAccepted = async (): Promise<boolean> =>
       !(await send(agent, "GET", "/v1/agent/xds/clients")).text.includes('"pending"');
-    const untilAccepted = (): Promise<unknown> => eventually("all have accepted everything", isAccepted, PATIENCE_MS);
+    const untilAccepted = (): Promise<unknown> => within(PATIENCE_MS, "all have accepted everything", isAccepted);
     // The first stream loads the code, which is no cost of each stream.
     await connect(who.splice(0, 1));
     await untilAccepted();

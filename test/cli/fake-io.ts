@@ -11,6 +11,7 @@ import type {
 import type { Answer, Responder } from "../client/fake-agent.ts";
 import { FakeAgent } from "../client/fake-agent.ts";
 import { runCli } from "../support/commands.ts";
+import { eventually } from "../support/eventually.ts";
 
 export interface Spawned {
   args: readonly string[];
@@ -132,10 +133,7 @@ export class FakeIo implements CliIo {
 
 /** Polls until the condition holds. */
 export async function until(condition: () => boolean): Promise<void> {
-  for (let turns = 0; !condition(); turns++) {
-    if (turns > 10_000) throw new Error("what was waited for did not happen");
-    await new Promise((resolve) => setTimeout(resolve, 0));
-  }
+  await eventually(String(condition), condition);
 }
 
 export interface Ran {

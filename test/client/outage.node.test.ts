@@ -34,7 +34,7 @@ test("lookups and calls succeed while the agent is down, and the client reconnec
     }
     await eventually("what it knows grows older", () => web.lookup().ageMs > ageMs);
     second = await startAgent({ dataDir: dir.path, ports });
-    await eventually("the client is up to date again", () => !web.lookup().stale && !flag.lookup().stale, 60_000);
+    await eventually("the client is up to date again", () => !web.lookup().stale && !flag.lookup().stale);
     await consul.kv.entry("flag", json<boolean>()).set(false);
     await eventually("changes come again", () => flag.lookup().value === false);
   } finally {

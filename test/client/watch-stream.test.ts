@@ -174,7 +174,7 @@ test("watch stream: message boundaries are found however the stream is chunked",
 test("watch stream: a comment before the first state does not count as an answer", async () => {
   const { client, asked } = served({ says: [": alive\n\n"], end: "open" });
   const tree = client.kv.followTree("p/", text, { background: true });
-  while (asked.length === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+  await until(() => asked.length > 0);
   await new Promise((resolve) => setTimeout(resolve, 5));
   assert.deepEqual([tree.lookup().source, tree.lookup().stale], ["none", true]);
   await client.close();
@@ -235,7 +235,7 @@ test("the client watches a typed key over the stream, but long-polls a query wit
   assert.deepEqual(asked, ["/v1/watch/kv/k"]);
   const near = served();
   near.client.discover("web", { near: "_agent", background: true });
-  while (near.asked.length === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+  await until(() => near.asked.length > 0);
   assert.deepEqual(near.asked, ["/v1/health/service/web"]);
   await near.client.close();
   await client.close();

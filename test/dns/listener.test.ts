@@ -7,6 +7,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import type { DnsHandle, DnsListener, DnsListenOptions } from "../../runtimes/node/dns-tcp.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { eventually } from "../support/eventually.ts";
 import { decode, queryPacket, serviceFor } from "./ask.ts";
 import { MemorySource } from "./memory-source.ts";
 
@@ -129,7 +130,7 @@ test("DNS: delayed answers are sent when ready, and a half-closed connection wai
   const socket = await connected(t, port);
   const answers = messages(socket, 3);
   socket.end(Buffer.concat([1, 2].map((id) => framed(queryPacket("A", "web.service.consul", { id })))));
-  while (release.length < 2) await new Promise((resolve) => setTimeout(resolve, 5));
+  await eventually("both questions have arrived", () => release.length >= 2);
   release[1]!();
   release[0]!();
   assert.deepEqual(
@@ -147,7 +148,7 @@ test("DNS: the listener stops reading from a connection that has too many pendin
   const socket = await connected(t, port);
   const answers = messages(socket, 200);
   for (let id = 0; id < 200; id += 1) socket.write(framed(queryPacket("A", "none.service.consul", { id })));
-  while (release.length < 64) await new Promise((resolve) => setTimeout(resolve, 5));
+  await eventually("64 questions have arrived", () => release.length >= 64);
   await new Promise((resolve) => setTimeout(resolve, 50));
   assert.equal(release.length, 64);
   every(t, 5, () => release.splice(0).forEach((answer) => answer()));

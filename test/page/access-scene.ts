@@ -2,7 +2,6 @@
 import { rootCertificates } from "node:tls";
 import { eventually } from "../support/eventually.ts";
 import type { AgentProcess } from "../system/conformance/agent-process.ts";
-import { PATIENCE_MS } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 
 export const ACL: Record<string, unknown> = {
@@ -27,7 +26,7 @@ export interface AccessScene {
 export async function startAccessScene(): Promise<AccessScene> {
   const server = await startPageAgent({ config: { primary_datacenter: "dc1", acl: ACL }, token: ROOT_TOKEN });
   const readOwn = () => send(server, "GET", "acl/token/self").catch(() => null);
-  const own = JSON.parse(await eventually("the management token", readOwn, PATIENCE_MS));
+  const own = JSON.parse(await eventually("the management token", readOwn));
   const put = async (kind: string, body: object) => JSON.parse(await send(server, "PUT", `acl/${kind}`, body));
   const policy = await put("policy", { Name: "web-team", Description: "Owns config/web/", Rules: WEB_RULES });
   const role = await put("role", { Name: "developers", Policies: [{ Name: "web-team" }] });

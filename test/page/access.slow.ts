@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { eventually } from "../support/eventually.ts";
 import { type AccessScene, ACL, KUBERNETES, startAccessScene, WEB_RULES } from "./access-scene.ts";
-import { launchBrowser, PATIENCE_MS, Visitor } from "./browser.ts";
+import { launchBrowser, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 
 const HOSTILE = '<img src=x onerror="alert(1)">';
@@ -279,7 +279,7 @@ test("web page: a secondary saves in the primary, and compares with the primary'
   const { ID } = await put("policy", { Name: "far", Datacenters: ["dc2"] });
   await put("token", { Description: "traveller", Policies: [{ ID }] });
   const hasArrived = async () => (await send(second, "GET", `acl/policy/${ID}`).catch(() => "")).includes("far");
-  await eventually("the policy in dc2", hasArrived, PATIENCE_MS);
+  await eventually("the policy in dc2", hasArrived);
   await using visitor = await open(`acls/policies/${ID}?edit`, ROOT_TOKEN, `${second.base}/ui/dc2`);
   await visitor.page.getByLabel("Rules").fill('keyring = "read"');
   await visitor.sees(/What changes in dc2.*travellerGains read access to the gossip keys/, EFFECT);
@@ -300,7 +300,7 @@ test("web page: a secondary saves in the primary, and compares with the primary'
   const { SecretID } = await put("token", { Policies: [{ ID: both.ID }] });
   const status = async () =>
     (await fetch(`${second.base}/v1/acl/roles`, { headers: { "X-Consul-Token": SecretID } })).ok;
-  await eventually("the token in dc2", status, PATIENCE_MS);
+  await eventually("the token in dc2", status);
   await using admin = await open(`acls/policies/${both.ID}?edit`, SecretID, `${second.base}/ui/dc2`);
   await admin.page.getByLabel("Datacenters").fill("dc2");
   await admin.click("button", "Save policy");

@@ -8,7 +8,7 @@ import type { Browser } from "playwright-core";
 import { buildPage } from "../../scripts/page.ts";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../support/eventually.ts";
-import { launchBrowser, PATIENCE_MS, Visitor } from "./browser.ts";
+import { launchBrowser, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 
 type Place = { base: string };
@@ -27,7 +27,6 @@ before(async () => {
 after(() => Promise.all([browser.close(), app.close()]));
 
 const read = async (place: Place, path: string) => JSON.parse((await send(place, "GET", path)) || "null");
-const until = (what: string, isSo: () => Promise<boolean>) => eventually(what, isSo, PATIENCE_MS);
 
 async function addsAndRemovesUrl(visitor: Visitor, place: Place, where: string): Promise<void> {
   const { page } = visitor;
@@ -105,7 +104,7 @@ async function runsCopiedCode(t: TestContext, visitor: Visitor, place: Place, va
     });
     t.after(() => child.kill("SIGKILL"));
   }
-  await until("both are registered", async () => (await read(place, "catalog/service/web")).length === 2);
+  await eventually("both are registered", async () => (await read(place, "catalog/service/web")).length === 2);
 }
 
 async function switchesLockedFlag(visitor: Visitor, place: Place, where: string): Promise<void> {

@@ -4,10 +4,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import axe from "axe-core";
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
-import { eventually } from "../support/eventually.ts";
-
-/** Generous, because tests wait for conditions and the machine may be busy. */
-export const PATIENCE_MS = 60_000;
+import { eventually, PATIENCE_MS } from "../support/eventually.ts";
 
 export function launchBrowser(): Promise<Browser> {
   const onPath = (process.env.PATH ?? "").split(delimiter).map((dir) => join(dir, "chromium"));
@@ -103,7 +100,7 @@ export class Visitor {
     };
     await Promise.all([
       this.page.waitForEvent("load"),
-      eventually("a field for the token", () => this.page.evaluate(submit, token).catch(() => true), PATIENCE_MS),
+      eventually("a field for the token", () => this.page.evaluate(submit, token).catch(() => true)),
     ]);
   }
 

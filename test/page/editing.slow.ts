@@ -7,7 +7,7 @@ import type { Browser } from "playwright-core";
 import { serveLocally } from "../../runtimes/node/ui-command-server.ts";
 import { eventually } from "../support/eventually.ts";
 import { type AgentProcess, childEnvironment, toolCommand } from "../system/conformance/agent-process.ts";
-import { launchBrowser, PATIENCE_MS, Visitor } from "./browser.ts";
+import { launchBrowser, Visitor } from "./browser.ts";
 import { database, fillCatalog, send, startPageAgent } from "./scene.ts";
 
 let browser: Browser;
@@ -72,7 +72,7 @@ test("web page: moving, deleting and restoring a folder leaves the neighbouring 
   await Promise.all(Array.from({ length: 70 }, (_, at) => put(`kv/test/${at}`, "x")));
   await put("kv/test2/9", "kept");
   const keys = await read("kv/?keys");
-  const restored = () => eventually("the old keys", async () => (await read("kv/?keys")) === keys, PATIENCE_MS);
+  const restored = () => eventually("the old keys", async () => (await read("kv/?keys")) === keys);
   await using visitor = await open("kv/test");
   await visitor.click("button", "Move…");
   for (const [name, outcome] of [
@@ -157,7 +157,7 @@ test("web page: a user can read and write in a second datacenter", async (t) => 
   });
   t.after(() => second.stop());
   await put("kv/region", "one");
-  await eventually("dc2", () => put("kv/region?dc=dc2", "two").catch(() => null), PATIENCE_MS);
+  await eventually("dc2", () => put("kv/region?dc=dc2", "two").catch(() => null));
   await using visitor = await open("kv/region");
   await visitor.page.getByLabel("Datacenter").selectOption("dc2");
   await visitor.sees("two", ".code");
@@ -246,7 +246,7 @@ test("web page: rows stay still under the pointer, and a hidden tab closes its s
       document.dispatchEvent(new Event("visibilitychange"));
     }, value);
   await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().includes("/v1/watch")), hide(true)]);
-  await eventually("the pause", async () => (await page.title()).includes("Updates paused"), PATIENCE_MS);
+  await eventually("the pause", async () => (await page.title()).includes("Updates paused"));
   await fail("third");
   await Promise.all([page.waitForRequest(/\/v1\/watch\?.*since=\d/), hide(false)]);
   await visitor.sees("third", "article");

@@ -5,7 +5,7 @@ import type { Browser } from "playwright-core";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { eventually, startAgent } from "../support/process.ts";
 import { freePorts } from "../support/ports.ts";
-import { launchBrowser, PATIENCE_MS, Visitor } from "./browser.ts";
+import { launchBrowser, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 
 let browser: Browser;
@@ -24,21 +24,17 @@ test("the web page follows a leader change, and reports a missing leader or agen
   const others = await Promise.all(
     ["s2", "s3"].map((node) => start(node, `-retry-join=127.0.0.1:${first.ports["serf-lan"]}`)),
   );
-  const leading = await eventually(
-    "three voters",
-    async () => {
-      const { Servers = [] } = JSON.parse(
-        await send(first, "GET", "operator/raft/configuration").catch(() => "{}"),
-      ) as { Servers?: { Node: string; Voter: boolean; Leader: boolean }[] };
-      return Servers.filter(({ Voter }) => Voter).length === 3 && Servers.find(({ Leader }) => Leader)?.Node;
-    },
-    PATIENCE_MS,
-  );
+  const leading = await eventually("three voters", async () => {
+    const { Servers = [] } = JSON.parse(await send(first, "GET", "operator/raft/configuration").catch(() => "{}")) as {
+      Servers?: { Node: string; Voter: boolean; Leader: boolean }[];
+    };
+    return Servers.filter(({ Voter }) => Voter).length === 3 && Servers.find(({ Leader }) => Leader)?.Node;
+  });
   const [leader = first, watched = first, third = first] = [first, ...others].sort(
     (a, b) => +(b.node === leading) - +(a.node === leading),
   );
   const write = (value: string) =>
-    eventually("a write", () => send(watched, "PUT", "kv/color", value).catch(() => null), PATIENCE_MS);
+    eventually("a write", () => send(watched, "PUT", "kv/color", value).catch(() => null));
   await write("blue");
   await using visitor = await Visitor.open(browser, `${watched.base}/ui/dc1/kv/color`);
   await visitor.sees("blue", ".code");

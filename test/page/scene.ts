@@ -8,7 +8,6 @@ import {
   startAgentProcess,
   toolCommand,
 } from "../system/conformance/agent-process.ts";
-import { PATIENCE_MS } from "./browser.ts";
 
 export const ROOT_TOKEN = "5b1e7f0a-1c2d-4e3f-8a9b-0c1d2e3f4a5b";
 export const database = (max: number, host = "postgres.service.consul"): string =>
@@ -131,7 +130,7 @@ const TEAM_RULES =
 export async function startScene(pause: () => unknown = () => {}): Promise<Scene> {
   const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: ROOT_TOKEN, agent: ROOT_TOKEN } };
   const server = await startPageAgent({ config: { acl }, token: ROOT_TOKEN });
-  await eventually("the management token", () => send(server, "GET", "acl/token/self").catch(() => null), PATIENCE_MS);
+  await eventually("the management token", () => send(server, "GET", "acl/token/self").catch(() => null));
   const join = (node: string): Promise<AgentProcess> =>
     startPageAgent({
       node,
@@ -143,7 +142,7 @@ export async function startScene(pause: () => unknown = () => {}): Promise<Scene
   const [client, doomed] = await Promise.all([join("app-04"), join("app-17")]);
   const put = (path: string, body?: string | object): Promise<string> => send(server, "PUT", path, body);
   const shows = (path: string, text: string): Promise<unknown> =>
-    eventually(`${text} in ${path}`, async () => (await send(server, "GET", path)).includes(text), PATIENCE_MS);
+    eventually(`${text} in ${path}`, async () => (await send(server, "GET", path)).includes(text));
   const placed = [
     [doomed, ["cart-1", "ledger-1", "orders-1", "payments-1"]],
     [client, ["web-3", "web-7", "postgres-1", "search-1"]],

@@ -205,7 +205,7 @@ for (const [port, waitsMs] of [
     while (codes.length === 0 && nowMs < 10_000) {
       nowMs += 100;
       timers.wake();
-      await new Promise((resolve) => setTimeout(resolve));
+      await new Promise((resolve) => setImmediate(resolve));
     }
     assert.deepEqual([codes, nowMs], [["outcome-unknown"], 1000 + waitsMs]);
     assert.notEqual(list.peer, used, "new requests go to another server");

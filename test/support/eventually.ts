@@ -4,20 +4,54 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Polls `holds` and returns its first result that is not false, null or undefined. @throws Error after `withinMs`. */
-export async function eventually<T>(
-  what: string,
-  holds: () => T | Promise<T>,
-  withinMs = 20_000,
-): Promise<NonNullable<Exclude<T, false>>> {
-  const deadline = performance.now() + withinMs;
+/** How long a test waits for anything that must happen. It is generous, because the machine may be overloaded. */
+export const PATIENCE_MS = 180_000;
+/** The `timeout` of a test that could hang. It leaves `eventually` the time to say what was missing. */
+export const HUNG_MS = 300_000;
+const PAUSE_MS_MAX = 50;
+
+/** Names a condition. A function is called only after a failure, so it can add a log or the last answer. */
+type What = string | (() => string);
+type Held<T> = Promise<NonNullable<Exclude<T, false>>>;
+
+/** Polls `holds` and returns its first result that is not false, null or undefined. @throws Error after `PATIENCE_MS`. */
+export function eventually<T>(what: What, holds: () => T | Promise<T>): Held<T> {
+  return within(PATIENCE_MS, what, holds);
+}
+
+/** Like `eventually`, but an error from `holds` means "not yet", as when a server is still starting. */
+export function eventuallyWorks<T>(what: What, holds: () => T | Promise<T>): Held<T> {
+  let lastError = "";
+  return eventually(
+    () => textOf(what) + lastError,
+    async () => {
+      try {
+        return await holds();
+      } catch (error) {
+        lastError = `\nThe last error was: ${String(error)}`;
+        return null;
+      }
+    },
+  ) as Held<T>;
+}
+
+/** Like `eventually`, where the limit is a promise of the product. Only a test that runs alone can check one. */
+export async function within<T>(limitMs: number, what: What, holds: () => T | Promise<T>): Held<T> {
+  const startMs = performance.now();
   for (;;) {
     const value = await holds();
     if (value !== false && value !== null && value !== undefined) return value as NonNullable<Exclude<T, false>>;
-    if (performance.now() > deadline) throw new Error(`not within ${withinMs} ms: ${what}`);
-    await sleep(20);
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs > limitMs) throw new Error(`not within ${limitMs} ms: ${textOf(what)}`);
+    // A short wait ends promptly, and a long one adds little load.
+    await pace(Math.min(waitedMs / 4, PAUSE_MS_MAX));
   }
 }
+
+const textOf = (what: What): string => (typeof what === "string" ? what : what());
+
+/** The pause in a loop that makes load or faults. A loop that waits for something is `eventually`. */
+export const pace = (ms: number): Promise<void> => sleep(ms);
 
 /** Creates a temporary folder. The test must remove it. */
 export function temporaryDir(): { path: string; remove(): void } {

@@ -1,5 +1,5 @@
 // Runs the checks of `odd-checks.ts` on an agent, Proconsul's or Consul's, through its HTTP API.
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually, pace } from "./eventually.ts";
 import { ODD_CHECKS } from "./odd-checks.ts";
 import type { OddServers } from "./odd-servers.ts";
 
@@ -10,11 +10,10 @@ export interface Verdict {
 }
 
 const BATCH = 20;
-const WAIT_MS = 180_000;
 /**
  * On a busy machine, a short timeout can pass before a healthy server's reply. Such a check may run again this long.
  */
-const PATIENCE_MS = 60_000;
+const LATE_MS = 60_000;
 const HEALTHY = new Set(ODD_CHECKS.filter(({ verdict }) => verdict === "passing").map(({ name }) => name));
 
 /** Starts the servers, and returns the definitions by name. Checks over IPv6 are left out on a machine without it. */
@@ -39,24 +38,29 @@ export async function verdictsOf(base: string, definitions: Map<string, object>)
     return reply.ok ? "" : `${reply.status} ${said}`;
   };
   const unregistered = [...definitions].map(([Name, fields], at) => ({ ID: `odd-${at}`, Name, ...fields }));
-  for (let start = performance.now(); verdicts.size < definitions.size; await sleep(100)) {
+  let start = performance.now();
+  const unanswered = (): string[] => [...definitions.keys()].filter((name) => !verdicts.has(name));
+  const collect = async (): Promise<boolean> => {
+    await pace(100);
     // In batches, so that the heavy checks do not run again and again meanwhile.
     for (const definition of unregistered.splice(0, BATCH)) {
       const refusal = await put("register", { Interval: "2s", Timeout: "60s", ...definition });
       if (refusal !== "") verdicts.set(definition.Name, { Status: "refused", Output: refusal });
       start = performance.now();
     }
-    const missing = [...definitions.keys()].filter((name) => !verdicts.has(name));
-    if (performance.now() > start + WAIT_MS) throw new Error(`these checks have no result: ${missing.join(", ")}`);
+    const missing = unanswered();
     const reply = await fetch(`${base}/v1/agent/checks`);
     const checks = (await reply.json()) as Record<string, Verdict & { Name: string }>;
     for (const [id, { Name, Status, Output }] of Object.entries(checks)) {
       if (Output === "" || !missing.includes(Name)) continue;
       const isLate = Status === "critical" && HEALTHY.has(Name) && /no answer within|timeout|deadline/i.test(Output);
-      if (isLate && performance.now() < start + PATIENCE_MS) continue;
+      if (isLate && performance.now() < start + LATE_MS) continue;
       verdicts.set(Name, { Status, Output });
       await put(`deregister/${id}`);
     }
-  }
+    return verdicts.size >= definitions.size;
+  };
+  while (unregistered.length > 0) await collect();
+  await eventually(() => `these checks have a result: ${unanswered().join(", ")}`, collect);
   return verdicts;
 }

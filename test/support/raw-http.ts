@@ -1,5 +1,6 @@
 // Raw HTTP/1.1, for tests that send malformed requests or check the exact bytes of a reply.
 import { connect, type Socket } from "node:net";
+import { PATIENCE_MS } from "./eventually.ts";
 
 /** One answer on a connection. */
 export interface RawAnswer {
@@ -51,20 +52,20 @@ export class RawConnection {
   }
 
   /** Returns the next complete reply, or null if the connection closes or `withinMs` passes first. */
-  async next(withinMs = 10_000): Promise<RawAnswer | null> {
+  async next(withinMs = PATIENCE_MS): Promise<RawAnswer | null> {
     await this.#until(() => this.#answers.length > 0, withinMs);
     return this.#answers.shift() ?? null;
   }
 
   /** Returns the header lines of the next reply without waiting for its body, which may never end. */
-  async headerLines(withinMs = 10_000): Promise<readonly string[]> {
+  async headerLines(withinMs = PATIENCE_MS): Promise<readonly string[]> {
     const end = (): number => this.#unread.indexOf("\r\n\r\n");
     await this.#until(() => this.#answers.length > 0 || end() >= 0, withinMs);
     return this.#answers[0]?.headerLines ?? this.#unread.toString("latin1", 0, end()).split("\r\n").slice(1);
   }
 
   /** True once the other side has closed; false when it has not within `withinMs`. */
-  ended(withinMs = 10_000): Promise<boolean> {
+  ended(withinMs = PATIENCE_MS): Promise<boolean> {
     return this.#until(() => this.#closed, withinMs);
   }
 
@@ -78,6 +79,7 @@ export class RawConnection {
       const left = deadline - performance.now();
       if (left <= 0) break;
       await new Promise<void>((resolve) => {
+        // oxlint-disable-next-line tests/no-private-poll -- The socket ends this wait.
         const timer = setTimeout(resolve, left);
         this.#wake = () => {
           clearTimeout(timer);

@@ -8,7 +8,6 @@ import { Webhook } from "standardwebhooks";
 import { eventually } from "./eventually.ts";
 
 const SECRET = `whsec_${Buffer.from(Array.from({ length: 32 }, (_, at) => 255 - 7 * at)).toString("base64")}`;
-const WAIT_MS = 90_000;
 
 /** A request as it arrived. */
 export interface Arrival {
@@ -63,7 +62,7 @@ export class WebhookReceiver {
 
   /** Waits until this many requests have arrived, and verifies all of them. */
   async messages(amount: number): Promise<Message[]> {
-    await eventually(`${amount} webhooks`, () => this.arrivals.length >= amount, WAIT_MS);
+    await eventually(`${amount} webhooks`, () => this.arrivals.length >= amount);
     return this.arrivals.map((arrival) => verified(arrival));
   }
 }

@@ -10,7 +10,6 @@ import { instanceWith, verified, WebhookReceiver } from "../../support/webhook-r
 import { freePorts } from "../../support/ports.ts";
 
 const AT_ONCE = { after: "0s", clear_after: "0s" };
-const WAIT_MS = 60_000;
 
 /** Starts an Alertmanager that notifies `url`, and returns its address. */
 async function startManager(t: TestContext, url: string): Promise<string> {
@@ -35,7 +34,7 @@ async function startManager(t: TestContext, url: string): Promise<string> {
     dir.remove();
   });
   const base = `http://127.0.0.1:${port}`;
-  await eventually("Alertmanager", async () => (await fetch(`${base}/-/ready`).catch(() => null))?.ok, WAIT_MS);
+  await eventually("Alertmanager", async () => (await fetch(`${base}/-/ready`).catch(() => null))?.ok);
   return base;
 }
 
@@ -47,7 +46,7 @@ test("Alertmanager reports one firing and one resolved notification", async (t) 
   t.after(() => agent.stop());
   const set = async (notifications: number, ...instance: Parameters<typeof instanceWith>): Promise<void> => {
     await agent.send("PUT", "/v1/catalog/register", instanceWith(...instance));
-    await eventually(`notification ${notifications}`, () => pager.arrivals.length >= notifications, WAIT_MS);
+    await eventually(`notification ${notifications}`, () => pager.arrivals.length >= notifications);
   };
 
   await set(1, "critical", "refused");

@@ -25,7 +25,6 @@ import { backupCommand, STORAGES, unavailable } from "./storages.ts";
 import { KEY_A, KEY_B } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
-const WAIT_MS = 60_000;
 const OTHER_WRITER = /another datacenter of the same name writes to this archive/;
 
 /** Servers in one directory. Their wall clock can be moved while they run. */
@@ -48,13 +47,13 @@ function site(t: TestContext) {
     agents.push(agent);
     const status = async (): Promise<BackupStatus> => (await agent.send("GET", "/v1/operator/backup")).json();
     // A write that comes before the first snapshot is not in the log.
-    if (launch === startAgent) await eventually("a snapshot", async () => (await status()).StoredIndex > 0, WAIT_MS);
+    if (launch === startAgent) await eventually("a snapshot", async () => (await status()).StoredIndex > 0);
     const value = async (query: string) => (await agent.send("GET", `/v1/kv/${query}&raw`)).text;
     /** Waits until the write is in a piece of its own. Returns its index. */
     async function put(key: string, text: string): Promise<number> {
       await agent.send("PUT", `/v1/kv/${key}`, text);
       const index: number = (await agent.send("GET", `/v1/kv/${key}`)).json()[0].ModifyIndex;
-      await eventually(`${key} is stored`, async () => (await status()).StoredIndex >= index, WAIT_MS);
+      await eventually(`${key} is stored`, async () => (await status()).StoredIndex >= index);
       return index;
     }
     const backupCli = (...words: string[]) => command(words[0]!, `-http-addr=${agent.base}`, ...words.slice(1));
@@ -66,7 +65,7 @@ function site(t: TestContext) {
 /** The present time, once it has passed. A write in the same millisecond would count as made by then. */
 async function pastMoment(): Promise<string> {
   const now = new Date();
-  await eventually("the next millisecond", () => Date.now() > now.getTime(), WAIT_MS);
+  await eventually("the next millisecond", () => Date.now() > now.getTime());
   return now.toISOString();
 }
 
@@ -129,11 +128,11 @@ test("backups in S3 survive lost objects and rehearsal restores", { skip: unavai
 
       assert.match(await production.backup("restore", "-yes", to), /^0: .*this datacenter's own/);
       assert.equal(await production.value("a?"), "real");
-      await eventually("production warns", () => OTHER_WRITER.test(production.log()), WAIT_MS);
+      await eventually("production warns", () => OTHER_WRITER.test(production.log()));
       // Otherwise it looks only once a minute.
       await rehearsal.stop();
       rehearsal = await start("rehearsal", { to }, { ports: rehearsal.ports });
-      await eventually("the rehearsal warns", () => OTHER_WRITER.test(rehearsal.log()), WAIT_MS);
+      await eventually("the rehearsal warns", () => OTHER_WRITER.test(rehearsal.log()));
       assert.match(await command("verify", "-at=0s", to), /^1: the archive has several timelines/);
     },
   );
@@ -165,7 +164,7 @@ test("backups: starting with the clock 100 days ahead deletes no backup", async 
   const backup = { to: folder("archive"), verify: "on" };
   let server = await start("a", backup);
   const proofs = (count: number) =>
-    eventually("a proof", () => server.log().split("snapshot in the archive is proven").length > count, WAIT_MS);
+    eventually("a proof", () => server.log().split("snapshot in the archive is proven").length > count);
   const snapshot = async () => {
     const file = await (await fetch(`${server.base}/v1/snapshot`)).arrayBuffer();
     assert.equal((await server.send("PUT", "/v1/snapshot", file)).status, 200);
@@ -200,6 +199,6 @@ test("backups are reported as unhealthy if servers use different backup keys or 
     const { Healthy, Reason } = await leader.status();
     return !Healthy && reasons.every((reason) => Reason.includes(reason));
   };
-  await eventually("both are reported", isReported, WAIT_MS);
+  await eventually("both are reported", isReported);
   assert.match(leader.log(), /backup settings differ/);
 });

@@ -56,7 +56,7 @@ async function loseAndRestore(runtime: RuntimeName, to: string, dir: string): Pr
   let agent = await startAgent({ runtime, dataDir: join(dir, `${runtime}-old`), config });
   const status = async () => (await agent.send("GET", "/v1/operator/backup")).json();
   try {
-    await eventually("a proof", async () => (await status()).ProvenAgeMs !== null, 60_000);
+    await eventually("a proof", async () => (await status()).ProvenAgeMs !== null);
     await agent.send("PUT", "/v1/kv/a?flags=7", "kept");
     const before = await agent.send("GET", "/v1/kv/a");
     await eventually("the write is stored", async () => (await status()).StoredIndex >= before.json()[0].ModifyIndex);

@@ -116,7 +116,7 @@ describe("backups to S3", { skip: unavailable("s3") }, () => {
       await old.send("PUT", "/v1/kv/a", value);
       const index = (await old.send("GET", "/v1/kv/a")).json()[0].ModifyIndex;
       const isStored = async () => (await old.send("GET", "/v1/operator/backup")).json().StoredIndex >= index;
-      await eventually("the write is stored", isStored, 60_000);
+      await eventually("the write is stored", isStored);
     }
     await old.kill9();
     const agent = await startAgent();

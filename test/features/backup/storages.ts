@@ -8,7 +8,7 @@ import { buffer } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
 import { signedHeaders } from "../../../runtimes/cloud/signature-v4.ts";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { childEnvironment } from "../../system/conformance/agent-process.ts";
 
@@ -51,7 +51,7 @@ export function backupCommand(
   input = "",
 ): Promise<string> {
   return new Promise((resolve) => {
-    const options = { env: childEnvironment(), timeout: 120_000 };
+    const options = { env: childEnvironment(), timeout: HUNG_MS };
     execFile(program!, [...first, "backup", ...words], options, (error, out, err) =>
       resolve(`${error === null ? 0 : error.code}: ${out}${err}`),
     ).stdin?.end(input);
@@ -104,9 +104,7 @@ async function launch(
         () => true,
         () => false,
       );
-  await eventually(`${program} takes writes`, isReady, 90_000).catch((error) =>
-    stop().then(() => Promise.reject(error)),
-  );
+  await eventually(`${program} takes writes`, isReady).catch((error) => stop().then(() => Promise.reject(error)));
   return { url, stop };
 }
 

@@ -25,14 +25,11 @@ test("an idle Worker backs up its log to R2, and continues the same backup after
   storage.set = async (name, bytes) => void (await bucket.put(`consul/${name}`, bytes));
   const archive = new Archive({ ...storage.access(KEY_A), gzip }, "dc1");
   const stored = (keys: string) =>
-    eventually(
-      `the archive has ${keys}`,
-      () =>
-        replay(archive).then(
-          (found) => keysOf(found) === keys && found,
-          () => false,
-        ),
-      40_000,
+    eventually(`the archive has ${keys}`, () =>
+      replay(archive).then(
+        (found) => keysOf(found) === keys && found,
+        () => false,
+      ),
     );
   const status = () => worker.json<BackupStatus>("/v1/operator/backup");
 

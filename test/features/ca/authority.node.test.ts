@@ -7,7 +7,8 @@ import { encode } from "../../../src/codec/value.ts";
 import { caOf } from "../../../src/features/ca/parts.ts";
 import { loadPki, type Names } from "../../../src/features/ca/pki/index.ts";
 import type { CaRoot, CaRoots } from "../../../src/types/ca.ts";
-import { chainsTo, CONFIG, eventually, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf, skip, start } from "./support.ts";
+import { eventually } from "../../support/eventually.ts";
+import { chainsTo, CONFIG, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf, skip, start } from "./support.ts";
 
 const pki = await loadPki();
 const consul = (Config: object = {}): object => ({ Provider: "consul", Config });
@@ -76,7 +77,7 @@ test("a CA rotation cross-signs the new root, and keeps the old root until its l
   await agent.settle();
   assert.equal((await rootsOf(agent)).Roots.length, 2);
   skip(agent, 72 * HOUR_MS);
-  await eventually(async () => (await rootsOf(agent)).Roots.length === 1);
+  await eventually("the old root is gone", async () => (await rootsOf(agent)).Roots.length === 1);
   assert.equal((await rootsOf(agent)).Roots[0]?.IntermediateCerts, null);
 });
 
@@ -85,7 +86,7 @@ test("the leader replaces a CA root before it expires", async (t) => {
   const old = (await rootsOf(agent)).Roots[0] as CaRoot;
   await agent.settle();
   skip(agent, 8.1 * HOUR_MS);
-  await eventually(async () => (await rootsOf(agent)).ActiveRootID !== old.ID);
+  await eventually("another root is active", async () => (await rootsOf(agent)).ActiveRootID !== old.ID);
   assert.ok(chainsTo((await leafOf(agent)).CertPEM, old.RootCert));
 });
 
@@ -180,9 +181,6 @@ test("certificate signing is rate limited", async (t) => {
   let isDone = false;
   const second = leafOf(agent, "db").finally(() => (isDone = true));
   await assert.rejects(caOf(agent.agent).authority.sign({ kind: "service", name: "a", csr: "" }), /Rate limit/);
-  await eventually(
-    () => isDone,
-    () => agent.advance(100),
-  );
+  await eventually("the second leaf is signed", () => isDone || agent.advance(100).then(() => false));
   await second;
 });

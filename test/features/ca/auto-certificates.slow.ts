@@ -1,13 +1,14 @@
 // auto_encrypt and auto_config over real TLS, with a server and client agents on each runtime.
+// Runner: alone
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { CaRoots } from "../../../src/types/ca.ts";
-import { ConfiguredAgent, WAIT_MS } from "../../runtimes/node/tls/agent-process.ts";
+import { ConfiguredAgent } from "../../runtimes/node/tls/agent-process.ts";
+import { pace } from "../../support/eventually.ts";
 import { eventually, RUNTIMES, temporaryDir } from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import { toolCommand } from "../../system/conformance/agent-process.ts";
@@ -80,10 +81,8 @@ test(
     const allRenewed = async (): Promise<string> => {
       const { ActiveRootID } = JSON.parse(await cli(first, "watch -type=connect_roots")) as CaRoots;
       for (const client of clients)
-        await eventually(
-          `${client.name} to renew`,
-          () => readFileSync(savedFile(client), "utf8").includes(ActiveRootID),
-          WAIT_MS,
+        await eventually(`${client.name} to renew`, () =>
+          readFileSync(savedFile(client), "utf8").includes(ActiveRootID),
         ).catch(() => assert.fail(client.log));
       return ActiveRootID;
     };
@@ -99,7 +98,7 @@ test(
             .catch((error: Error) => ({ text: error.message }));
           if (text === "true") written.push(key);
           else refused.push(`${key}: ${text}`);
-          await setTimeout(2);
+          await pace(2);
         }
       });
       const roots = new Set<string>();
@@ -108,7 +107,7 @@ test(
           await cli(client, "connect ca set-config -rotate");
           roots.add(await allRenewed());
           const goal = written.length + 200;
-          await eventually("more writes", () => written.length >= goal, WAIT_MS);
+          await eventually("more writes", () => written.length >= goal);
         }
       } finally {
         stopping.abort();

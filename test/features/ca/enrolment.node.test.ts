@@ -9,8 +9,9 @@ import type { AgentTls, Peers } from "../../../src/platform.ts";
 import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
 import { callerRefusal, serverRefusal } from "../../../src/rpc/tls-policy.ts";
 import { type TestAgent, testConfig } from "../../support/agent.ts";
+import { eventually } from "../../support/eventually.ts";
 import { authorizing, introToken } from "./intro-token.ts";
-import { CONFIG, eventually, HOUR_MS, LEAF, ok, ROOTS, skip, start } from "./support.ts";
+import { CONFIG, HOUR_MS, LEAF, ok, ROOTS, skip, start } from "./support.ts";
 
 const ROOT = "99999999-2222-3333-4444-555555555555";
 const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: ROOT } };
@@ -86,11 +87,11 @@ test("a client agent renews its certificate in time, and reuses it on restart wh
   const chains: string[] = [];
   const options = { flags: CLIENT, settings: AUTO_ENCRYPT, blobs: new MemoryBlobs(), seed: 2 };
   const client = await start(t, { ...options, platform: { tls: fakeTls(chains), peers: peersOf(server) } });
-  const tick = (): Promise<unknown> => Promise.all([server.advance(1), client.advance(1)]);
-  await eventually(() => server.agent.server.blocked > 0, tick);
+  const tick = () => Promise.all([server.advance(1), client.advance(1)]).then(() => false);
+  await eventually("the client watches the roots", () => server.agent.server.blocked > 0 || tick());
   assert.equal(chains.length, 1);
   for (const each of [server, client]) skip(each, 0.91 * HOUR_MS);
-  await eventually(() => chains.length === 2, tick);
+  await eventually("the client has renewed", () => chains.length === 2 || tick());
   await client.stop();
   await start(t, { ...options, platform: { tls: fakeTls(chains) } });
   assert.deepEqual(

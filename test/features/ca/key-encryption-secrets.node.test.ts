@@ -1,7 +1,6 @@
 // The secret that encrypts the authority's key: restores, restarts, new servers and other datacenters.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { loadPki } from "../../../src/features/ca/pki/index.ts";
 import { SECRET_PATH } from "../../../src/features/ca/key-encryption-secrets.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
@@ -10,17 +9,18 @@ import type { CaRecord } from "../../../src/types/ca.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import type { TestReply } from "../../support/agent.ts";
-import { chainsTo, CONFIG, eventually, LEAF, leafOf, ok, ROOTS, rootsOf, start } from "./support.ts";
+import { eventually } from "../../support/eventually.ts";
+import { chainsTo, CONFIG, LEAF, leafOf, ok, ROOTS, rootsOf, start } from "./support.ts";
 
 await loadPki();
 
 /** Virtual time must not outrun Web Crypto's threads. */
-const tick = (cluster: Cluster) => (): Promise<unknown> => Promise.all([cluster.advance(5), setTimeout(1)]);
+const tick = (cluster: Cluster) => cluster.advance(50).then(() => false);
 
 async function get(node: Node, path: string): Promise<TestReply> {
   let isDone = false;
   const reply = node.fetch("GET", path).finally(() => (isDone = true));
-  await eventually(() => isDone, tick(node.cluster));
+  await eventually("the reply", () => isDone || tick(node.cluster));
   return ok(reply);
 }
 
@@ -52,7 +52,7 @@ test("a configured CA secret is never saved, and can be replaced across restarts
     const { CertPEM } = await leafOf(agent);
     const record = (): CaRecord => agent.agent.server.state.ca().value as CaRecord;
     const before = first?.Key.SecretID;
-    await eventually(() => record().Key.SecretID !== before);
+    await eventually("the key has another secret", () => record().Key.SecretID !== before);
     first ??= record();
     assert.ok(chainsTo(CertPEM, first.Active.Cert));
     await agent.stop();
@@ -68,7 +68,10 @@ test("the CA secret is shared only with servers, so signing survives a change of
   const root = (await get(client, `${ROOTS}?pem`)).text;
   await cluster.join("server");
   for (const { blobs } of cluster.servers)
-    await eventually(async () => (await blobs.list("connect-ca-")).length === 1, tick(cluster));
+    await eventually(
+      "the server has the secret",
+      async () => (await blobs.list("connect-ca-")).length === 1 || tick(cluster),
+    );
   const id = leader.server.state.ca().value?.Key.SecretID as string;
   const head = encodeRequestHead({
     datacenter: "dc1",

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import type { TestContext } from "node:test";
-import { setImmediate } from "node:timers/promises";
 import type { CaRoots, LeafCertificate } from "../../../src/types/ca.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions, type TestReply } from "../../support/agent.ts";
 
@@ -49,13 +48,4 @@ export function skip({ platform, running }: TestAgent, ms: number): void {
   const turnTo = platform.turnTo.bind(platform);
   platform.turnTo = (at) => turnTo(at - ms);
   running.wake();
-}
-
-/** Waits in real time, because Web Crypto works on other threads. */
-export async function eventually(condition: () => unknown, step: () => Promise<unknown> = setImmediate): Promise<void> {
-  const deadline = Date.now() + 30_000;
-  while (!(await condition())) {
-    assert.ok(Date.now() < deadline, `timed out: ${String(condition)}`);
-    await step();
-  }
 }

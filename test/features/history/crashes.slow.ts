@@ -23,7 +23,7 @@ test("after kill -9 of all servers, every server's journal has each acknowledged
         if (isOver) return;
       }
     });
-    await eventually("several snapshots were due", () => acknowledged.length > round * 300, 90_000).finally(
+    await eventually("several snapshots were due", () => acknowledged.length > round * 300).finally(
       () => (isOver = true),
     );
     await Promise.all([...group.servers.map((server) => server.signal("SIGKILL")), ...writers]);
@@ -32,14 +32,11 @@ test("after kill -9 of all servers, every server's journal has each acknowledged
   await group.add("s4", "node");
   for (const { name, base } of group.servers) {
     const { history, kv } = createClient({ address: base });
-    await eventually(
-      `${name} has the whole journal`,
-      () =>
-        history.kv("a").then(
-          ({ value }) => value.Begins.Index === 0,
-          () => false,
-        ),
-      90_000,
+    await eventually(`${name} has the whole journal`, () =>
+      history.kv("a").then(
+        ({ value }) => value.Begins.Index === 0,
+        () => false,
+      ),
     );
     const rows: JournalRow[] = [];
     for (let until: number | null | undefined; until !== null;) {

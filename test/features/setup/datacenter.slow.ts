@@ -1,4 +1,5 @@
 // A secure datacenter from `init` and invitations, with real processes.
+// Runner: alone
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";

@@ -169,8 +169,8 @@ export class Machine {
   }
 
   /** Waits for a condition, and shows the agent's log if it never holds. */
-  async until(what: string, holds: () => unknown, withinMs = 60_000): Promise<void> {
-    await eventually(what, async () => Boolean(await holds()), withinMs).catch((error: Error) => {
+  async until(what: string, holds: () => unknown): Promise<void> {
+    await eventually(what, async () => Boolean(await holds())).catch((error: Error) => {
       throw new Error(`${error.message}\n${this.log}`);
     });
   }

@@ -41,11 +41,11 @@ for (const runtime of ["node", "bun", "deno"] as const)
     t.after(() => terminal.kill());
     let shown = "";
     terminal.stdout.on("data", (chunk) => (shown += chunk));
-    await eventually("the prompt", () => shown.includes("Paste the invitation"), 60_000);
+    await eventually("the prompt", () => shown.includes("Paste the invitation"));
     terminal.stdin.write(`${word.replaceAll(/.{1,40}/g, "  > $&\r\n")}>\r\n> Regards`);
-    await eventually("the end of init", () => shown.includes("ended"), 60_000);
+    await eventually("the end of init", () => shown.includes("ended"));
     terminal.stdin.write("next\n");
-    await eventually("the next line", () => /rest=\[.*\]/.test(shown), 60_000);
+    await eventually("the next line", () => /rest=\[.*\]/.test(shown));
     assert.match(shown, /Cannot join, and the invitation was not sent/);
     assert.match(shown, /rest=\[next\]/);
   });

@@ -50,7 +50,7 @@ test("one of three servers: `doctor` names the cause, and its remedy leaves no t
   await s3.untilNodes(token, ["s1", "s2", "s3"]);
   const pruned = await type(s1, token, Commands[1]!);
   assert.equal(pruned.code, 0, pruned.err);
-  for (const server of servers) await server.until("dc2 is gone", () => lists(server, "dc1"), 120_000);
+  for (const server of servers) await server.until("dc2 is gone", () => lists(server, "dc1"));
   await s3.until("nothing is critical", async () =>
     (await findings(s3, token)).every(({ Severity }) => Severity !== "critical"),
   );

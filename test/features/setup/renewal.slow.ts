@@ -37,7 +37,7 @@ test("running agents on Node, Bun and Deno renew their certificates halfway to e
 
   for (const { dir } of all) writeFileSync(join(dir, "clock-is-set"), "");
   for (const machine of all) {
-    await machine.until("it has renewed", () => machine.log.includes("renewed the agent's certificate"), 120_000);
+    await machine.until("it has renewed", () => machine.log.includes("renewed the agent's certificate"));
     for (const port of machine.name.startsWith("s") ? ["https", "serf-lan", "server"] : ["https", "serf-lan"])
       assert.equal(await daysLeft(machine, port), 30, `${machine.name} ${port}`);
   }

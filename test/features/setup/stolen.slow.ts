@@ -1,11 +1,12 @@
 // A stolen client agent and a stolen server, with real processes. As root, each has a network namespace of its own.
 // STOLEN_SECONDS says how long each thief keeps trying.
+// Runner: alone
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { pace } from "../../support/eventually.ts";
 import { Network, whyNoNetwork } from "../../system/clusters/network.ts";
 import { Machine } from "./machines.ts";
 
@@ -38,7 +39,7 @@ function application(t: TestContext, machines: readonly Machine[], ca: string, t
       const put = await overTls(machine, "https", path, { ...options, method: "PUT" }, String(count));
       const got = await overTls(machine, "https", `${path}?raw`, options);
       if (put !== "200 true" || got !== `200 ${count}`) failures.push(`${machine.name}: ${put}; ${got}`);
-      await sleep(100);
+      await pace(100);
     }
   });
   return async () => {
@@ -89,7 +90,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     await stolen.kill();
     stolen.start();
     await stolen.until("it has started", async () => (await stolen.api("GET", "status/peers", "")).status !== 0);
-    for (const untilMs = performance.now() + TRYING_MS; performance.now() < untilMs; await sleep(500)) {
+    for (const untilMs = performance.now() + TRYING_MS; performance.now() < untilMs; await pace(500)) {
       for (const { host, ports } of [s2, c1])
         assert.notEqual((await stolen.api("PUT", `agent/join/${host}:${ports["serf-lan"]}`, known)).status, 200);
       assert.notEqual((await stolen.api("PUT", "kv/app/stolen", appToken, {})).status, 200);

@@ -4,6 +4,7 @@ import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { type ClientFetch, Transport } from "../../../src/client/transport.ts";
 import { addImpact } from "../../../src/features/stack/impact/index.ts";
 import type { Body, Change } from "../../../src/features/stack/types.ts";
+import { eventually } from "../../support/eventually.ts";
 import { change, planOf } from "./plans.ts";
 
 const ROOT = "11111111-2222-4333-8444-555555555555";
@@ -118,8 +119,10 @@ describe("a plan's impact on routes", () => {
   test("says nothing of healthy instances, also on an agent's node", async (t) => {
     const live = await liveWith(t, instance("v1"));
     await live.put("agent/service/register", { Name: "api", Meta: { v: "v2" } });
-    while ((await live.transport.read<unknown[]>("health/service/api")).value.length < 2)
-      await new Promise((resolve) => setTimeout(resolve, 5));
+    await eventually(
+      "both instances are in the catalog",
+      async () => (await live.transport.read<unknown[]>("health/service/api")).value.length >= 2,
+    );
     const { plan, notes } = await impactOf(t, live, [entry(null, splitter(10))], { entries });
     assert.deepEqual([notes, plan.notes], [[[]], []]);
   });

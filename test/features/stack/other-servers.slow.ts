@@ -23,7 +23,7 @@ async function whenReady(api: Transport): Promise<Transport> {
       ({ value }) => value.length > 0,
       () => false,
     );
-  await eventually("the server in the catalog", isReady, 60_000);
+  await eventually("the server in the catalog", isReady);
   return api;
 }
 

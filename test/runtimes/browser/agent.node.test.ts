@@ -2,6 +2,7 @@
 // identity across restarts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PATIENCE_MS } from "../../support/eventually.ts";
 import { eventually } from "../../support/process.ts";
 import { findChromium, page, reporting, visit } from "../../system/client-runtimes/chromium.ts";
 import { bundle, startHarness } from "../../system/client-runtimes/harness.ts";
@@ -38,8 +39,8 @@ test(
       import { createClient } from "../../../src/client/client.ts";
       ${reporting}
       const until = async (what: string, holds: () => Promise<boolean>) => {
-        for (const end = Date.now() + 30_000; !(await holds().catch(() => false)); ) {
-          if (Date.now() > end) throw new Error("not within 30 s: " + what);
+        for (const end = Date.now() + ${PATIENCE_MS}; !(await holds().catch(() => false)); ) {
+          if (Date.now() > end) throw new Error("not in time: " + what);
           await new Promise((resolve) => setTimeout(resolve, 100));
         }
       };

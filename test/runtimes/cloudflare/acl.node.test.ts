@@ -2,8 +2,8 @@
 // in test/runtimes/cloudflare/acl.slow.ts.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { eventuallyWorks } from "../../support/eventually.ts";
 import { AclWorker, readKeys, SECRET } from "./acl-worker.ts";
-import { until } from "./leaf-process.ts";
 
 let acl: AclWorker;
 before(async () => {
@@ -56,11 +56,11 @@ test("Worker: a replica filters answers by each token's permissions, and follows
   const views = (): Promise<string[]> => Promise.all([SECRET, wide.secret, narrow.secret].map(view));
   assert.deepEqual(await views(), ["r/a,r/b", "r/a,r/b", "r/a"]);
   await acl.manage("/v1/kv/r/c", 1);
-  await until("all follow", async () => (await views()).join(" ") === "r/a,r/b,r/c r/a,r/b,r/c r/a");
+  await eventuallyWorks("all follow", async () => (await views()).join(" ") === "r/a,r/b,r/c r/a,r/b,r/c r/a");
   await wide.change(readKeys("r/b"));
-  await until("the policy applies", async () => (await view(wide.secret)) === "r/b");
+  await eventuallyWorks("the policy applies", async () => (await view(wide.secret)) === "r/b");
   await narrow.delete();
-  await until("the token is refused", async () => (await acl.status(narrow.secret, path)) === 403);
+  await eventuallyWorks("the token is refused", async () => (await acl.status(narrow.secret, path)) === 403);
 });
 
 test("Worker: DNS uses the request's token, or else the agent's DNS token", async () => {
@@ -73,15 +73,15 @@ test("Worker: DNS uses the request's token, or else the agent's DNS token", asyn
     const sees = async (token: string): Promise<boolean> =>
       (await (await acl.ask(token, path)).text()).includes("10.0.0.1");
     const token = await acl.token(rules);
-    await until("the service is found", () => sees(token.secret));
+    await eventuallyWorks("the service is found", () => sees(token.secret));
     assert.equal((await acl.ask(token.secret, path)).headers.get("cache-control"), "private, max-age=0");
     assert.equal(await sees(""), false);
     await acl.manage("/v1/agent/token/dns", { Token: token.secret });
-    await until("the DNS token applies", () => sees(""));
+    await eventuallyWorks("the DNS token applies", () => sees(""));
     assert.equal(await (await acl.ask("", "/v1/health/service/web?stale")).text(), "[]");
     await token.change("");
-    await until("the policy applies", async () => !(await sees(token.secret)) && !(await sees("")));
+    await eventuallyWorks("the policy applies", async () => !(await sees(token.secret)) && !(await sees("")));
     await token.delete();
-    await until("the token is refused", async () => (await acl.status(token.secret, path)) === 403);
+    await eventuallyWorks("the token is refused", async () => (await acl.status(token.secret, path)) === 403);
   }
 });

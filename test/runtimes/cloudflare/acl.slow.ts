@@ -4,9 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
+import { eventuallyWorks, HUNG_MS } from "../../support/eventually.ts";
 import { releasedWorker } from "../../system/upgrades/released-worker.ts";
 import { ACL_ON, AclWorker, readKeys, SECRET } from "./acl-worker.ts";
-import { Leaf, until } from "./leaf-process.ts";
+import { Leaf } from "./leaf-process.ts";
 import { bundle, HARNESS } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
@@ -43,7 +44,7 @@ async function assertEnded({ polls, stream, event }: Awaited<ReturnType<typeof f
 const sleep = ({ worker }: AclWorker): Promise<void> => worker.sleepThrough();
 
 // The timeout is shorter than the wait of a blocking query.
-describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
+describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
   test("Worker: a blocking query ends if its token expires while the Durable Object sleeps", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     await acl.manage("/v1/kv/k/a", 1);
@@ -81,7 +82,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
       await before.manage("/v1/kv/a?dc=dc2", 1);
       const status = async (): Promise<string> => (await before.ask(SECRET, "/v1/acl/replication?dc=dc2")).text();
       if (replicates)
-        await until("tokens are replicated", async () => /"ReplicatedTokenIndex":[1-9]/.test(await status()));
+        await eventuallyWorks("tokens are replicated", async () => /"ReplicatedTokenIndex":[1-9]/.test(await status()));
       const body = await (await before.ask(SECRET, "/v1/snapshot")).arrayBuffer();
       await before.worker.stop();
       const acl = await start(t, { ...bindings, PROCONSUL_TOKEN: "new" }, { dir });
@@ -134,7 +135,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     const remote = `remote_datacenters = [{ name = "far", address = "${far.worker.base}", token = "${token}" }]`;
     const acl = await start(t, { CONFIG: `${ACL_ON}\n${remote}` });
     // A Worker that is still loading can miss its first ping.
-    await until("the link is up", async () => (await acl.status(SECRET, "/v1/kv/a?dc=far")) === 404);
+    await eventuallyWorks("the link is up", async () => (await acl.status(SECRET, "/v1/kv/a?dc=far")) === 404);
     await acl.manage("/v1/kv/a?dc=far", 1);
     for (const asker of ["", "anonymous", "unknown"])
       for (const path of ["/v1/kv/a?dc=far", "/dns-query?name=consul.service.far.consul"])

@@ -7,9 +7,9 @@ import { createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { before, test, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { checkerName } from "../../../runtimes/cloudflare/checker/checker-protocol.ts";
 import { Random } from "../../../src/util/random.ts";
+import { eventually, pace } from "../../support/eventually.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 let code: WorkerCode;
@@ -48,11 +48,10 @@ class World {
 
   /** Waits until a service's checks, sorted by id, have these statuses. */
   async until(name: string, ...statuses: string[]): Promise<Check[]> {
-    for (;;) {
+    return eventually(`the checks of ${name} are ${statuses.join()}`, async () => {
       const checks = (await this.checks(name)).sort((a, b) => (a.CheckID < b.CheckID ? -1 : 1));
-      if (checks.map(({ Status }) => Status).join() === statuses.join()) return checks;
-      await sleep(100);
-    }
+      return checks.map(({ Status }) => Status).join() === statuses.join() && checks;
+    });
   }
 
   checker(what: string, region = "weur", shard = 0): Promise<string> {
@@ -87,7 +86,10 @@ test("Worker: HTTP and TCP checks from two regions track a service across evicti
   await world.worker.evict();
   const [h, tc] = await world.until("web", "passing", "passing");
   const one = `HTTP GET ${HTTP}: 200 OK Output: said`;
-  while ((await world.checks("web")).some(({ Output }) => Output.includes("no result yet"))) await sleep(100);
+  await eventually(
+    "each check has a result",
+    async () => !(await world.checks("web")).some(({ Output }) => Output.includes("no result yet")),
+  );
   const checks = await world.until("web", "passing", "passing");
   assert.equal(checks[0]?.Output, `weur: passing: ${one}\nenam: passing: ${one}`);
   assert.ok(h !== undefined && tc?.Output.includes(`TCP connect ${TCP}: Success`));
@@ -109,7 +111,10 @@ test("Worker: HTTP and TCP checks from two regions track a service across evicti
   await world.until("web", "passing", "passing");
 
   await world.worker.put("/v1/agent/service/deregister/web");
-  while ((await world.tasks("weur", 0)).length + (await world.tasks("enam", 0)).length > 0) await sleep(100);
+  await eventually(
+    "the checkers have no task",
+    async () => (await world.tasks("weur", 0)).length + (await world.tasks("enam", 0)).length === 0,
+  );
   assert.equal(await world.checker("alarm"), "null");
 });
 
@@ -130,11 +135,11 @@ test("Worker: a flapping service ends with the right status despite random evict
     isUp = round % 2 === 1;
     const until = asked + 1;
     for (let at = 0; at < 12; at++) {
-      await sleep(random.float() * 150);
+      await pace(random.float() * 150);
       if (random.float() < 0.4) await world.checker("evict");
       if (random.float() < 0.4) await world.worker.evict();
     }
-    while (runs() < until) await sleep(50);
+    await eventually("the check has run again", () => runs() >= until);
     if (round > 3) await world.until("web", isUp ? "passing" : "critical");
   }
   await world.until("web", "passing");
@@ -155,10 +160,10 @@ test("Worker: the failures_before_critical count survives while a checker Durabl
   await world.until("web", "passing");
   status = 500;
   for (let at = 1; at <= 3; at++) {
-    while (failed.length < at) await sleep(20);
+    await eventually("the check has failed again", () => failed.length >= at);
     if (at < 3) assert.equal((await world.checks("web"))[0]?.Status, "passing");
     // The counters are saved when the round ends.
-    await sleep(200);
+    await pace(200);
     await world.checker("evict");
   }
   await world.until("web", "critical");
@@ -187,7 +192,7 @@ test("a datacenter's Durable Object sleeps while its checker objects run the hea
   await world.register("slow", { CheckID: "s", HTTP, Interval: "20s" });
   await world.worker.put("/v1/agent/service/deregister/web");
   await world.until("slow", "passing");
-  while ((await world.tasks("weur", 0)).length > 1) await sleep(100);
+  await eventually("at most one task is left", async () => (await world.tasks("weur", 0)).length <= 1);
   const made = Number(await world.checker("instances"));
   await world.worker.letSleep(checkerName({ datacenter: "dc1", region: "weur", shard: 0 }), "CheckerObject");
   assert.equal(Number(await world.checker("instances")), made + 1);
@@ -248,7 +253,10 @@ test("a Worker's HTTP checks have limits on redirects, body size and time", asyn
     { ...short, CheckID: "f", HTTP: `${base}/endless` },
   );
   const checks = await world.until("web", "critical", "passing", "passing", "critical", "critical", "passing");
-  while ((await world.checks("web")).some(({ Output }) => Output === "")) await sleep(100);
+  await eventually(
+    "each check has an output",
+    async () => !(await world.checks("web")).some(({ Output }) => Output === ""),
+  );
   const outputs = (await world.checks("web")).sort((a, b) => (a.CheckID < b.CheckID ? -1 : 1));
   assert.equal(checks.length, 6);
   assert.match(outputs[0]?.Output ?? "", /stopped after 10 redirects/);
@@ -280,7 +288,10 @@ test("Worker: two checker objects share 400 checks evenly, and each runs five at
     if (service % 3 === 0) await world.worker.evict();
   }
   for (let service = 0; service < 8; service++)
-    while ((await world.checks(`s${service}`)).some(({ Status }) => Status !== "passing")) await sleep(200);
+    await eventually(
+      "all checks pass",
+      async () => !(await world.checks(`s${service}`)).some(({ Status }) => Status !== "passing"),
+    );
   assert.deepEqual([(await world.tasks("weur", 0)).length, (await world.tasks("weur", 1)).length], [200, 200]);
   assert.deepEqual(await world.tasks("weur", 2), []);
   assert.ok(most <= 10, `${most} at a time`);
@@ -300,7 +311,7 @@ test("Worker: removing the check regions moves all checks from the checker objec
 
   const world = await World.start(t, "", dir);
   await world.checks("web");
-  while ((await world.tasks("weur", 0)).length > 0) await sleep(100);
+  await eventually("the checker has no task", async () => (await world.tasks("weur", 0)).length === 0);
   await close(tcp);
   await world.until("web", "critical");
   tcp = tcpServer();

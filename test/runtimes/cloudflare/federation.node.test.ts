@@ -7,9 +7,9 @@ import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { concat } from "../../../src/util/bytes.ts";
+import { eventually, eventuallyWorks } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type AgentProcess, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
-import { until } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
@@ -44,7 +44,7 @@ async function edgeAndHome(
   t.after(() => agent.stop());
   // Warm both up. On a busy machine, their first replies can exceed the call timeout.
   const isThere = async (): Promise<boolean> => (await fetch(`${agent.base}/v1/kv/none?dc=edge`)).status === 404;
-  await until("edge answers home", isThere, 120_000);
+  await eventuallyWorks("edge answers home", isThere);
   return { worker, agent };
 }
 
@@ -107,11 +107,12 @@ test("a federated Worker datacenter still sleeps, and reports its replication la
   const put = await fetch(`${agent.base}/v1/config`, { method: "PUT", body: JSON.stringify(written) });
   assert.equal(await put.text(), "true");
   // Each status request triggers a refresh, which the next one sees.
-  while ((await links()).some(({ State }) => State !== "following")) await sleep(100);
-  while ((await worker.fetch("/v1/config/service-defaults/web", { headers })).status !== 200) {
+  await eventually("all links follow", async () => !(await links()).some(({ State }) => State !== "following"));
+  await eventually("the entry is replicated", async () => {
+    if ((await worker.fetch("/v1/config/service-defaults/web", { headers })).status === 200) return true;
     await links();
-    await sleep(100);
-  }
+    return false;
+  });
 
   await sleep(2000);
   const idleMs = 14_000;
@@ -131,5 +132,5 @@ test("a federated Worker datacenter still sleeps, and reports its replication la
   await links();
   const protocol = async (): Promise<string> =>
     (await worker.json<{ Protocol: string }>("/v1/config/service-defaults/web", { headers })).Protocol;
-  while ((await protocol()) !== "grpc") await sleep(100);
+  await eventually("the protocol is gRPC", async () => (await protocol()) === "grpc");
 });

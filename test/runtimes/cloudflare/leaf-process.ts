@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventuallyWorks } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { childEnvironment, type RuntimeName, toolCommand } from "../../system/conformance/agent-process.ts";
 
@@ -18,15 +18,6 @@ export interface LeafOptions {
   /** The command that runs another version. The default is this version. */
   program?: readonly string[];
   config?: Record<string, unknown>;
-}
-
-/** Waits until `condition` holds. @throws Error that names `what`, on timeout. */
-export async function until(what: string, condition: () => Promise<boolean>, forMs = 30_000): Promise<void> {
-  const deadline = performance.now() + forMs;
-  while (!(await condition().catch(() => false))) {
-    if (performance.now() > deadline) throw new Error(`it did not come about: ${what}`);
-    await sleep(50);
-  }
 }
 
 /** One node, across restarts of its process. */
@@ -84,7 +75,7 @@ export class Leaf {
   /** Starts the process and waits until its API reports the datacenter's leader. */
   async start(): Promise<void> {
     this.launch();
-    await until("the agent is in", async () => (await this.json<string>("/v1/status/leader")) !== "").catch(
+    await eventuallyWorks("the agent is in", async () => (await this.json<string>("/v1/status/leader")) !== "").catch(
       (error: unknown) => {
         throw new Error(`${(error as Error).message}\n${this.#log}`);
       },

@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentMember, HealthCheck } from "../../../src/client/types.ts";
+import { eventuallyWorks } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { Leaf, type LeafOptions, until } from "./leaf-process.ts";
+import { Leaf, type LeafOptions } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
@@ -64,7 +65,7 @@ for (const runtime of ["node", "bun", "deno"] as const)
     const leaf = await makeLeaf(t, { anchor: worker.base, runtime, config: { services: [service] } });
     await leaf.start();
 
-    await until("its service is in the catalog", async () => {
+    await eventuallyWorks("its service is in the catalog", async () => {
       const [entry] = await ask<{ Node: { Node: string }; Service: { Port: number } }[]>(
         worker,
         "/v1/health/service/web?passing",
@@ -92,13 +93,19 @@ for (const runtime of ["node", "bun", "deno"] as const)
     assert.deepEqual(await resolver.resolve4("m1.node.consul"), ["127.0.0.1"]);
 
     await leaf.put("/v1/event/fire/deploy", "now");
-    await until("its event came back", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1);
+    await eventuallyWorks(
+      "its event came back",
+      async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1,
+    );
     await worker.fetch("/v1/event/fire/other?dc=edge", { method: "PUT", headers: HEADERS });
-    await until("the other one came", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 2);
+    await eventuallyWorks(
+      "the other one came",
+      async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 2,
+    );
 
     assert.equal((await leaf.put("/v1/agent/leave")).status, 200);
     assert.equal(await leaf.end(null), 0);
-    await until("it is out of the catalog", async () => {
+    await eventuallyWorks("it is out of the catalog", async () => {
       return (await ask<unknown>(worker, "/v1/catalog/node/m1")) === null;
     });
   });
@@ -111,24 +118,24 @@ test("Worker: a client agent turns critical when killed, recovers on restart, an
   ];
   await leaf.start();
   await other.start();
-  await until("they know each other", async () => (await memberOf(leaf, "m2")) === ALIVE);
+  await eventuallyWorks("they know each other", async () => (await memberOf(leaf, "m2")) === ALIVE);
   await leaf.end();
-  await until("it has failed", async () => (await statusOf(worker, "m1")) === "critical");
+  await eventuallyWorks("it has failed", async () => (await statusOf(worker, "m1")) === "critical");
   assert.equal(await memberOf(other, "m1"), FAILED);
   await leaf.start();
-  await until("it is back", async () => (await statusOf(worker, "m1")) === "passing");
-  await until("the other knows", async () => (await memberOf(other, "m1")) === ALIVE);
+  await eventuallyWorks("it is back", async () => (await statusOf(worker, "m1")) === "passing");
+  await eventuallyWorks("the other knows", async () => (await memberOf(other, "m1")) === ALIVE);
 
   await leaf.end();
-  await until("it has failed again", async () => (await memberOf(other, "m1")) === FAILED);
+  await eventuallyWorks("it has failed again", async () => (await memberOf(other, "m1")) === FAILED);
   // The object still knows its failed members after an eviction.
   await evict(worker);
-  await until("it is known as failed", async () => {
+  await eventuallyWorks("it is known as failed", async () => {
     const members = await ask<AgentMember[]>(worker, "/v1/agent/members");
     return members.some(({ Name, Status, Tags }) => Name === "m1" && Status === FAILED && Tags["build"] !== undefined);
   });
-  await until("the other is back", async () => (await memberOf(other, "m1")) === FAILED);
-  await until("it is sent away", async () => (await other.put("/v1/agent/force-leave/m1?prune=1")).ok);
+  await eventuallyWorks("the other is back", async () => (await memberOf(other, "m1")) === FAILED);
+  await eventuallyWorks("it is sent away", async () => (await other.put("/v1/agent/force-leave/m1?prune=1")).ok);
   assert.equal(await ask<unknown>(worker, "/v1/catalog/node/m1"), null);
   assert.equal((await other.put("/v1/agent/force-leave/nobody")).ok, false);
 });
@@ -137,15 +144,15 @@ test("client agents reconnect to a reset Durable Object before they are marked a
   const worker = await startWorker(t);
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
-  await until("it is in", async () => (await statusOf(worker, "m1")) === "passing");
+  await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const { ModifyIndex } = (await ask<HealthCheck[]>(worker, "/v1/health/node/m1"))[0] as HealthCheck;
   for (let round = 0; round < 3; round += 1) {
     const count = leaf.log.split("lost the connection to the anchor").length;
     await evict(worker);
-    await until("it is lost", async () => leaf.log.split("lost the connection to the anchor").length > count);
+    await eventuallyWorks("it is lost", async () => leaf.log.split("lost the connection to the anchor").length > count);
     assert.equal(await (await leaf.put(`/v1/kv/round-${round}`, "x")).text(), "true");
     // Requests that need the connection work again.
-    await until("it is back", async () => (await leaf.put("/v1/event/fire/again")).ok);
+    await eventuallyWorks("it is back", async () => (await leaf.put("/v1/event/fire/again")).ok);
     assert.equal(await statusOf(worker, "m1"), "passing");
   }
   const after = (await ask<HealthCheck[]>(worker, "/v1/health/node/m1"))[0] as HealthCheck;
@@ -157,7 +164,7 @@ test("a Durable Object sleeps despite its agents' connections and pings, and sti
   const worker = await startWorker(t, { datacenters: "edge" });
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
-  await until("it is in", async () => (await statusOf(worker, "m1")) === "passing");
+  await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const alarms = (): Promise<{ rung: number }> => ask(worker, "/test/alarm");
   // Let the leaf finish its start-up traffic.
   await sleep(5000);
@@ -167,7 +174,7 @@ test("a Durable Object sleeps despite its agents' connections and pings, and sti
   assert.equal(await leaf.text("/v1/kv/x?raw"), "");
   assert.equal((await alarms()).rung, rung);
   await worker.fetch("/v1/event/fire/deploy?dc=edge", { method: "PUT", headers: HEADERS });
-  await until("the event came", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1);
+  await eventuallyWorks("the event came", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1);
   assert.equal(leaf.log.includes("lost the connection"), false);
 });
 
@@ -180,11 +187,14 @@ test("client agents and their services reappear after a Worker restarts", async 
   await leaf.start();
   const isThere = async (worker: LocalWorker): Promise<boolean> =>
     (await ask<unknown[]>(worker, "/v1/health/service/web?passing")).length === 1;
-  await until("its service is there", () => isThere(first));
+  await eventuallyWorks("its service is there", () => isThere(first));
   await first.stop();
-  await until("it is lost", () => Promise.resolve(leaf.log.includes("lost the connection to the anchor")));
+  await eventuallyWorks("it is lost", () => Promise.resolve(leaf.log.includes("lost the connection to the anchor")));
   const second = await startWorker(t, { dir, port });
-  await until("what needs the connection works again", async () => (await leaf.put("/v1/event/fire/again")).ok);
+  await eventuallyWorks(
+    "what needs the connection works again",
+    async () => (await leaf.put("/v1/event/fire/again")).ok,
+  );
   assert.equal(await statusOf(second, "m1"), "passing");
   assert.equal(await isThere(second), true);
   assert.equal(await (await leaf.put("/v1/kv/a", "b")).text(), "true");
@@ -195,7 +205,7 @@ test("a failed join to a Worker reports the cause, such as a wrong token or dupl
   const refused = async (options: Partial<LeafOptions>, why: RegExp): Promise<void> => {
     const leaf = await makeLeaf(t, { anchor: worker.base, node: "m9", ...options });
     leaf.launch();
-    await until(`${why} is said`, () => Promise.resolve(why.test(leaf.log))).catch((error: unknown) => {
+    await eventuallyWorks(`${why} is said`, () => Promise.resolve(why.test(leaf.log))).catch((error: unknown) => {
       throw new Error(`${(error as Error).message}\n${leaf.log}`);
     });
     await leaf.end();
@@ -209,7 +219,7 @@ test("a failed join to a Worker reports the cause, such as a wrong token or dupl
   await refused({ anchor: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
-  await until("it is in", async () => (await statusOf(worker, "m1")) === "passing");
+  await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   await refused({ node: "m1" }, /another agent is already named 'm1'/);
   assert.equal(await statusOf(worker, "m1"), "passing");
 });

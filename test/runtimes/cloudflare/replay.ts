@@ -5,8 +5,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { eventually } from "../../support/eventually.ts";
 import { acceptedDifferences } from "../../system/conformance/accepted.ts";
 import type { AgentProcess, AgentProcessOptions } from "../../system/conformance/agent-process.ts";
 import { isAclArea, type Outcome, replayArea } from "../../system/conformance/replay.ts";
@@ -27,7 +27,7 @@ export async function startWorker(code: WorkerCode, options: AgentProcessOptions
   const bindings = { DATACENTERS: dc, CONFIG: JSON.stringify({ node_name: node, ...config }) };
   const worker = await LocalWorker.start({ code, bindings });
   const dir = mkdtempSync(join(tmpdir(), "proconsul-replay-"));
-  while ((await worker.json(`/v1/catalog/node/${node}`)) === null) await sleep(50);
+  await eventually("the node is in the catalog", async () => (await worker.json(`/v1/catalog/node/${node}`)) !== null);
   return {
     base: worker.base,
     ports: { http: Number(new URL(worker.base).port), dns: NO_DNS, server: 8300, "serf-lan": 8301, "serf-wan": NO_WAN },

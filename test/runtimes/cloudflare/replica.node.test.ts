@@ -2,7 +2,7 @@
 // down.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually, pace } from "../../support/eventually.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 let worker: LocalWorker;
@@ -31,11 +31,10 @@ async function ask(path: string): Promise<Answer> {
 
 /** Retries until the replica has caught up. */
 async function until(path: string, body: string): Promise<Answer> {
-  for (;;) {
+  return eventually(`${path} gives ${body}`, async () => {
     const answer = await ask(path);
-    if (answer.body === body) return answer;
-    await sleep(20);
-  }
+    return answer.body === body && answer;
+  });
 }
 
 test("a Worker's replica gives the same stale read as the datacenter, and follows later changes", async () => {
@@ -141,7 +140,7 @@ test("a replica answers without waking an evicted datacenter, and sees the next 
       const { body, headers } = await ask("/v1/kv/kept?stale&raw");
       assert.equal(body, "before");
       assert.ok(Number(headers.get("x-consul-lastcontact")) < 10_000);
-      await sleep(500);
+      await pace(500);
     }
   })();
   await worker.sleepThrough();

@@ -7,9 +7,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { FrameWriter } from "../../../src/codec/snapshot-frame.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
+import { eventuallyWorks } from "../../support/eventually.ts";
 import { fileOf, noise, stateOf, storeOfKeys } from "../../support/snapshot-files.ts";
 import { releasedWorker } from "../../system/upgrades/released-worker.ts";
-import { Leaf, until } from "./leaf-process.ts";
+import { Leaf } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const random = noise();
@@ -63,10 +64,10 @@ test("a Worker survives failed restores, and version 0.1.0 can read the restored
   for (const isReset of [false, true]) {
     const upload = request(`${worker.base}/v1/snapshot`, { method: "PUT", headers: { "content-length": file.length } });
     upload.on("error", () => {}).write(file.subarray(0, file.length / 2));
-    await until("rows are staged", async () => (await staged()) > 0);
+    await eventuallyWorks("rows are staged", async () => (await staged()) > 0);
     if (isReset) await worker.evict();
     upload.destroy();
-    if (!isReset) await until("the staged rows are deleted", async () => (await staged()) === 0);
+    if (!isReset) await eventuallyWorks("the staged rows are deleted", async () => (await staged()) === 0);
     await assertOld();
   }
 
@@ -84,7 +85,7 @@ test("a client agent forwards a restore to its Worker, and refuses an oversized 
   const leaf = await Leaf.make({ anchor: worker.base, node: "m1", dc: "dc1" });
   t.after(() => leaf.dispose());
   await leaf.start();
-  await until("it has joined", async () => (await leaf.put("/v1/kv/old", "value")).ok);
+  await eventuallyWorks("it has joined", async () => (await leaf.put("/v1/kv/old", "value")).ok);
   const agent = { fetch: (path: string, init?: RequestInit) => fetch(leaf.base + path, init) };
   const large = fileOf(stateOf(storeOfKeys(70, () => new Uint8Array(500_000))));
   assert.match(await restore(agent, large), /^413 .*send it to that datacenter directly/);

@@ -5,8 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../support/eventually.ts";
-import { until } from "./leaf-process.ts";
+import { eventually, eventuallyWorks, pace } from "../../support/eventually.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const CONFIG = JSON.stringify({ session_ttl_min: "1s" });
@@ -48,7 +47,7 @@ class Datacenter {
   }
 
   async untilRung(times: number): Promise<void> {
-    while ((await this.alarm()).rung < times) await sleep(100);
+    await eventually("the alarm has rung", async () => (await this.alarm()).rung >= times);
   }
 }
 
@@ -70,13 +69,13 @@ test("a renewed session survives evictions of the Durable Object", async (t) => 
   const { ID } = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "3s" });
   // Without a renewal, the session lasts twice its TTL.
   for (let round = 0; round < 5; round++) {
-    await sleep(1400);
+    await pace(1400);
     await dc.json(`/v1/session/renew/${ID}`, "PUT");
     if (round % 2 === 0) await dc.evict();
   }
   assert.equal((await dc.json<unknown[]>(`/v1/session/info/${ID}`)).length, 1);
   // Evictions without a renewal do not prolong it.
-  await until("it has ended", async () => {
+  await eventuallyWorks("it has ended", async () => {
     await sleep(500);
     await dc.evict();
     return (await dc.json<unknown[]>(`/v1/session/info/${ID}`)).length === 0;
@@ -93,7 +92,10 @@ test("a lock delay survives an eviction of the Durable Object", async (t) => {
   const next = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "60s" });
   const taken = await dc.json(`/v1/kv/delayed?acquire=${next.ID}`, "PUT", "mine");
   if (Date.now() - endedMs < 3000) assert.equal(taken, false);
-  while (!(await dc.json<boolean>(`/v1/kv/delayed?acquire=${next.ID}`, "PUT", "mine"))) await sleep(100);
+  await eventually(
+    "the lock is free",
+    async () => await dc.json<boolean>(`/v1/kv/delayed?acquire=${next.ID}`, "PUT", "mine"),
+  );
   assert.ok(Date.now() - endedMs >= 3000);
 });
 
@@ -220,7 +222,7 @@ test("no acknowledged write is lost when the Durable Object is evicted during wr
   });
   const rounds = Number(process.env["EVICTIONS"] ?? 25);
   for (let round = 0; round < rounds || (acknowledged.size < writers.length && round < 50 * rounds); round++) {
-    await sleep(20);
+    await pace(20);
     await dc.evict();
   }
   over.abort();

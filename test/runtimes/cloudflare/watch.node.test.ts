@@ -1,7 +1,7 @@
 // Streams, WebSockets and blocking queries must not keep a datacenter awake, and must see the write that wakes it.
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../support/eventually.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
@@ -64,7 +64,7 @@ class Events {
 
 /** The Worker holds a socket to the object for each client that waits. */
 async function untilSockets(worker: LocalWorker, count: number): Promise<void> {
-  while ((await worker.json<number>("/test/sockets")) < count) await sleep(20);
+  await eventually("the sockets are open", async () => (await worker.json<number>("/test/sockets")) >= count);
 }
 
 test("a write to a sleeping Durable Object notifies each stream, WebSocket and blocking query once", async (t) => {

@@ -6,13 +6,11 @@ import type { Peers } from "../../../src/platform.ts";
 import { PeerClient } from "../../../src/rpc/peer-door.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { type WitnessOrder, WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
+import { eventuallyWorks } from "../../support/eventually.ts";
 import { GroupProcesses, type ServerProcess } from "../../system/clusters/group.ts";
-import { until } from "./leaf-process.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
-/** Generous, because a busy machine starts processes slowly. */
-const START_MS = 300_000;
 
 interface Health {
   Healthy: boolean;
@@ -77,14 +75,10 @@ test("a Worker acts as a witness only for listed datacenters with its secret, an
 
 /** Waits until the group can survive the loss of any of its three members. */
 async function whole(group: GroupProcesses): Promise<ServerProcess> {
-  await until(
-    "all three are healthy voters",
-    async () => {
-      const { FailureTolerance, Servers } = await healthOf(group.servers[0] as ServerProcess);
-      return FailureTolerance === 1 && Servers.length === 3 && Servers.every(({ Healthy, Voter }) => Healthy && Voter);
-    },
-    60_000,
-  );
+  await eventuallyWorks("all three are healthy voters", async () => {
+    const { FailureTolerance, Servers } = await healthOf(group.servers[0] as ServerProcess);
+    return FailureTolerance === 1 && Servers.length === 3 && Servers.every(({ Healthy, Voter }) => Healthy && Voter);
+  });
   return group.settled();
 }
 
@@ -113,7 +107,7 @@ class Writer {
 
   async more(count: number): Promise<void> {
     const wanted = this.acknowledged.length + count;
-    await until(`${count} more writes`, async () => this.acknowledged.length >= wanted, 60_000);
+    await eventuallyWorks(`${count} more writes`, async () => this.acknowledged.length >= wanted);
   }
 
   stop(): Promise<void> {
@@ -145,7 +139,7 @@ test("two servers and a witness lose no write when they are killed one at a time
     assert.deepEqual(await lostAt(other, prefix, writer.acknowledged), []);
     // Writes committed with only the witness must reach the first server when it returns.
     leader.start();
-    await until(`${leader.name} is back`, async () => (await leader.raft()) !== null, START_MS);
+    await eventuallyWorks(`${leader.name} is back`, async () => (await leader.raft()) !== null);
     await group.settled();
     assert.deepEqual(await lostAt(leader, prefix, writer.acknowledged), []);
   }
@@ -157,7 +151,7 @@ test("two servers and a witness lose no write when they are killed one at a time
   await writer.more(50);
   await worker.stop();
   await writer.more(50);
-  await until("the witness is not healthy", async () => (await healthOf(leader)).FailureTolerance === 0);
+  await eventuallyWorks("the witness is not healthy", async () => (await healthOf(leader)).FailureTolerance === 0);
   // An empty witness at the same address replaces it.
   const next = await startWorker(Number(new URL(worker.base).port));
   t.after(() => next.stop());

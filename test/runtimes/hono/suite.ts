@@ -7,7 +7,7 @@ import { type IncomingHttpHeaders, type IncomingMessage, request as send } from 
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { brotliDecompressSync, gunzipSync, inflateSync } from "node:zlib";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { PLAIN_TEXT, type Services, startServices } from "./services.ts";
 
 /** A server that runs the app. */
@@ -54,7 +54,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
         method,
         headers,
         agent: false,
-        timeout: 20_000,
+        timeout: HUNG_MS,
       });
       request.on("timeout", () => request.destroy(new Error(`${path}: no answer`))).on("error", () => {});
       const answered = once(request, "response").then(([response]) => response as IncomingMessage);

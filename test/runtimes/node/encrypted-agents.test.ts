@@ -1,7 +1,6 @@
 // Whole agents with listeners of this runtime, in one process: those with the same key form a group, others are refused.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerListener } from "../../../runtimes/node/peer-listener.ts";
 import { listenGossip } from "../../../runtimes/node/gossip-listener.ts";
 import { NodePlatform } from "../../../runtimes/node/platform.ts";
@@ -9,6 +8,7 @@ import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../../src/index.ts";
 import type { LogEvent } from "../../../src/platform.ts";
 import { readReply, testConfig, type TestReply, TestRequest } from "../../support/agent.ts";
+import { eventually } from "../../support/eventually.ts";
 
 declare const Bun: unknown;
 declare const Deno: unknown;
@@ -19,7 +19,6 @@ const { httpPeers, listenPeers } = (await import(
 
 const KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OTHER_KEY = "ICEiIyQlJicoKSorLC0uLw==";
-const PATIENCE_MS = 30_000;
 
 interface Ports {
   readonly server: number;
@@ -89,14 +88,8 @@ const shown = (value: unknown): string =>
   JSON.stringify(value, (_key, inner: unknown) => (inner instanceof Error ? inner.message : inner));
 
 async function until(condition: () => boolean, what: string, agents: readonly Real[]): Promise<void> {
-  const end = Date.now() + PATIENCE_MS;
-  while (!condition()) {
-    if (Date.now() > end) {
-      const lines = agents.flatMap(({ name, logs }) => logs.map((line) => `${name} ${shown(line)}`));
-      assert.fail(`${what}: not in time\n${lines.join("\n")}`);
-    }
-    await sleep(10);
-  }
+  const lines = () => agents.flatMap(({ name, logs }) => logs.map((line) => `${name} ${shown(line)}`));
+  await eventually(() => [what, ...lines()].join("\n"), condition);
 }
 
 test("agents with the same key join, and a wrong or missing key gets a clear error", async () => {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { eventually, temporaryDir } from "../../support/process.ts";
 import { freePorts } from "../../support/ports.ts";
 import { toolCommand } from "../../system/conformance/agent-process.ts";
@@ -16,7 +17,7 @@ test("an agent started without arguments prints two lines that suggest the next 
   assert.match(stderr, /proconsul agent -server -bootstrap-expect=1 -data-dir=/);
 });
 
-test("a server that was not bootstrapped says why it has no leader", { timeout: 120_000 }, async () => {
+test("a server that was not bootstrapped says why it has no leader", { timeout: HUNG_MS }, async () => {
   const dir = temporaryDir();
   const [server, lan] = await freePorts(2);
   const ports = [

@@ -14,9 +14,10 @@ import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { testConfig } from "../../support/agent.ts";
+import { eventually, PATIENCE_MS } from "../../support/eventually.ts";
 import { unreadMeter } from "../../support/meter.ts";
 
-const TIMEOUT_MS = 5000;
+const TIMEOUT_MS = PATIENCE_MS;
 const PATH = "/gossip/1/lan";
 
 const failsWith =
@@ -30,14 +31,6 @@ async function withListener(handle: PeerHandle, body: (address: string) => Promi
     await body(`127.0.0.1:${listener.port}`);
   } finally {
     await listener.close();
-  }
-}
-
-async function until(condition: () => boolean, what: string, ms = 15_000): Promise<void> {
-  const end = performance.now() + ms;
-  while (!condition()) {
-    assert.ok(performance.now() < end, what);
-    await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }
 
@@ -208,7 +201,7 @@ test("gossip calls: the number of idle connections is limited", async () => {
   for (const { port } of listeners) await peers.call(`127.0.0.1:${port}`, PATH, Uint8Array.of(1), TIMEOUT_MS);
   assert.equal(peers.idle, 32);
   for (const listener of listeners) await listener.close();
-  await until(() => peers.idle === 0, "closed by the other side, none is left");
+  await eventually("closed by the other side, none is left", () => peers.idle === 0);
 });
 
 /** One agent's pool on the platform of this runtime, with a listener of its own. */
@@ -272,12 +265,12 @@ test("gossip: three members join over real sockets, and detect a failure and a l
   const [a, b, c] = [await startPool("a", 1), await startPool("b", 2), await startPool("c", 3)];
   for (const { pool } of [b, c]) assert.equal((await pool.join([a.address, "127.0.0.1:1"], true)).contacted, 1);
   const counts = (pool: GossipPool, alive: number): boolean => pool.counts.alive === alive;
-  await until(() => [a, b, c].every(({ pool }) => counts(pool, 3)), "all know all");
+  await eventually("all know all", () => [a, b, c].every(({ pool }) => counts(pool, 3)));
   await c.stop();
-  await until(() => a.pool.counts.failed === 1 && b.pool.counts.failed === 1, "the stopped one has failed");
+  await eventually("the stopped one has failed", () => a.pool.counts.failed === 1 && b.pool.counts.failed === 1);
   assert.equal(a.pool.member("c")?.status, "failed");
   await b.pool.leave();
-  await until(() => a.pool.member("b")?.status === "left", "the other one has left");
+  await eventually("the other one has left", () => a.pool.member("b")?.status === "left");
   await b.stop();
   await a.stop();
 });

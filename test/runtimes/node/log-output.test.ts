@@ -4,8 +4,8 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { LogSink } from "../../../runtimes/node/log-output.ts";
+import { pace } from "../../support/eventually.ts";
 
 test("log rotation keeps at most log_rotate_max_files old files", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));
@@ -17,7 +17,7 @@ test("log rotation keeps at most log_rotate_max_files old files", async () => {
       sink.report({ type: "log", level: "info", module: "test", message: `line ${i}` });
       counts.push((await readdir(dir)).length - 1);
       // File names have millisecond resolution.
-      await setTimeout(2);
+      await pace(2);
     }
     assert.deepEqual(counts, [0, 1, 2, 3, 4, 4, 4]);
   } finally {

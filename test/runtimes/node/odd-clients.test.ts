@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { test, type TestContext } from "node:test";
 import { type Handle, listenHttpOnSockets } from "../../../runtimes/node/http.ts";
 import { reply } from "../../../src/http/reply.ts";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { exchange, requestBytes } from "../../support/raw-http.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
@@ -13,7 +14,7 @@ const LISTENERS: Record<string, typeof listenHttpOnSockets> = {
   "the agent's listener": listenHttp,
   "the fast path": listenHttpOnSockets,
 };
-const LIMIT = { timeout: 30_000 };
+const LIMIT = { timeout: HUNG_MS };
 
 async function serve(t: TestContext, listen: typeof listenHttpOnSockets, handle: Handle, more = {}): Promise<number> {
   const listener = await listen(handle, { address: "127.0.0.1", port: 0, connectionsPerClientMax: 0, ...more });

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { BodyBudget } from "../../../runtimes/peer-body-budget.ts";
 import { readBody } from "../../../runtimes/node/peer-call-body.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { eventually, PATIENCE_MS } from "../../support/eventually.ts";
 
 declare const Bun: unknown;
 declare const Deno: unknown;
@@ -15,7 +16,7 @@ const { httpPeers, listenPeers } = (await import(
   `../../../runtimes/${runtime}/peers.ts`
 )) as typeof import("../../../runtimes/node/peers.ts");
 
-const TIMEOUT_MS = 5000;
+const TIMEOUT_MS = PATIENCE_MS;
 const rejectsWith =
   (code: string) =>
   (error: unknown): boolean =>
@@ -186,11 +187,10 @@ type TestPeers = ReturnType<typeof httpPeers>;
 
 /** Keeps calling until a stream is open for the next call. */
 async function untilOpen(peers: TestPeers, address: string, path = "/rpc/1/call", count = 1): Promise<void> {
-  const until = performance.now() + TIMEOUT_MS;
-  while (peers.open < count) {
-    assert.ok(performance.now() < until, "no stream was opened");
-    await peers.call(address, path, nothing, TIMEOUT_MS);
-  }
+  await eventually("a stream is open", async () => {
+    if (peers.open < count) await peers.call(address, path, nothing, TIMEOUT_MS);
+    return peers.open >= count;
+  });
 }
 
 test("RPC transport: a stream carries calls and replies of any size, with the caller's address", async () => {
@@ -286,11 +286,7 @@ test("RPC transport: a closed stream gives pending calls an unknown outcome, and
   await untilOpen(peers, address);
   const lost = [peers.call(address, "/rpc/1/call", Uint8Array.of(1), TIMEOUT_MS)];
   const lostCalls = Promise.allSettled(lost);
-  const until = performance.now() + TIMEOUT_MS;
-  while (asked.length === 0) {
-    assert.ok(performance.now() < until, "the call did not arrive");
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
+  await eventually("the call has arrived", () => asked.length > 0);
   await listener.close();
   for (const outcome of await lostCalls) {
     assert.equal(outcome.status, "rejected");

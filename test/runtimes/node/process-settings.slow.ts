@@ -8,7 +8,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
-import { eventually, temporaryDir } from "../../support/eventually.ts";
+import { eventually, HUNG_MS, temporaryDir } from "../../support/eventually.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import { childEnvironment, RUNTIMES, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
@@ -32,7 +32,7 @@ async function admitted(port: number, localAddress: string): Promise<number> {
 }
 
 for (const runtime of RUNTIMES)
-  test(`an agent on ${runtime} applies its operator settings`, { timeout: 180_000 }, async (t) => {
+  test(`an agent on ${runtime} applies its operator settings`, { timeout: HUNG_MS }, async (t) => {
     const dir = temporaryDir();
     let syslog = "";
     const daemon = createSocket("udp4", (message) => (syslog += `${message}\n`));

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
 test(
   "a reload with invalid files keeps the agent running, and logs each warning once",
-  { timeout: 120_000 },
+  { timeout: HUNG_MS },
   async () => {
     const encrypt = Buffer.alloc(32, 1).toString("base64");
     const agent = await startAgentProcess(toolCommand("node"), { config: { encrypt } });
@@ -16,8 +16,11 @@ test(
       const from = agent.log().length;
       writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ encrypt, ...config }));
       process.kill(agent.pid as number, "SIGHUP");
-      for (const end = Date.now() + 60_000; !says.test(agent.log().slice(from)); await sleep(20))
-        assert.ok(Date.now() < end, agent.log().slice(from));
+      const logged = (): string => agent.log().slice(from);
+      await eventually(
+        () => `the log says ${says}\n${logged()}`,
+        () => says.test(logged()),
+      );
     };
     try {
       await reload(
@@ -40,7 +43,7 @@ test(
   },
 );
 
-test("a reload applies a new connection limit per client", { timeout: 120_000 }, async () => {
+test("a reload applies a new connection limit per client", { timeout: HUNG_MS }, async () => {
   const agent = await startAgentProcess(toolCommand("node"));
   try {
     writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ limits: { http_max_conns_per_client: 1 } }));
@@ -52,7 +55,7 @@ test("a reload applies a new connection limit per client", { timeout: 120_000 },
   }
 });
 
-test("the agent describes itself with the reloaded node_meta", { timeout: 120_000 }, async () => {
+test("the agent describes itself with the reloaded node_meta", { timeout: HUNG_MS }, async () => {
   const agent = await startAgentProcess(toolCommand("node"), { config: { node_meta: { rack: "a" } } });
   try {
     writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ node_meta: { rack: "b" } }));

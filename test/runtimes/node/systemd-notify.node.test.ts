@@ -40,7 +40,7 @@ describe("systemd", { concurrency: 2 }, () => {
         });
         const closed = once(child, "close");
         try {
-          await eventually("it is ready", () => said.length > 0, 60_000);
+          await eventually("it is ready", () => said.length > 0);
           const { main, ...ready } = said[0] as { main: number };
           assert.deepEqual(ready, { ready: true, isOwnChild: true, status: 200 });
           assert.match(JSON.stringify(await (await fetch(address)).json()), /"Config"/);
@@ -71,7 +71,7 @@ describe("systemd", { concurrency: 2 }, () => {
       child.stdout.on("data", (chunk: Buffer) => (log += chunk.toString()));
       const closed = once(child, "close");
       try {
-        await eventually(`the log says it:\n${log}`, () => log.includes("Type=exec"), 60_000);
+        await eventually(`the log says it:\n${log}`, () => log.includes("Type=exec"));
         assert.match(log, said);
         assert.equal((await fetch(`${http}/v1/status/leader`)).status, 200);
       } finally {

@@ -22,16 +22,12 @@ async function untilFollowed(site: Site): Promise<void> {
     const { name, host, dataDir } = machine;
     const dig = `dig +short @127.0.0.1 -p8600 ${name}.node.consul || true`;
     await s1.until(`DNS gives ${host}`, async () => (await site.type(s1, dig)) === `${host}\n`);
-    await machine.until(
-      `${name} is known at ${host}`,
-      async () => {
-        if (name.startsWith("s"))
-          return (await s1.api("GET", "operator/raft/configuration", site.token)).text.includes(`"${host}:8300"`);
-        const { chain } = JSON.parse(readFileSync(join(dataDir, "agent-certificate.json"), "utf8"));
-        return new X509Certificate(chain).checkIP(host);
-      },
-      120_000,
-    );
+    await machine.until(`${name} is known at ${host}`, async () => {
+      if (name.startsWith("s"))
+        return (await s1.api("GET", "operator/raft/configuration", site.token)).text.includes(`"${host}:8300"`);
+      const { chain } = JSON.parse(readFileSync(join(dataDir, "agent-certificate.json"), "utf8"));
+      return new X509Certificate(chain).checkIP(host);
+    });
   }
 }
 

@@ -1,7 +1,6 @@
 // The days on which only a message can tell that something is wrong.
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, pace } from "../../support/eventually.ts";
 import type { Day } from "./day.ts";
 import { untilSays } from "./mishaps.ts";
 import type { Site } from "./site.ts";
@@ -23,9 +22,9 @@ export const ALERT_DAYS: readonly Day[] = [
       // No failure lasts for `after`.
       for (let round = 0; round < 30 && site.receiver.lines.length === 0; round++) {
         await setWeb(site, "critical");
-        await sleep(2400);
+        await pace(2400);
         await setWeb(site, "passing");
-        await sleep(600);
+        await pace(600);
       }
     },
     message: /^opened web: web has no healthy instance/,
@@ -35,7 +34,7 @@ export const ALERT_DAYS: readonly Day[] = [
     machines: ["s1"],
     async happen(site) {
       await setWeb(site, "critical");
-      await eventually("the alert", () => site.receiver.open.includes("web"), 30_000);
+      await eventually("the alert", () => site.receiver.open.includes("web"));
       await put(site, "deregister", { ServiceID: "web" });
     },
     message: /^opened web:/,
@@ -46,7 +45,6 @@ export const ALERT_DAYS: readonly Day[] = [
       await eventually(
         "the remedy",
         async () => (command = /run: (proconsul \w+ \w+ web)/.exec(await list())?.[1]) !== undefined,
-        30_000,
       );
       await site.type(site.at("s1"), command!);
     },
@@ -61,7 +59,7 @@ export const ALERT_DAYS: readonly Day[] = [
     async mend(site) {
       await untilSays(site, site.at("s1"), "head -c 400000 /dev/zero | proconsul kv put big -", "The disk is full");
       await site.type(site.at("s1"), `rm ${site.at("s1").dataDir}/filler`);
-      await eventually("its end", () => site.receiver.open.length === 0, 60_000);
+      await eventually("its end", () => site.receiver.open.length === 0);
     },
   },
 ];

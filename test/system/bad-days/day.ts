@@ -6,8 +6,6 @@ import { eventually } from "../../support/eventually.ts";
 import type { Machine } from "../../features/setup/machines.ts";
 import { type Layout, Site } from "./site.ts";
 
-/** The alerts `leader` and `storage` take a minute. */
-const WITHIN_MS = 120_000;
 /** These depend on the machine that runs the test. */
 const OF_THE_HOST = ["open-files", "disk"];
 
@@ -64,7 +62,7 @@ export async function live(t: TestContext, day: Day): Promise<void> {
 /** Waits until a text matches, and returns it. */
 async function until(what: string, read: () => string | Promise<string>, wanted: RegExp): Promise<string> {
   let text = "";
-  await eventually(what, async () => wanted.test((text = await read())), WITHIN_MS).catch((error: Error) =>
+  await eventually(what, async () => wanted.test((text = await read()))).catch((error: Error) =>
     assert.fail(`${error.message}, but:\n${text}`),
   );
   return text;

@@ -199,15 +199,11 @@ export class Site {
 
   async #untilListed(machine: Machine, path: string, wanted: string[], linesOf: (json) => string[]): Promise<void> {
     let seen = "";
-    await eventually(
-      `${path} at ${machine.name} lists ${wanted}`,
-      async () => {
-        const { json, text } = await machine.api("GET", path, this.token);
-        seen = json === null ? text : linesOf(json).sort().join();
-        return seen === wanted.join();
-      },
-      90_000,
-    ).catch((error: Error) => assert.fail(`${error.message}, but ${seen}\n${machine.log}`));
+    await eventually(`${path} at ${machine.name} lists ${wanted}`, async () => {
+      const { json, text } = await machine.api("GET", path, this.token);
+      seen = json === null ? text : linesOf(json).sort().join();
+      return seen === wanted.join();
+    }).catch((error: Error) => assert.fail(`${error.message}, but ${seen}\n${machine.log}`));
   }
 
   #settingsOf(name: string): string {

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
+import { HUNG_MS } from "../../support/eventually.ts";
 
 const LONG = 500_000;
-const OPTIONS = { timeout: 60_000 };
+const OPTIONS = { timeout: HUNG_MS };
 
 async function withAgent(use: (agent: TestAgent) => Promise<void>): Promise<void> {
   const agent = await startTestAgent();

@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { decode, encode } from "dns-packet";
 import { Random } from "../../../src/util/random.ts";
+import { eventually } from "../../support/eventually.ts";
 import type { AgentProcess } from "../../support/process.ts";
 
 const QUESTION = encode({
@@ -106,7 +107,7 @@ export function dnsTests(agent: () => AgentProcess): void {
         socket.send(withId(bytes, at), agent().ports.dns, "127.0.0.1");
         // A dropped packet gets no answer, so wait for the answer to a valid question sent after it. Each has its own
         // ID, because a slow agent answers the repeats of an earlier one late.
-        await eventuallyAnswered(() => {
+        await eventually("the good question is answered", () => {
           socket.send(withId([...QUESTION], PACKETS.length + at), agent().ports.dns, "127.0.0.1");
           return answers.has(FIRST_ID + PACKETS.length + at);
         });
@@ -143,7 +144,7 @@ export function dnsTests(agent: () => AgentProcess): void {
         socket.send(packet, agent().ports.dns, "127.0.0.1");
         if (i % 50 === 0) await new Promise((resolve) => setImmediate(resolve));
       }
-      await eventuallyAnswered(() => {
+      await eventually("the good question is answered", () => {
         socket.send(QUESTION, agent().ports.dns, "127.0.0.1");
         return good;
       });
@@ -217,14 +218,6 @@ function assertAnswer(answer: Buffer, sent: ArrayLike<number>, what: string): vo
   assert.deepEqual([answer[0], answer[1]], [sent[0], sent[1]], what);
   assert.ok((answer[2] as number) & 0x80, `${what}: is a response`);
   assert.ok(decode(answer), what);
-}
-
-async function eventuallyAnswered(holds: () => boolean): Promise<void> {
-  const deadline = performance.now() + 10_000;
-  while (!holds()) {
-    if (performance.now() > deadline) throw new Error("the good question was not answered within 10 s");
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
 }
 
 /** Sends bytes and gathers messages until `count` have come, the other side closes, or nothing comes for `ms`. */

@@ -1,6 +1,7 @@
 // Sends bad input to real agents over sockets. Every runtime gets the same input and must give the same results.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { type AgentProcess, eventually, type RuntimeName, startAgent } from "../../support/process.ts";
 import { bodyTests } from "./bodies.ts";
 import { connectionTests } from "./connections.ts";
@@ -18,7 +19,7 @@ const GROWTH_BYTES_MAX = { node: 200 * MIB, bun: 200 * MIB, deno: 600 * MIB };
 
 /** Declares all tests of this folder that need sockets, for agents of a runtime. */
 export function liveInputSuite(runtime: RuntimeName): void {
-  describe(`bad input to an agent on ${runtime}`, { timeout: 240_000 }, () => {
+  describe(`bad input to an agent on ${runtime}`, { timeout: HUNG_MS }, () => {
     let started: AgentProcess | undefined;
     let rssBefore = 0;
     const agent = (): AgentProcess => started as AgentProcess;

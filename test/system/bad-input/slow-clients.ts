@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { pace } from "../../support/eventually.ts";
 import type { AgentProcess } from "../../support/process.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
 import { runtimeStats } from "./live-suite.ts";
@@ -42,7 +43,7 @@ export function slowClientTests(agent: () => AgentProcess): () => void {
       );
       for (let i = 0; i < 10; i++) {
         client.write(chunked ? "1\r\nx\r\n" : "x");
-        await sleep(20);
+        await pace(20);
       }
       if (chunked) client.write("0\r\n\r\n");
       assert.equal((await client.next())?.status, 200);

@@ -4,9 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { HUNG_MS } from "../../support/eventually.ts";
 import type { Harness } from "./harness.ts";
 
-const REPORT_MS = 90_000;
+const REPORT_MS = HUNG_MS;
 
 /** Returns Chromium's path, or null if it is not installed. */
 export async function findChromium(): Promise<string | null> {

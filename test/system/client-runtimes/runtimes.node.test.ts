@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { RUNTIMES, runtimeCommand } from "../conformance/agent-process.ts";
 import { findChromium, page, reporting, visit } from "./chromium.ts";
 import { bundle, startHarness } from "./harness.ts";
@@ -78,7 +79,7 @@ for (const runtime of RUNTIMES)
       const file = join(dir, "live.mjs");
       writeFileSync(file, program);
       const [command, ...words] = runtimeCommand(runtime) as [string, ...string[]];
-      const { stdout } = await promisify(execFile)(command, [...words, file], { timeout: 60_000 });
+      const { stdout } = await promisify(execFile)(command, [...words, file], { timeout: HUNG_MS });
       assert.deepEqual(
         stdout.trim().split("\n"),
         live.map(([name]) => name),

@@ -27,7 +27,7 @@ export async function runAll(): Promise<Result[]> {
   return results;
 }
 
-const TEST_MS = 20_000;
+const TEST_MS = 240_000;
 
 /** Fails a test that hangs, so that the rest can still run. */
 function late(name: string): Promise<never> {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { eventually } from "../../support/process.ts";
 import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
@@ -24,7 +25,7 @@ async function ask(base: string, line: string, body?: string, token: string = RO
 
 test(
   "the only restarted server of three refuses stale reads after a power cut, and supports quorum recovery",
-  { timeout: 180_000 },
+  { timeout: HUNG_MS },
   async (t) => {
     const group = await GroupProcesses.start(["node", "bun", "deno"], { raftMultiplier: 2, words: ["-hcl", SETTINGS] });
     t.after(() => group.stop());
@@ -37,11 +38,7 @@ test(
     t.after(() => client.stop());
     const dns = new Resolver({ timeout: 10_000, tries: 1 });
     dns.setServers([`127.0.0.1:${client.ports.dns}`]);
-    await eventually(
-      "a write",
-      async () => (await ask(client.base, "PUT catalog/register", WEB)) === "200 true",
-      60_000,
-    );
+    await eventually("a write", async () => (await ask(client.base, "PUT catalog/register", WEB)) === "200 true");
     await ask(lone.base, "PUT kv/a", "1");
     const made = await ask(lone.base, "PUT acl/token", JSON.stringify({ Policies: [{ Name: "global-management" }] }));
     const { AccessorID, SecretID } = JSON.parse(made.slice(4)) as { AccessorID: string; SecretID: string };
@@ -52,11 +49,7 @@ test(
 
     await group.stop(true);
     lone.start();
-    await eventually(
-      "it listens",
-      async () => (await ask(lone.base, "GET status/leader").catch(String)) === '200 ""',
-      60_000,
-    );
+    await eventually("it listens", async () => (await ask(lone.base, "GET status/leader").catch(String)) === '200 ""');
     const reads = [
       "health/service/web?stale",
       "catalog/services?stale",

@@ -1,9 +1,10 @@
 // Federates three single-server datacenters as real processes, one on each runtime. One stops responding, and one is
 // killed and restarted. A fourth is reachable only through its gateway.
+// Runner: alone
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually, HUNG_MS, pace } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 
@@ -13,18 +14,20 @@ const FOUND_OUT_MS = 8000;
 
 const first = (group: GroupProcesses): ServerProcess => group.servers[0] as ServerProcess;
 
-/** Asks again until the answer has the status, or a minute has passed. */
+/** Asks again until the answer has the status. */
 async function until(server: ServerProcess, path: string, status: number): Promise<string> {
-  const end = Date.now() + 60_000;
-  for (;;) {
-    const reply = await server.send("GET", path).catch((error: Error) => ({ status: 0, text: error.message }));
-    if (reply.status === status) return reply.text;
-    assert.ok(Date.now() < end, `${path}: ${reply.status} ${reply.text}\n${server.log.slice(-4000)}`);
-    await sleep(100);
-  }
+  let last = { status: 0, text: "" };
+  await eventually(
+    () => `${server.name}: ${path}: ${last.status} ${last.text}\n${server.log.slice(-4000)}`,
+    async () => {
+      last = await server.send("GET", path).catch((error: Error) => ({ status: 0, text: error.message }));
+      return last.status === status;
+    },
+  );
+  return last.text;
 }
 
-test("three datacenters federate across Node, Bun and Deno, with a gateway", { timeout: 240_000 }, async () => {
+test("three datacenters federate across Node, Bun and Deno, with a gateway", { timeout: HUNG_MS }, async () => {
   const ports = await freePorts(5);
   const [dns, gateway, ...wan] = ports as [number, number, number, number, number];
   const join = `-retry-join-wan=127.0.0.1:${wan[0]}`;
@@ -105,7 +108,7 @@ test("three datacenters federate across Node, Bun and Deno, with a gateway", { t
 
 test(
   "a write to a datacenter that pauses either succeeds or reports its outcome truthfully",
-  { timeout: 180_000 },
+  { timeout: HUNG_MS },
   async () => {
     const wan = await freePorts(2);
     const words = (at: number): string[] => [
@@ -127,7 +130,7 @@ test(
         // Pause dc2 before, during or after the write, so that some writes are sure to succeed and some are not.
         const when = round % 3;
         if (when === 0) await dc2.signal("SIGSTOP");
-        const stop = when === 1 ? sleep(round % 4).then(() => dc2.signal("SIGSTOP")) : null;
+        const stop = when === 1 ? pace(round % 4).then(() => dc2.signal("SIGSTOP")) : null;
         // With `cas=0`, a write that is applied twice returns false.
         const reply = await dc1.send("PUT", `${key}&cas=0`, "x");
         if (when === 2) await dc2.signal("SIGSTOP");

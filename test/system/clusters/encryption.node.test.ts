@@ -1,14 +1,14 @@
 // Servers on all three runtimes with one key, and a restart that finds the key in the data directory.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { GroupProcesses } from "./group.ts";
 
 const KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
 test(
   "servers on Node, Bun and Deno form an encrypted cluster that survives a restart",
-  { timeout: 120_000 },
+  { timeout: HUNG_MS },
   async () => {
     const group = await GroupProcesses.start(["node", "bun", "deno"], { words: [`-encrypt=${KEY}`] });
     try {
@@ -27,7 +27,7 @@ test(
           return "";
         }
       };
-      while ((await value()).length !== 100_000) await sleep(50);
+      await eventually("the value has arrived", async () => (await value()).length === 100_000);
       const keyring = await restarted.send("GET", "/v1/operator/keyring");
       assert.equal(keyring.status, 200);
       assert.ok(keyring.text.includes(KEY));

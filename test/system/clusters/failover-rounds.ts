@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Random } from "../../../src/util/random.ts";
+import { within } from "../../support/eventually.ts";
 import { RUNTIMES, type RuntimeName } from "../conformance/agent-process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { Network, whyNoNetwork } from "./network.ts";
@@ -42,7 +43,6 @@ const OUTAGE_MS_MAX = 30_000;
 /** Time for all writers to resume after the event. If a gap lasts longer, the round waits for it. */
 const AFTER_MS = 600;
 const PARTITION_MS = 2500;
-const POLL_MS = 5;
 const TRANSFERS_MAX = 5;
 
 /** @throws Error if writes do not resume within 30 s. */
@@ -153,10 +153,8 @@ async function everyoneWrites(writers: readonly SteadyWriter[], sinceMs: number)
   // Ignore acknowledgements that were already in flight at the time of the event.
   const fromMs = sinceMs + 100;
   for (const writer of writers) {
-    while (!((writer.acknowledgedMs.at(-1) ?? 0) > fromMs)) {
-      if (performance.now() - sinceMs > OUTAGE_MS_MAX) throw new Error(`${writer.server.name} takes no writes`);
-      await sleep(POLL_MS);
-    }
+    const leftMs = Math.round(sinceMs + OUTAGE_MS_MAX - performance.now());
+    await within(leftMs, `${writer.server.name} takes writes`, () => (writer.acknowledgedMs.at(-1) ?? 0) > fromMs);
   }
 }
 

@@ -8,6 +8,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../../../src/util/random.ts";
+import { eventually, eventuallyWorks, pace } from "../../support/eventually.ts";
 import { temporaryDir } from "../../support/process.ts";
 import type { RuntimeName } from "../conformance/agent-process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
@@ -50,7 +51,6 @@ const LOAD_MS_MAX = 500;
 const AWAY_MS_MAX = 1800;
 const KILL_STARTING_ONE_IN = 8;
 const STARTING_MS_MAX = 900;
-const BACK_MS = 60_000;
 const RETRY_MS = 50;
 const ACKNOWLEDGED_MIN = 3;
 const BAD = /this is a bug|unhandled|damaged|cannot go on|cannot continue safely|AssertionError/i;
@@ -121,12 +121,7 @@ class Rounds {
   async #underWay(): Promise<void> {
     const count = (): number => this.#pinned.reduce((sum, { writer }) => sum + writer.counts.acknowledged, 0);
     const wanted = count() + ACKNOWLEDGED_MIN;
-    const until = performance.now() + BACK_MS;
-    while (count() < wanted) {
-      if (performance.now() > until)
-        throw new Error(`no ${ACKNOWLEDGED_MIN} writes were acknowledged in ${BACK_MS} ms`);
-      await sleep(RETRY_MS);
-    }
+    await eventually(`${ACKNOWLEDGED_MIN} writes are acknowledged`, () => count() >= wanted);
   }
 
   async one(): Promise<void> {
@@ -193,7 +188,7 @@ class Rounds {
         isOpen = true;
         await writer.write(connection, isOver);
       } catch {
-        await sleep(RETRY_MS);
+        await pace(RETRY_MS);
       } finally {
         connection.close();
       }
@@ -202,20 +197,15 @@ class Rounds {
 
   /** Verifies all of a writer's data, as soon as its server responds. */
   async #check({ writer, server }: Pinned): Promise<void> {
-    const until = performance.now() + BACK_MS;
-    for (;;) {
+    await eventuallyWorks(`${server.name} is back`, async () => {
       const connection = new HttpConnection(server.httpPort, server.host);
       try {
         await writer.check(connection);
-        return;
-      } catch (error) {
-        if (performance.now() > until)
-          throw new Error(`${server.name} does not come back: ${(error as Error).message}`, { cause: error });
-        await sleep(RETRY_MS);
+        return true;
       } finally {
         connection.close();
       }
-    }
+    });
   }
 
   async #inspect(): Promise<void> {

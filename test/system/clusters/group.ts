@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { toolFile } from "../../support/built.ts";
+import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { childEnvironment, type RuntimeName, runtimeCommand } from "../conformance/agent-process.ts";
 import { LOOK_MS, SICKNESS_FILE, type Sickness } from "./sick-machine.ts";
@@ -16,8 +17,6 @@ import { LOOK_MS, SICKNESS_FILE, type Sickness } from "./sick-machine.ts";
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const SICK_MACHINE = join(root, "test/system/clusters/sick-machine.ts");
 const ANSWER_MS = 20_000;
-const LEADER_MS = 180_000;
-const POLL_MS = 20;
 const LOG_CHARS_MAX = 1_000_000;
 
 /** Where a server runs: its address, and the prefix that runs a command there. */
@@ -246,41 +245,41 @@ export class GroupProcesses {
 
   /** The leader, as soon as a majority of `among` names it. @throws Error with the logs after three minutes. */
   async leader(among: readonly ServerProcess[] = this.servers): Promise<ServerProcess> {
-    const until = Date.now() + LEADER_MS;
-    while (Date.now() < until) {
-      const named = await Promise.all(
-        among.map((server) =>
-          server.send("GET", "/v1/status/leader", undefined, 2000).then(
-            ({ text }) => text,
-            () => "",
+    return eventually(
+      () => `there is a leader\n${this.logs()}`,
+      async () => {
+        const named = await Promise.all(
+          among.map((server) =>
+            server.send("GET", "/v1/status/leader", undefined, 2000).then(
+              ({ text }) => text,
+              () => "",
+            ),
           ),
-        ),
-      );
-      for (const server of among) {
-        if (named.filter((text) => text === `"${server.serverAddress}"`).length * 2 > among.length) return server;
-      }
-      await sleep(POLL_MS);
-    }
-    throw new Error(`no leader:\n${this.logs()}`);
+        );
+        return among.find(
+          (server) => named.filter((text) => text === `"${server.serverAddress}"`).length * 2 > among.length,
+        );
+      },
+    );
   }
 
   /** Waits until all servers are up, agree on the leader and have caught up with it. Returns the leader. */
   async settled(): Promise<ServerProcess> {
-    const until = Date.now() + LEADER_MS;
-    while (Date.now() < until) {
-      const leader = await this.leader();
-      const wanted = Number((await leader.raft())?.applied_index);
-      const behind = await Promise.all(
-        this.servers.map(async (server) => {
-          const at = await server.raft();
-          const isKnown = at !== null && (at.state === "Leader") === (server === leader);
-          return !isKnown || !(Number(at.applied_index) >= wanted);
-        }),
-      );
-      if (!behind.includes(true)) return leader;
-      await sleep(POLL_MS);
-    }
-    throw new Error(`the servers do not agree:\n${this.logs()}`);
+    return eventually(
+      () => `the servers agree\n${this.logs()}`,
+      async () => {
+        const leader = await this.leader();
+        const wanted = Number((await leader.raft())?.applied_index);
+        const behind = await Promise.all(
+          this.servers.map(async (server) => {
+            const at = await server.raft();
+            const isKnown = at !== null && (at.state === "Leader") === (server === leader);
+            return !isKnown || !(Number(at.applied_index) >= wanted);
+          }),
+        );
+        return !behind.includes(true) && leader;
+      },
+    );
   }
 
   logs(): string {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../support/eventually.ts";
 import type { ServerProcess } from "./group.ts";
 import { History } from "./history.ts";
 
@@ -46,7 +46,7 @@ async function faultsOf(
   await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
   const at = { name: "s", host: "127.0.0.1", httpPort: (server.address() as AddressInfo).port };
   const history = new History(1).start([at as unknown as ServerProcess], 4);
-  while (history.answered < 400) await sleep(10);
+  await eventually("400 operations are answered", () => history.answered >= 400);
   await history.stop();
   server.close();
   return history.faults();

@@ -1,10 +1,9 @@
 // Concurrent clients that put, delete, compare-and-set and read a few shared keys on every server, and record when each
 // operation starts and ends. The history, including default reads, must be linearizable (test/sim/linearizability.ts).
 // Each value is written only once, so indexes and values map one to one.
-import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../../../src/util/random.ts";
 import { type Call, type Operation, REGISTER, Search, type Verdict } from "../../sim/linearizability.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, pace } from "../../support/eventually.ts";
 import type { ServerProcess } from "./group.ts";
 import { HttpConnection, type Received } from "./http-connection.ts";
 
@@ -104,7 +103,7 @@ export class History {
         if (calls === undefined) this.#calls.set(key, [call]);
         else calls.push(call);
       }
-      await sleep(call?.returnedMs === null || call === null ? RETRY_MS : this.#random.below(this.#pauseMsMax));
+      await pace(call?.returnedMs === null || call === null ? RETRY_MS : this.#random.below(this.#pauseMsMax));
     }
   }
 }

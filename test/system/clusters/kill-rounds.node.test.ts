@@ -1,6 +1,7 @@
 // The short form of kill-rounds.ts, on each runtime.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { killRounds } from "./kill-rounds.ts";
 
 for (const [runtime, rounds] of [
@@ -10,7 +11,7 @@ for (const [runtime, rounds] of [
 ] as const) {
   test(
     `no acknowledged write is lost in ${rounds} rounds of kill -9 under write load on ${runtime}`,
-    { timeout: 180_000 },
+    { timeout: HUNG_MS },
     async () => {
       const result = await killRounds({
         runtime,

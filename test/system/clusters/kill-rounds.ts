@@ -8,6 +8,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Random } from "../../../src/util/random.ts";
+import { pace } from "../../support/eventually.ts";
 import {
   type AgentProcess,
   launchAgent,
@@ -107,7 +108,7 @@ export async function killRounds({
       }
       const connections = writers.map(() => new HttpConnection(agent?.ports.http as number));
       const writing = writers.map((writer, n) => writer.write(connections[n] as HttpConnection));
-      await sleep(LOAD_MS_MIN + random.below(LOAD_MS_MAX - LOAD_MS_MIN));
+      await pace(LOAD_MS_MIN + random.below(LOAD_MS_MAX - LOAD_MS_MIN));
       await agent.kill9();
       watched.log(agent.log());
       await Promise.all(writing);

@@ -1,7 +1,9 @@
 // A short run of nemesis.ts. Real servers are paused, killed and cut off under load, and the clients' history must be
 // linearizable. Longer runs are started manually.
+// Runner: alone
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import type { RuntimeName } from "../conformance/agent-process.ts";
 import { FAULTS, needsNetwork, nemesis } from "./nemesis.ts";
 import { whyNoNetwork } from "./network.ts";
@@ -30,7 +32,7 @@ const RUNS: readonly (readonly [runtimes: readonly RuntimeName[], faults: readon
 for (const [runtimes, faults] of RUNS)
   test(
     `${faults.join(", ")} on ${runtimes.join(", ")}: the history is linearizable, and the cluster recovers`,
-    { timeout: 180_000, skip: faults.some(needsNetwork) ? (why ?? false) : false },
+    { timeout: HUNG_MS, skip: faults.some(needsNetwork) ? (why ?? false) : false },
     async () => {
       assert.deepEqual(
         faults.filter((name) => !FAULTS.includes(name)),

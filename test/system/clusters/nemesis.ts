@@ -4,9 +4,9 @@
 //   node test/system/clusters/nemesis.ts [--minutes 10] [--servers 3] [--runtime node|bun|deno|mixed] [--faults kill-leader,halves,…] [--seed 1]
 //
 // Network faults need network namespaces (network.ts). Without those, they are skipped with a notice.
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Random } from "../../../src/util/random.ts";
+import { pace } from "../../support/eventually.ts";
 import { RUNTIMES, type RuntimeName } from "../conformance/agent-process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { History } from "./history.ts";
@@ -182,12 +182,12 @@ export async function nemesis(options: NemesisOptions): Promise<NemesisResult> {
       // Each fault gets its own history, so that a long run is checked as it goes.
       history = new History(random.next()).start(group.servers);
       const name = queue.shift() as string;
-      await sleep(CALM_MS);
+      await pace(CALM_MS);
       const undo = await (PROCESS_FAULTS[name] ?? (NETWORK_FAULTS[name] as Fault))(scene);
-      await sleep(HOLD_MS_MIN + random.below(HOLD_MS_MAX - HOLD_MS_MIN));
+      await pace(HOLD_MS_MIN + random.below(HOLD_MS_MAX - HOLD_MS_MIN));
       await undo();
       const healedMs = await whole(group);
-      await sleep(CALM_MS);
+      await pace(CALM_MS);
       await history.stop();
       result.happened.set(name, (result.happened.get(name) ?? 0) + 1);
       result.answered += history.answered;

@@ -37,7 +37,7 @@ test("read replicas start serving a client agent's reads only after the 0.2.0 vo
   const get = async (agent: ServerProcess, path: string): Promise<string> =>
     (await agent.send("GET", `/v1/${path}`).catch(() => null))?.text ?? "";
   const until = (what: string, holds: () => boolean | Promise<boolean>): Promise<unknown> =>
-    eventually(what, holds, WAIT_MS).catch((error: Error) =>
+    eventually(what, holds).catch((error: Error) =>
       assert.fail([error.message, group.logs(), ...others.map(({ log }) => log)].join("\n")),
     );
   const replicas: ServerProcess[] = [];

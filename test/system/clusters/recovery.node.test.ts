@@ -2,6 +2,7 @@
 // they return (docs/operating/cluster.md).
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { eventually } from "../../support/process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { runTool } from "./tool.ts";
@@ -12,7 +13,7 @@ async function valueOf(server: ServerProcess, key: string): Promise<string> {
 
 test(
   "writes resume after a quorum recovery, and an excluded server shuts down when it returns",
-  { timeout: 120_000 },
+  { timeout: HUNG_MS },
   async () => {
     const group = await GroupProcesses.start(["node", "node", "node"]);
     try {
@@ -39,11 +40,11 @@ test(
       // Both come back. Together they would be a majority of the old group.
       for (const server of lost) server.start();
       for (const server of lost) {
-        await eventually(`${server.name} stops`, async () => !server.isRunning, 30_000);
+        await eventually(`${server.name} stops`, async () => !server.isRunning);
         assert.match(server.log, /was left out of its group/);
         server.log = "";
         server.start();
-        await eventually(`${server.name} refuses to start`, async () => !server.isRunning, 30_000);
+        await eventually(`${server.name} refuses to start`, async () => !server.isRunning);
         assert.match(server.log, /file join-as-new/);
       }
       assert.equal((await survivor.send("PUT", "/v1/kv/after", "again")).text, "true");

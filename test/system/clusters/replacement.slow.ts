@@ -1,7 +1,9 @@
 // Tests a rolling restart, and the replacement of a permanently lost server, while the cluster is in use.
+// Runner: alone
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { eventually } from "../../support/process.ts";
 import { GroupProcesses } from "./group.ts";
 import { History } from "./history.ts";
@@ -10,7 +12,7 @@ import { lengthOf, longestGap, SteadyWriter } from "./steady-writer.ts";
 /** How long a request waits for a leader by default (`performance.rpc_hold_timeout`). */
 const HOLD_MS = 7000;
 
-test("running servers answer every request during a rolling restart under load", { timeout: 180_000 }, async () => {
+test("running servers answer every request during a rolling restart under load", { timeout: HUNG_MS }, async () => {
   const group = await GroupProcesses.start(["node", "bun", "deno"]);
   try {
     let leaders = 0;
@@ -42,7 +44,7 @@ test("running servers answer every request during a rolling restart under load",
   }
 });
 
-test("a permanently lost server is replaced while clients keep working", { timeout: 180_000 }, async () => {
+test("a permanently lost server is replaced while clients keep working", { timeout: HUNG_MS }, async () => {
   const group = await GroupProcesses.start(["node", "node", "node"]);
   try {
     const leader = await group.settled();
@@ -54,15 +56,11 @@ test("a permanently lost server is replaced while clients keep working", { timeo
     await leader.send("DELETE", `/v1/operator/raft/peer?address=${lost.serverAddress}`);
     (group.servers as unknown[]).splice(group.servers.indexOf(lost), 1);
     const added = await group.add("s4", "node");
-    await eventually(
-      "the new server has a vote",
-      async () => {
-        const { text } = await leader.send("GET", "/v1/operator/raft/configuration");
-        const { Servers } = JSON.parse(text) as { Servers: { Address: string; Voter: boolean }[] };
-        return Servers.length === 3 && Servers.some(({ Address, Voter }) => Address === added.serverAddress && Voter);
-      },
-      90_000,
-    );
+    await eventually("the new server has a vote", async () => {
+      const { text } = await leader.send("GET", "/v1/operator/raft/configuration");
+      const { Servers } = JSON.parse(text) as { Servers: { Address: string; Voter: boolean }[] };
+      return Servers.length === 3 && Servers.some(({ Address, Voter }) => Address === added.serverAddress && Voter);
+    });
     // The new server is a voter, so the group survives the loss of another old one.
     await (stay.find((server) => server !== leader) as (typeof stay)[number]).signal("SIGKILL");
     const { status } = await added.send("PUT", "/v1/kv/replaced", "yes");

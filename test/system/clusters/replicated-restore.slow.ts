@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { eventually, temporaryDir } from "../../support/process.ts";
 import { freePorts } from "../../support/ports.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
@@ -24,7 +25,7 @@ async function keysOf(server: ServerProcess): Promise<string> {
 
 test(
   "a restore warns about data that replication will overwrite, and explains how to prevent this",
-  { timeout: 240_000 },
+  { timeout: HUNG_MS },
   async (t) => {
     const dir = temporaryDir();
     const ports = await freePorts(2);
@@ -47,7 +48,7 @@ test(
     }
     const [dc1, dc2] = groups.map(({ servers }) => servers[0]) as [ServerProcess, ServerProcess];
     const everywhere = (keys: string): Promise<unknown> =>
-      eventually(`both have ${keys}`, async () => (await keysOf(dc1)) === keys && (await keysOf(dc2)) === keys, 60_000);
+      eventually(`both have ${keys}`, async () => (await keysOf(dc1)) === keys && (await keysOf(dc2)) === keys);
     const [OLD, NEW] = ["changed=old,deleted=old", "added=new,changed=new"];
     const damage = async (): Promise<void> => {
       await dc2.send("PUT", "/v1/kv/both/changed", "new");
@@ -74,7 +75,7 @@ test(
     assert.match((await dc2.send("GET", "/v1/history?kind=restore")).text, /"Rows":\[\]/);
 
     const stored = async () => JSON.parse((await dc2.send("GET", "/v1/operator/backup")).text).StoredIndex;
-    await eventually("the archive has the moment", async () => (await stored()) >= Number(index), 60_000);
+    await eventually("the archive has the moment", async () => (await stored()) >= Number(index));
     await follow(await runTool(dc2, "backup", "restore", "-yes", `-at=${index}`, archive), NEW, OLD);
     await damage();
     await follow(await runTool(dc2, "snapshot", "restore", file), NEW, OLD);

@@ -2,8 +2,8 @@
 // full write load. Every change of term is an unwanted election.
 //
 //   node test/system/clusters/steady-leader.ts --minutes 60 [--writers 0] [--servers 3] [--runtime node|bun|deno]
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { pace } from "../../support/eventually.ts";
 import { RUNTIMES, type RuntimeName } from "../conformance/agent-process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { HttpConnection } from "./http-connection.ts";
@@ -41,7 +41,7 @@ export async function steadyLeader({ runtimes, minutes, writers }: SteadyOptions
       write(group.servers[n % group.servers.length] as ServerProcess, n, () => isOver, result),
     );
     const until = performance.now() + minutes * 60_000;
-    while (performance.now() < until) await sleep(Math.min(LOOK_MS, until - performance.now()));
+    while (performance.now() < until) await pace(Math.min(LOOK_MS, until - performance.now()));
     isOver = true;
     await Promise.all(writing);
     await group.settled();

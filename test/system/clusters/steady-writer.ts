@@ -1,6 +1,6 @@
 // A client that keeps sending small writes to one server and records when each is acknowledged. It shows how the
 // failure of another server affects users.
-import { setTimeout as sleep } from "node:timers/promises";
+import { pace } from "../../support/eventually.ts";
 import type { ServerProcess } from "./group.ts";
 import { HttpConnection } from "./http-connection.ts";
 
@@ -45,7 +45,7 @@ export class SteadyWriter {
       } catch {
         if (!this.#isOver) this.errors += 1;
       }
-      await sleep(PAUSE_MS);
+      await pace(PAUSE_MS);
     }
   }
 }

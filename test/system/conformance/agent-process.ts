@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { compileCache, toolFile } from "../../support/built.ts";
 import "../../support/environment.ts";
+import { PATIENCE_MS, within } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import type { Ended } from "./cli-step.ts";
 import type { Step } from "./scenario.ts";
@@ -16,7 +16,6 @@ export type RuntimeName = "node" | "bun" | "deno";
 export const RUNTIMES: readonly RuntimeName[] = ["node", "bun", "deno"];
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const READY_MS = 60_000;
 
 /** The command that runs a JavaScript or TypeScript file on the project's copy of a runtime. */
 export function runtimeCommand(runtime: RuntimeName): string[] {
@@ -140,17 +139,17 @@ export async function startAgentProcess(
       rmSync(dir, { recursive: true, force: true });
     },
   };
-  const deadline = performance.now() + (options.installMs ?? 0) + READY_MS;
   // With ACLs on, the catalog may be hidden, so having a leader must do.
   const asker = token ?? (config["acl"] === undefined ? undefined : "");
-  while (!(await isReady(agent.base, node, role === "client" || asker !== undefined, asker))) {
-    if (child.exitCode !== null || child.pid === undefined || performance.now() > deadline) {
-      await agent.stop();
-      throw new Error(
-        `the agent ${child.exitCode === null ? "did not become ready" : `ended with ${child.exitCode}`}:\n${log}`,
-      );
-    }
-    await sleep(50);
+  try {
+    await within((options.installMs ?? 0) + PATIENCE_MS, "the agent is ready", async () => {
+      if (await isReady(agent.base, node, role === "client" || asker !== undefined, asker)) return true;
+      if (child.exitCode !== null || child.pid === undefined) throw new Error(`the agent ended with ${child.exitCode}`);
+      return false;
+    });
+  } catch (error) {
+    await agent.stop();
+    throw new Error(`${(error as Error).message}:\n${log}`, { cause: error });
   }
   return agent;
 }

@@ -1,5 +1,5 @@
 // Sends a scenario's HTTP request and returns the reply in the recordings' format.
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually, PATIENCE_MS } from "../../support/eventually.ts";
 import type { AgentProcess } from "./agent-process.ts";
 import { at, canonical, MESSAGE, remove, sorted } from "./compare.ts";
 import { type Normaliser, shapeOf } from "./normalise.ts";
@@ -32,9 +32,7 @@ const COMPARED_HEADERS = [
   "x-consul-translate-addresses",
 ];
 const COUNTERS = new Set(["x-consul-index", "x-consul-lastcontact"]);
-const TRIES = 100;
-const TRY_PAUSE_MS = 100;
-const ANSWER_MS = 60_000;
+const ANSWER_MS = PATIENCE_MS;
 
 /** Replaces each `{{name}}` that has a saved value. */
 export function fill(text: string, vars: ReadonlyMap<string, unknown>): string {
@@ -55,11 +53,13 @@ export async function httpStep(
   vars: Map<string, unknown>,
   normaliser: Normaliser,
 ): Promise<unknown> {
+  const { until } = step;
   let received = await send(step, agent, vars);
-  for (let tries = 0; step.until !== undefined && tries < TRIES && !reached(step.until, received); tries += 1) {
-    await sleep(TRY_PAUSE_MS);
-    received = await send(step, agent, vars);
-  }
+  if (until !== undefined && !reached(until, received))
+    await eventually(
+      () => `${step.http} gives ${JSON.stringify(until)}, and not ${JSON.stringify(received.body)}`,
+      async () => reached(until, (received = await send(step, agent, vars))),
+    );
   for (const [name, from] of Object.entries(step.save ?? {})) vars.set(name, saved(from, received));
   const { status } = received;
   // IDs are numbered in order of appearance, even in a body that is not compared.

@@ -92,7 +92,7 @@ test("the variables and folders of Consul's image apply, and signals arrive", OP
   fs.writeFileSync(join(config, "a.hcl"), 'node_meta { file = "b" }');
   process.kill(agent.pid, "SIGHUP");
   const nodes = async () => (await fetch(`http://${agent.address}:8500/v1/catalog/nodes`)).text();
-  await eventually("the reload", async () => /"file": ?"b"/.test(await nodes()), 60_000);
+  await eventually("the reload", async () => /"file": ?"b"/.test(await nodes()));
   assert.equal(await agent.stop(), 0);
 
   const wrong = engine.run({ command: SERVER, env: { CONSUL_BIND_INTERFACE: "eth7" } });

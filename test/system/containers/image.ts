@@ -23,8 +23,6 @@ const NODE = fs.realpathSync(process.execPath);
 const PROJECT = ["package.json", "dist", "node_modules", "runtimes", "src"].filter((name) =>
   fs.existsSync(join(root, name)),
 );
-/** Node has to load the agent, on a machine that may be busy. */
-const WAIT_MS = 120_000;
 
 export interface Options {
   /** As after the image's name in `docker run`. */
@@ -177,7 +175,7 @@ export class Container {
       }
     };
     const isUp = (): boolean => this.log.includes("Starting Proconsul agent") && catchesHangUp();
-    await eventually("the start", () => isUp() || this.#child.exitCode !== null, WAIT_MS).catch(() => {});
+    await eventually("the start", () => isUp() || this.#child.exitCode !== null).catch(() => {});
     assert.ok(isUp(), this.log);
     return this;
   }
@@ -197,8 +195,7 @@ export class Container {
       const out = await this.exec(command);
       return out !== null && { out };
     };
-    return (await eventually(String(command), attempt, WAIT_MS).catch(() => assert.fail(`${command}\n${this.log}`)))
-      .out;
+    return (await eventually(String(command), attempt).catch(() => assert.fail(`${command}\n${this.log}`))).out;
   }
 
   /** Signals its first process, and returns the exit code. */

@@ -22,7 +22,7 @@ test("exactly the listed routes answer without a token, and the filtered ones sh
   const agent = await launchAgent({ config: SETTINGS });
   t.after(() => agent.stop());
   const isUp = async () => (await agent.send("GET", "/v1/catalog/nodes", undefined, HEADERS)).text.includes('"n1"');
-  await eventually("the agent", () => isUp().catch(() => false), 60_000);
+  await eventually("the agent", () => isUp().catch(() => false));
   const fixtures = await populate({ fetch: agent.send.bind(agent), advance: async () => {} } as unknown as TestAgent);
   const answering = new Set(REFUSED_HERE);
   for (const route of routes.filter(isServed))

@@ -195,7 +195,7 @@ describe("examples", () => {
     );
     assert.equal(other?.fence(), null);
     leader.child.kill("SIGTERM");
-    await eventually("the other leads", () => other?.fence() !== null, 30_000);
+    await eventually("the other leads", () => other?.fence() !== null);
     assert.ok((other?.fence() ?? 0) > (leader.fence() ?? Infinity));
     other?.child.kill("SIGKILL");
   });

@@ -43,8 +43,8 @@ const ask = async (path: string, method = "GET"): Promise<[number, Record<string
   const response = await fetch(`http://127.0.0.1:3000${path}`, { method });
   return [response.status, (await response.json()) as Record<string, unknown>];
 };
-await eventually("Next.js answers", () => fetch("http://127.0.0.1:3000/").catch(() => null), 60_000);
-const session = await eventually("the agent is ready", () => tell("session/create"), 60_000);
+await eventually("Next.js answers", () => fetch("http://127.0.0.1:3000/").catch(() => null));
+const session = await eventually("the agent is ready", () => tell("session/create"));
 const { ID } = JSON.parse(session as string) as { ID: string };
 await tell("kv/shop/settings", { currency: "CHF" });
 // Nothing listens on the second port, so a request that goes there must fail over.

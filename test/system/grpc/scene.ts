@@ -102,7 +102,7 @@ export async function reach(
     callers.map(async (caller) => {
       let last: string[] = [];
       const holds = async () => distinct((last = await caller.call(service, 12, metadata, method))) === expected;
-      await eventually(`${caller.name} reaches ${expected}`, holds, 60_000).catch((error: Error) => {
+      await eventually(`${caller.name} reaches ${expected}`, holds).catch((error: Error) => {
         throw new Error(`${error.message}, but ${[...new Set(last)].join()}\n${caller.log()}`);
       });
     }),

@@ -47,7 +47,7 @@ test(`no call of gRPC for ${LIBRARIES.join(", ")} fails during changes`, { timeo
     const before = outcomes.map(({ length }) => length);
     const holds = () =>
       outcomes.every((own, at) => own.length >= before[at]! + 48 && distinct(own.slice(-48)) === expected);
-    await eventually(`${phase}: calls reach ${expected}`, () => failures.size > 0 || holds(), 40_000).catch(
+    await eventually(`${phase}: calls reach ${expected}`, () => failures.size > 0 || holds()).catch(
       async (error: Error) => {
         const reached = outcomes.map((own) => distinct(own.slice(-48))).join(" and ");
         const sent = await api.run("xds", "show", callers[0]!.name);
@@ -61,7 +61,7 @@ test(`no call of gRPC for ${LIBRARIES.join(", ")} fails during changes`, { timeo
   const split = (names: string, through = api) => {
     const Splits = names.split(",").map((ServiceSubset, _, { length }) => ({ ServiceSubset, Weight: 100 / length }));
     const write = () => through.entry("service-splitter", "greeter", { Splits }).catch(() => false);
-    return eventually("the split is written", write, 60_000);
+    return eventually("the split is written", write);
   };
 
   try {

@@ -68,7 +68,7 @@ test("a target in DNS form can name another datacenter", async (t) => {
   const api = apiOf(near.base);
   await api.register("greeter", "near", await startBackend(t, "near"));
   await apiOf(far.base).register("greeter", "far", await startBackend(t, "far"));
-  await eventually("dc2 answers", () => api.send("GET", "catalog/services?dc=dc2").catch(() => null), 60_000);
+  await eventually("dc2 answers", () => api.send("GET", "catalog/services?dc=dc2").catch(() => null));
   const callers = await api.callers(t, LIBRARIES, "", `-grpc-addr=127.0.0.1:${grpc}`);
   await reach(callers, "far", "greeter.service.dc2.consul:50051");
   await reach(callers, "near", "greeter.service.consul:50051");

@@ -1,4 +1,5 @@
 // gRPC clients without a proxy follow a service through its changes, at an agent with ACLs on each runtime.
+// Runner: alone
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
@@ -168,14 +169,11 @@ for (const runtime of RUNTIMES)
       await reach(callers, "!14", "greeter");
       const far = await startFar();
       const register = () => apiOf(far.base, ROOT).register("greeter", "d", d!, { Meta: { version: "1" } });
-      await eventually(
-        "dc2 takes the token",
-        () =>
-          register().then(
-            () => true,
-            () => false,
-          ),
-        60_000,
+      await eventually("dc2 takes the token", () =>
+        register().then(
+          () => true,
+          () => false,
+        ),
       );
       await reach(callers, "d", "greeter");
       await far.kill!();

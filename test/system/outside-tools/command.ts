@@ -3,8 +3,9 @@ import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import "../../support/environment.ts";
+import { PATIENCE_MS } from "../../support/eventually.ts";
 
-const RUN_MS = 30_000;
+const RUN_MS = PATIENCE_MS;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Returns a value for a test's `skip` option: false if the program is installed, or else the reason. */

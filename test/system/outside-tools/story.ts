@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:http";
 import { test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { type AgentProcess, eventually, type RuntimeName, startAgent, temporaryDir } from "../../support/process.ts";
 import { missing, run } from "./command.ts";
 
@@ -25,7 +26,7 @@ async function healthyServer(): Promise<{ port: number; close(): Promise<void> }
 export function storyTest(runtime: RuntimeName): void {
   test(
     `a new user's first steps with services, DNS, keys and locks work on ${runtime}`,
-    { timeout: 120_000 },
+    { timeout: HUNG_MS },
     async (t) => {
       const dir = temporaryDir();
       let agent: AgentProcess = await startAgent({ runtime, dataDir: dir.path });

@@ -1,5 +1,6 @@
 // Tests real clients against a real agent. The same suite runs for each runtime.
 import { after, before, describe } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { type AgentProcess, type RuntimeName, startAgent } from "../../support/process.ts";
 import { curlTests } from "./curl.ts";
 import { digTests } from "./dig.ts";
@@ -8,7 +9,7 @@ import { storyTest } from "./story.ts";
 
 /** Declares all tests of this folder for agents of a runtime. */
 export function clientSuite(runtime: RuntimeName): void {
-  describe(`real clients of an agent on ${runtime}`, { timeout: 180_000 }, () => {
+  describe(`real clients of an agent on ${runtime}`, { timeout: HUNG_MS }, () => {
     let started: AgentProcess | undefined;
     const agent = (): AgentProcess => started as AgentProcess;
     before(async () => {

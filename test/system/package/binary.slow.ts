@@ -108,7 +108,7 @@ test("the executable spawns itself to verify a backup", async (t) => {
   const to = `file://${folder("archive")}`;
   const { base } = await start(t, { config: { backup: { to } } });
   const status = async () => (await fetch(`${base}/v1/operator/backup`)).text();
-  await eventually("the proof has run", async () => /"ProvenAgeMs": ?\d/.test(await status()), 60_000);
+  await eventually("the proof has run", async () => /"ProvenAgeMs": ?\d/.test(await status()));
   assert.match(run(["backup", "list", to]), /snapshot proven/);
 });
 

@@ -82,7 +82,7 @@ test(
           () => false,
         );
       const leads = (status: number, text: string): boolean => status === 200 && text !== '""';
-      await eventually("the datacenter answers", () => answers(portOf("8787"), "/v1/status/leader", leads), 60_000);
+      await eventually("the datacenter answers", () => answers(portOf("8787"), "/v1/status/leader", leads));
       const printed = await type(
         lines.map(({ command }) => withOther(command, ports)),
         `http://127.0.0.1:${portOf("8787")}`,
@@ -142,17 +142,13 @@ test(
           (response) => (response.ok ? response.json() : null),
           () => null,
         );
-      await eventually(
-        "all have found each other, and the catalog has them",
-        async () => {
-          const [members, nodes, raft] = await Promise.all(
-            ["/v1/agent/members", "/v1/catalog/nodes", "/v1/operator/raft/configuration"].map(body),
-          );
-          const rows = (raft as { Servers: unknown[] } | null)?.Servers;
-          return [members, nodes].every((list) => (list as unknown[] | null)?.length === 4) && rows?.length === 3;
-        },
-        60_000,
-      );
+      await eventually("all have found each other, and the catalog has them", async () => {
+        const [members, nodes, raft] = await Promise.all(
+          ["/v1/agent/members", "/v1/catalog/nodes", "/v1/operator/raft/configuration"].map(body),
+        );
+        const rows = (raft as { Servers: unknown[] } | null)?.Servers;
+        return [members, nodes].every((list) => (list as unknown[] | null)?.length === 4) && rows?.length === 3;
+      });
       const lines = tour(page);
       const printed = await type(
         lines.map(({ command }) => withOther(command, ports)),

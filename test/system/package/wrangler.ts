@@ -48,7 +48,7 @@ export async function terminal(command: string, cwd: string, port: number, ready
     if (shell.exitCode !== null) throw new Error("it has ended");
     return started.fetch(readyPath).then(Boolean, () => false);
   };
-  await eventually("it answers", answers, 90_000).catch(async (error: Error) => {
+  await eventually("it answers", answers).catch(async (error: Error) => {
     await started.stop();
     throw new Error(`${command}: ${error.message}\n${log}`);
   });

@@ -7,6 +7,7 @@ import { describe, test } from "node:test";
 import { buildConfig } from "../../../src/config/agent-config.ts";
 import { idleSettingWarnings } from "../../../src/config/idle-settings.ts";
 import { configKeys, type KeySpec } from "../../../src/config/schema.ts";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { apiCases } from "./api-cases.ts";
 import { CERTIFICATE, tlsCases } from "./tls-cases.ts";
 import { type Case, type Flat, nested, Trial } from "./trial.ts";
@@ -137,7 +138,7 @@ test("a setting without effect is reported", () => {
 
 describe("a setting changes what traffic can do", { concurrency: 8 }, () => {
   for (const each of CASES)
-    test(keysOf(each).join(" and "), { timeout: 60_000 }, async () => {
+    test(keysOf(each).join(" and "), { timeout: HUNG_MS }, async () => {
       const verdicts: boolean[] = [];
       for (const settings of [each.open, each.closed]) {
         const trial = new Trial();

@@ -1,5 +1,6 @@
 // No request fails while a field that sidecars obey is set and taken back. The fields come from their tables, and the
 // keys of `Config` from the code that reads them. So a new one is covered, or fails here until it has a usable value.
+// Runner: alone
 import assert from "node:assert/strict";
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer, type Server } from "node:net";
@@ -13,7 +14,7 @@ import { Settings } from "../../../src/features/mesh/xds/resources/sidecar/setti
 import { type Leaf, OF_PROXY, ofKind, parentOf } from "../../features/mesh/xds/resources/sidecar/leaves.ts";
 import { build, type Loose } from "../../features/mesh/xds/resources/sidecar/world.ts";
 import { envoyUnavailable } from "../../support/envoy.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, within } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { dial, firstBytes, httpApp, rawRequest, Site, statusIn, tcpApp } from "./mesh.ts";
 
@@ -247,7 +248,7 @@ test("no request fails while any field that sidecars obey changes", { skip: envo
     await write(world);
     await site.settled();
     // Well before Envoy gives up waiting, and goes on without what is missing.
-    await eventually(`Envoy is warm after ${state.path}`, isWarm, 10_000);
+    await within(10_000, `Envoy is warm after ${state.path}`, isWarm);
     const before = [...state.counts];
     await eventually(`the traffic goes on after ${state.path}`, () =>
       state.counts.every((count, at) => count > before[at]! + 1),

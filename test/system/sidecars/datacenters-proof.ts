@@ -31,7 +31,7 @@ test("sidecars call another datacenter, and fail over to it", async (t) => {
   await home.sidecar({ Name: "api", Port: await home.serve(httpApp("dc1")) });
   const web = await home.sidecar({ Name: "web" }, { Upstreams });
   const answers = (port: number, name: string) =>
-    eventually(`${name} answers`, async () => (await call(port)).name === name, 40_000);
+    eventually(`${name} answers`, async () => (await call(port)).name === name);
 
   await t.test("a datacenter that is unknown holds up no other upstream", async () => {
     assert.deepEqual([(await call(toApi)).name, await firstBytes(toDb)], ["dc1", ""]);
@@ -55,8 +55,7 @@ test("sidecars call another datacenter, and fail over to it", async (t) => {
     { Name: "db", Port: await away.serve(tcpApp("db")) },
     { Upstreams: [{ DestinationName: "api", Datacenter: "dc1", LocalBindPort: back }] },
   );
-  const reachesDb = (reply: string) =>
-    eventually(`db says "${reply}"`, async () => (await firstBytes(toDb)) === reply, 40_000);
+  const reachesDb = (reply: string) => eventually(`db says "${reply}"`, async () => (await firstBytes(toDb)) === reply);
 
   await t.test("its services are reached once it has joined, as the intentions say", async () => {
     const domains = await Promise.all(
@@ -71,7 +70,7 @@ test("sidecars call another datacenter, and fail over to it", async (t) => {
   });
 
   await t.test("a sidecar that started earlier trusts its services", async () => {
-    await eventually("the intention denies", async () => (await call(back)).status === 403, 60_000);
+    await eventually("the intention denies", async () => (await call(back)).status === 403);
     await home.write(intentions("api", { web: "allow", db: "allow" }));
     await answers(back, "dc1");
   });

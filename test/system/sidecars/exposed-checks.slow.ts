@@ -44,15 +44,11 @@ test(
     ].map((check) => ({ ...check, Interval: "1s" }));
     const service = { Name: "api", Port: http, Checks };
     const shows = (expected: string) =>
-      eventually(
-        `the catalog has ${expected}`,
-        async () => {
-          const checks: HealthCheck[] = await site.ask("GET", "health/checks/api");
-          const [a, b] = ["http", "grpc"].map((id) => checks.find(({ CheckID }) => CheckID === id));
-          return [a, b].map((each) => `${each?.Status} ${each?.ExposedPort}`).join() === expected;
-        },
-        60_000,
-      );
+      eventually(`the catalog has ${expected}`, async () => {
+        const checks: HealthCheck[] = await site.ask("GET", "health/checks/api");
+        const [a, b] = ["http", "grpc"].map((id) => checks.find(({ CheckID }) => CheckID === id));
+        return [a, b].map((each) => `${each?.Status} ${each?.ExposedPort}`).join() === expected;
+      });
     const [exposed, direct] = [`passing ${first},passing ${first + 1}`, "critical 0,critical 0"];
 
     const { port } = await site.sidecar(service, { Expose: { Checks: true } });
@@ -73,7 +69,7 @@ test(
     await site.ask("PUT", "agent/service/register", { Kind: "connect-proxy", Name: "other-proxy", Port: 1, Proxy });
     await site.register(service, {}, port);
     await shows(direct);
-    await eventually("the listener is gone", async () => (await call(first, "/health")).status === 0, 60_000);
+    await eventually("the listener is gone", async () => (await call(first, "/health")).status === 0);
 
     await site.write(speaks("api", "http", { Expose: { Checks: true } }));
     await shows(exposed);
@@ -95,7 +91,7 @@ test("a configured service is exposed from the start, also by defaults that come
   });
   t.after(() => site.stop());
   const isExposed = async () => (await site.ask("GET", "agent/checks")).http.ExposedPort === exposed;
-  await eventually("the check has its port", isExposed, 60_000);
+  await eventually("the check has its port", isExposed);
 });
 
 test("checks keep their ports over a restart, and a port that was in use is the last to be given out", async (t) => {
@@ -106,7 +102,7 @@ test("checks keep their ports over a restart, and a port that was in use is the 
   t.after(() => site.stop().finally(dir.remove));
   const Port = await site.serve(httpApp("any"));
   const portOf = (id: string) =>
-    eventually(`${id} has a port`, async () => (await site.ask("GET", "agent/checks"))[id]?.ExposedPort, 60_000);
+    eventually(`${id} has a port`, async () => (await site.ask("GET", "agent/checks"))[id]?.ExposedPort);
   const add = async (Name: string) => {
     const Check = { CheckID: Name, HTTP: `http://127.0.0.1:${Port}/health`, Interval: "1h" };
     await site.register({ Name, Port, Check }, { Expose: { Checks: true } });
@@ -148,7 +144,7 @@ test(
         const { Status, Output } = (await site.ask("GET", "agent/checks")).http;
         return expected.test(`${Status} ${Output}`);
       };
-      await eventually(`the check of ${Name} is ${expected}`, shows, 60_000);
+      await eventually(`the check of ${Name} is ${expected}`, shows);
     }
   },
 );

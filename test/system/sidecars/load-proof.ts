@@ -68,16 +68,13 @@ test("no request fails while the mesh changes", async (t) => {
   t.after(() => ((isOver = true), open.destroy()));
 
   const shiftTo = async (Service: string): Promise<void> => {
-    await eventually(
-      "the write passes",
-      () =>
-        site.write({ Kind: "service-splitter", Name: "api", Splits: [{ Weight: 100, Service }] }).then(
-          () => true,
-          () => false,
-        ),
-      60_000,
+    await eventually("the write passes", () =>
+      site.write({ Kind: "service-splitter", Name: "api", Splits: [{ Weight: 100, Service }] }).then(
+        () => true,
+        () => false,
+      ),
     );
-    await eventually(`${Service} answers`, () => last === Service || failures.length > 0, 60_000);
+    await eventually(`${Service} answers`, () => last === Service || failures.length > 0);
   };
   const serialOfDb = async (): Promise<string> => {
     const socket = dial(db.port, await site.leaf("web"));
@@ -130,7 +127,7 @@ test("no request fails while the mesh changes", async (t) => {
       const before = count;
       await happen();
       const enough = count + AFTERWARDS;
-      await eventually("the load goes on", () => count >= enough || failures.length > 0, 60_000);
+      await eventually("the load goes on", () => count >= enough || failures.length > 0);
       each.diagnostic(`${count - before} requests and connections`);
       hasFailed = failures.length > 0;
       assert.deepEqual(failures, []);

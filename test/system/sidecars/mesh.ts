@@ -141,7 +141,7 @@ export class Site {
   async settled(): Promise<void> {
     const accepted = async () =>
       (await this.ask("GET", "agent/xds/clients")).filter(({ State }: XdsClient) => State === "accepted");
-    await eventually("all sidecars are current", async () => (await accepted()).length === this.envoys.length, 60_000);
+    await eventually("all sidecars are current", async () => (await accepted()).length === this.envoys.length);
   }
 
   async assertNothingRejected(): Promise<void> {

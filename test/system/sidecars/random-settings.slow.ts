@@ -1,10 +1,11 @@
 // Envoy rejects nothing that a sidecar gets for random entries and registrations. ROUNDS=150 runs the whole proof.
+// Runner: alone
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Random } from "../../../src/util/random.ts";
 import { envoyUnavailable } from "../../support/envoy.ts";
-import { eventually } from "../../support/eventually.ts";
+import { within } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { randomService } from "../grpc/random-entries.ts";
 import { intentions, Site, speaks } from "./mesh.ts";
@@ -177,15 +178,11 @@ test("Envoy accepts all that a sidecar gets for random settings", { skip: envoyU
     };
     await site.register({ Name: "web", Port }, { ...proxy, Upstreams: [...proxy.Upstreams, marker] }, web.port);
     await site.reports("web", "denied", new RegExp(`"round-${seed}"`));
-    const status = await eventually(
-      `seed ${seed}: Envoy answers`,
-      async () => {
-        const found = (await site.status("web"))!;
-        const lists = found.Resources.filter(({ Kind }) => Kind === "listener" || Kind === "cluster");
-        return [...lists, ...found.Sent].every(({ State }) => State !== "pending") && found;
-      },
-      12_000,
-    );
+    const status = await within(12_000, `seed ${seed}: Envoy answers`, async () => {
+      const found = (await site.status("web"))!;
+      const lists = found.Resources.filter(({ Kind }) => Kind === "listener" || Kind === "cluster");
+      return [...lists, ...found.Sent].every(({ State }) => State !== "pending") && found;
+    });
     assert.deepEqual(
       status.Resources.flatMap(({ Error }) => Error || []),
       [],

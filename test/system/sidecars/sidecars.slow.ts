@@ -1,4 +1,5 @@
 // Real sidecars, started by `connect envoy`, carry TCP, HTTP and gRPC between services under ACLs.
+// Runner: alone
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import { after, before, describe, test } from "node:test";
 import { Client, credentials, Server, ServerCredentials, status as grpcStatus } from "@grpc/grpc-js";
 import { loadPki } from "../../../src/features/ca/pki/index.ts";
 import { envoyUnavailable } from "../../support/envoy.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, within } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import {
   call,
@@ -348,7 +349,7 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
       { DestinationName: "db", Datacenter: "dc1", LocalBindPort: toNew, Config: { limits: { max_connections: 5 } } },
     ];
     await site.register({ Name: "web" }, { Upstreams: [...upstreams, ...more] }, web.port);
-    await eventually("the new upstream works", async () => (await firstBytes(toNew)) === "db", 10_000);
+    await within(10_000, "the new upstream works", async () => (await firstBytes(toNew)) === "db");
     for (const problem of [/"twin".*same address/, /"named".*not an IP/, /"peered".*DestinationPeer/, /"nowhere"/])
       await site.reports("web", "denied", problem);
     await site.assertNothingRejected();

@@ -42,14 +42,10 @@ describe("tracing", { skip: envoyUnavailable() }, () => {
   };
   /** Calls until the receiver has all these texts at a path. */
   const arrives = (path: string, texts: string[], headers = {}) =>
-    eventually(
-      `${texts} arrive at ${path}`,
-      async () => {
-        await call(toApi, "/", { headers });
-        return texts.every((text) => received.some((each) => each.path === path && each.body.includes(text)));
-      },
-      60_000,
-    );
+    eventually(`${texts} arrive at ${path}`, async () => {
+      await call(toApi, "/", { headers });
+      return texts.every((text) => received.some((each) => each.path === path && each.body.includes(text)));
+    });
 
   before(async () => {
     const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: ROOT, agent: ROOT } };
@@ -168,11 +164,11 @@ describe("tracing", { skip: envoyUnavailable() }, () => {
       await site.write(intentions("api", { web: "allow", [Name]: "allow" }));
       await site.sidecar({ Name }, { Upstreams: [{ DestinationName: "api", LocalBindPort }] });
       await site.reports(Name, "warning", new RegExp(`^Tracing is left out, because .*${reason.source}`));
-      await eventually("calls pass", async () => (await call(LocalBindPort)).status === 200, 60_000);
+      await eventually("calls pass", async () => (await call(LocalBindPort)).status === 200);
     }
     await site.settled();
     await site.write(intentions("api", { web: "allow" }));
-    await eventually("a deny still applies", async () => (await call(ports.at(-1)!)).status === 403, 60_000);
+    await eventually("a deny still applies", async () => (await call(ports.at(-1)!)).status === 403);
     await defaults(listeners({ provider: zipkin("/mended") }));
     await arrives("/mended", ['"serviceName":"web"', '"serviceName":"api"']);
     assert.deepEqual((await site.status("api"))!.Problems, []);

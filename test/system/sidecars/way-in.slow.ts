@@ -78,18 +78,18 @@ test("a sidecar with a router by host is a way in, with TLS", { skip: envoyUnava
     const body = await text(reply);
     return { status: reply.statusCode, ...(reply.statusCode === 200 && JSON.parse(body)) };
   };
-  await eventually("the shop answers", async () => (await get("shop")).name === "shop", 60_000);
+  await eventually("the shop answers", async () => (await get("shop")).name === "shop");
   const { headers } = await get("shop", { "x-forwarded-client-cert": "forged" });
   assert.equal(headers["x-forwarded-proto"], "https");
   // For a caller on loopback, Envoy gives the machine's address.
   assert.notEqual(isIP(headers["x-forwarded-for"]), 0);
   assert.match(headers["x-forwarded-client-cert"], /^By=.*\/svc\/edge$/);
   assert.equal((await get("SHOP")).name, "shop");
-  await eventually("the edge sends spans", () => spans.includes('"serviceName":"edge"'), 60_000);
+  await eventually("the edge sends spans", () => spans.includes('"serviceName":"edge"'));
   assert.equal((await get("other")).status, 503);
-  await eventually("the API denies", async () => (await get("api")).status === 403, 60_000);
+  await eventually("the API denies", async () => (await get("api")).status === 403);
   run(allow.replace("shop", "api"));
-  await eventually("the API answers", async () => (await get("api")).name === "api", 60_000);
+  await eventually("the API answers", async () => (await get("api")).name === "api");
   assert.deepEqual((await site.status("edge"))!.Problems, []);
   assert.deepEqual((await site.ask("GET", "routes/health")).Problems, []);
   await site.assertNothingRejected();

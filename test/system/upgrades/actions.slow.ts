@@ -5,21 +5,23 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { toolFile } from "../../support/built.ts";
+import { eventually } from "../../support/eventually.ts";
 import { LOOPBACK, ServerProcess } from "../clusters/group.ts";
 import { freePorts } from "../../support/ports.ts";
 import { releasedTool } from "./released.ts";
 
-const PATIENCE_MS = 90_000;
 const keyOf = (byte: number) => Buffer.alloc(32, byte).toString("base64");
 
 async function until(agent: ServerProcess, path: string, wanted: RegExp) {
-  for (const end = Date.now() + PATIENCE_MS; ; await sleep(50)) {
-    const { text } = await agent.send("GET", path).catch((error: Error) => ({ text: error.message }));
-    if (wanted.test(text)) return;
-    assert.ok(Date.now() < end, `${agent.name}: ${path}: ${text}\n${agent.log.slice(-2000)}`);
-  }
+  let last = { status: 0, text: "" };
+  await eventually(
+    () => `${agent.name}: ${path}: ${last.status} ${last.text}\n${agent.log.slice(-4000)}`,
+    async () => {
+      last = await agent.send("GET", path).catch((error: Error) => ({ status: 0, text: error.message }));
+      return wanted.test(last.text);
+    },
+  );
 }
 
 /** Runs each action at `agent` for a datacenter, and checks its effect at a server there. */

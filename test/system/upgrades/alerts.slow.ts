@@ -9,8 +9,6 @@ import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts
 import { GroupProcesses, type ServerProcess } from "../clusters/group.ts";
 import { releasedTool } from "./released.ts";
 
-const WAIT_MS = 60_000;
-
 const read = async (server: ServerProcess, path: string) => JSON.parse((await server.send("GET", path)).text);
 
 test("alerts harm no 0.2.0 server, and begin when the last one is upgraded", async (t) => {
@@ -42,7 +40,7 @@ test("alerts harm no 0.2.0 server, and begin when the last one is upgraded", asy
     const { text } = await second.send("GET", "/v1/alerts");
     return text.includes('"blocked"') && text.includes("cannot start until all servers");
   };
-  await eventually("the leader to say why it is blocked", isBlocked, WAIT_MS);
+  await eventually("the leader to say why it is blocked", isBlocked);
   assert.equal((await last.send("PUT", "/v1/kv/upgraded", "yes")).text.trim(), "true");
   await group.settled();
   assert.equal((await last.send("GET", "/v1/kv/upgraded?raw&stale")).text, "yes");
@@ -82,12 +80,11 @@ test("a server of fbef0ca0 applies the alert of a removed service and a retireme
         await server.send("POST", `/v1/operator/raft/transfer-leader?id=${NodeID}`);
       return (await group.leader()) === server && /"State": ?"on"/.test((await server.send("GET", "/v1/alerts")).text);
     };
-    await eventually("the server to lead, with alerts", leads, WAIT_MS);
+    await eventually("the server to lead, with alerts", leads);
   };
   const put = (path: string, body = "") =>
-    eventually(path, async () => (await first.send("PUT", `/v1/${path}`, body)).status < 300, WAIT_MS);
-  const told = (wanted: RegExp) =>
-    eventually(`${wanted}`, () => hook.arrivals.some(({ body }) => wanted.test(body)), WAIT_MS);
+    eventually(path, async () => (await first.send("PUT", `/v1/${path}`, body)).status < 300);
+  const told = (wanted: RegExp) => eventually(`${wanted}`, () => hook.arrivals.some(({ body }) => wanted.test(body)));
 
   await makeLeader(first);
   for (const name of ["web", "db"]) {
@@ -114,7 +111,7 @@ test("a server of fbef0ca0 applies the alert of a removed service and a retireme
   await put("kv/last", "yes");
   for (const server of group.servers) {
     const hasIt = async () => (await server.send("GET", "/v1/kv/last?raw&stale")).text === "yes";
-    await eventually("the last write", hasIt, WAIT_MS);
+    await eventually("the last write", hasIt);
     assert.equal((await read(server, "/v1/agent/self")).Stats.consul.level, "3");
     assert.doesNotMatch(server.log, /newer version|this is a bug|differs/);
   }

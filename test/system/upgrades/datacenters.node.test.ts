@@ -1,26 +1,22 @@
 // Datacenters of different versions know each other, whichever of them is the primary.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { toolFile } from "../../support/built.ts";
+import { eventually } from "../../support/eventually.ts";
 import { GroupProcesses, type ServerProcess } from "../clusters/group.ts";
 import { freePorts } from "../../support/ports.ts";
 import { releasedTool } from "./released.ts";
 
-const PATIENCE_MS = 120_000;
-
 /** Asks again until the answer has the text. */
 async function until(server: ServerProcess, path: string, wanted: RegExp): Promise<void> {
-  const end = Date.now() + PATIENCE_MS;
-  for (;;) {
-    const text = await server.send("GET", path).then(
-      (reply) => reply.text,
-      (error: Error) => error.message,
-    );
-    if (wanted.test(text)) return;
-    assert.ok(Date.now() < end, `${server.name}: ${path}: ${text}\n${server.log.slice(-4000)}`);
-    await sleep(100);
-  }
+  let last = { status: 0, text: "" };
+  await eventually(
+    () => `${server.name}: ${path}: ${last.status} ${last.text}\n${server.log.slice(-4000)}`,
+    async () => {
+      last = await server.send("GET", path).catch((error: Error) => ({ status: 0, text: error.message }));
+      return wanted.test(last.text);
+    },
+  );
 }
 
 for (const [name, tools] of [

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { VERSION } from "../../../src/version.ts";
 import { Machine } from "../../features/setup/machines.ts";
 import { toolFile } from "../../support/built.ts";
+import { pace } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
 import { releasedTool, type Version } from "./released.ts";
@@ -71,7 +71,7 @@ async function upgrade(t: TestContext, version: Version, shownAs: string): Promi
       const key = `upgrade/${server.name}/${i}`;
       const reply = await server.api("PUT", `kv/${key}`, token, {}).catch(() => null);
       if (reply?.status === 200) acknowledged[at].push(key);
-      await sleep(PAUSE_MS);
+      await pace(PAUSE_MS);
     }
   });
   const moreWrites = (server: Machine): Promise<void> => {

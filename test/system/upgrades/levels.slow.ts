@@ -7,7 +7,6 @@ import { GroupProcesses, type ServerProcess } from "../clusters/group.ts";
 import { releasedTool } from "./released.ts";
 
 const AUTOPILOT = "/v1/operator/autopilot/configuration";
-const WAIT_MS = 60_000;
 
 const read = async (server: ServerProcess, path: string) => JSON.parse((await server.send("GET", path)).text);
 
@@ -25,7 +24,7 @@ test("autopilot's Enterprise settings are not stored until the last 0.2.0 server
   const lead = async (server: ServerProcess) => {
     const { NodeID } = (await read(server, "/v1/agent/self")).Config;
     const ask = () => server.send("POST", `/v1/operator/raft/transfer-leader?id=${NodeID}`);
-    await eventually("a new leader", async () => (await group.leader()) === server || (await ask(), false), WAIT_MS);
+    await eventually("a new leader", async () => (await group.leader()) === server || (await ask(), false));
   };
   let MaxTrailingLogs = 300;
   /** Returns the tag and the level that each server then has. */
@@ -50,7 +49,7 @@ test("autopilot's Enterprise settings are not stored until the last 0.2.0 server
   }
   await upgrade(last);
   const isKnown = async () => !(await (await group.leader()).send("GET", "/v1/agent/members")).text.includes('"1-2"');
-  await eventually("the leader to hear of the upgrade", isKnown, WAIT_MS);
+  await eventually("the leader to hear of the upgrade", isKnown);
   assert.equal((await read(first, "/v1/agent/self")).Stats.consul.level, "1");
   assert.deepEqual(await write(), ["zone@3"]);
 });

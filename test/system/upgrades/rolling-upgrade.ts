@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { toolFile } from "../../support/built.ts";
+import { eventuallyWorks, pace } from "../../support/eventually.ts";
 import { GroupProcesses, LOOPBACK, ServerProcess } from "../clusters/group.ts";
 import { HttpConnection } from "../clusters/http-connection.ts";
 import { freePorts } from "../../support/ports.ts";
@@ -60,7 +60,7 @@ class Writer {
         connection = new HttpConnection(this.#port, "127.0.0.1");
       }
       if (this.isPaused) lastMs = performance.now();
-      await sleep(PAUSE_MS);
+      await pace(PAUSE_MS);
     }
     connection.close();
   }
@@ -81,14 +81,6 @@ async function startClient(group: GroupProcesses, tool: string): Promise<ServerP
   return client;
 }
 
-async function until(holds: () => Promise<boolean>, what: () => string): Promise<void> {
-  const untilMs = Date.now() + 120_000;
-  while (!(await holds().catch(() => false))) {
-    assert.ok(Date.now() < untilMs, what());
-    await sleep(50);
-  }
-}
-
 export async function rollingUpgrade(t: TestContext, version: Version): Promise<void> {
   const released = releasedTool(version);
   const group = await GroupProcesses.start(["node", "node", "node"], { tool: released });
@@ -99,9 +91,9 @@ export async function rollingUpgrade(t: TestContext, version: Version): Promise<
     await Promise.all(writers.map((writer) => writer.stop()));
   };
   const answers = (agent: ServerProcess): Promise<void> =>
-    until(
-      async () => (await agent.send("PUT", "/v1/kv/ready", "", 2000)).status === 200,
+    eventuallyWorks(
       () => `${agent.name} takes no writes:\n${agent.log.slice(-4000)}`,
+      async () => (await agent.send("PUT", "/v1/kv/ready", "", 2000)).status === 200,
     );
   const replace = async (agent: ServerProcess, tool: string): Promise<void> => {
     const writer = writers[agents.indexOf(agent)] as Writer;
@@ -113,10 +105,10 @@ export async function rollingUpgrade(t: TestContext, version: Version): Promise<
     await group.settled();
     writer.isPaused = false;
     const before = writers.map(({ acknowledged }) => acknowledged.length);
-    await until(
-      async () => writers.every(({ acknowledged }, at) => acknowledged.length > (before[at] as number) + 10),
+    await eventuallyWorks(
       () =>
         `after ${agent.name} was replaced some agent takes no more writes:\n${group.logs()}\n${client.log.slice(-4000)}`,
+      async () => writers.every(({ acknowledged }, at) => acknowledged.length > (before[at] as number) + 10),
     );
   };
   try {

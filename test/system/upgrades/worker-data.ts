@@ -1,8 +1,8 @@
 // Fills a Worker's datacenters with one record of every kind, and reads them back. Tests write with one version and
 // read with another.
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseJson } from "../../../src/util/json.ts";
+import { eventually } from "../../support/eventually.ts";
 
 /** A Worker as its clients see it. */
 export interface Asked {
@@ -152,13 +152,16 @@ export async function fill(worker: Asked, checked: string): Promise<void> {
   await put("/v1/txn", parts);
 
   const shows = async (path: string, what: RegExp): Promise<void> => {
-    const until = performance.now() + 60_000;
-    for (let said = ""; !what.test(said); await sleep(100)) {
-      // A sleeping federated datacenter contacts the others only when its status is requested.
-      await (await worker.fetch("/v1/operator/replication?dc=dc2")).text();
-      said = await (await worker.fetch(path)).text();
-      assert.ok(performance.now() < until, `${path}: ${said}`);
-    }
+    let said = "";
+    await eventually(
+      () => `${path}: ${said}`,
+      async () => {
+        // A sleeping federated datacenter contacts the others only when its status is requested.
+        await (await worker.fetch("/v1/operator/replication?dc=dc2")).text();
+        said = await (await worker.fetch(path)).text();
+        return what.test(said);
+      },
+    );
   };
   await shows("/v1/health/checks/web", /"http","Status":"passing"|"CheckID":"http"[^}]*"Status":"passing"/);
   await shows("/v1/config/jwt-provider?dc=dc2", /"j"/);

@@ -4,9 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { bundle, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, pace } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { releasedWorker } from "./released-worker.ts";
 
@@ -55,13 +54,13 @@ for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0"])
         const reply = await worker.put(...write(`${n}`)).catch(() => null);
         if (reply?.ok) acknowledged.push(`${n}`);
         await reply?.text().catch(() => {});
-        await sleep(PAUSE_MS);
+        await pace(PAUSE_MS);
       }
     });
     const moreWrites = (): Promise<unknown> => {
       const wanted = clients.map(({ acknowledged }) => acknowledged.length + WRITES_BETWEEN);
       const haveWritten = (): boolean => clients.every(({ acknowledged }, at) => acknowledged.length >= wanted[at]);
-      return eventually("every client writes", haveWritten, 120_000);
+      return eventually("every client writes", haveWritten);
     };
 
     await moreWrites();

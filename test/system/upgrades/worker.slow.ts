@@ -7,8 +7,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { Leaf, until } from "../../runtimes/cloudflare/leaf-process.ts";
+import { Leaf } from "../../runtimes/cloudflare/leaf-process.ts";
 import { bundle, LocalWorker, type LocalWorkerOptions } from "../../runtimes/cloudflare/local-worker.ts";
+import { eventuallyWorks } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { GroupProcesses } from "../clusters/group.ts";
 import { releasedWorker } from "./released-worker.ts";
@@ -83,7 +84,7 @@ test("a Worker of fbef0ca0 opens an object that remembers removed services, and 
     assert.ok((await worker.put(`/v1/${path}`, body)).ok, path);
   const remove = (ServiceID: string): Promise<void> => put("catalog/deregister", { Node: "box", ServiceID });
   const isTold = (wanted: RegExp): boolean => hook.arrivals.some(({ body }) => wanted.test(body));
-  const told = (wanted: RegExp) => until(`${wanted}`, async () => isTold(wanted), 60_000);
+  const told = (wanted: RegExp) => eventuallyWorks(`${wanted}`, async () => isTold(wanted));
   for (const name of ["web", "db"]) await put("catalog/register", instanceWith("passing", "", name));
   await put("catalog/register", instanceWith("critical", "", "cart"));
   await told(/alert.opened.*"name":"cart"/);
@@ -123,7 +124,7 @@ for (const [what, isReleased] of [
     const statuses = (): Promise<{ CheckID: string; Status: string }[]> => worker.json("/v1/health/node/m1");
     const isThere = async (status: string): Promise<boolean> =>
       (await statuses()).some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === status);
-    await until("its service is in the catalog", async () => {
+    await eventuallyWorks("its service is in the catalog", async () => {
       return (await worker.json<unknown[]>("/v1/health/service/web?passing")).length === 1;
     });
     const members = await leaf.json<{ Name: string }[]>("/v1/agent/members");
@@ -136,17 +137,20 @@ for (const [what, isReleased] of [
     await worker.put("/v1/kv/color", "red");
     assert.equal(await news, "red");
     await worker.put("/v1/event/fire/deploy", "now");
-    await until("the event came", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1);
+    await eventuallyWorks("the event came", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 1);
     await leaf.put("/v1/event/fire/other");
-    await until("its own came back", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 2);
+    await eventuallyWorks("its own came back", async () => (await leaf.json<unknown[]>("/v1/event/list")).length === 2);
 
     await leaf.end();
-    await until("it has failed", () => isThere("critical"));
+    await eventuallyWorks("it has failed", () => isThere("critical"));
     await leaf.start();
-    await until("it is back", () => isThere("passing"));
+    await eventuallyWorks("it is back", () => isThere("passing"));
     assert.equal((await leaf.put("/v1/agent/leave")).status, 200);
     assert.equal(await leaf.end(null), 0);
-    await until("it is out of the catalog", async () => (await worker.text("/v1/catalog/node/m1")).trim() === "null");
+    await eventuallyWorks(
+      "it is out of the catalog",
+      async () => (await worker.text("/v1/catalog/node/m1")).trim() === "null",
+    );
   });
 
 for (const [what, isReleased] of [
@@ -169,16 +173,16 @@ for (const [what, isReleased] of [
     };
     assert.equal(await stale("/v1/kv/a?raw&stale"), "1");
     await worker.put("/v1/kv/a", "2");
-    await until("the replica is told", async () => (await stale("/v1/kv/a?raw&stale")) === "2");
+    await eventuallyWorks("the replica is told", async () => (await stale("/v1/kv/a?raw&stale")) === "2");
     assert.match(await stale("/dns-query?name=consul.service.consul&type=A"), /127\.0\.0\.1/);
 
     const check = { CheckID: "h", HTTP: web.url, Interval: "1s" };
     assert.equal((await worker.put("/v1/agent/service/register", { Name: "web", Check: check })).status, 200);
     const shows = (status: string) => async (): Promise<boolean> =>
       (await worker.json<{ Status: string }[]>("/v1/health/checks/web"))[0]?.Status === status;
-    await until("the check is passing", shows("passing"));
+    await eventuallyWorks("the check is passing", shows("passing"));
     web.turn(false);
-    await until("the check is critical", shows("critical"));
+    await eventuallyWorks("the check is critical", shows("critical"));
   });
 
 test("a 0.1.0 witness keeps its identity and still works after an upgrade and a downgrade", async (t) => {
@@ -195,19 +199,15 @@ test("a 0.1.0 witness keeps its identity and still works after an upgrade and a 
   /** Waits until the group can survive the loss of any of its three members. Returns the witness's id. */
   const whole = async (): Promise<string> => {
     let id = "";
-    await until(
-      "all three are healthy",
-      async () => {
-        const { text } = await (await group.settled()).send("GET", "/v1/operator/autopilot/health");
-        const { FailureTolerance, Servers } = JSON.parse(text) as {
-          FailureTolerance: number;
-          Servers: { ID: string; Name: string }[];
-        };
-        id = Servers.find(({ Name }) => Name === "witness")?.ID ?? "";
-        return FailureTolerance === 1 && id !== "";
-      },
-      120_000,
-    );
+    await eventuallyWorks("all three are healthy", async () => {
+      const { text } = await (await group.settled()).send("GET", "/v1/operator/autopilot/health");
+      const { FailureTolerance, Servers } = JSON.parse(text) as {
+        FailureTolerance: number;
+        Servers: { ID: string; Name: string }[];
+      };
+      id = Servers.find(({ Name }) => Name === "witness")?.ID ?? "";
+      return FailureTolerance === 1 && id !== "";
+    });
     return id;
   };
   const id = await whole();
@@ -220,7 +220,7 @@ test("a 0.1.0 witness keeps its identity and still works after an upgrade and a 
     assert.ok(other !== undefined);
     assert.equal((await leader.send("PUT", `/v1/kv/before-${round}`, "x")).text, "true");
     await leader.signal("SIGKILL");
-    await until(
+    await eventuallyWorks(
       "the other one leads",
       async () => (await other.send("PUT", `/v1/kv/after-${round}`, "x")).text === "true",
     );

@@ -1,13 +1,14 @@
 // The byte-level rules, on real agents. Node, Bun and Deno must send the same bytes.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
 import { type AgentProcess, RUNTIMES, startAgent } from "../../support/process.ts";
 import { exchange, type RawAnswer, RawConnection, requestBytes } from "../../support/raw-http.ts";
 
 const FLAGS = ["3304740253564472344", "18446744073709551615"];
 
 for (const runtime of RUNTIMES) {
-  describe(`on the wire: ${runtime}`, { timeout: 120_000 }, () => {
+  describe(`on the wire: ${runtime}`, { timeout: HUNG_MS }, () => {
     let agent: AgentProcess;
     before(async () => {
       agent = await startAgent({ runtime, config: { http_config: { response_headers: { "X-Team": "Équipe 日本" } } } });

@@ -1,8 +1,7 @@
 // The programs that use a datacenter during the rehearsal. Each talks only to the agent on its own machine, with that
 // agent's default token, and knows nothing of the migration.
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../../support/eventually.ts";
-import { PATIENCE_MS } from "./lab.ts";
+import { eventually, pace } from "../../../support/eventually.ts";
 import type { Ask } from "./sample.ts";
 
 /** Between two requests of one client. A measured pause in writes includes it. */
@@ -28,7 +27,7 @@ export class Clients {
     const loop = async (): Promise<void> => {
       while (!this.#isOver) {
         await step().catch(() => this.counts.failedRequests++);
-        await sleep(pauseMs);
+        await pace(pauseMs);
       }
     };
     this.#loops.push(loop());
@@ -90,7 +89,7 @@ export class Clients {
   async longestPauseMs(sinceMs: number): Promise<number> {
     const nowMs = performance.now();
     const allWrite = () => this.#acknowledgedMs.every((times) => (times.at(-3) ?? 0) > nowMs);
-    await eventually("every machine writes", allWrite, PATIENCE_MS);
+    await eventually("every machine writes", allWrite);
     let longest = 0;
     for (const times of this.#acknowledgedMs)
       for (let at = times.length - 1; at > 0 && times[at]! > sinceMs; at--)
@@ -101,7 +100,7 @@ export class Clients {
   /** Checks the acknowledged writes and the locks on the side that `ask` reaches, and that the watch still wakes. */
   async verify(ask: Ask): Promise<void> {
     const insist = (method: string, path: string, body?: string) =>
-      eventually(`${method} ${path} succeeds`, () => ask(method, path, body).catch(() => null), PATIENCE_MS);
+      eventually(`${method} ${path} succeeds`, () => ask(method, path, body).catch(() => null));
     const expected = [...this.acknowledged];
     const found = new Set(await insist("GET", "/v1/kv/ledger/?keys&consistent"));
     for (const key of expected) if (!found.has(key)) this.faults.add(`the acknowledged write of ${key} is lost`);
@@ -110,7 +109,7 @@ export class Clients {
       if (locks.find(({ Key }) => Key === key)?.Session !== session) this.faults.add(`the lock ${key} is lost`);
     const value = String(performance.now());
     await insist("PUT", `${WATCHED}key`, value);
-    await eventually("the watch sees a change", () => this.#watched === value, PATIENCE_MS);
+    await eventually("the watch sees a change", () => this.#watched === value);
   }
 
   async stop(ask: Ask): Promise<void> {

@@ -6,15 +6,13 @@ import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { parseJson } from "../../../../src/util/json.ts";
-import { eventually, temporaryDir } from "../../../support/eventually.ts";
+import { eventually, PATIENCE_MS, temporaryDir } from "../../../support/eventually.ts";
 import { freePorts } from "../../../support/ports.ts";
 import { childEnvironment, toolCommand } from "../../../system/conformance/agent-process.ts";
 import { type Ask, ROOT_TOKEN } from "./sample.ts";
 
 export type Program = "consul" | "proconsul";
 type Ports = Record<"http" | "server" | "serf_lan", number>;
-
-export const PATIENCE_MS = 120_000;
 
 /** The version of the `consul` on the PATH, or null if there is none. */
 export function consulVersion(): string | null {
@@ -76,7 +74,7 @@ export class LabAgent {
       if (!this.isRunning) throw new Error(`${this.program} ${this.name} has ended:\n${this.log()}`);
       return this.ask("GET", `/v1/catalog/node/${this.name}`).catch(() => null);
     };
-    await eventually(`${this.program} ${this.name} is in the catalog`, isListed, PATIENCE_MS);
+    await eventually(`${this.program} ${this.name} is in the catalog`, isListed);
     return this;
   }
 

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { globSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../../../../src/util/random.ts";
-import { eventually } from "../../../support/eventually.ts";
+import { eventually, eventuallyWorks } from "../../../support/eventually.ts";
 import { History } from "../../../system/clusters/history.ts";
 import { Clients } from "./clients.ts";
-import { type Lab, type LabAgent, PATIENCE_MS } from "./lab.ts";
+import { type Lab, type LabAgent } from "./lab.ts";
 import { APP_TOKEN, fillKeys, ROOT_TOKEN } from "./sample.ts";
 
 export interface RehearsalOptions {
@@ -21,7 +21,6 @@ export interface RehearsalOptions {
 type Step = "switch" | "back";
 
 const SERVERS = 3;
-const RETRY_MS = 200;
 
 const many = (count: number, start: (number: number) => Promise<LabAgent>) =>
   Promise.all(Array.from({ length: count }, (_, at) => start(at + 1)));
@@ -33,15 +32,9 @@ const joining = (agents: readonly LabAgent[]) => ({
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 const filesOf = (dir: string) => [dir, ...globSync(`${dir}/**/*`).sort()].map((path) => [path, statSync(path).mtimeMs]);
 
-/** Repeats `attempt` until it stops throwing. @throws its last error if that takes too long. */
+/** Repeats `attempt` until it stops throwing. */
 async function insist<T>(attempt: () => Promise<T>): Promise<T> {
-  for (const deadline = performance.now() + PATIENCE_MS; ; await sleep(RETRY_MS)) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-    }
-  }
+  return (await eventuallyWorks(String(attempt), async () => ({ result: await attempt() }))).result;
 }
 
 function leaderOf(servers: readonly LabAgent[]): Promise<LabAgent> {
@@ -164,7 +157,7 @@ export class Rehearsal {
     const nodeId = (await old.ask("GET", "/v1/agent/self")).Config.NodeID;
     const leavingMs = performance.now();
     await old.run("consul", "leave");
-    await eventually("the Consul agent has ended", () => !old.isRunning, PATIENCE_MS);
+    await eventually("the Consul agent has ended", () => !old.isRunning);
     // As in the manual. A server refuses the name if gossip has told it to forget that already.
     for (const server of this.#old.filter(({ isRunning }) => isRunning))
       await server.ask("PUT", `/v1/agent/force-leave/${name}?prune`).catch((error: Error) => {
@@ -261,7 +254,7 @@ export class Rehearsal {
         (error: Error) => (outcome = `failed (${error.message})`),
       );
       const isHolding = () => /phase=(?:switching|returning)/.test(leader.log().slice(logged));
-      await eventually("writes are held", () => outcome !== "" || isHolding(), PATIENCE_MS);
+      await eventually("writes are held", () => outcome !== "" || isHolding());
       await sleep(this.#random.float() * this.#heldMs[step] * 0.7);
       const when = outcome === "" ? "during" : "after";
       await this.#kill(victim);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { certificate } from "../../../support/certificate.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { type Lab, type LabAgent, PATIENCE_MS } from "./lab.ts";
+import { type Lab, type LabAgent } from "./lab.ts";
 import { answersOf, APP_TOKEN, type Ask, differences, fillKeys, fillSample } from "./sample.ts";
 
 /**
@@ -91,7 +91,7 @@ export async function roundTrip(lab: Lab, keys: number, print: (line: string) =>
   await first.ask("PUT", "/v1/acl/policy", { Name: "holder", Rules });
   const holders: Holder[] = [];
   while (holders.length < Math.max(2, keys / 100)) holders.push(await addHolder(first.ask, `held/${holders.length}`));
-  await eventually("the coordinate is stored", () => first.ask("GET", "/v1/coordinate/node/edge"), PATIENCE_MS);
+  await eventually("the coordinate is stored", () => first.ask("GET", "/v1/coordinate/node/edge"));
   const original = await answersOf(first.ask);
   const cas = await indexOf(first.ask, "bulk/0");
   print(`${keys} keys; ${holders.length} locks, sessions and tokens`);

@@ -8,6 +8,7 @@ import { runProgram } from "../../../../runtimes/node/checks/run-program.ts";
 import type { ExecOptions, ExecResult } from "../../../../src/platform.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
 import { text, utf8 } from "../../../../src/util/bytes.ts";
+import { eventually } from "../../../support/eventually.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "run-program-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -17,11 +18,6 @@ const LONG_MS = 20_000;
 
 const sh = (script: string, options: Partial<ExecOptions> = {}): Promise<ExecResult> =>
   runProgram(["/bin/sh", "-c", script], { timeoutMs: LONG_MS, outputBytes: 4096, ...options });
-
-/** Polls until `holds` is true, or the test times out. */
-async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setTimeout(resolve, 5));
-}
 
 /** True if the process whose pid is in the file is still running. */
 function isRunning(pidFile: string): boolean {
@@ -78,7 +74,7 @@ test("a program's leftover child that holds stdout open is killed at the timeout
   const pidFile = join(folder, "left");
   const { exitCode, timedOut } = await sh(`sleep 30 & echo $! > ${pidFile}`, { timeoutMs: 1000 });
   assert.deepEqual([exitCode, timedOut], [0, false]);
-  await until(() => !isRunning(pidFile));
+  await eventually("the process has ended", () => !isRunning(pidFile));
 });
 
 test("a timeout kills a running program and its children", async () => {
@@ -87,18 +83,21 @@ test("a timeout kills a running program and its children", async () => {
     timeoutMs: 300,
   });
   assert.deepEqual([exitCode, timedOut, text(output)], [null, true, "begun\n"]);
-  await until(() => !isRunning(pidFile));
+  await eventually("the process has ended", () => !isRunning(pidFile));
 });
 
 test("an abort kills a program and its children, even if signalled before the program starts", async () => {
   const pidFile = join(folder, "aborted");
   const controller = new AbortController();
   const run = sh(`sleep 30 & echo $! > ${pidFile}; wait`, { signal: controller.signal });
-  await until(() => existsSync(pidFile) && readFileSync(pidFile, "utf8").endsWith("\n"));
+  await eventually(
+    "the program has started",
+    () => existsSync(pidFile) && readFileSync(pidFile, "utf8").endsWith("\n"),
+  );
   controller.abort();
   const { exitCode, timedOut } = await run;
   assert.deepEqual([exitCode, timedOut], [null, false]);
-  await until(() => !isRunning(pidFile));
+  await eventually("the process has ended", () => !isRunning(pidFile));
   assert.equal((await sh("sleep 30", { signal: controller.signal })).exitCode, null);
 });
 

@@ -7,10 +7,10 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
 import { systemCheck } from "../../../../runtimes/node/checks/system-checks.ts";
 import type { SystemCheckSpec } from "../../../../src/check/spec.ts";
 import { noTiming } from "../../../support/check-timing.ts";
+import { pace } from "../../../support/eventually.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "checks-"));
 after(() => rmSync(dir, { recursive: true, force: true }));
@@ -69,7 +69,7 @@ function mockEngine() {
     const frames = command.slice(1).flatMap((part) => [1, 0, 0, 0, 0, 0, 0, part.length, ...Buffer.from(part)]);
     while (frames.length > 0) {
       socket.write(Buffer.from(frames.splice(0, 5)));
-      await pause(1);
+      await pace(1);
     }
     return command[0] === "hang" ? socket : socket.end();
   }

@@ -6,11 +6,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { openBlobs } from "../../../../runtimes/node/storage/blobs.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
+import { HUNG_MS } from "../../../support/eventually.ts";
 import { blobsSuite } from "./blobs-suite.ts";
 import { diskError, FaultDisk, type OperationKind } from "./fault-disk.ts";
 
 /** Some runtimes' default timeouts are too short for a busy machine. */
-const SLOW = { timeout: 60_000 };
+const SLOW = { timeout: HUNG_MS };
 
 const DIR = "/blobs";
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new TextEncoder().encode(text);

@@ -6,12 +6,13 @@ import { LogDamaged } from "../../../../runtimes/node/storage/log-damaged.ts";
 import { encodeHeader, encodeRecord, recordKey } from "../../../../runtimes/node/storage/log-record.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
 import { crc32c } from "../../../../src/util/crc32c.ts";
+import { HUNG_MS } from "../../../support/eventually.ts";
 import { FaultDisk } from "./fault-disk.ts";
 import { DIR, filler, loadAndGoOn, makeCalls, openOn } from "./log-fixture.ts";
 import { append, type Call, entry, LogModel, printLog } from "./log-model.ts";
 
 /** Some runtimes' default timeouts are too short for a busy machine. */
-const SLOW = { timeout: 60_000 };
+const SLOW = { timeout: HUNG_MS };
 
 const SEGMENT = (sequence: number): string => `${DIR}/${String(sequence).padStart(10, "0")}.log`;
 

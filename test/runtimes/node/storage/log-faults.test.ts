@@ -5,12 +5,13 @@ import type { FileSystem } from "../../../../runtimes/node/storage/file-system.t
 import { type LogStoreOptions, openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
 import type { LogStore } from "../../../../src/platform.ts";
 import { type ErrorCode, OperationalError } from "../../../../src/types/error.ts";
+import { HUNG_MS } from "../../../support/eventually.ts";
 import { diskError, FaultDisk, type OperationKind } from "./fault-disk.ts";
 import { DIR, filler, loadAndGoOn, openOn, SMALL } from "./log-fixture.ts";
 import { append, type Call, callStore, entry, LogModel, printLog, RandomCalls } from "./log-model.ts";
 
 /** Some runtimes' default timeouts are too short for a busy machine. */
-const SLOW = { timeout: 60_000 };
+const SLOW = { timeout: HUNG_MS };
 
 async function failure(promise: void | Promise<void>): Promise<OperationalError | null> {
   try {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LoadedLog, LogStore } from "../../../../src/platform.ts";
 import { AssertionError } from "../../../../src/util/assert.ts";
+import { HUNG_MS } from "../../../support/eventually.ts";
 import { append, callStore, entry, LogModel, printLog, RandomCalls, seeded } from "./log-model.ts";
 
 /** The storage for one log. */
@@ -15,7 +16,7 @@ export interface LogPlace {
 /** Declares the tests, each with its own storage. */
 export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>): void {
   const suiteTest = (title: string, run: (session: Session) => Promise<void>): void => {
-    test(`${name}: ${title}`, { timeout: 60_000 }, async () => {
+    test(`${name}: ${title}`, { timeout: HUNG_MS }, async () => {
       const place = await makePlace();
       const session = new Session(place);
       try {

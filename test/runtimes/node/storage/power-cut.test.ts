@@ -3,12 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogStoreOptions } from "../../../../runtimes/node/storage/log-store.ts";
+import { HUNG_MS } from "../../../support/eventually.ts";
 import { diskError, FaultDisk, type Pending } from "./fault-disk.ts";
 import { DIR, filler, loadAndGoOn, openOn } from "./log-fixture.ts";
 import { append, callStore, entry, printLog, RandomCalls, seeded } from "./log-model.ts";
 
 /** Some runtimes' default timeouts are too short for a busy machine. */
-const SLOW = { timeout: 60_000 };
+const SLOW = { timeout: HUNG_MS };
 
 /** A disk after a power cut, and how many calls had been acknowledged and made by then. */
 interface Cut {

@@ -10,8 +10,6 @@ import { type RuntimeName } from "../../../system/conformance/agent-process.ts";
 const PORTS = ["http", "server", "serf_lan", "serf_wan", "https", "dns_tls", "gateway"] as const;
 type Ports = Record<(typeof PORTS)[number], number>;
 
-export const WAIT_MS = 90_000;
-
 export class ConfiguredAgent extends ServerProcess {
   readonly ports: Ports;
   readonly #file: string;
@@ -68,7 +66,7 @@ export class ConfiguredAgent extends ServerProcess {
         ({ status, text }) => status === 200 && body.test(text),
         () => false,
       );
-    await eventually(`${this.name} to answer ${path}`, succeeds, WAIT_MS).catch((error: Error) =>
+    await eventually(`${this.name} to answer ${path}`, succeeds).catch((error: Error) =>
       assert.fail(`${error.message}\n${this.log}`),
     );
   }

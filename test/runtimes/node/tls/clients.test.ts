@@ -11,7 +11,7 @@ import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import type { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import { textReply } from "../../../../src/http/reply.ts";
-import { eventually } from "../../../support/eventually.ts";
+import { eventually, HUNG_MS } from "../../../support/eventually.ts";
 import { DAY_MS } from "../../../support/test-authority.ts";
 import { configWith, fixture, holder, LOCAL } from "./support.ts";
 
@@ -110,35 +110,33 @@ test("HTTP/2: an interrupted upload is not treated as complete", async () => {
     stream.write("half");
     await eventually("the request", () => events.includes(`began ${path}`));
     (path === "/reset" ? stream : session).destroy(new Error("interrupted"));
-    await eventually(`${path} to fail`, () => events.includes(`failed ${path}`), 5000);
+    await eventually(`${path} to fail`, () => events.includes(`failed ${path}`));
   }
 });
 
 test("HTTPS listener: connections count against the limit from before the handshake until they close", async () => {
-  const port = await serve(holder(server.files), { connectionsPerClientMax: 1 });
+  // No timeout may make the room.
+  const patient = holder(server.files, { limits: { https_handshake_timeout: "1h" } });
+  const port = await serve(patient, { connectionsPerClientMax: 1, headersTimeoutMs: HUNG_MS, idleTimeoutMs: HUNG_MS });
   const silent = connectTcp(port, "127.0.0.1");
   await once(silent, "connect");
   assert.equal(await exchange(open(port)), "");
   silent.destroy();
   for (const protocol of ["h2", "http/1.1", "h2"])
-    await eventually(
-      "room for a connection",
-      () => {
-        const socket = open(port, { ALPNProtocols: [protocol] })
-          .on("error", () => {})
-          .resume();
-        return once(socket, "secureConnect").then(
-          () => socket.end(),
-          () => null,
-        );
-      },
-      4000,
-    );
+    await eventually("room for a connection", () => {
+      const socket = open(port, { ALPNProtocols: [protocol] })
+        .on("error", () => {})
+        .resume();
+      return once(socket, "secureConnect").then(
+        () => socket.end(),
+        () => null,
+      );
+    });
 });
 
 test(
   "HTTPS listener: stalled handshakes, stalled requests and idle connections are closed",
-  { timeout: 20_000 },
+  { timeout: HUNG_MS },
   async () => {
     const impatient = await serve(holder(server.files, { limits: { https_handshake_timeout: "50ms" } }));
     const port = await serve(holder(server.files), { headersTimeoutMs: 100, idleTimeoutMs: 100, readTimeoutMs: 100 });

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { promisify } from "node:util";
+import { HUNG_MS } from "../../../support/eventually.ts";
 import { childEnvironment, runtimeCommand, RUNTIMES } from "../../../system/conformance/agent-process.ts";
 import { fixture } from "./support.ts";
 
@@ -95,7 +96,7 @@ for (const runtime of RUNTIMES)
       args.push(join(import.meta.dirname, "machine-store-child.ts"), host, port, toRedis, other.file);
       const { stdout, stderr } = await promisify(execFile)(program, args, {
         env: childEnvironment(env),
-        timeout: 60_000,
+        timeout: HUNG_MS,
       });
       assert.equal(stdout.trim(), reached, stderr);
     });

@@ -1,15 +1,16 @@
 // The procedures of docs/operating/tls.md, under constant writes: a datacenter of version 0.1.0 moves to verified TLS,
 // and then to another authority. No write may be refused or lost.
+// Runner: alone
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { toolFile } from "../../../support/built.ts";
+import { pace } from "../../../support/eventually.ts";
 import { eventually, RUNTIMES, temporaryDir } from "../../../support/process.ts";
 import { type TestAuthority, testAuthority } from "../../../support/test-authority.ts";
 import { releasedTool } from "../../../system/upgrades/released.ts";
-import { ConfiguredAgent, WAIT_MS } from "./agent-process.ts";
+import { ConfiguredAgent } from "./agent-process.ts";
 
 /** Writes new keys through one agent, without retries. */
 class Writer {
@@ -39,7 +40,7 @@ class Writer {
       const outcome = await this.#agent.send("PUT", `/v1/kv/${key}?cas=0`, "x").then(({ text }) => text.trim(), String);
       if (outcome === "true") this.acknowledged.push(key);
       else this.failures.push(`${key}: ${outcome}`);
-      await sleep(15);
+      await pace(15);
     }
   }
 }
@@ -56,7 +57,7 @@ test("a running datacenter can enable TLS and rotate its CA", { timeout: 600_000
   const progress = async (): Promise<void> => {
     for (const { acknowledged, failures } of writers.values()) {
       const goal = acknowledged.length + 5;
-      await eventually("more writes", () => acknowledged.length >= goal || failures.length > 0, WAIT_MS);
+      await eventually("more writes", () => acknowledged.length >= goal || failures.length > 0);
       assert.deepEqual(failures, []);
     }
   };

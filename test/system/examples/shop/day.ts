@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, createClient, json } from "../../../../src/client/index.ts";
-import { eventually } from "../../../support/eventually.ts";
+import { eventually, pace, within } from "../../../support/eventually.ts";
 import { type Copies, type Copy, type Part, PARTS, SERVICES, type Term } from "./copies.ts";
 import type { Datacenter } from "./datacenters.ts";
 import { type Cut, Link } from "./link.ts";
@@ -147,7 +147,7 @@ export class Day {
         for (const [at, copy] of this.#copies.live(part).entries())
           copy.link.cut((part === "jobs" ? copy === leader : at === 0) ? leaders : others);
       const hasEnded = () => this.#copies.terms().every(({ to }) => to < Infinity);
-      await eventually("the leader gives up", hasEnded, TTL_MS + SLACK_MS);
+      await within(TTL_MS + SLACK_MS, "the leader gives up", hasEnded);
       // The gateways must fail over by themselves. The new copies can only register later.
       await Promise.all(this.#copies.live("v2").map((copy) => this.#copies.kill(copy)));
       await Promise.all([this.#copies.start("v2", "refusing"), this.#copies.start("v2", "silent")]);
@@ -225,14 +225,14 @@ export class Day {
       const fence = Number(this.#reports.slice(seen).at(-1)?.fence);
       return this.#copies.terms().find((term) => term.to === Infinity && term.fence === fence);
     };
-    return eventually("a leader writes a report", working, withinMs);
+    return within(withinMs, "a leader writes a report", working);
   }
 
   async #retire(copy: Copy): Promise<void> {
     copy.isLive = false;
     // Cloudflare lets the requests of an old version finish.
     const isIdle = () => this.#traffic.sent.every(({ gateway, to }) => gateway !== copy || to < Infinity);
-    await eventually("its requests end", isIdle, 40_000);
+    await eventually("its requests end", isIdle);
     assert.equal(await copy.program.stop(), 0, `${copy.part} did not end by itself:\n${copy.program.log}`);
   }
 
@@ -247,7 +247,7 @@ export class Day {
       passing = reads.flatMap(({ value }) => value.map(({ Service }) => Service.Port));
       return passing.sort().join() === live.sort().join();
     };
-    await eventually("the live copies pass", agree, withinMs).catch((error) =>
+    await within(withinMs, "the live copies pass", agree).catch((error) =>
       assert.fail(`${error.message}. Live: ${live.join()}. Passing: ${passing.join()}.`),
     );
   }
@@ -270,7 +270,7 @@ export class Day {
         .live("gateway")
         .every((gateway) => hasFlag(gateway) && SERVICES.every((part) => reaches(gateway, part)));
     };
-    await eventually("each gateway has the flag, and reaches each part", haveServed, BACKOFF_MS + 2 * SLACK_MS);
+    await within(BACKOFF_MS + 2 * SLACK_MS, "each gateway has the flag, and reaches each part", haveServed);
   }
 
   async #watchReports(): Promise<void> {
@@ -280,11 +280,11 @@ export class Day {
     while (!signal.aborted)
       try {
         const { value, modifyIndex } = await kv.entry("shop/report", json<never>()).get({ index, wait: "5s", signal });
-        if (value === null) await sleep(200);
+        if (value === null) await pace(200);
         else if (modifyIndex !== index) this.#reports.push(value);
         index = modifyIndex;
       } catch {
-        await sleep(200);
+        await pace(200);
       }
   }
 }

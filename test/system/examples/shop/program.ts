@@ -31,7 +31,7 @@ export class Program {
       if (!running.has(this.#child)) throw new Error(`it ended before ${what}:\n${this.log}`);
       return holds();
     };
-    await eventually(what, check, 60_000);
+    await eventually(what, check);
   }
 
   /** Sends SIGTERM. @returns the exit code, or null if it is still there after 40 s */

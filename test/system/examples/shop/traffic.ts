@@ -1,7 +1,7 @@
 // Steady requests to the shop. It stands in for Cloudflare's network, so it sends each to one live gateway, and once.
 import { request } from "node:http";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
+import { pace } from "../../../support/eventually.ts";
 import type { Copies, Copy } from "./copies.ts";
 
 const READ_EVERY_MS = 50;
@@ -76,7 +76,7 @@ export class Traffic {
     const all: Promise<unknown>[] = [];
     while (!this.#isOver) {
       all.push(this.#send("GET", READS[all.length % READS.length]!));
-      await sleep(READ_EVERY_MS);
+      await pace(READ_EVERY_MS);
     }
     await Promise.all(all);
   }
@@ -86,7 +86,7 @@ export class Traffic {
     while (!this.#isOver || (!isConfirmed && this.#copies.live("gateway").length > 0)) {
       isConfirmed = await this.#send("PUT", `/tills/${till}/sales/${this.sold[till]! + 1}`);
       if (isConfirmed) this.sold[till]! += 1;
-      await sleep(SELL_EVERY_MS);
+      await pace(SELL_EVERY_MS);
     }
   }
 
