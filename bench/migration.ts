@@ -24,7 +24,7 @@ async function measure(agent: LabAgent, step: string): Promise<void> {
 
 const lab = new Lab();
 try {
-  await buildForAll(lab.path("built"));
+  await buildForAll();
   const consul = await lab.server("consul", "old");
   for (let from = 0; from < keys; from += TXN_KEYS) {
     const set = (_: unknown, at: number): object => ({ KV: { Verb: "set", Key: `bench/${from + at}`, Value } });

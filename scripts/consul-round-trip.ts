@@ -12,6 +12,6 @@ const version = consulVersion();
 if (version === null) throw new Error("There is no consul on the PATH.");
 const lab = new Lab();
 console.log(`Consul ${version}. After a failure, the logs stay in ${lab.path("")}.`);
-await buildForAll(lab.path("built"));
+await buildForAll();
 await roundTrip(lab, keys, console.log);
 await lab.remove();

@@ -29,7 +29,7 @@ const version = consulVersion();
 if (version === null) throw new Error("There is no consul on the PATH.");
 const lab = new Lab();
 console.log(`Consul ${version}. After a failure, the logs stay in ${lab.path("")}.`);
-await buildForAll(lab.path("built"));
+await buildForAll();
 const pauseMs = Math.round(await new Rehearsal(lab, { ...sizes, print: console.log }).run());
 console.log(`Writes stood still for at most ${pauseMs} ms at a switch. The limit is ${pauseMaxMs} ms.`);
 await (pauseMs > pauseMaxMs ? lab.stop() : lab.remove());

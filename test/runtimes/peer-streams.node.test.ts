@@ -1,5 +1,5 @@
 // The heartbeats of a stream between agents, on a mocked clock, and the connections that a server needs.
-// It needs a process of its own.
+// Runner: own process
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";

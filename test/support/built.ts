@@ -1,13 +1,13 @@
 // Gives tests the built package. They start the tool hundreds of times, and its sources take two to three times as long
 // to load. A test file run on its own uses the sources, and builds anything else it needs.
 import { exec } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { root } from "./suites.ts";
 
-/** Tells child processes that dist/ is current, and names a folder that they share. */
-const FOLDER = "PROCONSUL_TEST_BUILT";
+/** Tells child processes that dist/ is current. */
+const IS_BUILT = "PROCONSUL_TEST_BUILT";
 const SOURCE_FOLDERS = ["page", "packaging", "runtimes", "scripts", "src"];
 const SOURCE_FILES = ["package.json", "package-lock.json", "tsconfig.json", "tsup.config.ts"];
 /** One result of each step, so that a build that was interrupted does not count. */
@@ -15,7 +15,7 @@ const RESULTS = ["dist/cli.js", "dist/index.js", "dist/index.d.ts", "dist/cloudf
 
 /** Runs `npm run build`, if dist/ is missing or older than a source. @throws Error with its output */
 export async function buildIfStale(): Promise<void> {
-  if (process.env[FOLDER] !== undefined || !isStale()) return;
+  if (process.env[IS_BUILT] !== undefined || !isStale()) return;
   await new Promise<void>((resolve, reject) => {
     exec("npm run --silent build", { cwd: root }, (error, output) =>
       error === null ? resolve() : reject(new Error(`${error.message}\n${output}`)),
@@ -34,26 +34,25 @@ function isStale(): boolean {
   );
 }
 
-/** Makes all processes started from now on use the built tool. `dir` must exist until they end. */
-export async function buildForAll(dir: string): Promise<void> {
+/** Makes all processes started from now on use the built tool. */
+export async function buildForAll(): Promise<void> {
   await buildIfStale();
-  mkdirSync(dir, { recursive: true });
-  process.env[FOLDER] = dir;
+  process.env[IS_BUILT] = "1";
 }
 
 /** The file that runs the tool, on any runtime. */
 export function toolFile(): string {
-  return join(root, process.env[FOLDER] === undefined ? "runtimes/cli.ts" : "dist/cli.js");
+  return join(root, process.env[IS_BUILT] === undefined ? "runtimes/cli.ts" : "dist/cli.js");
 }
 
 /** Node's compile cache for tests and the programs that they start. */
 export function compileCache(): string {
-  return join(tmpdir(), "proconsul-test-compile-cache");
+  return process.env.NODE_COMPILE_CACHE ?? join(tmpdir(), "proconsul-test-compile-cache");
 }
 
 /** Caches the result of `make` across test files. */
 export async function madeOnce<T>(name: string, make: () => Promise<T>): Promise<T> {
-  const dir = process.env[FOLDER];
+  const dir = process.env.PROCONSUL_TEST_SHARED;
   if (dir === undefined) return make();
   const path = join(dir, `${name}.json`);
   if (existsSync(path)) return JSON.parse(readFileSync(path, "utf8")) as T;

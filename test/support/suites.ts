@@ -1,14 +1,16 @@
-// Decides which command runs a test file, and on which runtimes. The answer follows from its path and its imports.
+// Decides which command runs a test file, and on which runtimes. The answer follows from its path, its imports and
+// what it declares.
 import { readdirSync, readFileSync } from "node:fs";
-import { dirname, join, sep } from "node:path";
+import { dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Needs, parseNeeds } from "./runner/needs.ts";
 
 export const root: string = fileURLToPath(new URL("../../", import.meta.url));
 
-/** The suites of test/run.ts: `npm test`, `npm run test:programs` and `npm run test:slow`. */
-export const SUITES: readonly string[] = ["quick", "programs", "slow"];
+/** The suites of test/run.ts: `npm test`, and `npm run test:NAME` for the others. */
+export const SUITES: readonly string[] = ["quick", "programs", "safety", "slow"];
 
-/** The built package in each of its four uses. These are the only programs that `npm test` starts. */
+/** The built package in each of its four uses. `npm test` runs these although they start programs. */
 const USES = /^test\/system\/uses\//;
 const STARTS_PROGRAMS = /^(?:node:child_process|miniflare|esbuild|playwright-core)$/;
 const TOUCHES_RUNTIME = /^(?:runtimes\/|node:(?:child_process|crypto|dgram|http|http2|https|net|tls|zlib)$)/;
@@ -30,10 +32,12 @@ export function filesOfTests(): string[] {
 export function suiteOf(file: string): string | null {
   if (file === "test/tidy.test.ts") return "check";
   if (/^test\/system\/(?:grpc|sidecars)\/[^/]+-proof\.ts$/.test(file)) return "proofs";
-  if (file.endsWith(".slow.ts")) return "slow";
+  if (file.endsWith(".slow.ts")) return needsOf(file).isForEveryChange ? "safety" : "slow";
   if (!file.endsWith(".test.ts")) return null;
-  return startsPrograms(file) && !USES.test(file) ? "programs" : "quick";
+  return startsPrograms(file) && !USES.test(file) && !needsOf(file).isFirst ? "programs" : "quick";
 }
+
+export const needsOf = (file: string): Needs => parseNeeds(file, readFileSync(resolve(root, file), "utf8"));
 
 /** True if the file can run on Bun and Deno. */
 export const isPortable = (file: string): boolean => /(?<!\.node)\.test\.ts$/.test(file);
@@ -57,7 +61,7 @@ const imports = new Map<string, string[]>();
 /** The packages and files that a file loads before it runs. */
 export function importsOf(file: string): string[] {
   if (!imports.has(file)) {
-    const found = readFileSync(join(root, file), "utf8").matchAll(
+    const found = readFileSync(resolve(root, file), "utf8").matchAll(
       /^(?:import (?!type )|export [{*][^";]* from )[^";]*"([^"]+)"/gm,
     );
     const resolved = (name: string) => (name.startsWith(".") ? join(dirname(file), name).replaceAll(sep, "/") : name);

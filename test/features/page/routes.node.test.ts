@@ -36,6 +36,7 @@ test("the web page is served under its content path, has a strict CSP and fits i
     assert.match(file.header("cache-control") ?? "", /immutable/);
     bytes += file.bytes.length;
   }
+  t.diagnostic(`${bytes} bytes`);
   assert.ok(bytes > 10_000 && bytes <= BYTES_MAX, `${bytes} bytes`);
   for (const path of ["/ui/", "/ops/pages", "/ops/page/page-0.js"])
     assert.equal((await fetch("GET", path)).status, 404);

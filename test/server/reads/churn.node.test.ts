@@ -1,5 +1,5 @@
 // What a server keeps when names come and go.
-// It needs a process of its own.
+// Runner: own process
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";

@@ -1,17 +1,13 @@
 // Runs test files on Node. Several can share a process, because loading and optimizing the sources again takes longer
 // than most files' tests. If that process dies, the file that was at work fails, and a new one runs the files after it.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { type EventData, run } from "node:test";
+import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { inspect } from "node:util";
-import "../environment.ts";
-import { emptyReport, type FileReport, type Run, WHOLE_FILE } from "./reports.ts";
 import { root } from "../suites.ts";
+import type { TestResult } from "./node-reporter.ts";
+import { emptyReport, type FileReport, JOINED_FILES, WHOLE_FILE } from "./reports.ts";
+import { OBSERVER, type Sandbox } from "./sandbox.ts";
 
-/** The time limit for one process. It is generous, because the machine may be busy. */
-export const PROCESS_LIMIT_MS: number = 20 * 60_000;
 /** Agents make much short-lived garbage, which a larger young generation collects less often. */
 const NODE_FLAGS = ["--min-semi-space-size=32", `--import=${new URL("untracked-promises.ts", import.meta.url).href}`];
 /** Joined files have a large heap, which V8 would otherwise mark in full after every 64 MB of buffers. */
@@ -25,39 +21,36 @@ interface Progress {
   at: number;
 }
 
-/** Runs files in this order. No test runs twice. */
-export async function runOnNode(files: readonly string[], limitMs: number = PROCESS_LIMIT_MS): Promise<Run> {
-  if (files.length <= 1) return files.length === 0 ? { reports: [], output: "" } : runAlone(files[0]!, limitMs);
-  const dir = mkdtempSync(join(tmpdir(), "proconsul-joined-"));
-  const [module, progress] = [join(dir, "joined.mjs"), join(dir, "progress.json")];
-  writeFileSync(module, joined(files, progress));
-  writeFileSync(progress, JSON.stringify({ stage: "loading", at: 0 }));
+/** Runs files in this order. No test runs twice. @param only the title of the one test to run, in a single file */
+export async function runOnNode(sandbox: Sandbox, files: readonly string[], only?: string): Promise<FileReport[]> {
+  if (files.length <= 1) return files.length === 0 ? [] : [await runAlone(sandbox, files[0]!, only)];
+  writeFileSync(sandbox.path("joined.mjs"), joined(files, sandbox.path("progress.json")));
+  writeFileSync(sandbox.path("progress.json"), JSON.stringify({ stage: "loading", at: 0 }));
   const reports = files.map(emptyReport);
-  const { output, ending } = await collect(module, reports, [...LARGE_HEAP, ...NODE_FLAGS], limitMs);
-  const { stage, at } = JSON.parse(readFileSync(progress, "utf8")) as Progress;
-  rmSync(dir, { recursive: true });
+  const ending = await collect(sandbox, [...LARGE_HEAP, sandbox.path("joined.mjs")], reports);
+  const { stage, at } = JSON.parse(sandbox.read("progress.json")) as Progress;
 
   if (stage === "done") {
     for (const report of reports) requireTests(report);
     if (ending !== null)
-      reports.push({ ...emptyReport("the joined files"), failures: [{ name: "their process", message: ending }] });
-    return { reports, output };
+      reports.push({ ...emptyReport(JOINED_FILES), failures: [{ name: "their process", message: ending }] });
+    return reports;
   }
   const finished = stage === "loading" ? [] : reports.slice(0, at);
   for (const report of finished) requireTests(report);
   const crashed = stage === "loading" ? emptyReport(files[at]!) : reports[at]!;
   crashed.failures.push({ name: WHOLE_FILE, message: ending ?? "it ended its process" });
-  const rest = await runOnNode(stage === "loading" ? files.toSpliced(at, 1) : files.slice(at + 1), limitMs);
-  return { reports: [...finished, crashed, ...rest.reports], output: rest.output + output };
+  const rest = await runOnNode(sandbox, stage === "loading" ? files.toSpliced(at, 1) : files.slice(at + 1));
+  return [...finished, crashed, ...rest];
 }
 
-async function runAlone(file: string, limitMs: number): Promise<Run> {
+async function runAlone(sandbox: Sandbox, file: string, only?: string): Promise<FileReport> {
   const report = emptyReport(file);
-  const { output, ending, isComplete } = await collect(resolve(root, file), [report], NODE_FLAGS, limitMs);
-  if (ending !== null || !isComplete)
-    report.failures.push({ name: WHOLE_FILE, message: ending ?? "it has no test, or ended its process" });
+  const filter = only === undefined ? [] : [`--test-name-pattern=^${only.replaceAll(/[$()*+.?[\\\]^{|}]/g, "\\$&")}$`];
+  const ending = await collect(sandbox, [...filter, resolve(root, file)], [report]);
+  if (ending !== null) report.failures.push({ name: WHOLE_FILE, message: ending });
   requireTests(report);
-  return { reports: [report], output };
+  return report;
 }
 
 function requireTests({ names, failures }: FileReport): void {
@@ -86,47 +79,38 @@ loaded.resolve();
 `;
 
 /**
- * Runs a module in a process of its own, and adds each result to its file's report.
- * @returns in `ending`, how the process failed apart from its tests
+ * Runs Node with these words, and adds each result to its file's report.
+ * @returns how the process failed apart from its tests, or null
  */
-async function collect(path: string, reports: readonly FileReport[], execArgv: string[], limitMs: number) {
+async function collect(sandbox: Sandbox, words: string[], reports: readonly FileReport[]): Promise<string | null> {
+  const reporter = new URL("node-reporter.ts", import.meta.url);
+  reporter.searchParams.set("to", sandbox.path("results"));
+  writeFileSync(sandbox.path("results"), "");
+  const flags = [...NODE_FLAGS, `--import=${OBSERVER}`, `--test-reporter=${reporter}`];
+  const { code, how, isTimedOut } = await sandbox.run(process.execPath, [...flags, ...words]);
+  const lines = sandbox.read("results").split("\n").slice(0, -1);
+  const results = lines.map((line) => JSON.parse(line) as TestResult | null);
+
   let report: FileReport | undefined = reports[0];
-  const result = { output: "", ending: null as string | null, isComplete: false };
-  // Node's own `timeout` is for each test. It does not end a process that a failed test has left with open handles.
-  const signal = AbortSignal.timeout(limitMs);
-  for await (const { type, data } of run({ files: [path], execArgv, signal })) {
-    if (type === "test:stdout" || type === "test:stderr") {
-      result.output += data.message;
-    } else if (type === "test:diagnostic" && data.message.startsWith("Error: ")) {
-      // An uncaught error is reported in this way.
-      result.output += `${data.message}\n`;
-    } else if (type === "test:summary" && data.file !== undefined) {
-      result.isComplete = true;
-    } else if (type === "test:pass" || type === "test:fail") {
-      const error = type === "test:fail" ? data.details.error : null;
-      if (data.name === path) result.ending = error && endingOf(error);
-      else if (!data.name.startsWith(NEXT_FILE)) add(report, data, error);
-      // If that test fails, Node has cancelled all that are left.
-      else report = error === null ? reports[Number(data.name.slice(NEXT_FILE.length))] : undefined;
-    }
+  const others: string[] = [];
+  for (const result of results.filter((each) => each !== null)) {
+    const { name, outcome, message } = result;
+    // If such a test fails, Node has cancelled all that are left.
+    if (name.startsWith(NEXT_FILE))
+      report = outcome === "passed" ? reports[Number(name.slice(NEXT_FILE.length))] : undefined;
+    else if (report !== undefined) add(report, result);
+    else if (outcome === "failed") others.push(`${name}: ${message}`);
   }
-  if (signal.aborted) result.ending = `its process did not end within ${limitMs / 1000} s`;
-  return result;
+  if (isTimedOut) return how;
+  if (results.at(-1) !== null) return code === 0 ? "it has no test, or ended its process" : how;
+  if (others.length > 0) return others[0]!;
+  const isExplained = code === 1 && reports.some(({ failures }) => failures.length > 0);
+  return code === 0 || isExplained ? null : how;
 }
 
-function add(report: FileReport | undefined, test: EventData.TestPass | EventData.TestFail, error: Error | null): void {
-  if (report === undefined) return;
-  const { name, nesting, details } = test;
-  const skip = test.skip ?? test.todo;
-  if (nesting === 0) report.names.push(name);
-  if (error !== null) {
-    const { cause = error.message, failureType } = error as Error & { failureType?: string };
-    if (failureType !== "subtestsFailed")
-      report.failures.push({ name, message: typeof cause === "string" ? cause : inspect(cause) });
-  } else if (skip !== undefined && skip !== false) report.skips.push({ name, reason: skip === true ? "" : skip });
-  else if (details.type !== "suite") report.passed += 1;
-}
-
-function endingOf({ message, signal, exitCode }: Error & { signal?: string | null; exitCode?: number | null }): string {
-  return signal || exitCode ? `its process ended with ${signal ?? exitCode}` : message;
+function add(report: FileReport, { name, isTopLevel, outcome, message }: TestResult): void {
+  if (isTopLevel) report.names.push(name);
+  if (outcome === "failed") report.failures.push({ name, message });
+  else if (outcome === "skipped") report.skips.push({ name, reason: message });
+  else if (outcome === "passed") report.passed += 1;
 }

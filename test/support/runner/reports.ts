@@ -11,20 +11,16 @@ export interface FileReport {
   names: string[];
 }
 
-/** The result of one process, or of several that share a list of files. */
-export interface Run {
-  reports: FileReport[];
-  output: string;
-}
-
 /** The name of a failure that belongs to no test. */
 export const WHOLE_FILE = "the file itself";
+/** Stands for a file, in a failure that belongs to none of the files in a process. */
+export const JOINED_FILES = "the joined files";
 
-/** The reasons to skip a test that CI accepts: a runtime's design, or a limit of the machine that no install removes. */
+/** The reasons to skip a test that CI accepts: a runtime's design, or a network without IPv6. */
 const ACCEPTED_SKIPS = [
   /^(?:Bun closes such a connection|Deno\.serve waits|only Deno has|it is about Bun|OpenSSL made version 3)/,
   /^a local workerd does not tell a Worker/,
-  /no IPv6|needs? root|namespaces/,
+  /no IPv6/,
 ];
 
 export const emptyReport = (file: string): FileReport => ({ file, passed: 0, skips: [], failures: [], names: [] });

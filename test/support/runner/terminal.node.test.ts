@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { temporaryDir } from "../eventually.ts";
 import { root } from "../suites.ts";
 
 /** Small files that compare what programs write. They run on Bun and Deno too. */
@@ -23,9 +24,11 @@ const hasScript = /util-linux/.test(spawnSync("script", ["--version"], { encodin
 test(
   "tests pass in a terminal with a full environment, as it does in CI",
   { skip: !hasScript && "there is no `script` of util-linux on this machine" },
-  () => {
+  (t) => {
+    const records = temporaryDir();
+    t.after(() => records.remove());
     const { NODE_TEST_CONTEXT: _, NO_COLOR: __, ...inherited } = process.env;
-    const command = `node_modules/.bin/node test/run.ts --suite programs ${FILES.join(" ")}`;
+    const command = `node_modules/.bin/node test/run.ts --records ${records.path} --suite programs ${FILES.join(" ")}`;
     const { status, stdout } = spawnSync("script", ["-qec", command, "/dev/null"], {
       cwd: root,
       env: { ...inherited, ...SHELL },

@@ -21,3 +21,6 @@ export const DAYS: readonly Day[] = [
   ...DOCTOR_DAYS,
   ...REBUILD_DAYS,
 ];
+
+/** The runner makes a job of each, so that the days wait side by side. @public */
+export const TITLES: readonly string[] = DAYS.map(({ title }) => title);

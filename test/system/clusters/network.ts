@@ -55,8 +55,8 @@ export class Network {
   constructor(servers: number, range: string) {
     const number = count++;
     this.#prefix = `pc${process.pid}n${number}s`;
-    this.#bridge = `pcb${process.pid}n${number}`.slice(0, 15);
-    this.#subnet = freeSubnet(range, process.pid + number);
+    this.#subnet = claimSubnet(range, process.pid + number);
+    this.#bridge = bridgeOf(this.#subnet);
     this.#hosts = Array.from({ length: servers }, (_, i) => i + 1);
   }
 
@@ -117,7 +117,6 @@ export class Network {
   }
 
   #build(): void {
-    ip("link", "add", this.#bridge, "type", "bridge");
     ip("addr", "add", `${this.ownAddress}/24`, "dev", this.#bridge);
     ip("link", "set", this.#bridge, "up");
     for (let i = 0; i < this.places.length; i += 1) {
@@ -164,15 +163,24 @@ export class Network {
   }
 }
 
-/** One that no interface has, such as the bridge of another test. */
-function freeSubnet(range: string, from: number): string {
+const bridgeOf = (subnet: string): string => `pcb${subnet.replaceAll(".", "-")}`;
+
+/** Finds a subnet that no interface has, and creates its bridge. Only one process can create a bridge of that name. */
+function claimSubnet(range: string, from: number): string {
   // Node does not list a bridge without a carrier, which still has its route.
   const listed = execFileSync("ip", ["-4", "-o", "addr"], { encoding: "utf8" });
   const taken = Array.from(listed.matchAll(/ inet (\d+\.\d+\.\d+)\./g), ([, subnet]) => subnet);
-  for (let at = from; ; at += 1) {
+  for (let at = from; at < from + SUBNETS; at += 1) {
     const subnet = `${range}.${at % SUBNETS}`;
-    if (!taken.includes(subnet)) return subnet;
+    if (taken.includes(subnet)) continue;
+    try {
+      ip("link", "add", bridgeOf(subnet), "type", "bridge");
+      return subnet;
+    } catch (error) {
+      if (!/File exists/.test(String(error))) throw error;
+    }
   }
+  throw new Error(`every subnet of ${range} is taken: remove the bridges that killed tests have left`);
 }
 
 const mac = (server: number): string => `02:00:5e:00:00:${String(server + 1).padStart(2, "0")}`;

@@ -2,13 +2,13 @@
 // scripts/keep-release.ts created the files, from the commits 6d2ec94, 95ee2ee1, fbef0ca0 and 8f859b5b.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { brotliDecompressSync } from "node:zlib";
 import type { decode, encode } from "../../../src/codec/value.ts";
 import type { createAgent, OperationalError } from "../../../src/index.ts";
 import type { StateStore } from "../../../src/state/store.ts";
+import { sharedFolder } from "../../support/shared-folder.ts";
 
 /** The module's exports. It has its own classes, so `instanceof OperationalError` fails across versions. */
 export interface Release {
@@ -26,7 +26,7 @@ export type Version = "0.1.0" | "0.2.0" | "fbef0ca0" | "0.3.0";
 export function releasedTool(version: Version = "0.1.0"): string {
   const compressed = readFileSync(new URL(`${version}.mjs.br`, import.meta.url));
   const name = createHash("sha256").update(compressed).digest("hex").slice(0, 16);
-  const dir = join(tmpdir(), `proconsul-${version}-${name}`);
+  const dir = join(sharedFolder(), `proconsul-${version}-${name}`);
   const tool = join(dir, "cli.mjs");
   if (existsSync(tool)) return tool;
   // Create the folder atomically, because other test files may be doing the same.
