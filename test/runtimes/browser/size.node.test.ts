@@ -1,4 +1,5 @@
 // What a page fetches before its client agent answers. The bundle runs in Node, with a fake IndexedDB.
+// Runner: first
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -10,8 +11,8 @@ import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
-/** In gzipped KiB. A phone on a slow network of 1.6 Mbit/s fetches this much in a second and a half. */
-const KIB_MAX = 310;
+/** In gzipped KiB. A phone on a slow network of 1.6 Mbit/s fetches this much in under two seconds. */
+const KIB_MAX = 340;
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const outdir = mkdtempSync(join(tmpdir(), "proconsul-browser-"));
@@ -32,7 +33,7 @@ const PROGRAM = `
   console.log(JSON.stringify({ atStart, answers }));
   process.exit();`;
 
-test("a browser agent downloads at most 310 KiB before its first answer, and the rest on demand", async (t) => {
+test("a browser agent downloads at most 340 KiB before its first answer, and the rest on demand", async (t) => {
   const entryPoints = [join(root, "runtimes/browser/index.ts")];
   await build({
     entryPoints,

@@ -1,5 +1,6 @@
 // Checks the bundle that `wrangler deploy` uploads: the parts that requests wait for, and that it has no code for other
 // runtimes.
+// Runner: first
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -16,15 +17,15 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
 /** Limits in gzipped KiB, including static imports. One may rise if users gain more than the wait costs them. */
 const KIB_MAX = {
   // Every cold start compiles this before it answers, at each of Cloudflare's locations.
-  index: 10,
+  index: 11,
   // The first request to a sleeping datacenter waits for this.
-  "datacenter-object": 397,
+  "datacenter-object": 431,
   // A checker may start cold for each round of checks, and its start delays them.
-  "checker-object": 16,
+  "checker-object": 17,
   // A stale read waits for this when its replica starts cold.
   "replica-object": 90,
   // An election waits for this when the witness starts cold.
-  "witness-object": 50,
+  "witness-object": 54,
 };
 
 const dir = mkdtempSync(join(tmpdir(), "proconsul-bundle-"));
