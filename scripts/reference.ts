@@ -1,4 +1,4 @@
-// `npm run docs`: writes docs/reference from the product's own tables. test/system/docs fails if a page is out of date.
+// `npm run generate`: writes docs/reference from the product's own tables. test/system/docs fails if a page is out of date.
 import { writeFileSync } from "node:fs";
 import { referencePages } from "./reference/pages.ts";
 

@@ -325,7 +325,7 @@ test("every file with tests belongs to one command, or is imported by a file tha
     const script = suite === "quick" ? "test" : `test:${suite}`;
     assert.equal(scripts[script], `node test/run.ts ${suite === "quick" ? "--runtime node" : `--suite ${suite}`}`);
     const flags = suite === "quick" ? " --runtime node,bun,deno" : "";
-    assert.match(read(".ci/run"), new RegExp(`^stage .* suite ${script}${flags}$`, "m"));
+    assert.match(read(".ci/run"), new RegExp(`^wants ${suite} && stage .* suite ${script}${flags}$`, "m"));
   }
 });
 

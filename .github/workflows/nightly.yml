@@ -6,21 +6,19 @@ on:
 permissions:
   contents: read
 jobs:
-  # CI, with the logic on Bun and Deno too. ci.yml explains the set-up.
-  everywhere:
-    runs-on: ubuntu-latest
-    container:
-      image: node:24-bookworm
-      options: --privileged --init
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@v4
-      - run: git config --global --add safe.directory "$PWD"
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
-      - run: .ci/run --everywhere
+  all:
+    uses: ./.github/workflows/all.yml
+  # Load has found real faults that a quiet machine hides.
+  under-load:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [quick, programs, safety]
+    uses: ./.github/workflows/stage.yml
+    with:
+      name: ${{ matrix.stage }}-under-load
+      command: .ci/run --load --repeat=10 ${{ matrix.stage }}
+      minutes: 350
   simulate:
     runs-on: ubuntu-latest
     timeout-minutes: 180

@@ -29,7 +29,7 @@ jobs:
 
   test:
     needs: check
-    uses: ./.github/workflows/ci.yml
+    uses: ./.github/workflows/all.yml
 
   build:
     needs: check

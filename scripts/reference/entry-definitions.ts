@@ -76,7 +76,7 @@ export function entryDefinitions(): string {
 
   const kinds = Object.entries(configEntryFields);
   const blocks = [
-    "// Written by `npm run docs` from the field tables in src/features/mesh/config-entry. Do not edit it.\n",
+    "// Written by `npm run generate` from the field tables in src/features/mesh/config-entry. Do not edit it.\n",
     "/** The fields of each kind of configuration entry. */\n" +
       `export type EntryOfKind = {\n${kinds.map(([kind]) => `  ${kind.includes("-") ? `"${kind}"` : kind}: ${pascal(kind)}Entry;\n`).join("")}};`,
     ...kinds.map(([kind, { Kind: _kind, Name: _name, ...fields }]) => {

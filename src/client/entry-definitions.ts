@@ -1,4 +1,4 @@
-// Written by `npm run docs` from the field tables in src/features/mesh/config-entry. Do not edit it.
+// Written by `npm run generate` from the field tables in src/features/mesh/config-entry. Do not edit it.
 
 /** The fields of each kind of configuration entry. */
 export type EntryOfKind = {

@@ -1,4 +1,5 @@
 // The limits on the number of keys that a transaction returns, at each limit and just past it.
+// Runner: every change
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SqlBlobs } from "../../runtimes/cloudflare/storage/blobs.ts";

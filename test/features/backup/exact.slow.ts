@@ -1,4 +1,5 @@
 // A restore gives the state that was asked for, or an error. With real processes, and a real S3 server.
+// Runner: every change
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";

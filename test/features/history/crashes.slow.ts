@@ -1,4 +1,5 @@
 // Servers on all three runtimes are killed at once while clients write. Afterwards no journal has a gap.
+// Runner: every change
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient, type History, type JournalRow } from "../../../src/client/admin.ts";

@@ -1,4 +1,5 @@
 // Restores into a Worker in workerd: uploads that fail, the limits, and a rollback to 0.1.0 afterwards.
+// Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";

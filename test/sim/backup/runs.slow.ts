@@ -1,4 +1,5 @@
 // Backups in the simulator. LOG_SECONDS sets how long version 0.1.0 writes the log that today's code replays.
+// Runner: every change
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replay } from "../../../src/features/backup/archive/rebuild-at-moment.ts";

@@ -1,5 +1,6 @@
 // Short runs with three datacenters: a fixed seed, another seed on three runtimes, and tests of `Weather`. For long
 // runs with new seeds, use `npm run sim -- --datacenters 3 --hours N`.
+// Runner: every change
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
 // A power cut, after which only one of three servers starts. It must not pass its empty store off as the state.
+// Runner: every change
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";

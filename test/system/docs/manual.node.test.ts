@@ -1,4 +1,5 @@
 // Checks that the links, messages, commands and files named in the manual exist. test/system/package runs its examples.
+// Runner: first
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,11 +1,12 @@
 // Checks that the generated reference matches the product.
+// Runner: first
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { referencePages } from "../../../scripts/reference/pages.ts";
 import { captures, read, source } from "./files.ts";
 
 for (const [path, render] of Object.entries(referencePages))
-  test(`reference: ${path} is up to date (if not, run \`npm run docs\`)`, async () => {
+  test(`reference: ${path} is up to date (if not, run \`npm run generate\`)`, async () => {
     assert.deepEqual(read(path).split("\n"), (await render()).split("\n"));
   });
 

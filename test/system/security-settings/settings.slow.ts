@@ -1,6 +1,7 @@
 // Each setting that concerns security changes what real traffic can do, or is reported. A key that is new in the table
 // of settings fails here until it has a case, or is listed as harmless. The fields of config entries are in
 // test/features/mesh/xds/resources/sidecar/every-field.test.ts and ../sidecars/fields.slow.ts.
+// Runner: every change
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";

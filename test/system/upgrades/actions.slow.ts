@@ -1,5 +1,6 @@
 // Events, snapshots, keys and the list of datacenters cross every kind of link between this version and 0.1.0, which has
 // other calls for them (src/rpc/legacy-calls.ts).
+// Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 // Receivers of alerts beside servers of version 0.2.0, which cannot apply an alert's entry.
+// Runner: every change
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

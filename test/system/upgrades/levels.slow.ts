@@ -1,4 +1,5 @@
 // Level 3 beside servers of version 0.2.0, which must go on applying the same log.
+// Runner: every change
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toolFile } from "../../support/built.ts";

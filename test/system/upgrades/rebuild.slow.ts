@@ -1,4 +1,5 @@
 // The backups of fbef0ca0, which has no recovery file, in the hands of this version.
+// Runner: every change
 import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 // A rolling upgrade from version 0.2.0.
+// Runner: every change
 import { test } from "node:test";
 import { rollingUpgrade } from "./rolling-upgrade.ts";
 

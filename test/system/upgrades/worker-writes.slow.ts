@@ -1,4 +1,5 @@
 // Deploys this version over the Worker of each release, back, and again, while clients write.
+// Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

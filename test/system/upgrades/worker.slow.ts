@@ -1,5 +1,6 @@
 // Runs an older version and this one together in workerd. Covers upgrading and rolling back a Worker with data, client
 // agents of one version in the other's datacenter, and mixed-version objects in one Worker, as after a deployment.
+// Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";

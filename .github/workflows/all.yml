@@ -1,0 +1,19 @@
+# Every test, for the nightly run and for a release.
+name: All tests
+on:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [static, quick, programs, safety, simulator, slow]
+    uses: ./.github/workflows/stage.yml
+    with:
+      name: ${{ matrix.stage }}
+      command: .ci/run --all ${{ matrix.stage }}
+      minutes: 180
+  four-uses:
+    uses: ./.github/workflows/uses.yml
