@@ -66,6 +66,7 @@ jobs:
     steps:
       - uses: actions/download-artifact@v4
         with:
+          pattern: files-*
           merge-multiple: true
       - run: sha256sum proconsul* >SHA256SUMS
       - uses: actions/attest-build-provenance@v3
