@@ -1,0 +1,48 @@
+// What a clone gets on other machines: with Git for Windows, with musl, and on other processors.
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import lock from "../../../package-lock.json" with { type: "json" };
+import { temporaryDir } from "../../support/eventually.ts";
+import { root } from "../../support/suites.ts";
+import { runProgram, succeed } from "./built-package.ts";
+
+const folder = temporaryDir();
+after(() => folder.remove());
+
+test("a checkout with `core.autocrlf=true` has the same bytes as any other", async () => {
+  const [plain, windows] = ["false", "true"].map((value) => join(folder.path, value));
+  await succeed(["git", "-c", "core.autocrlf=false", "checkout-index", "--all", `--prefix=${plain}/`], root);
+  await succeed(["git", "-c", "core.autocrlf=true", "checkout-index", "--all", `--prefix=${windows}/`], root);
+  const files = (await succeed(["git", "ls-files", "-z"], root)).split("\0").filter(Boolean);
+  assert.ok(files.includes("packaging/docker-entrypoint.sh"));
+  const differs = (file: string) => !readFileSync(join(plain, file)).equals(readFileSync(join(windows, file)));
+  assert.equal(files.find(differs), undefined);
+});
+
+test("the lock file has a checksum for the packages of every platform, and names no registry", () => {
+  const wrong = Object.entries(lock.packages).filter(
+    ([path, { link, integrity, resolved }]) => path.includes("node_modules/") && !link && (!integrity || resolved),
+  );
+  assert.deepEqual(
+    wrong.map(([path]) => path),
+    [],
+  );
+});
+
+test("`npm ci` adds the tests' tools with glibc, and says that it leaves them out with musl", async () => {
+  const bin = join(folder.path, "bin");
+  mkdirSync(bin);
+  writeFileSync(join(bin, "npm"), '#!/bin/sh\necho "npm $*"\n', { mode: 0o755 });
+  const prepare = (header: object) => {
+    const system = `Object.defineProperty(process, "platform", { value: "linux" });
+      process.report.getReport = () => (${JSON.stringify({ header })});`;
+    const words = [process.execPath, "-e", `${system} import("./scripts/prepare.mjs");`];
+    return runProgram(words, root, { PATH: bin, npm_execpath: "npm-cli.js", npm_command: "ci" });
+  };
+  assert.match((await prepare({ glibcVersionRuntime: "2.36" })).out, /^npm install .* --workspaces/);
+  const { code, out, err } = await prepare({});
+  assert.deepEqual([code, out], [0, ""]);
+  assert.match(err, /need glibc, so they are left out/);
+});
