@@ -80,6 +80,8 @@ jobs:
   # This comes last, because npm never takes a version again.
   npm:
     needs: github
+    # npm can trust a workflow only for a package that exists, so the owner publishes the first version by hand.
+    if: vars.NPM_TRUSTS_WORKFLOW == 'true'
     runs-on: ubuntu-latest
     timeout-minutes: 15
     environment: release
@@ -93,9 +95,4 @@ jobs:
         with:
           pattern: files-package-*
           merge-multiple: true
-      - run: |
-          registry=$(npm config get registry)
-          [ -z "$NPM_TOKEN" ] || echo "${registry#*:}:_authToken=\${NPM_TOKEN}" >>~/.npmrc
-          npm publish ./proconsul-*.tgz --provenance --access public
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+      - run: npm publish ./proconsul-*.tgz --provenance --access public
