@@ -36,7 +36,7 @@ export function bundle(main: string = PRODUCT): Promise<WorkerCode> {
 /** The modules that a build has left in a folder. */
 export function codeIn(dir: string): WorkerCode {
   const names = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
-  return Object.fromEntries(names.map((name) => [name, readFileSync(join(dir, name), "utf8")]));
+  return Object.fromEntries(names.map((name) => [name.replaceAll("\\", "/"), readFileSync(join(dir, name), "utf8")]));
 }
 
 /** What a Worker is run with. */

@@ -1,5 +1,5 @@
 // Adds with-limits.ts to the modules of a built Worker. This file runs in the test's process, and the others in workerd.
-import { join, posix } from "node:path";
+import { basename, join, posix } from "node:path";
 import { build } from "esbuild";
 import { madeOnce } from "../../support/built.ts";
 import type { Limits } from "./account.ts";
@@ -13,7 +13,7 @@ export const WRAPPER = "limits.js";
 
 /** Bundles a file for workerd. */
 export function moduleOf(path: string): Promise<string> {
-  return madeOnce(`module-${posix.basename(path, ".ts")}`, async () => {
+  return madeOnce(`module-${basename(path, ".ts")}`, async () => {
     const { outputFiles } = await build({
       entryPoints: [path],
       bundle: true,

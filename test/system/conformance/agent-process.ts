@@ -1,25 +1,24 @@
 // Runs an agent in its own process, on any runtime, for tests that drive the product as a user would.
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { compileCache, toolFile } from "../../support/built.ts";
 import "../../support/environment.ts";
-import { PATIENCE_MS, within } from "../../support/eventually.ts";
+import { PATIENCE_MS, removeDir, within } from "../../support/eventually.ts";
+import { killTree } from "../../support/kill-tree.ts";
 import { freePorts } from "../../support/ports.ts";
+import { runtimeProgram } from "../../support/runtime-program.ts";
 import type { Ended } from "./cli-step.ts";
 import type { Step } from "./scenario.ts";
 
 export type RuntimeName = "node" | "bun" | "deno";
 export const RUNTIMES: readonly RuntimeName[] = ["node", "bun", "deno"];
 
-const root = fileURLToPath(new URL("../../../", import.meta.url));
-
 /** The command that runs a JavaScript or TypeScript file on the project's copy of a runtime. */
 export function runtimeCommand(runtime: RuntimeName): string[] {
-  const program = join(root, "node_modules/.bin", runtime);
+  const program = runtimeProgram(runtime);
   return runtime === "deno" ? [program, "run", "-A"] : [program];
 }
 
@@ -113,9 +112,9 @@ export async function startAgentProcess(
     cwd: dir,
     env: childEnvironment(),
     stdio: ["ignore", "pipe", "pipe"],
-    detached: group,
+    detached: group && process.platform !== "win32",
   });
-  const kill = (): void => void (group ? process.kill(-(child.pid as number), "SIGKILL") : child.kill("SIGKILL"));
+  const kill = (): void => void (group ? killTree(child.pid as number, "SIGKILL") : child.kill("SIGKILL"));
   if (child.pid !== undefined) running.add(kill);
   child.once("exit", () => running.delete(kill));
   let log = "";
@@ -130,13 +129,13 @@ export async function startAgentProcess(
     pid: child.pid,
     log: () => log,
     interrupt: () => {
-      process.kill(-(child.pid as number), "SIGINT");
+      killTree(child.pid as number, "SIGINT");
       return once(child, "close");
     },
     kill: () => end(child, kill),
     stop: async () => {
       await end(child, kill);
-      rmSync(dir, { recursive: true, force: true });
+      removeDir(dir);
     },
   };
   // With ACLs on, the catalog may be hidden, so having a leader must do.

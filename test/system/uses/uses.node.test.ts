@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
 import { build } from "esbuild";
@@ -15,7 +15,6 @@ import { root } from "../../support/suites.ts";
 import { runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
 
 const COMMAND = [...runtimeCommand("node"), join(root, "dist/cli.js")];
-process.env.PATH = join(root, "node_modules/.bin") + delimiter + process.env.PATH;
 
 before(buildIfStale);
 
@@ -35,13 +34,13 @@ async function tour(address: string): Promise<void> {
 }
 
 for (const [typed, words] of [
-  ["bun run agent", ["bun", "run", "--cwd", root, "agent"]],
-  ["deno run -A agent.ts", ["deno", "run", "-A", join(root, "agent.ts")]],
+  ["bun run agent", [...runtimeCommand("bun"), "run", "--cwd", root, "agent"]],
+  ["deno run -A agent.ts", [...runtimeCommand("deno"), join(root, "agent.ts")]],
 ] as const)
   test(`\`${typed}\` serves services, keys and the web page`, async (t) => {
     const agent = await startAgentProcess(words, { group: true });
     t.after(() => agent.stop());
-    assert.match(agent.log(), new RegExp(`Version: .*\\b${words[0]}\\)`));
+    assert.match(agent.log(), new RegExp(`Version: .*\\b${typed.split(" ")[0]}\\)`));
     await tour(agent.base);
   });
 
