@@ -11,6 +11,9 @@ const DIGITS = 8;
 
 /** Returns a short hash, with ".modified" if tracked files have changed, or "" if the commit is unknown. */
 export function buildCommit(root: string = fileURLToPath(new URL("..", import.meta.url))): string {
+  // scripts/archive.ts builds in a copy, which has no repository.
+  const given = process.env["PROCONSUL_BUILD_COMMIT"];
+  if (given !== undefined) return given;
   if (!existsSync(join(root, ".git"))) return short(ARCHIVED);
   // A hook's variables name the hook's own repository.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GIT_")));

@@ -82,6 +82,12 @@ function wanted() {
 function install(folder, dependencies) {
   const node = isOldNode() ? ` and Node ${dependencies[NODE_PACKAGE]}` : "";
   console.error(`Installing Proconsul's dependencies${node} into node_modules. This happens once.`);
+  installPackages(folder, dependencies);
+  writeFileSync(join(folder, "node_modules", RECEIPT), JSON.stringify(dependencies));
+}
+
+/** Installs these versions into an empty folder, with this runtime's installer. @throws Error with its output */
+export function installPackages(folder, dependencies) {
   writeFileSync(join(folder, "package.json"), JSON.stringify({ private: true, dependencies }));
   if (existsSync(join(root, ".npmrc"))) writeFileSync(join(folder, ".npmrc"), readFileSync(join(root, ".npmrc")));
   const { status, error, stderr } = runInstaller({
@@ -90,7 +96,6 @@ function install(folder, dependencies) {
     stdio: ["ignore", "ignore", "pipe"],
   });
   if (status !== 0) throw new Error(`${error?.message ?? stderr.trim()}\nCheck the network, then start again.`);
-  writeFileSync(join(folder, "node_modules", RECEIPT), JSON.stringify(dependencies));
 }
 
 function runInstaller(options) {

@@ -169,7 +169,7 @@ export interface ServerSeed {
 }
 
 /** A package as npm can install it: by a git or HTTP URL, or from the bytes of a packed archive. */
-export type PackageSource = { url: string; warning?: string } | { archive: Uint8Array };
+export type PackageSource = { url: string } | { archive: Uint8Array };
 
 /** A running HTTP server on loopback. */
 export interface LocalServer {

@@ -107,13 +107,21 @@ test("`new worker` names the package's modules, except where a workspace may ins
   write({
     "npm/package.json": '\uFEFF{ "workspaces": ["apps/*", "./one/"] }',
     "yarn/package.json": '{ "workspaces": { "packages": ["**"] } }',
+    "pnpm/pnpm-workspace.yaml": "packages:\n  - apps/*\n",
     "broken/package.json": "{",
   });
   const named = { alone: true, "npm/apps/dc": false, "npm/one": false, "npm/other": true, "yarn/dc": false };
-  for (const [dir, isNamed] of Object.entries({ ...named, "broken/dc": true })) {
+  for (const [dir, isNamed] of Object.entries({
+    ...named,
+    "pnpm/apps/dc": false,
+    "pnpm/dc": true,
+    "broken/dc": true,
+  })) {
     assert.equal((await newWorker([at(dir)])).code, 0);
     const config = readConfig({ config: at(dir, "wrangler.jsonc") });
     assert.deepEqual([config.base_dir !== undefined, config.find_additional_modules === true], [isNamed, isNamed], dir);
+    for (const file of ["pnpm-workspace.yaml", ".yarnrc.yml", ".npmrc"])
+      assert.equal(existsSync(at(dir, file)), isNamed, `${dir}/${file}`);
   }
 });
 
@@ -137,38 +145,39 @@ test("`new worker` refuses invalid input before writing anything", async () => {
   assert.deepEqual([readdirSync(at("used")), existsSync(at("none"))], [["notes.txt"], false]);
 });
 
-test("a CLI installed by npm or Bun finds its package URL and strips the password", async () => {
+test("an installed CLI packs itself, so the project gets neither its URL nor the password in that", async () => {
   const resolved = URL_OF_GIT.replace("//", "//user:password@");
   write({
-    "npm/node_modules/proconsul/package.json": DESCRIBED,
-    "npm/node_modules/.package-lock.json": JSON.stringify({ packages: { "node_modules/proconsul": { resolved } } }),
-    "bun/node_modules/proconsul/package.json": DESCRIBED,
-    "bun/bun.lock": `{ "packages": { "proconsul": ["proconsul@${resolved}", {}], } }`,
+    "app/node_modules/proconsul/package.json": DESCRIBED,
+    "app/node_modules/proconsul/dist/cli.js": "#!/usr/bin/env node",
+    "app/node_modules/proconsul/dist/cloudflare.js": "",
+    "app/node_modules/proconsul/node_modules/yaml/package.json": "{}",
+    "app/node_modules/.package-lock.json": JSON.stringify({ packages: { "node_modules/proconsul": { resolved } } }),
+    "app/bun.lock": `{ "packages": { "proconsul": ["proconsul@${resolved}", {}], } }`,
   });
-  for (const manager of ["npm", "bun"])
-    assert.deepEqual(await ownPackage(at(manager, "node_modules/proconsul/dist/cli.js")), { url: URL_OF_GIT });
+  await newWorker([at("repacked")], await ownPackage(at("app/node_modules/proconsul/dist/cli.js")));
+  assert.equal(dependencyOf("repacked"), "file:vendor/proconsul.tgz");
+  const listed = execFileSync("tar", ["tvzf", at("repacked/vendor/proconsul.tgz")], { encoding: "utf8" });
+  assert.deepEqual(listed.trim().replaceAll(/ .* /g, " ").split("\n"), [
+    "-rwxr-xr-x package/dist/cli.js",
+    "-rw-r--r-- package/dist/cloudflare.js",
+    "-rw-r--r-- package/package.json",
+  ]);
 });
 
-test("a CLI run from a clone uses the origin's URL only if the origin has the current commit", async () => {
-  write({ "clone/package.json": DESCRIBED });
-  const git = (...words: string[]): string =>
-    execFileSync("git", ["-c", "user.name=test", "-c", "user.email=test@localhost", ...words], {
-      cwd: at("clone"),
-      encoding: "utf8",
-    }).trim();
-  git("init", "-q");
-  git("add", ".");
-  git("commit", "-qm", "all");
-  git("remote", "add", "origin", "git@git.example:acme/proconsul.git");
-  const commit = git("rev-parse", "HEAD");
-  const source = async () => (await ownPackage(at("clone/runtimes/cli.ts"))) as { url: string; warning?: string };
-  const local = await source();
-  assert.equal(local.url, `git+file://${at("clone")}#${commit}`);
-  assert.match(local.warning ?? "", /only this machine has\.$/);
-  git("update-ref", "refs/remotes/origin/main", commit);
-  assert.deepEqual(await source(), { url: `git+ssh://git@git.example:acme/proconsul.git#${commit}` });
-  write({ "clone/package.json": `${DESCRIBED}\n` });
-  assert.match((await source()).warning ?? "", /changes that are not committed/);
+test("a CLI run from a clone builds the package, and never takes an earlier build", async () => {
+  write({
+    "clone/package.json": '{ "name": "proconsul", "type": "module" }',
+    "clone/dist/cloudflare.js": "",
+    "clone/scripts/archive.ts": "export const buildArchive = () => Uint8Array.of(7);",
+  });
+  assert.deepEqual(await ownPackage(at("clone/runtimes/cli.ts")), { archive: Uint8Array.of(7) });
+});
+
+test("a new project's README passes no flag through `npm run`, where PowerShell may drop it", async () => {
+  await newWorker([at("flags")]);
+  assert.match(read("flags/README.md"), /^npx proconsul plan infra -env production/m);
+  assert.doesNotMatch(read("flags/README.md"), /npm run .* -- /);
 });
 
 test("a CLI copied into another project does not mistake that project for Proconsul's package", async () => {

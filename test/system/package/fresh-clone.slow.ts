@@ -1,13 +1,14 @@
 // The README's ways to start an agent, each from a fresh clone, with only that runtime on the PATH.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
+import { mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { temporaryDir } from "../../support/process.ts";
 import { startAgentProcess } from "../conformance/agent-process.ts";
 import { makeRepository, STEP_MS, succeed } from "./built-package.ts";
 import { root, section } from "./console-examples.ts";
+import { oldRuntime } from "./old-runtime.ts";
 
 /** What a first start may install, apart from a newer Node. */
 const INSTALLED_MB_MAX = 40;
@@ -26,10 +27,8 @@ describe("a fresh clone", () => {
     if (runtime === "deno") return { deno: join(root, "node_modules/deno/deno") };
     const others = { npm: which("npm"), sh: which("sh") };
     if (runtime === "node 24") return { ...others, node: realpathSync(join(root, "node_modules/.bin/node")) };
-    const prefix = join(folder.path, runtime);
-    const name = `node-linux-${process.arch}@${runtime.slice("node ".length)}`;
-    if (!existsSync(prefix)) await succeed(["npm", "install", "--prefix", prefix, name], folder.path);
-    return { ...others, node: join(prefix, "node_modules/.bin/node") };
+    const [node] = await oldRuntime("node", { "node 20": "20.19.0", "node 22.18": "22.18.0" }[runtime]);
+    return { ...others, node };
   }
 
   /** Clones the project. @returns its place, and the words that run a command there with only this runtime */

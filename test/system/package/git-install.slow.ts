@@ -47,7 +47,7 @@ console.log(typeof createClient, typeof createAgent);`;
   after(() => folder.remove());
 
   const ways = [
-    { title: "npm install", words: ["npm", "install", "--no-audit", "--no-fund"], runtime: "node" },
+    { title: "npm install", words: ["npm", "install", "--allow-git=root", "--no-audit", "--no-fund"], runtime: "node" },
     { title: "bun add --trust", words: ["bun", "add", "--trust"], runtime: "bun" },
   ] as const;
   for (const { title, words, runtime } of ways)

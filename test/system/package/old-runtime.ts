@@ -1,4 +1,4 @@
-// Installs an exact version of a runtime from npm, once for each machine. A failed install fails the test.
+// Installs an exact version of a runtime or an installer from npm, once for each machine. A failed install fails the test.
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -16,8 +16,14 @@ const PACKAGES: Record<RuntimeName, [name: string, path: string]> = {
 /** Returns the words that run a file on that version. */
 export async function oldRuntime(runtime: RuntimeName, version: string): Promise<string[]> {
   const [name, path] = PACKAGES[runtime];
-  const dir = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "proconsul-tests", `${runtime}-${version}`);
-  const program = join(dir, "node_modules", name, path);
+  const program = join(await pinnedPackage(name, version, runtime), path);
+  return runtime === "deno" ? [program, "run", "-A"] : [program];
+}
+
+/** Returns the folder of that version of a package, which must work without its install scripts. */
+export async function pinnedPackage(name: string, version: string, label: string): Promise<string> {
+  const dir = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "proconsul-tests", `${label}-${version}`);
+  const installed = join(dir, "node_modules", name);
   if (!existsSync(dir)) {
     mkdirSync(join(dir, ".."), { recursive: true });
     // Another test file may be installing the same version.
@@ -28,8 +34,8 @@ export async function oldRuntime(runtime: RuntimeName, version: string): Promise
       renameSync(made, dir);
     } catch (error) {
       rmSync(made, { recursive: true, force: true });
-      if (!existsSync(program)) throw error;
+      if (!existsSync(installed)) throw error;
     }
   }
-  return runtime === "deno" ? [program, "run", "-A"] : [program];
+  return installed;
 }

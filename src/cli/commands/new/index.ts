@@ -15,8 +15,8 @@ const newWorker: Command = {
 "wrangler dev", and deploy it with "wrangler deploy". Its settings are in
 DIR/infra, for "proconsul apply".
 
-The project depends on the package that runs this command: on the same commit
-if that came from git or is a clone, and otherwise on a copy in DIR/vendor.
+The project gets a copy of the package that runs this command, in DIR/vendor.
+In a clone, that is built first, which may download the build's tools.
 
     proconsul new worker my-datacenter`,
   flags: [
@@ -51,7 +51,6 @@ if that came from git or is a clone, and otherwise on a copy in DIR/vendor.
       });
       await call.writeFile(`${dir}/${path}`, typeof content === "string" ? utf8(content) : content, 0o644);
     }
-    if ("warning" in source && source.warning !== undefined) call.warn(source.warning);
     const place = /^[\w./][\w./-]*$/.test(dir) ? dir : `-- '${dir.replaceAll("'", "'\\''")}'`;
     call.print(`Wrote the Worker "${name}". Next:\n\n  cd ${place}\n  npm install\n  npx wrangler dev`);
     return 0;
@@ -90,7 +89,7 @@ async function sourceOf(call: Invocation): Promise<PackageSource> {
     return { archive: await call.readFile(given.replace(/^file:/, ""), "the archive") };
   }
   const source = await call.io.ownPackage?.().catch((error: Error) => {
-    throw new CliError(`Cannot tell where this package came from: ${error.message}. ${USE_PACKAGE}`, { cause: error });
+    throw new CliError(`Cannot pack Proconsul for the project: ${error.message}\n${USE_PACKAGE}`, { cause: error });
   });
   if (!source) throw new CliError(`This program is neither an installed package nor a clone. ${USE_PACKAGE}`);
   return source;

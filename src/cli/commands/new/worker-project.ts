@@ -22,6 +22,32 @@ const OBJECTS = [
 ];
 const ARCHIVE = "vendor/proconsul.tgz";
 
+const GITIGNORE = `node_modules/
+.wrangler/
+.yarn/install-state.gz
+.dev.vars*
+.env*
+# Other machines need the archive, even if a rule further up ignores such files.
+!/vendor/
+!/vendor/*.tgz
+`;
+const NPM_SETTINGS = `# npm 12 refuses a package from a URL without these.
+allow-git=root
+allow-remote=root
+`;
+const PNPM_SETTINGS = `# Only pnpm reads this file.
+packages: ["."]
+ignoreWorkspaceRootCheck: true
+# base_dir in wrangler.jsonc must be a real folder.
+nodeLinker: hoisted
+allowBuilds:
+  esbuild: true
+  workerd: true
+`;
+const YARN_SETTINGS = `# Only Yarn reads this file. base_dir in wrangler.jsonc must be a real folder.
+nodeLinker: node-modules
+`;
+
 /** Returns the content of each file by its path. */
 export function workerProject(project: WorkerProject): Map<string, string | Uint8Array> {
   const { name, source, hasAllObjects } = project;
@@ -36,9 +62,13 @@ export function workerProject(project: WorkerProject): Map<string, string | Uint
     ["infra/env/staging/keys/flags/new-checkout", "true\n"],
     ["infra/env/production/.gitkeep", ""],
     ["README.md", readme(name)],
-    [".gitignore", "node_modules/\n.wrangler/\n.dev.vars*\n.env*\n"],
+    [".gitignore", GITIGNORE],
   ]);
   if ("archive" in source) files.set(ARCHIVE, source.archive);
+  // In a workspace, the installer's settings belong to the top folder.
+  if (project.isInWorkspace) return files;
+  files.set("pnpm-workspace.yaml", PNPM_SETTINGS).set(".yarnrc.yml", YARN_SETTINGS);
+  if ("url" in source) files.set(".npmrc", NPM_SETTINGS);
   return files;
 }
 
@@ -131,7 +161,7 @@ const readme = (name: string): string => `# ${name}
 A Proconsul datacenter on Cloudflare Workers. Wrangler needs Node 22.19 or later.
 
 \`\`\`sh
-npm install
+npm install           # or pnpm, yarn or bun
 npm test
 npx wrangler dev      # the API and the web page, at http://localhost:8787
 \`\`\`
@@ -151,15 +181,21 @@ The API answers 403 until the secret is set. Clients send it as their Consul tok
 
 \`\`\`sh
 export CONSUL_HTTP_ADDR=localhost:8787      # or the deployed address, with the secret in CONSUL_HTTP_TOKEN
-npm run plan -- -env production             # shows what would change
-npm run apply -- -env production
-npm run apply -- -env staging               # with the files in infra/env/staging/ on top
+npx proconsul plan infra -env production    # shows what would change
+npx proconsul apply infra -env production
+npx proconsul apply infra -env staging      # with the files in infra/env/staging/ on top
 \`\`\`
 
+\`npm run plan\` and \`npm run apply\` do the same without an environment.
 Routes, policies and outside services go there too: see \`docs/plan-apply.md\` in Proconsul's package.
 
 ## Upgrade
 
-Run \`npm install\` with the git URL or the archive of the newer version, then deploy. The data stays. Copy an archive
-into \`vendor/\` first. Do not install \`proconsul\` by its name alone: it is not on the npm registry.
+1. Take the newer archive from a release, or build it with \`npm run archive\` in a clone of Proconsul.
+2. Put it into \`vendor/\` **under a new name,** because installers cache the old one. Delete the old archive.
+3. In \`package.json\`, set the dependency \`proconsul\` to \`file:vendor/NAME.tgz\`.
+4. Run \`npm install\`, then deploy. The data stays.
+
+Commit \`vendor/\` and the lock file, so that other machines can install the project.
+Do not install \`proconsul\` by its name alone: it is not on the npm registry.
 `;

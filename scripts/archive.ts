@@ -1,0 +1,108 @@
+// Builds the package's archive in any clone, on any runtime, without the tests' tools. `new worker` uses it too.
+// It builds in a temporary copy, so the clone stays as it is, and several builds can run at once.
+//
+//   npm run archive        writes proconsul-VERSION.tgz
+import { spawnSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { buildCommit } from "./build-commit.ts";
+import { installPackages, NODE_PACKAGE } from "./setup.mjs";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+/** What the build reads or the package holds, at the top of a clone. */
+const SOURCES =
+  /^(?:docs|examples|packaging|page|runtimes|scripts|src|tools|LICENSE|.*\.md|package\.json|ts.*config\.\w+)$/;
+/** Hidden files may hold secrets, such as an example's `.dev.vars`. */
+const LOCAL = /^(?:node_modules$|\.)/;
+const IS_NODE = !process.versions["bun"] && !process.versions["deno"];
+
+type Versions = Record<string, string>;
+type Manifest = { version: string } & Partial<
+  Record<"dependencies" | "devDependencies" | "peerDependencies" | "scripts", Versions>
+>;
+
+const readJson = <T = Manifest>(...path: string[]): T => JSON.parse(readFileSync(join(root, ...path), "utf8"));
+
+/** Returns the archive of the working tree. @throws Error with the output of the step that failed */
+export function buildArchive(): Uint8Array {
+  console.error("Building Proconsul's package from its sources.");
+  const copy = realpathSync(mkdtempSync(join(tmpdir(), "proconsul-build-")));
+  try {
+    provideTools(copy);
+    for (const name of readdirSync(root).filter((each) => SOURCES.test(each)))
+      cpSync(join(root, name), join(copy, name), { recursive: true, filter: (path) => !LOCAL.test(basename(path)) });
+    build(copy);
+    return readFileSync(join(copy, "package.tgz"));
+  } finally {
+    rmSync(copy, { recursive: true, force: true, maxRetries: 3 });
+  }
+}
+
+/** Shares the clone's packages if it has them all, and otherwise installs them. */
+function provideTools(copy: string): void {
+  const versions = lockedVersions();
+  const isInClone = ([name, version]: [string, string]): boolean =>
+    existsSync(join(root, "node_modules", name, "package.json")) &&
+    readJson("node_modules", name, "package.json").version === version;
+  if (Object.entries(versions).every(isInClone))
+    return symlinkSync(join(root, "node_modules"), join(copy, "node_modules"), "junction");
+  installPackages(copy, versions);
+}
+
+/** The packages that the build needs. It always runs on Node, so that every runtime gives the same package. */
+function lockedVersions(): Versions {
+  const { packages } = readJson<{ packages: Record<string, Manifest> }>("package-lock.json");
+  const { dependencies, devDependencies, peerDependencies } = readJson("package.json");
+  const versions: Versions = IS_NODE ? {} : { [NODE_PACKAGE]: packages["node_modules/node"]!.version };
+  const names = new Set(Object.keys({ ...dependencies, ...devDependencies, ...peerDependencies }));
+  for (const name of names) {
+    const locked = packages[`node_modules/${name}`];
+    if (locked === undefined) continue;
+    versions[name] = locked.version;
+    for (const needed of Object.keys(locked.dependencies ?? {})) names.add(needed);
+  }
+  return versions;
+}
+
+/** Runs the steps of `npm run build`, and packs the result. A machine with Bun or Deno may have no npm. */
+function build(copy: string): void {
+  const node = IS_NODE
+    ? process.execPath
+    : join(copy, "node_modules", NODE_PACKAGE, "bin", process.platform === "win32" ? "node.exe" : "node");
+  const env = { ...process.env, PROCONSUL_BUILD_COMMIT: buildCommit() };
+  for (const step of [...readJson("package.json").scripts!["build"]!.split(" && "), "node scripts/pack.ts"]) {
+    const words = step.replace(/^tsup\b/, "node node_modules/tsup/dist/cli-default.js").split(" ");
+    if (words.shift() !== "node") throw new Error(`scripts/archive.ts cannot run the build step "${step}"`);
+    const { status, error, stderr } = spawnSync(node, words, {
+      cwd: copy,
+      env,
+      encoding: "utf8",
+      stdio: ["ignore", "ignore", "pipe"],
+    });
+    if (status !== 0) throw new Error(`"${step}" failed: ${error?.message ?? stderr.trim()}`);
+  }
+}
+
+if (import.meta.main) {
+  const path = join(root, `proconsul-${readJson("package.json").version}.tgz`);
+  try {
+    writeFileSync(path, buildArchive());
+    console.log(path);
+  } catch (error) {
+    console.error(`Cannot build the archive: ${(error as Error).message}`);
+    process.exitCode = 1;
+  }
+}
