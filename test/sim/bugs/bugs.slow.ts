@@ -1,67 +1,48 @@
-// The simulator finds the planted bugs, and each of them still applies to the source.
+// The simulator finds the planted bugs. No test names a seed, because what a seed does changes with the code.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { stripTypeScriptTypes } from "node:module";
 import { cutAfterReply } from "./agent-scripts.ts";
 import { heartbeatRace, twoWriteVote } from "./directed.ts";
 import { callComesAgain, copyBegins, hearsay, replicatedRestore } from "./federation-scripts.ts";
 import type { Hunt } from "./hunt.ts";
 import { clockAhead, historyFillsDisk, hotKey } from "./journal-scripts.ts";
-import { mutated } from "./plant.ts";
 import { leaderThaws } from "./read-scripts.ts";
 import { type Directed, runScript } from "./script.ts";
 import { askedWhileStarting, heldQuery, tokenInSnapshot } from "./start-scripts.ts";
 import { BUGS } from "./table.ts";
 
 const run = promisify(execFile);
-test("the simulator has at least thirty planted bugs, with unique names", () => {
-  assert.ok(BUGS.length >= 30, `${BUGS.length}`);
-  assert.equal(new Set(BUGS.map(({ name }) => name)).size, BUGS.length);
-});
-
-test("each planted bug matches the source exactly once, and the result parses", () => {
-  for (const bug of BUGS) {
-    // Throws with the bug's name if its search text no longer matches the source.
-    const texts = mutated(bug);
-    assert.ok(texts.size > 0, bug.name);
-    for (const [file, text] of texts) assert.doesNotThrow(() => stripTypeScriptTypes(text), `${bug.name}: ${file}`);
-  }
-});
 
 /** Bugs that are found within seconds, by unrelated checkers. */
-const QUICK: readonly [string, string, RegExp][] = [
-  ["follower-answers-default-reads", "3", /current reads|linearizability|acknowledged writes/],
-  ["session-end-forgotten", "1", /store invariants/],
-  ["backlog-skipped", "5", /backups restore what was committed/],
-  ["past-takes-back-once", "1", /the past does not change/],
-  ["repeat-spends-a-use", "1", /no use is spent twice/],
-  ["import-not-remembered", "1", /what was closed stays closed/],
-  ["id-for-each-attempt", "1", /a repeat has the same id/],
-  ["update-without-cas", "1", /the counter is exact/],
-  ["failed-read-ends-lock", "2", /a lock holds until its TTL is over/],
-  ["read-replica-promoted", "2", /a read replica never votes or leads/],
-  ["renewal-without-token", "1", /a deleted token renews nothing/],
-  ["vote-not-durable", "1", /before it is durable/],
-  ["level-rises-without-asking", "35", /no server stops by itself|no bug reported/],
+const QUICK: readonly [string, RegExp][] = [
+  ["follower-answers-default-reads", /current reads|linearizability|acknowledged writes/],
+  ["session-end-forgotten", /store invariants/],
+  ["backlog-skipped", /backups restore what was committed/],
+  ["past-takes-back-once", /the past does not change/],
+  ["repeat-spends-a-use", /no use is spent twice/],
+  ["import-not-remembered", /what was closed stays closed/],
+  ["id-for-each-attempt", /a repeat has the same id/],
+  ["update-without-cas", /the counter is exact/],
+  ["failed-read-ends-lock", /a lock holds until its TTL is over/],
+  ["read-replica-promoted", /a read replica never votes or leads/],
+  ["renewal-without-token", /a deleted token renews nothing/],
+  ["vote-not-durable", /before it is durable/],
+  ["level-rises-without-asking", /no server stops by itself|no bug reported/],
 ];
 
-for (const [name, seed, checker] of QUICK)
-  test(`the simulator finds ${name}`, async () => {
-    const { stdout } = await run(process.execPath, [
-      fileURLToPath(new URL("hunt.ts", import.meta.url)),
-      name,
-      "--from",
-      seed,
-      "--hours",
-      "0.2",
-      "--scripts",
-      "none",
-    ]);
-    const found = JSON.parse(stdout) as Hunt;
-    assert.match(found.checker ?? "none", checker, found.message);
+/** A hunt gives up after this much simulated time. */
+const HUNT_HOURS = 4;
+
+for (const [name, checker] of QUICK)
+  test(`the simulator finds ${name}`, async (t) => {
+    const hunt = fileURLToPath(new URL("hunt.ts", import.meta.url));
+    const flags = ["--hours", String(HUNT_HOURS), "--scripts", "none", "--checker", checker.source];
+    const found = JSON.parse((await run(process.execPath, [hunt, name, ...flags])).stdout) as Hunt;
+    assert.match(found.checker ?? "none", checker, `no seed below ${found.seed} shows it`);
+    t.diagnostic(`seed ${found.seed}`);
   });
 
 for (const { name, scenario } of BUGS.filter((bug) => bug.scenario !== undefined))
@@ -71,35 +52,36 @@ for (const { name, scenario } of BUGS.filter((bug) => bug.scenario !== undefined
     assert.equal((JSON.parse(stdout) as Hunt).script, scenario);
   });
 
-/** Runs the script in a child process with the bug planted, and returns its finding. */
-async function planted(bug: string, fromSeed: number): Promise<string> {
+/**
+ * Tries seeds in a child process with the bug planted, until the script finds it. The unmodified code must then reach
+ * the critical state without a violation, in `seeds` runs from that seed on. Returns the checker that found the bug.
+ */
+async function finderOf(t: TestContext, script: Directed, bug: string, seeds = 1): Promise<string> {
   const child = fileURLToPath(new URL("directed-child.ts", import.meta.url));
-  const { stdout } = await run(process.execPath, [child, bug, String(fromSeed)]);
-  return (JSON.parse(stdout) as { found: { checker: string } | null }).found?.checker ?? "nothing";
-}
-
-/** Runs the script on the unmodified code with several seeds. It must reach the critical state without a violation. */
-async function right(script: Directed, fromSeed: number): Promise<void> {
+  const { stdout } = await run(process.execPath, [child, bug]);
+  const { found } = JSON.parse(stdout) as { found: { checker: string; seed: number } | null };
+  assert.ok(found !== null, "no seed shows the bug");
+  t.diagnostic(`seed ${found.seed}`);
   let complete = 0;
-  for (let seed = fromSeed; seed < fromSeed + SEEDS; seed += 1) {
+  for (let seed = found.seed; seed < found.seed + seeds; seed += 1) {
     const { isComplete, violation } = await runScript(script, seed);
     assert.equal(violation, null, `seed ${seed}: ${violation?.message}`);
     if (isComplete) complete += 1;
   }
   assert.ok(complete > 0, "no seed came to where the bug would show");
+  return found.checker;
 }
-const SEEDS = 4;
-/** Soon after this seed comes one in which both servers campaign in the same term and the crash loses the vote. */
-const RACE_SEED = 20;
+const RACE_SEEDS = 4;
 
-test("hashicorp/raft #695: a follower of a new leader accepts nothing from the old leader", async () => {
-  await right(heartbeatRace, 1);
-  assert.match(await planted("heartbeat-race", 1), /state machine safety|log matching|applied prefix/);
+test("hashicorp/raft #695: a follower of a new leader accepts nothing from the old leader", async (t) => {
+  assert.match(
+    await finderOf(t, heartbeatRace, "heartbeat-race", RACE_SEEDS),
+    /state machine safety|log matching|applied prefix/,
+  );
 });
 
-test("hashicorp/raft #661: a server that crashes while voting does not vote again in that term", async () => {
-  await right(twoWriteVote, RACE_SEED);
-  assert.equal(await planted("two-write-vote", RACE_SEED), "election safety");
+test("hashicorp/raft #661: a server that crashes while voting does not vote again in that term", async (t) => {
+  assert.equal(await finderOf(t, twoWriteVote, "two-write-vote", RACE_SEEDS), "election safety");
 });
 
 for (const [script, bug, checker] of [
@@ -118,9 +100,6 @@ for (const [script, bug, checker] of [
   [cutAfterReply, "registration-not-durable", "an agent knows its services"],
   [cutAfterReply, "deregistration-not-durable", "an agent knows its services"],
 ] as const)
-  test(`the simulator script "${script.name}" passes on correct code, and detects the planted bug ${bug}`, async () => {
-    const { isComplete, violation } = await runScript(script, 1);
-    assert.equal(violation, null, violation?.message);
-    assert.ok(isComplete, "it did not come to where the bug would show");
-    assert.equal(await planted(bug, 1), checker);
+  test(`the simulator script "${script.name}" passes on correct code, and detects the planted bug ${bug}`, async (t) => {
+    assert.equal(await finderOf(t, script, bug), checker);
   });

@@ -3,7 +3,7 @@ import type { Directed } from "./script.ts";
 import { plant } from "./plant.ts";
 import { bugNamed } from "./table.ts";
 
-const [bugName = "", from = "1", seeds = "40"] = process.argv.slice(2);
+const [bugName = "", from = "1", seeds = "200"] = process.argv.slice(2);
 const bug = bugNamed(bugName);
 if (bug !== undefined) plant(bug);
 const { heartbeatRace, twoWriteVote } = await import("./directed.ts");

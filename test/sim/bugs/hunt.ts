@@ -2,6 +2,7 @@
 // runs out. Prints the result as one line of JSON.
 //
 //   node test/sim/bugs/hunt.ts NAME [--hours H] [--seconds S] [--from SEED] [--kinds a,b] [--scripts none|told]
+//     [--checker PATTERN]
 //
 // Each run's faults are squeezed into half the time, because most bugs need faults. The NAME "none" plants nothing.
 import { readFileSync } from "node:fs";
@@ -40,6 +41,8 @@ const { values: flags, positionals } = parseArgs({
     hours: { type: "string", default: "20" },
     seconds: { type: "string", default: "Infinity" },
     from: { type: "string", default: "1" },
+    /** Random faults go on until a checker with such a name finds the bug. */
+    checker: { type: "string", default: "" },
     kinds: { type: "string" },
     datacenters: { type: "string" },
     /** "none" uses only random faults. "told" prints how far each script got. */
@@ -92,7 +95,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
     for (const fault of scenario.faults) fault.atMs = Math.round(fault.atMs / PRESSED);
     const { violation, ...outcome } = await simulate(scenario, { parties });
     simulatedMs += outcome.simulatedMs;
-    if (violation !== null) found = foundBy(violation, seed, null);
+    if (violation !== null && new RegExp(flags.checker).test(violation.checker)) found = foundBy(violation, seed, null);
   }
 }
 console.log(
