@@ -4,8 +4,8 @@
 const PASTE_MS = 300;
 const LENGTH_MAX = 64 * 1024;
 
-/** Reads lines until they are whole, the input ends, or the user enters an empty line. Drops the rest of the paste. */
-export function askPasted(question: string, isWhole: (text: string) => boolean): Promise<string> {
+/** Reads lines until they are enough, the input ends, or the user enters an empty line. Drops the rest of the paste. */
+export function askPasted(question: string, isEnough: (text: string) => boolean): Promise<string> {
   const { stdin, stderr } = process;
   stderr.write(`${question} `);
   return new Promise((resolve) => {
@@ -27,7 +27,7 @@ export function askPasted(question: string, isWhole: (text: string) => boolean):
       for (const line of String(chunk).split(/(?<=\n)/)) {
         if (isDone) break;
         text += line;
-        isDone = isEntered || text.length > LENGTH_MAX || isWhole(text);
+        isDone = isEntered || text.length > LENGTH_MAX || isEnough(text);
         // Otherwise the terminal holds back a last line that has no end.
         if (isDone) stdin.setRawMode(true);
       }

@@ -44,18 +44,37 @@ export function formatInvitation({
   return (authority ? WITH_AUTHORITY : PREFIX) + encodeBase64Url(concat([body, checksumOf(body)]));
 }
 
-/** True once the text holds a whole invitation. */
-export function isWholeInvitation(given: string): boolean {
+/** What mail, chat and editors put around an invitation or between its lines. None of it can be part of one. */
+const WRAPPING = /[\s<>`´*\p{Quotation_Mark}\p{Cf}]/gu;
+/** The first line of a code block, which may name a language. */
+const FENCE = /^[\s>]*(?:`{3,}|~{3,}) *(?:(?!pci)[\w-]+[ \r]*\n)?/;
+
+/** The text's first word without its wrapping, and whether something ends it, such as a full stop or a closing fence. */
+function unwrapped(given: string): { word: string; isClosed: boolean } {
+  const inner = given.replace(FENCE, "");
+  const bare = inner.replaceAll(WRAPPING, "");
+  const word = /^[\w=+/-]*/.exec(bare)![0];
+  return { word, isClosed: word !== bare || (word !== "" && /[`\p{Quotation_Mark}]$/u.test(inner.trimEnd())) };
+}
+
+/** True once the text holds a whole invitation, or can no longer become one. */
+export function isPasteOver(given: string): boolean {
+  const { word, isClosed } = unwrapped(given);
+  if (isClosed || ![PREFIX, WITH_AUTHORITY].some((prefix) => prefix.startsWith(word.slice(0, prefix.length))))
+    return true;
   try {
     return Boolean(parseInvitation(given));
   } catch {
-    return false;
+    // Only text stands between the secret and the checksum. Four characters encode three bytes.
+    const encoded = word.slice(PREFIX.length);
+    const bytes = bytesOf(encoded.slice(0, encoded.length - (encoded.length % 4)));
+    return bytes.subarray(HASH_BYTES + SECRET_BYTES, -CHECKSUM_BYTES).some((byte) => byte < 0x20 || byte > 0xf4);
   }
 }
 
-/** Line breaks, spaces and a mail's quoting are ignored. @throws OperationalError, which never shows the text. */
+/** Line breaks, spaces, quotes and code fences are ignored. @throws OperationalError, which never shows the text. */
 export function parseInvitation(given: string): InvitationText {
-  const word = given.replaceAll(/[\s>]/g, "");
+  const { word } = unwrapped(given);
   const hasAuthority = word.startsWith(WITH_AUTHORITY);
   const isKnown = hasAuthority || word.startsWith(PREFIX);
   if (/^pci\d+_/.test(word) && !isKnown)

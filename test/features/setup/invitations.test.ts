@@ -1,7 +1,7 @@
 // The text of an invitation, and the rules by which the store spends one.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatInvitation, parseInvitation } from "../../../src/features/setup/invitation-text.ts";
+import { formatInvitation, isPasteOver, parseInvitation } from "../../../src/features/setup/invitation-text.ts";
 import { Log, random, register } from "../../state/fixtures.ts";
 import { INVITATION, tokenNumbered } from "../../state/invitation-fixtures.ts";
 
@@ -93,4 +93,30 @@ test("at most 256 invitations are stored, and expired invitations are evicted fi
   assert.match(log.refusal(create(256, 1000)), /256 valid invitations/);
   log.value(create(256, INVITATION.ExpirationTime));
   assert.equal(log.store.invitations().value.length, 256);
+});
+
+test("an invitation is taken with quotes or a code fence around it, however it is wrapped", () => {
+  const pairs = ['"|"', "'|'", "`|`.", "“|”", "‘|’", "„|“", "« | »", "<|>", "**|**", "\u200b|", "```|```"];
+  const fences = ["```\n|\n```", "```text\r\n|\r\n```", "~~~ sh\n|\n~~~", "> ```\n> |\n> ```"];
+  for (const form of [...pairs, ...fences])
+    for (const width of [3, 41, 1000]) {
+      const wrapped = formatInvitation(SAID)
+        .match(new RegExp(`.{1,${width}}`, "g"))!
+        .join("\n");
+      const pasted = `${form.replace("|", wrapped)}\n`;
+      assert.deepEqual(parseInvitation(pasted), SAID, form);
+      let read = "";
+      assert.ok(pasted.split(/(?<=\n)/).some((line) => isPasteOver((read += line))));
+      assert.deepEqual(parseInvitation(read), SAID, form);
+    }
+});
+
+test("the prompt waits only for text that can still become an invitation", () => {
+  const word = formatInvitation(SAID);
+  for (let length = 0; length < word.length; length++) assert.ok(!isPasteOver(`"${word.slice(0, length)}\n`));
+  const part = word.slice(0, 50);
+  for (const text of ["hello", "$INVITATION", "pci3_a", `${part}…`, `"${part}"`, `~~~\n${part}\n~~~`, word + word]) {
+    assert.ok(isPasteOver(`${text}\n`), text);
+    assert.throws(() => parseInvitation(text), /invitation/);
+  }
 });

@@ -10,7 +10,7 @@ import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
 import { checkRebuildFlags, rebuildFlags } from "../rebuild/flags.ts";
 import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
-import { isWholeInvitation, parseInvitation } from "../invitation-text.ts";
+import { isPasteOver, parseInvitation } from "../invitation-text.ts";
 
 const CONFIG_DIR = "/etc/proconsul.d";
 const DATA_DIR = "/var/lib/proconsul";
@@ -135,7 +135,7 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
 
 async function invitationText(call: Invocation): Promise<string> {
   const given = call.flags.string("join");
-  const pasted = given === "-" ? await call.io.prompt?.("Paste the invitation:", isWholeInvitation) : null;
+  const pasted = given === "-" ? await call.io.prompt?.("Paste the invitation:", isPasteOver) : null;
   return pasted ?? fileText(await call.readOperand(given));
 }
 
