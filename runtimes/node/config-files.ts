@@ -1,6 +1,6 @@
 // Reads the inputs to the configuration: the files and directories named by flags, the host name and the addresses.
 import { readdirSync, readFileSync, statSync } from "node:fs";
-import { hostname, networkInterfaces } from "node:os";
+import { hostname } from "node:os";
 import { buildConfig, type ConfigResult, type InterfaceAddress } from "../../src/config/agent-config.ts";
 import type { AgentFlags } from "../../src/config/agent-flags.ts";
 import {
@@ -13,6 +13,7 @@ import type { ConfigSource } from "../../src/config/merge.ts";
 import { defaultInterface, interfaceFlags } from "./default-route.ts";
 import { readableError } from "./file-error.ts";
 import { amongFiles } from "./image-variables.ts";
+import { networkInterfaces } from "./system-answers.ts";
 
 /** Builds the configuration from the flags and the files they name. File errors are returned in `errors`. */
 export function readConfig(flags: AgentFlags, fromServers: readonly ConfigSource[] = []): ConfigResult {

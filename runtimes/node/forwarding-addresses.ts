@@ -1,7 +1,8 @@
 // The addresses from which a container or a virtual machine sees connections to a port that its host publishes.
 import { existsSync } from "node:fs";
-import { endianness, networkInterfaces } from "node:os";
+import { endianness } from "node:os";
 import { readProcFile } from "./default-route.ts";
+import { ifAvailable, networkInterfaces } from "./system-answers.ts";
 
 /** Routes change seldom, and a page must not be able to make the agent read them for each request. */
 const KEPT_MS = 10_000;
@@ -13,7 +14,7 @@ export function forwardingAddresses(): readonly string[] {
   // In a pod, a node port gives that address to browsers on every machine. `kubectl port-forward` uses loopback.
   if (process.env["KUBERNETES_SERVICE_HOST"]) return [];
   if (kept !== null && performance.now() - kept.atMs < KEPT_MS) return kept.addresses;
-  const own = existsSync("/run/.containerenv") ? Object.values(networkInterfaces()).flat() : [];
+  const own = ifAvailable(() => existsSync("/run/.containerenv")) ? Object.values(networkInterfaces()).flat() : [];
   const addresses = [...gatewaysIn(readProcFile("/proc/net/route") ?? ""), ...own.map((each) => each?.address ?? "")];
   kept = { atMs: performance.now(), addresses };
   return addresses;

@@ -3,6 +3,7 @@ import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../src/platform.ts";
 import { cacheBytesFor } from "../../src/util/memory-budget.ts";
+import { ifAvailable } from "./system-answers.ts";
 
 /** The heap usage that triggers the warning, and the usage below which it is re-armed. From 80%, V8 may give up. */
 const FULL = 0.7;
@@ -25,7 +26,7 @@ const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFac
 /** Implements `HostFacts.heap`. Bun's heap has no limit, so there it compares the process with the machine. */
 export function heapUse(): HeapUse {
   if (!("Bun" in globalThis)) return oldGeneration(getHeapStatistics());
-  return { used: process.memoryUsage.rss(), limit: memoryLimit() };
+  return { used: ifAvailable(() => process.memoryUsage.rss()) ?? 0, limit: memoryLimit() };
 }
 
 /** The memory of the machine, or of the container. Infinity if Deno may not ask. */

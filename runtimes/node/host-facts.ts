@@ -1,18 +1,17 @@
 // Describes the machine for /v1/agent/host, and the runtime for `info`. The field names are Consul's.
 import { readdirSync, readFileSync, statfsSync } from "node:fs";
+import { arch, networkInterfaces, platform } from "node:os";
 import {
-  arch,
   availableParallelism,
   cpus,
   freemem,
   hostname,
+  ifAvailable,
   loadavg,
-  networkInterfaces,
-  platform,
   release,
   totalmem,
   uptime,
-} from "node:os";
+} from "./system-answers.ts";
 
 /** The line of /proc/meminfo for each field. */
 const MEMORY_LINES = {
@@ -133,12 +132,3 @@ function rootDisk(): Record<string, string | number> {
 const percent = (part: number, whole: number): number => (whole === 0 ? 0 : (part / whole) * 100);
 
 const textOf = (path: string): string => ifAvailable(() => readFileSync(path, "utf8")) ?? "";
-
-/** Null if it throws. Only Linux has /proc, and Deno may lack the permission to read it. */
-export function ifAvailable<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch {
-    return null;
-  }
-}

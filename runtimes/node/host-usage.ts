@@ -1,8 +1,8 @@
 // Measurements of the runtime and the machine, for metrics. On Linux, proc(5) has more detail than `node:os`.
 import { readFile, statfs } from "node:fs/promises";
-import { cpus, freemem, totalmem, uptime } from "node:os";
 import { performance, PerformanceObserver } from "node:perf_hooks";
 import type { HostUsage, EngineFacts } from "../../src/platform.ts";
+import { cpus, freemem, totalmem, uptime } from "./system-answers.ts";
 
 /** Bun and Deno have these functions too, but they report nothing. */
 export const engineFacts: EngineFacts | undefined =

@@ -6,6 +6,7 @@ import type { RotatedFile, RotatedFileOptions } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { withoutSecret } from "../../src/util/shown-path.ts";
 import { readableError } from "./file-error.ts";
+import { ifAvailable } from "./system-answers.ts";
 
 const DAY_MS = 24 * 3600_000;
 
@@ -26,9 +27,9 @@ export class LogFile implements RotatedFile {
     this.#options = options;
     this.#path = options.path;
     this.#descriptor = this.#open();
-    const stats = fstatSync(this.#descriptor);
-    this.#canRotate = stats.isFile() && !/^\/dev\/(std|fd\/)/.test(options.path);
-    this.#bytes = stats.size;
+    const stats = ifAvailable(() => fstatSync(this.#descriptor));
+    this.#canRotate = stats?.isFile() === true && !/^\/dev\/(std|fd\/)/.test(options.path);
+    this.#bytes = stats?.size ?? 0;
     if (this.#canRotate) this.#prune();
   }
 

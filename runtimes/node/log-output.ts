@@ -7,6 +7,7 @@ import type { LogEvent, LogLevel, ReportEvent } from "../../src/platform.ts";
 import { atLeast, formatJson, formatText } from "../../src/agent/telemetry/logger.ts";
 import { LogFile } from "./log-file.ts";
 import type { Syslog } from "./syslog.ts";
+import { ifAvailable } from "./system-answers.ts";
 
 /** Where the log goes, and in which form. */
 export interface LogSinkOptions {
@@ -23,16 +24,26 @@ export interface LogSinkOptions {
 }
 
 const STDOUT = 1;
-const stdoutStats = fstatSync(STDOUT);
-const isStdoutStream = stdoutStats.isFIFO() || stdoutStats.isSocket() || isatty(STDOUT);
+/** Deno for Windows cannot describe a console or a pipe. */
+const stdoutStats = ifAvailable(() => fstatSync(STDOUT));
+const isStdoutStream = stdoutStats === null || stdoutStats.isFIFO() || stdoutStats.isSocket() || isatty(STDOUT);
+let isReaderGone = false;
+
+/** An agent outlives the reader of its log. The stream's error follows, and would end a program that embeds one. */
+function afterWrite(error?: Error | null): void {
+  if (!error || isReaderGone) return;
+  isReaderGone = true;
+  process.stdout.on("error", () => {});
+}
 
 /**
  * Writes to standard output. If that is a file on a full disk, the text is simply dropped. `process.stdout` would crash
  * the agent, or on Deno buffer all later output in memory.
  */
 export function print(text: string): void {
+  if (isReaderGone) return;
   try {
-    if (isStdoutStream) process.stdout.write(text);
+    if (isStdoutStream) process.stdout.write(text, afterWrite);
     else writeSync(STDOUT, text);
   } catch {
     // There is nowhere to report the error.
