@@ -18,7 +18,7 @@ export class ConsulDataDir {
     this.#dir = dir;
     if (ownDir !== "" && join(realPath(ownDir), sep).startsWith(join(realPath(dir), sep)))
       throw this.#refused(
-        "data_dir must be outside it, so that Consul can be started again: add -data-dir=<a new directory>",
+        "data_dir must be outside it, so that Consul can be started again: add -data-dir <a new directory>",
       );
   }
 

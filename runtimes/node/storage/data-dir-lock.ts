@@ -1,38 +1,20 @@
 // Ensures that only one agent uses a data directory. Lock files are numbered (`agent.lock.1`, …), and the highest is
 // the lock. An agent takes it by creating the next number, which only one contender can do. The holder deletes the
 // lower files but never the highest, so a slow contender can always detect that it lost. The file identifies the
-// holder, which counts as dead if its process has exited or its PID has been reused (`/proc`). Where its process cannot
-// be seen, as in another container, the kernel's lock on the file tells, and without that the time of its last touch.
+// holder, and lock-holder.ts says whether that lives. If it is out of sight, the time of the file's last touch tells.
 import fs from "node:fs";
-import { hostname } from "node:os";
+import { dirname } from "node:path";
 import { OperationalError } from "../../../src/types/error.ts";
 import { errorCode, isDiskFull, nodeFileSystem, storageError } from "./file-system.ts";
 import { type KernelLock, lockInKernel } from "./kernel-lock.ts";
+import { describeSelf, type Holder, judgeHolder, parseHolder, type Verdict } from "./lock-holder.ts";
+import { ifAvailable } from "../system-answers.ts";
 
 /** A held lock on a data directory. */
 export interface DataDirLock {
   /** Releases the lock. Further calls do nothing. */
   release(): Promise<void>;
 }
-
-/** The contents of a lock file. */
-interface Holder {
-  pid: number;
-  /** Start of the process in ticks since boot; null where there is no `/proc`. */
-  start: string | null;
-  /** The boot ID and PID namespace (containers have their own). `pid` is meaningless outside them. */
-  boot: string | null;
-  namespace: string | null;
-  host: string;
-  /** Unique to this acquisition of the lock. */
-  token: string;
-  released: boolean;
-  /** The device and inode that it has locked in the kernel. Absent if it could not, or is an earlier version. */
-  locked?: string | undefined;
-}
-
-/** `unseen`: only touches show whether it is alive. `holding`: it cannot be seen either, but has the kernel's lock. */
-type Verdict = "dead" | "alive" | "unseen" | "holding";
 
 const PREFIX = "agent.lock.";
 const LOOK_AGAIN_MS = 250;
@@ -67,8 +49,12 @@ export async function acquireDataDir(dir: string, options: DataDirOptions = {}):
       if (found.holder === "alive" || (found.holder !== "dead" && isTouched) || isPaused) {
         throw new OperationalError("conflict", `The data directory ${dir} is in use by ${found.name}, as ${path} says`);
       }
+      if (found.holder === "doubtful" && hasWaited) {
+        const remedy = `If that is not an agent, or has ended, delete ${path} and start again`;
+        throw new OperationalError("conflict", `The data directory ${dir} may be in use by ${found.name}. ${remedy}`);
+      }
       const isSilent = Date.now() - found.touched >= silentMs || hasWaited;
-      if (found.holder === "holding" || (found.holder === "unseen" && !isSilent)) {
+      if (found.holder === "unseen" ? !isSilent : found.holder !== "dead") {
         lastTouch ??= found.touched;
         await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
         continue;
@@ -83,7 +69,7 @@ export async function acquireDataDir(dir: string, options: DataDirOptions = {}):
       made.inKernel?.release();
       continue;
     }
-    await removeOld(dir, highest + 1, silentMs);
+    await removeOld(dir, highest + 1, me, silentMs);
     return hold(dir, mine, me, touchMs, made.inKernel);
   }
 }
@@ -121,9 +107,9 @@ async function highestLock(dir: string): Promise<number> {
 }
 
 /** Removes the lock files before ours, and drafts that a crash left. */
-async function removeOld(dir: string, mine: number, draftMs: number): Promise<void> {
+async function removeOld(dir: string, mine: number, me: Holder, draftMs: number): Promise<void> {
   for (const name of await fs.promises.readdir(dir)) {
-    if (!name.startsWith(PREFIX)) continue;
+    if (!name.startsWith(PREFIX) || name.includes(me.token)) continue;
     const path = `${dir}/${name}`;
     const number = lockNumber(name);
     const isOld = number === null ? await isOlderThan(path, draftMs) : number < mine;
@@ -142,16 +128,16 @@ async function create(dir: string, path: string, me: Holder): Promise<{ inKernel
   let inKernel: KernelLock | null = null;
   try {
     // The draft is locked first, so that no contender finds the lock file free while its holder lives.
-    await fs.promises.writeFile(draft, "");
-    const taken = lockInKernel(draft, "exclusive");
-    if (taken !== "busy") inKernel = taken;
-    await writeHolder(draft, { ...me, locked: inKernel?.file });
+    const companion = companionOf(dir, me);
+    inKernel = await lockNewFile(draft, companion);
+    const holder = { ...me, locked: inKernel?.file };
+    await writeHolder(draft, holder);
     try {
       await fs.promises.link(draft, path);
     } catch (error) {
       if (errorCode(error) === "EEXIST") throw error;
       // Without hard links, the file is briefly empty. Other contenders wait while it is.
-      await writeHolder(path, me, "wx");
+      await writeHolder(path, companion === null ? me : holder, "wx");
     }
     return { inKernel };
   } catch (error) {
@@ -189,80 +175,26 @@ async function look(path: string, me: Holder): Promise<{ holder: Verdict; name: 
   }
   if (holder === null) return { holder: "unseen", name: "an agent that is starting", touched };
   const name = `process ${holder.pid} on ${holder.host}`;
-  if (holder.released || (holder.boot !== me.boot && holder.host === me.host)) return { holder: "dead", name, touched };
-  if (holder.boot !== me.boot || holder.namespace !== me.namespace)
-    return { holder: askKernel(path, holder, me), name, touched };
-  return { holder: isRunning(holder) ? "alive" : "dead", name, touched };
+  return { holder: judgeHolder(holder, me, companionOf(dirname(path), holder) ?? path), name, touched };
 }
 
-/** A free lock proves death only on the same kernel and inode: another mount of a shared folder may not show it. */
-function askKernel(path: string, holder: Holder, me: Holder): Verdict {
-  if (holder.locked === undefined) return "unseen";
-  // Shared, so that contenders do not take each other for the holder.
-  const lock = lockInKernel(path, "shared");
-  if (lock === "busy") return "holding";
-  lock?.release();
-  return me.boot !== null && holder.boot === me.boot && lock?.file === holder.locked ? "dead" : "unseen";
+/** On Windows nobody can read a locked file, so the kernel's lock is on an empty one beside it. */
+function companionOf(dir: string, { token }: Holder): string | null {
+  return process.platform === "win32" ? `${dir}/${PREFIX}${token}.held` : null;
 }
 
-function parseHolder(text: string): Holder | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    const isHolder = typeof value === "object" && value !== null && "pid" in value && typeof value.pid === "number";
-    return isHolder ? (value as Holder) : null;
-  } catch {
-    return null;
-  }
-}
-
-function isRunning(holder: Holder): boolean {
-  try {
-    process.kill(holder.pid, 0);
-  } catch (error) {
-    // EPERM means that the process exists but belongs to another user.
-    if (errorCode(error) === "ESRCH") return false;
-  }
-  // PIDs are reused, so compare start times too.
-  const stat = processStat(holder.pid);
-  if (holder.start === null || stat === null) return true;
-  return stat.start === holder.start && stat.state !== "Z" && stat.state !== "X";
-}
-
-function describeSelf(): Holder {
-  return {
-    pid: process.pid,
-    start: processStat(process.pid)?.start ?? null,
-    boot: readText("/proc/sys/kernel/random/boot_id"),
-    namespace: readLink("/proc/self/ns/pid"),
-    host: hostname(),
-    token: crypto.randomUUID(),
-    released: false,
+/** Creates the draft or its companion, and locks it if the system can. */
+async function lockNewFile(draft: string, companion: string | null): Promise<KernelLock | null> {
+  await fs.promises.writeFile(companion ?? draft, "");
+  const taken = lockInKernel(companion ?? draft, "exclusive");
+  const lock = taken === "busy" ? null : taken;
+  if (companion === null) return lock;
+  const release = (): void => {
+    lock?.release();
+    ifAvailable(() => fs.unlinkSync(companion));
   };
-}
-
-/** Fields 3 and 22 of `/proc/<pid>/stat` (proc(5)). Parsed from the last ")", since the name can contain anything. */
-function processStat(pid: number): { state: string; start: string } | null {
-  const stat = readText(`/proc/${pid}/stat`);
-  const fields = stat?.slice(stat.lastIndexOf(")") + 2).split(" ");
-  const state = fields?.[0];
-  const start = fields?.[19];
-  return state === undefined || start === undefined ? null : { state, start };
-}
-
-function readText(path: string): string | null {
-  try {
-    return fs.readFileSync(path, "utf8").trim();
-  } catch {
-    return null;
-  }
-}
-
-function readLink(path: string): string | null {
-  try {
-    return fs.readlinkSync(path);
-  } catch {
-    return null;
-  }
+  if (lock === null) release();
+  return lock && { file: lock.file, release };
 }
 
 function hold(dir: string, path: string, me: Holder, touchMs: number, inKernel: KernelLock | null): DataDirLock {

@@ -55,6 +55,8 @@ export const nodeFileSystem: FileSystem = {
     // Sync the parent even if the directory existed, since its creator may have been killed before syncing. If the
     // parent is unreadable, the parent's owner created the directory, and the sync is skipped.
     await this.syncDirectory(dirname(path)).catch((error: unknown) => {
+      // Deno may have the permission for the data directory alone.
+      if ((error as Error).name === "NotCapable") return;
       if (errorCode(error) !== "EACCES" && errorCode(error) !== "EPERM") throw error;
     });
   },

@@ -1,7 +1,10 @@
-// flock(2) on Linux, without native code. Such a lock belongs to the open file, so the program flock(1) can take it on
-// a descriptor that it inherits, and exit. The kernel frees the lock when this process ends, however that happens.
+// A lock on a file that the kernel frees when this process ends, however that happens. On Linux it is flock(2), which
+// belongs to the open file, so the program flock(1) can take it on a descriptor that it inherits, and exit. On macOS
+// open(2) takes the same lock. On Windows the file is opened without sharing.
 import { spawnSync } from "node:child_process";
 import fs from "node:fs";
+import { toNamespacedPath } from "node:path";
+import { errorCode } from "./file-system.ts";
 
 /** A held lock. */
 export interface KernelLock {
@@ -18,11 +21,29 @@ interface DenoFiles {
   openSync(path: string): { tryLockSync(isExclusive: boolean): boolean; close(): void };
 }
 
+interface OpenFile {
+  tryLock(): boolean;
+  close: () => void;
+}
+
+interface BunFfi {
+  dlopen(
+    name: string,
+    symbols: object,
+  ): { symbols: Record<"CreateFileW" | "CloseHandle", (...args: unknown[]) => bigint> };
+}
+
 const PROGRAM_LIMIT_MS = 5_000;
+/** The flags with which opening locks: O_SHLOCK or O_EXLOCK with O_NONBLOCK, and libuv's UV_FS_O_EXLOCK. */
+const LOCKING_FLAGS: Partial<Record<string, Record<Mode, number>>> = {
+  darwin: { shared: 0x14, exclusive: 0x24 },
+  win32: { shared: 0x1000_0000, exclusive: 0x1000_0000 },
+};
+const GENERIC_READ = 0x8000_0000;
+const OPEN_EXISTING = 3;
 
 /** Locks an existing file without waiting. Returns null where that is not possible. */
 export function lockInKernel(path: string, mode: Mode): Attempt {
-  if (process.platform !== "linux") return null;
   const lock = attempt(path, mode);
   if (lock === null || lock === "busy") return lock;
   // Some file systems grant every lock, so it counts only if it keeps a second one out.
@@ -37,28 +58,42 @@ function attempt(path: string, mode: Mode): Attempt {
   let release: (() => void) | undefined;
   let verdict: "busy" | null = null;
   try {
-    const opened = open(path);
-    release = opened.close;
-    const isTaken = opened.tryLock(mode);
     const { dev, ino } = fs.statSync(path, { bigint: true });
+    const opened = open(path, mode);
+    release = opened.close;
+    const isTaken = opened.tryLock();
     if (isTaken) return { file: `${dev}:${ino}`, release };
     verdict = "busy";
-  } catch {
-    // The program is missing, the file is gone, or its file system has no locks.
+  } catch (error) {
+    // Otherwise the program is missing, the file is gone, or its file system has no locks.
+    if (process.platform in LOCKING_FLAGS && ["EBUSY", "EAGAIN"].includes(errorCode(error) ?? "")) verdict = "busy";
   }
   release?.();
   return verdict;
 }
 
-function open(path: string): { tryLock(mode: Mode): boolean; close: () => void } {
+function open(path: string, mode: Mode): OpenFile {
   // Deno has the call itself, and may lack the permission to run programs.
   const { Deno } = globalThis as { Deno?: DenoFiles };
   if (Deno !== undefined) {
     const file = Deno.openSync(path);
-    return { tryLock: (mode) => file.tryLockSync(mode === "exclusive"), close: () => file.close() };
+    return { tryLock: () => file.tryLockSync(mode === "exclusive"), close: () => file.close() };
   }
-  const descriptor = fs.openSync(path, "r");
-  return { tryLock: (mode) => runFlock(descriptor, mode), close: () => fs.closeSync(descriptor) };
+  if (process.platform === "win32" && "Bun" in globalThis) return openUnshared(path);
+  const flags = LOCKING_FLAGS[process.platform]?.[mode];
+  const descriptor = fs.openSync(path, flags ?? "r");
+  return { tryLock: () => flags !== undefined || runFlock(descriptor, mode), close: () => fs.closeSync(descriptor) };
+}
+
+/** Bun ignores libuv's flag. It may also overwrite the last error, so any failure counts as a lock that is held. */
+function openUnshared(path: string): OpenFile {
+  const { symbols } = (process.getBuiltinModule("bun:ffi") as unknown as BunFfi).dlopen("kernel32.dll", {
+    CreateFileW: { args: ["ptr", "u32", "u32", "ptr", "u32", "u32", "ptr"], returns: "i64" },
+    CloseHandle: { args: ["i64"], returns: "i32" },
+  });
+  const name = Buffer.from(`${toNamespacedPath(path)}\0`, "utf16le");
+  const handle = symbols.CreateFileW(name, GENERIC_READ, 0, null, OPEN_EXISTING, 0, null);
+  return { tryLock: () => handle !== -1n, close: () => void (handle !== -1n && symbols.CloseHandle(handle)) };
 }
 
 function runFlock(descriptor: number, mode: Mode): boolean {

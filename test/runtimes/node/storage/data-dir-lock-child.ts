@@ -4,7 +4,7 @@ import { acquireDataDir } from "../../../../runtimes/node/storage/data-dir-lock.
 import { OperationalError } from "../../../../src/types/error.ts";
 
 try {
-  await acquireDataDir(process.argv[2] as string);
+  await acquireDataDir(process.argv[2] as string, JSON.parse(process.argv[3] ?? "{}"));
   fs.writeSync(1, "taken\n");
   // Stay alive until killed, or until the parent exits.
   process.stdin.resume();

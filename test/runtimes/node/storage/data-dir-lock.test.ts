@@ -7,8 +7,13 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { acquireDataDir, type DataDirLock } from "../../../../runtimes/node/storage/data-dir-lock.ts";
+import {
+  acquireDataDir,
+  type DataDirLock,
+  type DataDirOptions,
+} from "../../../../runtimes/node/storage/data-dir-lock.ts";
 import { type ErrorCode, OperationalError } from "../../../../src/types/error.ts";
+import { runtimeCommand } from "../../../system/conformance/agent-process.ts";
 
 /** Some runtimes' default timeouts are too short for a busy machine. */
 const SLOW = { timeout: 60_000 };
@@ -33,11 +38,20 @@ async function assertRefused(code: ErrorCode, message: RegExp, attempt: Promise<
   });
 }
 
-/** Another process that tries to lock the directory. `answer` is its result. */
-function contender(dir: string): { kill: () => Promise<void>; answer: Promise<string>; pause: () => void } {
+/** Another process that tries to lock the directory. `answer` is its result. A confined one is Deno with the manual's permissions. */
+function contender(
+  dir: string,
+  confined?: DataDirOptions,
+): { kill: () => Promise<void>; answer: Promise<string>; pause: () => void } {
   const runtime = "Deno" in globalThis ? ["run", "-A", "--no-check"] : [];
   const file = fileURLToPath(new URL("data-dir-lock-child.ts", import.meta.url));
-  const child = spawn(process.execPath, [...runtime, file, dir], { stdio: ["pipe", "pipe", "inherit"] });
+  const permissions = ["--no-prompt", "--allow-env", "--allow-sys", `--allow-read=${dir}`, `--allow-write=${dir}`];
+  const [program, ...words] = confined
+    ? [runtimeCommand("deno")[0], "run", ...permissions]
+    : [process.execPath, ...runtime];
+  const child = spawn(program!, [...words, file, dir, JSON.stringify(confined ?? {})], {
+    stdio: ["pipe", "pipe", "inherit"],
+  });
   const closed = new Promise<void>((resolve) => child.on("close", () => resolve()));
   const answer = new Promise<string>((resolve, reject) => {
     let output = "";
@@ -270,6 +284,55 @@ test(
         await assertRefused("conflict", /in use by process 1/, attempt);
       });
   },
+);
+
+const BRIEF = { silentMs: 300 };
+/** Waiting for silence would outlast the test. */
+const ENDLESS = { silentMs: 3_600_000 };
+
+async function confinedAnswer(dir: string, options: DataDirOptions): Promise<string> {
+  const { answer, kill } = contender(dir, options);
+  return answer.finally(kill);
+}
+
+for (const [who, confined] of [
+  ["a confined", BRIEF],
+  ["an ordinary", undefined],
+] as const)
+  test(`data directory lock: ${who} holder keeps a confined Deno out while paused, but not once killed`, ON_LINUX, () =>
+    inDir(async (dir) => {
+      const other = contender(dir, confined);
+      try {
+        assert.equal(await other.answer, "taken");
+        other.pause();
+        fs.utimesSync(plant(dir, {}), 0, 0);
+        assert.match(await confinedAnswer(dir, BRIEF), /^conflict .* is in use by/);
+        await assertRefused("conflict", /is in use by/, acquireDataDir(dir, BRIEF));
+      } finally {
+        await other.kill();
+      }
+      assert.equal(await confinedAnswer(dir, ENDLESS), "taken");
+    }),
+  );
+
+test("data directory lock: without a start time, a reused process ID does not keep it", ON_LINUX, () =>
+  inDir(async (dir) => {
+    assert.equal(await confinedAnswer(dir, BRIEF), "taken");
+    plant(dir, { pid: process.pid, start: null });
+    await (await acquireDataDir(dir, ENDLESS)).release();
+  }),
+);
+
+test("data directory lock: an earlier version that may be paused keeps it, and the error's remedy works", SLOW, () =>
+  inDir(async (dir) => {
+    await (await acquireDataDir(dir)).release();
+    const path = plant(dir, { released: false, start: null, boot: null, namespace: null });
+    fs.utimesSync(path, 0, 0);
+    await assertRefused("conflict", /may be in use by .* delete .*agent.lock.1 /, acquireDataDir(dir, BRIEF));
+    assert.match(await confinedAnswer(dir, BRIEF), /^conflict .* may be in use by/);
+    fs.rmSync(path);
+    await (await acquireDataDir(dir, ENDLESS)).release();
+  }),
 );
 
 test("data directory lock: an empty lock file is taken over after a wait", SLOW, async () => {
