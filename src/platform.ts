@@ -421,6 +421,8 @@ export interface DnsClient {
 }
 
 export interface Exec {
+  /** Whether the shell is cmd instead of sh. */
+  readonly isWindows?: boolean;
   /** Runs `args` without a shell. The output is the last `outputBytes` bytes of stdout and stderr combined. */
   run(args: readonly string[], options: ExecOptions): Promise<ExecResult>;
 }

@@ -6,6 +6,7 @@ import { type CloudHost, fail, parseJson, readRequired } from "./cloud-host.ts";
 import { encodeFields, fetchText, FORM } from "./requests.ts";
 import type { SigningKeys } from "./signature-v4.ts";
 import { parseXml, textAt } from "./xml.ts";
+import { isOnWindows, systemShell } from "../../src/util/system-shell.ts";
 
 interface Credentials extends SigningKeys {
   readonly expiresAtMs?: number;
@@ -123,9 +124,8 @@ async function fromSource(host: CloudHost, source: string | undefined): Promise<
 
 async function fromProcess(host: CloudHost, command: string | undefined): Promise<Credentials | null> {
   if (!command) return null;
-  const output = await host
-    .run("/bin/sh", ["-c", command])
-    .catch(({ message }: Error) => fail(`credential_process: ${message}`));
+  const [shell = "", ...args] = systemShell(command, isOnWindows(host.env));
+  const output = await host.run(shell, args).catch(({ message }: Error) => fail(`credential_process: ${message}`));
   return fromJson(output, "the output of credential_process");
 }
 

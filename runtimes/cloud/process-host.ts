@@ -9,6 +9,7 @@ import { checkTlsOptions } from "../node/checks/check-tls.ts";
 import { proxyFor } from "../node/checks/proxy-environment.ts";
 import { type HttpCall, httpCall, readReply } from "../node/http-client.ts";
 import { type CloudHost, type CloudRequest, fail } from "./cloud-host.ts";
+import { launchOf } from "../node/launch.ts";
 
 const TIMEOUT_MS = 30_000;
 const METADATA_TIMEOUT_MS = 5000;
@@ -40,7 +41,8 @@ function homeFolder(): string {
 
 function run(program: string, args: readonly string[], env: CloudHost["env"]): Promise<string> {
   return new Promise<string>((resolve, reject) => {
-    const child = execFile(program, args, { env, timeout: TIMEOUT_MS, killSignal: "SIGKILL" }, (error, output) =>
+    const [file, words, options] = launchOf([program, ...args], { env });
+    const child = execFile(file, words, { ...options, timeout: TIMEOUT_MS, killSignal: "SIGKILL" }, (error, output) =>
       error === null ? resolve(output) : reject(error),
     );
     child.stdin?.on("error", () => {}).end();

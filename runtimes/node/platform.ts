@@ -4,7 +4,6 @@ import { lookup } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import type { ConnectionOptions } from "node:tls";
-import { hostname } from "node:os";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type {
   AgentTls,
@@ -52,6 +51,7 @@ import type { NodeTls } from "./tls/agent-tls.ts";
 import { verifiedFetch } from "./tls/outside-fetch.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { hostname } from "./system-answers.ts";
 
 /** Options for `NodePlatform`. */
 export interface NodePlatformOptions {
@@ -87,7 +87,7 @@ export class NodePlatform implements Platform {
   readonly grpcAddresses: Platform["grpcAddresses"];
   readonly cacheBytes: number = cacheBytes();
   readonly dns: DnsClient = { recurse };
-  readonly exec: Exec = { run: runProgram };
+  readonly exec: Exec = { run: runProgram, isWindows: process.platform === "win32" };
   readonly host: HostFacts = {
     hostname: hostname(),
     facts: hostFacts,

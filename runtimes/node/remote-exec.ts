@@ -14,6 +14,7 @@ import { bytes, decode, type Decoded, int, list, object, string } from "../../sr
 import { nsPerMs, TIMER_MS_MAX } from "../../src/util/duration.ts";
 import { parseJsonBody } from "../../src/util/json.ts";
 import { runProgram } from "./checks/run-program.ts";
+import { shellWords } from "./launch.ts";
 
 const EVENT = "_rexec";
 const FLUSH_MS = 250;
@@ -137,7 +138,8 @@ async function execute(
   const run = async (args: readonly string[]): Promise<number> =>
     (await runProgram(args, { ...options, timeoutMs: TIMER_MS_MAX, outputBytes: 0 })).exitCode ?? FAILED;
   try {
-    if (Script.length === 0) return await run(Args.length > 0 ? Args : ["/bin/sh", "-c", Command]);
+    if (Script.length === 0) return await run(Args.length > 0 ? Args : shellWords(Command));
+    if (process.platform === "win32") throw new Error("Windows cannot run a script for sh: give exec a command");
     const folder = await mkdtemp(join(tmpdir(), "proconsul-exec-"));
     try {
       await writeFile(join(folder, "script"), Script, { mode: 0o700 });

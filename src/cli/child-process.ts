@@ -1,11 +1,12 @@
 // Builds the command line and environment of a child process.
 import type { CliIo } from "./io.ts";
+import { isOnWindows, systemShell } from "../util/system-shell.ts";
 
 /** Returns the arguments that run `words`, either through the user's shell or directly. */
 export function commandLine(io: CliIo, words: readonly string[], shell: boolean): string[] {
   if (!shell) return [...words];
   const script = words.join(" ");
-  if (io.env.OS === "Windows_NT") return [io.env.ComSpec ?? "cmd", "/C", script];
+  if (isOnWindows(io.env)) return systemShell(script, true);
   return [io.env.SHELL || "/bin/sh", "-c", script];
 }
 

@@ -4,6 +4,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { ExecOptions, ExecResult } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { killChild, launchOf } from "../launch.ts";
 
 /** How long to wait for output after the program exits. One of its children may hold the pipe open forever. */
 const OUTPUT_GRACE_MS = 200;
@@ -28,13 +29,15 @@ export function runProgram(args: readonly string[], options: ExecOptions): Promi
 
 const WHY: Record<string, string> = { ENOENT: "executable file not found in $PATH", EACCES: "permission denied" };
 
-function start([command = "", ...rest]: readonly string[], { env }: ExecOptions): ChildProcess {
-  return spawn(command, rest, {
-    // A separate process group lets us kill the program's children too.
-    detached: true,
-    env: env === undefined ? process.env : { ...process.env, ...env },
-    stdio: ["pipe", "pipe", "pipe"],
-  });
+function start(args: readonly string[], { env }: ExecOptions): ChildProcess {
+  return spawn(
+    ...launchOf(args, {
+      // A separate process group lets us kill the program's children too.
+      detached: true,
+      env: env === undefined ? process.env : { ...process.env, ...env },
+      stdio: ["pipe", "pipe", "pipe"],
+    }),
+  );
 }
 
 /** One run, from the start of the program to its result. */
@@ -47,6 +50,7 @@ class Run {
   #timeout: NodeJS.Timeout | undefined;
   #grace: NodeJS.Timeout | undefined;
   #timedOut = false;
+  #isKilled = false;
   #exitCode: number | null = null;
 
   constructor(child: ChildProcess, options: ExecOptions, resolve: (result: ExecResult) => void) {
@@ -76,7 +80,8 @@ class Run {
       this.#end();
     });
     child.once("exit", (code) => {
-      this.#exitCode = code;
+      // On Windows a killed program exits with 1, which would pass for its own answer.
+      this.#exitCode = this.#isKilled && process.platform === "win32" ? null : code;
       this.#grace = setTimeout(() => this.#tell(), OUTPUT_GRACE_MS);
     });
     child.once("close", () => this.#end());
@@ -89,9 +94,11 @@ class Run {
 
   #killGroup(): void {
     const { pid } = this.#child;
+    this.#isKilled = true;
     clearTimeout(this.#timeout);
     this.#timeout = setTimeout(() => this.#end(), KILL_GRACE_MS);
     if (pid === undefined) return;
+    if (process.platform === "win32") return killChild(this.#child, "SIGKILL");
     try {
       process.kill(-pid, "SIGKILL");
     } catch {

@@ -9,6 +9,7 @@ import { text, utf8 } from "../../util/bytes.ts";
 import { TIMER_MS_MAX } from "../../util/duration.ts";
 import { statusWithCause } from "../../util/unsent-status.ts";
 import { exchange } from "../http-exchange.ts";
+import { systemShell } from "../../util/system-shell.ts";
 
 /** Limit on captured output: the last bytes of a program's output, or the first bytes of an HTTP reply. */
 const OUTPUT_BYTES = 4096;
@@ -35,7 +36,7 @@ export function callHandler(
     case "script":
       return runProgram(handler.args, body, index, means);
     case "shell":
-      return runProgram(["/bin/sh", "-c", handler.command], body, index, means);
+      return runProgram(systemShell(handler.command, means.platform.exec?.isWindows === true), body, index, means);
     case "http":
       return sendTo(handler, body, index, means, signal);
   }
