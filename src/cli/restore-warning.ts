@@ -6,6 +6,7 @@ import type { ReplicationLinkStatus } from "../client/types.ts";
 import type { Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { printableLine } from "./escape-control-characters.ts";
+import { hint } from "./shell-hints.ts";
 
 /** The prefixes under two-way rules. */
 export type SharedPrefixes = readonly string[];
@@ -23,7 +24,7 @@ export async function warnOfReplication(call: Invocation, { operator }: Client):
     return [];
   }
   const shared = [...new Set(links.flatMap(({ Mode, Prefix = "" }) => (Mode === "two-way" ? [Prefix] : [])))];
-  const lines = [...links.flatMap(copiedLine), ...shared.flatMap((prefix) => sharedLines(prefix, links))];
+  const lines = [...links.flatMap(copiedLine), ...shared.flatMap((prefix) => sharedLines(call, prefix, links))];
   if (lines.length > 0)
     call.warn(["Part of this restore will not hold, because of replication:", ...lines].join("\n  "));
   return shared;
@@ -45,7 +46,7 @@ export async function adviseAfterRestore(call: Invocation, { history }: Client, 
         ]
       : [
           'To keep the restored keys in all datacenters, wait until "operator replication" shows "following", and run:',
-          ...shared.map((prefix) => `  ${undoCommand(prefix, String(index))}`),
+          ...shared.map((prefix) => hint(call.io.env, undoCommand(prefix, String(index)))),
         ];
   call.warn(["Replication now brings back the newer versions of two-way keys.", ...lines].join("\n"));
 }
@@ -59,11 +60,11 @@ function copiedLine({ ReplicationType, SourceDatacenter, Mode, ToPrefix = "" }: 
   return Mode === "one-way" ? line(`The keys under ${word(ToPrefix)}`) : [];
 }
 
-function sharedLines(prefix: string, links: readonly ReplicationLinkStatus[]): string[] {
+function sharedLines({ io }: Invocation, prefix: string, links: readonly ReplicationLinkStatus[]): string[] {
   const from = links.filter(({ Mode, Prefix }) => Mode === "two-way" && Prefix === prefix);
   return [
     `The keys under ${word(prefix)} get their newer versions back from ${from.map((link) => link.SourceDatacenter).join(" and ")}.`,
-    `  To restore them in all datacenters, run this afterwards: ${undoCommand(prefix, "<index of the restore>")}`,
+    `  To restore them in all datacenters, run this afterwards: ${hint(io.env, undoCommand(prefix, "<index of the restore>")).trimStart()}`,
   ];
 }
 

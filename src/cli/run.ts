@@ -11,6 +11,7 @@ import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
 import { flagsFirst, ignoredOperands, operandsFault } from "./operand-count.ts";
 import { printable } from "./escape-control-characters.ts";
+import { helpFor } from "./shell-hints.ts";
 
 const NO_SUCH_COMMAND = 127;
 
@@ -44,7 +45,7 @@ async function explain(io: CliIo, table: readonly Command[], args: readonly stri
   const group = findCommand(table, args);
   const words = group === null ? args : wordsAfter(group, args);
   const [word] = words;
-  const help = group === null ? programHelp(table) : commandHelp(table, group);
+  const help = group === null ? programHelp(table) : helpFor(io.env, commandHelp(table, group));
   if ((group === null ? words.slice(0, 1) : words).some(isHelpFlag)) {
     io.stdout(`${help}\n`);
     return 0;
@@ -81,7 +82,7 @@ async function runCommand(
 ): Promise<number> {
   const parsed = parseWords(command, words);
   if ("help" in parsed) {
-    io.stdout(`${commandHelp([], command)}\n`);
+    io.stdout(`${helpFor(io.env, commandHelp([], command))}\n`);
     return 0;
   }
   if ("fault" in parsed) {

@@ -22,11 +22,11 @@ export function refusalAdvice(
     reasons.push(`${flag} (${why})`);
   };
   if (codes.has("bootstrap-without-server")) add("-server", "only servers can bootstrap a datacenter");
-  if (codes.has("no-data-dir")) add("-data-dir=./data", "where the agent keeps its state");
+  if (codes.has("no-data-dir")) add("-data-dir ./data", "where the agent keeps its state");
   if (codes.has("several-private-ipv4")) {
     const routed = interfaces.filter((each) => each.defaultRoute === true);
     const [address] = [...privateIpv4(routed), ...privateIpv4(interfaces)];
-    add(`-bind=${address}`, "the address at which other agents reach this one");
+    add(`-bind ${address}`, "the address at which other agents reach this one");
   }
   if (missing.length === 0) return [];
   // The advice below would start a new datacenter.
@@ -40,7 +40,7 @@ export function refusalAdvice(
     ];
   const isUntold = flags.configPaths.length === 0 && !has("bootstrap", "bootstrap_expect", "retry_join");
   if (has("server") && isUntold)
-    add(first, "the number of servers to begin with; -retry-join=<address> to join others");
+    add(first, "the number of servers to begin with; -retry-join <address> to join others");
   return [`Add ${reasons.join(" and ")}`];
 }
 
@@ -48,7 +48,7 @@ export function refusalAdvice(
 export function lonelyAdvice(config: AgentConfig): string | null {
   const { server, dev, bootstrap, bootstrapExpect, retryJoin } = config;
   if (dev || retryJoin.addresses.length > 0 || config.tls.isManaged) return null;
-  const join = "-retry-join=<address of a server>";
+  const join = "-retry-join <address of a server>";
   if (!server)
     return `This client knows no server, so it cannot answer requests. Start it with ${join}, or as a first server: -server -bootstrap-expect=1`;
   if (config.readReplica)

@@ -15,15 +15,15 @@ const advice = (...words: string[]): string[] => {
   return refusalAdvice("errors" in result ? result : { errors: [] }, flags, interfaces);
 };
 
-const dataDir = "-data-dir=./data (where the agent keeps its state)";
-const bind = "-bind=10.0.0.5 (the address at which other agents reach this one)";
-const first = "-bootstrap-expect=1 (the number of servers to begin with; -retry-join=<address> to join others)";
+const dataDir = "-data-dir ./data (where the agent keeps its state)";
+const bind = "-bind 10.0.0.5 (the address at which other agents reach this one)";
+const first = "-bootstrap-expect=1 (the number of servers to begin with; -retry-join <address> to join others)";
 const refused: readonly [string, string[]][] = [
   [
     "",
     [
       "To try it out, type: proconsul agent -dev (which keeps nothing)",
-      "For a first server that keeps its state: proconsul agent -server -bootstrap-expect=1 -data-dir=./data -bind=10.0.0.5",
+      "For a first server that keeps its state: proconsul agent -server -bootstrap-expect=1 -data-dir ./data -bind 10.0.0.5",
     ],
   ],
   ["-server -data-dir=./d", [`Add ${bind} and ${first}`]],
@@ -45,8 +45,8 @@ test("the command suggested after a failed start is itself valid", () => {
 test("an agent with no join address and no bootstrap setting gets a startup hint", () => {
   const told = (line: string): string | null =>
     lonelyAdvice(built({ flags: `-data-dir=./d -bind=127.0.0.1 ${line}`.trim().split(" ") }));
-  assert.match(told("") ?? "", /^This client knows no server.+-retry-join=.+-server -bootstrap-expect=1$/);
-  assert.match(told("-server") ?? "", /^This server waits for others.+-bootstrap-expect=1.+-retry-join=/);
+  assert.match(told("") ?? "", /^This client knows no server.+-retry-join <.+-server -bootstrap-expect=1$/);
+  assert.match(told("-server") ?? "", /^This server waits for others.+-bootstrap-expect=1.+-retry-join </);
   for (const line of ["-server -bootstrap-expect=1", "-server -bootstrap", "-server -bootstrap-expect=3", "-dev"])
     assert.equal(told(line), null, line);
   for (const line of ["-retry-join=10.0.0.9", "-server -retry-join=10.0.0.9"]) assert.equal(told(line), null, line);

@@ -109,7 +109,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
       [s2, ["lock-out", "theif"], /No member or node of dc1 has the name "theif"/],
       [s2, ["lock-out", ID.slice(0, 8)], /its name is "thief"/],
       [c1, ["lock-out", "thief"], /c1 is a client agent/],
-      [s2, ["lock-out", "s1"], /s1 is a server.*authority replace -stolen=s1/],
+      [s2, ["lock-out", "s1"], /s1 is a server.*authority replace -stolen s1/],
       [s2, ["authority", "replace", "-stolen=s2", "-new-token-file=unused"], /This is s2 itself/],
       [s2, ["authority", "replace", "-stolen=s1", `-new-token-file=${s1.dataDir}/management.token`], /exists already/],
     ] as const) {

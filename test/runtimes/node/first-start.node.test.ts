@@ -14,7 +14,7 @@ test("an agent started without arguments prints two lines that suggest the next 
   assert.equal(status, 1);
   assert.match(stderr, /data_dir cannot be empty/);
   assert.match(stderr, /proconsul agent -dev/);
-  assert.match(stderr, /proconsul agent -server -bootstrap-expect=1 -data-dir=/);
+  assert.match(stderr, /proconsul agent -server -bootstrap-expect=1 -data-dir \./);
 });
 
 test("a server that was not bootstrapped says why it has no leader", { timeout: HUNG_MS }, async () => {

@@ -2,6 +2,7 @@
 import { utf8 } from "../../../util/bytes.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../../command.ts";
 import type { PackageSource } from "../../io.ts";
+import { hint } from "../../shell-hints.ts";
 
 /** The names that Cloudflare allows for a Worker with a workers.dev address. */
 const WORKER_NAME = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/;
@@ -52,7 +53,9 @@ In a clone, that is built first, which may download the build's tools.
       await call.writeFile(`${dir}/${path}`, typeof content === "string" ? utf8(content) : content, 0o644);
     }
     const place = /^[\w./][\w./-]*$/.test(dir) ? dir : `-- '${dir.replaceAll("'", "'\\''")}'`;
-    call.print(`Wrote the Worker "${name}". Next:\n\n  cd ${place}\n  npm install\n  npx wrangler dev`);
+    call.print(
+      `Wrote the Worker "${name}". Next:\n\n${hint(io.env, `cd ${place}`)}\n  npm install\n  npx wrangler dev`,
+    );
     return 0;
   },
 };

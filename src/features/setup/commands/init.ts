@@ -11,6 +11,7 @@ import { fileText } from "../../../config/file-text.ts";
 import { checkRebuildFlags, rebuildFlags } from "../rebuild/flags.ts";
 import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
 import { isPasteOver, parseInvitation } from "../invitation-text.ts";
+import { hasWindowsShell, hint } from "../../../cli/shell-hints.ts";
 
 const CONFIG_DIR = "/etc/proconsul.d";
 const DATA_DIR = "/var/lib/proconsul";
@@ -79,7 +80,10 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     if (!flags.has("join") && io.env[INVITATION_VARIABLE] !== undefined)
       throw new CliError(
         `${INVITATION_VARIABLE} is set, but without -join, init founds a new datacenter. To join, run ` +
-          `"printenv ${INVITATION_VARIABLE} | proconsul init -join=-". Otherwise unset the variable.`,
+          (hasWindowsShell(io.env)
+            ? '"proconsul init -join=-" and paste its value'
+            : `"printenv ${INVITATION_VARIABLE} | proconsul init -join=-"`) +
+          ". Otherwise unset the variable.",
       );
     const invitation = flags.has("join") ? parseInvitation(await invitationText(call)) : null;
     const host = await io.installer();
@@ -115,16 +119,15 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
       call.print(`The management token is in ${token}. Keep a copy elsewhere.`);
     } else call.print(`Joined ${datacenter} as ${role} ${config.nodeName}.`);
     const isPackaged = configDir === CONFIG_DIR && config.dataDir === DATA_DIR;
-    const start = `proconsul agent -config-dir=${forShell(configDir)}`;
-    call.print(`Start the agent:\n  ${isPackaged ? "systemctl enable --now proconsul" : start}`);
+    const start = hint(io.env, `proconsul agent -config-dir=${forShell(configDir)}`);
+    call.print(`Start the agent:\n${isPackaged ? "  systemctl enable --now proconsul" : start}`);
     // An agent that root starts leaves files that the service's user cannot read.
-    if (isPackaged) call.print(`Without systemd, run this as the user who owns ${DATA_DIR}:\n  ${start}`);
+    if (isPackaged) call.print(`Without systemd, run this as the user who owns ${DATA_DIR}:\n${start}`);
     if (invitation !== null) return 0;
     const { http } = config.ports;
     const address = http === HTTP_PORT || http <= 0 ? "" : ` CONSUL_HTTP_ADDR=127.0.0.1:${http}`;
-    call.print(
-      `Then let the command line reach it:\n  export CONSUL_HTTP_TOKEN_FILE=${forShell(token)} CONSUL_CACERT=${forShell(caFile)}${address}`,
-    );
+    const variables = `export CONSUL_HTTP_TOKEN_FILE=${forShell(token)} CONSUL_CACERT=${forShell(caFile)}${address}`;
+    call.print(`Then let the command line reach it:\n${hint(io.env, variables)}`);
     if (rebuild === undefined)
       call.print(
         "Then save the file that a rebuild needs, and move it elsewhere:\n  proconsul recovery-file save proconsul.recovery",

@@ -8,6 +8,7 @@ import { gather, GATHER_MS } from "../../../client/doctor/gather-facts.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { FILES } from "../init-files.ts";
 import { operatorKey } from "./operator-key.ts";
+import { hintLines } from "../../../cli/shell-hints.ts";
 
 const DATA_DIR = "/var/lib/proconsul";
 const LOCAL = /^(?:unix:\/\/.*|(?:https?:\/\/)?(?:127\.0\.0\.1|localhost|\[::1\])?(?::\d+)?\/?)$/;
@@ -66,7 +67,8 @@ function print(call: Invocation, { Findings, Unchecked, Passed, Usage }: Report)
     call.printRow(`${Severity.toUpperCase()} ${Check}: ${Problem}`);
     for (const way of [{ Remedy, Commands }, ...(Otherwise ? [Otherwise] : [])]) {
       call.printRow(`  ${way.Remedy}`);
-      for (const command of way.Commands) call.printRow(`    $ ${command}`);
+      for (const line of way.Commands.flatMap((command) => hintLines(call.io.env, command)))
+        call.printRow(`    $ ${line}`);
       call.print("");
     }
   }

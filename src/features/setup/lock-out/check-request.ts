@@ -73,7 +73,7 @@ function checkNode(agent: Agent, { Node, ReplaceAuthority, Force }: LockOutReque
   if (role === "server" && !ReplaceAuthority)
     throw conflict(
       `${Node} is a server, so it has the authority's key and every token. ` +
-        `Run "proconsul authority replace -stolen=${Node} -new-token-file=FILE"`,
+        `Run "proconsul authority replace -stolen ${Node} -new-token-file FILE"`,
     );
 }
 
