@@ -1,5 +1,5 @@
 // The CLI's I/O, using the `node:*` modules available on Node, Bun and Deno.
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { mkdir, open, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -20,24 +20,28 @@ import type {
   SpawnOptions,
   VersionInfo,
 } from "../../src/cli/io.ts";
+import { CommandOutput } from "./command-output.ts";
+import { killChild, launchOf } from "./launch.ts";
+import { ifAvailable } from "./system-answers.ts";
 
 const SIGNALS: readonly CliSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
 
 /** @param args the arguments after the program name */
 export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgent: CliIo["runAgent"]): CliIo {
-  endWithReader(args[0] === "agent");
+  const { stdout, stderr } = outputs();
   return {
     ...connectionIo(),
     args,
     version,
-    stdout: (chunk) => write(process.stdout, chunk),
-    stderr: (text) => write(process.stderr, text),
+    stdout: (chunk) => stdout.write(chunk),
+    stderr: (text) => stderr.write(text),
+    endWithReader: () => void stdout.closed.then(() => exitWith(0)),
     isTerminal: (stream) => process[stream].isTTY === true,
     drain,
     stdin: readStdin,
-    async prompt(question, isWhole) {
+    async prompt(question, isEnough) {
       if (!process.stdin.isTTY) return null;
-      return isWhole ? (await import("./pasted-lines.ts")).askPasted(question, isWhole) : askLine(question);
+      return isEnough ? (await import("./pasted-lines.ts")).askPasted(question, isEnough) : askLine(question);
     },
     confirm,
     writeFile: writeWhole,
@@ -113,37 +117,26 @@ function connectionIo(): ConnectionIo {
   };
 }
 
-/**
- * Exits quietly on a broken pipe, such as after `| head`. An agent must survive its terminal closing, however, which
- * Deno also reports as a broken pipe.
- */
-function endWithReader(isAgent: boolean): void {
-  for (const stream of [process.stdout, process.stderr]) {
-    const isOutlived = isAgent && stream.isTTY;
-    stream.on("error", (error: NodeJS.ErrnoException) => {
-      if (isOutlived) return;
-      if (error.code === "EPIPE") process.exit(0);
-      throw error;
-    });
-  }
+let opened: Record<"stdout" | "stderr", CommandOutput> | undefined;
+
+/** Opened on first use, because a program that imports this file for `loadClientOptions` owns its streams. */
+function outputs(): NonNullable<typeof opened> {
+  return (opened ??= { stdout: new CommandOutput(process.stdout), stderr: new CommandOutput(process.stderr) });
 }
 
-/** On Bun, an empty write completes before earlier ones, so `drain` must also wait for each real write. */
-const unfinished = new Set<Promise<unknown>>();
-
-function write(stream: NodeJS.WriteStream, chunk: string | Uint8Array): void {
-  const written = new Promise((resolve) => void stream.write(chunk, resolve));
-  unfinished.add(written);
-  void written.then(() => unfinished.delete(written));
+async function drain(): Promise<void> {
+  await outputs().stdout.drain();
+  await outputs().stderr.drain();
 }
 
-/** Waits until stdout and stderr have been flushed. */
-export async function drain(): Promise<void> {
-  await Promise.all(unfinished);
-  for (const stream of [process.stdout, process.stderr])
-    await new Promise<void>((resolve) => {
-      stream.write("", () => resolve());
-    });
+/** Flushes the output and ends the process. Output that could not be stored turns success into failure. */
+export async function exitWith(code: number): Promise<never> {
+  const { stdout, stderr } = outputs();
+  await stdout.drain();
+  const { failure } = stdout;
+  if (failure !== null) stderr.write(`The command has run, but its output is incomplete: ${failure.message}\n`);
+  await stderr.drain();
+  process.exit(failure === null ? code : code || 1);
 }
 
 async function readStdin(): Promise<Uint8Array> {
@@ -153,7 +146,7 @@ async function readStdin(): Promise<Uint8Array> {
 }
 
 async function askLine(question: string): Promise<string> {
-  process.stderr.write(`${question} `);
+  outputs().stderr.write(`${question} `);
   let typed = "";
   for await (const chunk of process.stdin) if ((typed += String(chunk)).includes("\n")) break;
   return typed;
@@ -161,7 +154,7 @@ async function askLine(question: string): Promise<string> {
 
 async function confirm(question: string): Promise<boolean> {
   const typed = await askLine(`${question} [y/N]`);
-  if (!process.stdin.isTTY) process.stderr.write("\n");
+  if (!process.stdin.isTTY) outputs().stderr.write("\n");
   return /^y(?:es)?\s*(?:\n|$)/i.test(typed);
 }
 
@@ -203,36 +196,26 @@ async function fileInfo(path: string): Promise<FileInfo | null> {
 }
 
 function spawnChild(args: readonly string[], options: SpawnOptions): ChildHandle {
-  const [command, ...rest] = args;
-  const { stdin } = options;
-  const child = spawn(command as string, rest, {
-    env: options.env,
-    stdio: [stdin === "inherit" ? "inherit" : stdin === "none" ? "ignore" : "pipe", "inherit", "inherit"],
-  });
-  if (stdin instanceof Uint8Array) {
-    child.stdin?.on("error", () => {});
-    child.stdin?.end(stdin);
-  }
+  const { stdin, env } = options;
+  let child: ChildProcess | undefined;
   const exit = new Promise<ChildExit>((resolve, reject) => {
-    child.once("error", (error: NodeJS.ErrnoException) =>
-      reject(
-        new Error(
-          `exec: ${JSON.stringify(command)}: ${error.code === "ENOENT" ? "executable file not found in $PATH" : error.message}`,
-        ),
-      ),
-    );
-    child.once("close", (code, signal) => resolve({ code, signal }));
+    const input = stdin === "inherit" ? "inherit" : stdin === "none" ? "ignore" : "pipe";
+    child = spawn(...launchOf(args, { env, stdio: [input, "inherit", "inherit"] }));
+    child.once("error", reject).once("close", (code, signal) => resolve({ code, signal }));
+    if (stdin instanceof Uint8Array) child.stdin?.on("error", () => {}).end(stdin);
+  }).catch((error: NodeJS.ErrnoException) => {
+    const why = error.code === "ENOENT" ? "executable file not found in $PATH" : error.message;
+    throw new Error(`exec: ${JSON.stringify(args[0])}: ${why}`, { cause: error });
   });
-  return {
-    exit,
-    kill: (signal) => void child.kill(signal),
-  };
+  return { exit, kill: (signal) => child && killChild(child, signal) };
 }
 
 function browse(url: string): void {
   const usual = process.platform === "darwin" ? "open" : process.platform === "win32" ? "explorer" : "xdg-open";
   // The command has printed the address, so a missing browser is not an error.
-  spawn(process.env.BROWSER || usual, [url], { stdio: "ignore", detached: true })
-    .on("error", () => {})
-    .unref();
+  ifAvailable(() =>
+    spawn(process.env.BROWSER || usual, [url], { stdio: "ignore", detached: true })
+      .on("error", () => {})
+      .unref(),
+  );
 }

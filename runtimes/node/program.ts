@@ -3,7 +3,7 @@ import { runCli } from "../../src/cli/run.ts";
 import { cliFeatures } from "../../src/features/commands.ts";
 import { COMMIT, VERSION } from "../../src/version.ts";
 import type { Runtime } from "./agent-instance.ts";
-import { drain, nodeCliIo } from "./cli-io.ts";
+import { exitWith, nodeCliIo } from "./cli-io.ts";
 
 /** Runs one command line and ends the process with its exit code. Only a command that runs an agent loads one. */
 export async function run(args: readonly string[], load: () => Promise<{ runtime: Runtime }>): Promise<void> {
@@ -14,7 +14,5 @@ export async function run(args: readonly string[], load: () => Promise<{ runtime
     const { runtime } = await load();
     return runAgent(words, runtime, backupStore);
   });
-  const code = await runCli(io, cliFeatures);
-  await drain();
-  process.exit(code);
+  await exitWith(await runCli(io, cliFeatures));
 }

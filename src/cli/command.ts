@@ -34,6 +34,8 @@ export interface Command {
   readonly http?: boolean;
   /** It only reads data that the journal keeps, so it also takes `-at`. */
   readonly past?: boolean;
+  /** It changes nothing and may print for long, so it ends with its reader, as after `| head`. Others finish. */
+  readonly streams?: boolean;
   /** Flags may also follow the operands. */
   readonly flagsAnywhere?: boolean;
   /** Arguments after the first operand belong to another program, so `-h` there does not print help. */

@@ -29,6 +29,8 @@ export interface CliIo {
   /** Writes in order and never throws. The caller of `runCli` drains both streams before the process ends. */
   stdout(chunk: string | Uint8Array): void;
   stderr(text: string): void;
+  /** From now on, the process ends once standard output takes no more. Otherwise further output is dropped. */
+  endWithReader?(): void;
   /** Whether a stream goes to a terminal. Absent if none does. */
   isTerminal?(stream: "stdout" | "stderr"): boolean;
   /** Resolves when the output so far has been taken. Absent if output never queues up. */
@@ -37,9 +39,9 @@ export interface CliIo {
   stdin(): Promise<Uint8Array>;
   /**
    * Asks for one line. It returns null, and reads nothing, unless standard input is a terminal.
-   * @param isWhole makes it read lines until they are whole, or until the user enters an empty one.
+   * @param isEnough makes it read lines until they are enough, or until the user enters an empty one.
    */
-  prompt?(question: string, isWhole?: (text: string) => boolean): Promise<string | null>;
+  prompt?(question: string, isEnough?: (text: string) => boolean): Promise<string | null>;
   /** Asks a yes-or-no question. The end of the input counts as no. */
   confirm?(question: string): Promise<boolean>;
 

@@ -91,6 +91,7 @@ async function runCommand(
   }
   const ignored = ignoredOperands(command, parsed.flags.args);
   if (ignored !== null) io.stderr(`${ignored}\n`);
+  if (command.streams) io.endWithReader?.();
   try {
     return await command.run(new Invocation(io, parsed.flags, features, command.past));
   } catch (error) {

@@ -16,6 +16,7 @@ as JSON that "kv import" reads. Without PREFIX, the whole store.
 
     $ proconsul kv export app/ > app.json`,
   http: true,
+  streams: true,
   async run(call) {
     let before = "[";
     for await (const entries of readTree(call, withoutSlash(call.args[0] ?? ""))) {

@@ -34,6 +34,7 @@ the keys.
     },
   ],
   http: true,
+  streams: true,
   async run(call) {
     const { flags, args } = call;
     const key = withoutSlash(args[0] ?? "");

@@ -18,6 +18,7 @@ level may be below the one the agent itself logs at.`,
     },
   ],
   http: true,
+  streams: true,
   async run(call) {
     const { agent } = await call.client();
     return call.interruptible(async (signal) => {

@@ -1,0 +1,48 @@
+// A command's standard output and error. A failed write never stops the command, which may be halfway through a change.
+
+/** A reader has gone, as after `| head`. Windows and sockets have codes of their own for that. */
+const READER_GONE = new Set(["EPIPE", "ECONNRESET", "EOF"]);
+
+/** One of the two streams. After a failure it drops all output, which Deno would otherwise keep in memory. */
+export class CommandOutput {
+  readonly #stream: NodeJS.WriteStream;
+  /** On Bun, an empty write completes before earlier ones, so `drain` must also wait for each real write. */
+  readonly #unfinished = new Set<Promise<void>>();
+  #error: NodeJS.ErrnoException | null = null;
+  #tell: () => void = () => {};
+  #hasWritten = false;
+  /** Resolves when the stream takes no more output. */
+  readonly closed: Promise<void> = new Promise((resolve) => (this.#tell = resolve));
+
+  constructor(stream: NodeJS.WriteStream) {
+    this.#stream = stream;
+    stream.on("error", (error: Error) => this.#fail(error));
+  }
+
+  /** Why output was lost that somebody wanted, as on a full disk. Null if the reader only had enough. */
+  get failure(): Error | null {
+    return this.#hasWritten && !READER_GONE.has(this.#error?.code ?? "") ? this.#error : null;
+  }
+
+  /** Never throws. */
+  write(chunk: string | Uint8Array): void {
+    this.#hasWritten ||= chunk.length > 0;
+    if (this.#error !== null) return;
+    const written = new Promise<void>((resolve, reject) => {
+      this.#stream.write(chunk, (error) => (error ? reject(error) : resolve()));
+    }).catch((error: Error) => this.#fail(error));
+    this.#unfinished.add(written);
+    void written.then(() => this.#unfinished.delete(written));
+  }
+
+  /** Waits until the output so far, also an agent's log, has been taken or lost. */
+  async drain(): Promise<void> {
+    this.write("");
+    await Promise.race([Promise.all(this.#unfinished), this.closed]);
+  }
+
+  #fail(error: Error): void {
+    this.#error ??= error;
+    this.#tell();
+  }
+}
