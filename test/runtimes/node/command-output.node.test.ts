@@ -61,7 +61,7 @@ for (const runtime of RUNTIMES)
       assert.deepEqual(await run(">&4", "kv", "export"), { code: 0, err: "" });
       let ended: unknown;
       void run(">&4", "monitor", "-log-level=debug").then((result) => (ended = result));
-      await eventually("the end of monitor", async () => (await register("web")).ok && ended, 60_000);
+      await eventually("the end of monitor", async () => (await register("web")).ok && ended);
       assert.deepEqual(ended, { code: 0, err: "" });
     });
   });

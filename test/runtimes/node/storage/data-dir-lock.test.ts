@@ -13,10 +13,11 @@ import {
   type DataDirOptions,
 } from "../../../../runtimes/node/storage/data-dir-lock.ts";
 import { type ErrorCode, OperationalError } from "../../../../src/types/error.ts";
+import { HUNG_MS } from "../../../support/eventually.ts";
 import { runtimeCommand } from "../../../system/conformance/agent-process.ts";
 
 /** Some runtimes' default timeouts are too short for a busy machine. */
-const SLOW = { timeout: 60_000 };
+const SLOW = { timeout: HUNG_MS };
 
 const hasProc = fs.existsSync("/proc/self/stat");
 
