@@ -66,7 +66,7 @@ jobs:
     steps:
       - uses: actions/download-artifact@v4
         with:
-          pattern: files-*
+          pattern: "{files-*,notes}"
           merge-multiple: true
       - run: sha256sum proconsul* >SHA256SUMS
       - uses: actions/attest-build-provenance@v3

@@ -1,5 +1,5 @@
-// Whole runs of the simulator: fixed seeds, the scenarios in files, and the same run on three runtimes. `.ci/run` does
-// many more.
+// Whole runs of the simulator: fixed seeds, the scenarios in files, and the same run on three runtimes.
+// `.ci/run --all` does many more.
 // Runner: every change
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -8,11 +8,11 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseJson } from "../../src/util/json.ts";
 import { freePorts } from "./ports.ts";
 import { childEnvironment, type RuntimeName, runtimeCommand } from "../system/conformance/agent-process.ts";
 import { toolFile } from "./built.ts";
+import { eventually, PATIENCE_MS } from "./eventually.ts";
 
 export { eventually, temporaryDir } from "./eventually.ts";
 export { killTree } from "./kill-tree.ts";
@@ -59,17 +59,14 @@ export interface AgentProcess {
   readonly ports: Ports;
   /** Its stdout and stderr so far. */
   log(): string;
-  /** Sends a request; an object is sent as JSON. @throws when no answer comes within 30 s. */
+  /** Sends a request; an object is sent as JSON. @throws when no answer comes within `PATIENCE_MS`. */
   send(method: string, path: string, body?: BodyInit | object, headers?: Record<string, string>): Promise<Answer>;
-  /** Sends SIGTERM, then SIGKILL after 10 s. Returns the exit code, or null if it had to be killed. */
+  /** Sends SIGTERM, then SIGKILL after `PATIENCE_MS`. Returns the exit code, or null if it had to be killed. */
   stop(): Promise<number | null>;
   /** Sends SIGKILL, so the agent cannot clean up. */
   kill9(): Promise<void>;
 }
 
-const READY_MS = 60_000;
-const STOP_MS = 10_000;
-const ANSWER_MS = 30_000;
 const NODE_NAME = "n1";
 
 /** Whatever happens to the test's process, no agent outlives it. */
@@ -168,15 +165,15 @@ class RunningAgent implements AgentProcess {
   }
 
   async ready(): Promise<void> {
-    const deadline = performance.now() + READY_MS;
-    while (!(await this.#isReady())) {
-      const { exitCode, signalCode, pid } = this.#child;
-      if (exitCode !== null || signalCode !== null || pid === undefined)
-        throw new Error(`the agent ended with ${exitCode ?? signalCode}:\n${this.#log}`);
-      if (performance.now() > deadline)
-        throw new Error(`the agent did not become ready (${processState(pid)}):\n${this.#log}`);
-      await sleep(50);
-    }
+    await eventually(
+      () => `the agent is ready (${processState(this.pid)}):\n${this.#log}`,
+      () => {
+        const { exitCode, signalCode, pid } = this.#child;
+        if (exitCode !== null || signalCode !== null || pid === undefined)
+          throw new Error(`the agent ended with ${exitCode ?? signalCode}:\n${this.#log}`);
+        return this.#isReady();
+      },
+    );
   }
 
   async #isReady(): Promise<boolean> {
@@ -208,7 +205,7 @@ class RunningAgent implements AgentProcess {
       method,
       headers,
       redirect: "manual",
-      signal: AbortSignal.timeout(ANSWER_MS),
+      signal: AbortSignal.timeout(PATIENCE_MS),
       ...(plain === undefined ? {} : { body: plain as BodyInit }),
     });
     const text = await response.text();
@@ -217,7 +214,7 @@ class RunningAgent implements AgentProcess {
 
   async stop(): Promise<number | null> {
     this.#child.kill("SIGTERM");
-    const force = setTimeout(() => this.#child.kill("SIGKILL"), STOP_MS);
+    const force = setTimeout(() => this.#child.kill("SIGKILL"), PATIENCE_MS);
     const code = await this.#ended;
     clearTimeout(force);
     return code;

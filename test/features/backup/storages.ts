@@ -92,7 +92,7 @@ async function launch(
   url: string,
   prepare = async () => {},
 ): Promise<Storage> {
-  const child = spawn(program, words, { cwd, stdio: "ignore" });
+  const child = spawn(program, words, { cwd, env: { ...process.env, TMPDIR: cwd }, stdio: "ignore" });
   const exited = once(child, "exit");
   const stop = () => (child.kill("SIGKILL"), exited);
   process.once("exit", stop);
