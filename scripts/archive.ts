@@ -57,9 +57,17 @@ function provideTools(copy: string): void {
   const isInClone = ([name, version]: [string, string]): boolean =>
     existsSync(join(root, "node_modules", name, "package.json")) &&
     readJson("node_modules", name, "package.json").version === version;
-  if (Object.entries(versions).every(isInClone))
-    return symlinkSync(join(root, "node_modules"), join(copy, "node_modules"), "junction");
-  installPackages(copy, versions);
+  if (!Object.entries(versions).every(isInClone) || !linkModules(copy)) installPackages(copy, versions);
+}
+
+/** Returns false if the file system has no links. */
+function linkModules(copy: string): boolean {
+  try {
+    symlinkSync(join(root, "node_modules"), join(copy, "node_modules"), "junction");
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** The packages that the build needs. It always runs on Node, so that every runtime gives the same package. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { after, describe, test, type TestContext } from "node:test";
 import { removeDir, temporaryDir } from "../../support/eventually.ts";
 import { editManifest, installAndRun, PROJECT, writeProject } from "./readme-worker.ts";
 import { type Installer, type UserMachine, userMachine } from "./user-machine.ts";
@@ -41,19 +41,33 @@ async function upgrade({ home, type }: UserMachine, program: string): Promise<vo
   assert.ok(existsSync(join(home, PROJECT, "node_modules/proconsul/dist/newer.js")));
 }
 
-for (const [installer, lockedInstall] of Object.entries(LOCKED_INSTALL))
-  test(`with ${installer}, the README's Worker runs, installs on another machine, and can be upgraded`, async (t) => {
-    const [program] = installer.split(" ");
-    const first = await machineWith(t, installer);
-    const commit = await writeProject(first, installer === "bun" ? "bun run agent" : undefined);
-    await installAndRun(first, program);
+describe("the README's Worker", { concurrency: true }, () => {
+  const shared = temporaryDir();
+  after(() => shared.remove());
+  let written: Promise<string> | undefined;
 
-    const second = await machineWith(t, installer);
-    await moveProject(first, second);
-    await second.type(lockedInstall, PROJECT);
-    assert.match(
-      await second.type("node_modules/.bin/proconsul version", PROJECT),
-      new RegExp(`^Revision ${commit}$`, "m"),
-    );
-    await upgrade(second, program);
-  });
+  /** Users of pnpm and Yarn type the first line with npm too, so it runs only once. @returns the commit */
+  async function writeWithNpm({ home, handOver }: UserMachine): Promise<string> {
+    const commit = await (written ??= userMachine(shared.path, ["npm 11"]).then(writeProject));
+    cpSync(join(shared.path, PROJECT), join(home, PROJECT), { recursive: true });
+    await handOver();
+    return commit;
+  }
+
+  for (const [installer, lockedInstall] of Object.entries(LOCKED_INSTALL))
+    test(`with ${installer}, it runs, installs on another machine, and can be upgraded`, async (t) => {
+      const [program] = installer.split(" ");
+      const first = await machineWith(t, installer);
+      const commit = await (installer === "bun" ? writeProject(first, "bun run agent") : writeWithNpm(first));
+      await installAndRun(first, program);
+
+      const second = await machineWith(t, installer);
+      await moveProject(first, second);
+      await second.type(lockedInstall, PROJECT);
+      assert.match(
+        await second.type("node_modules/.bin/proconsul version", PROJECT),
+        new RegExp(`^Revision ${commit}$`, "m"),
+      );
+      await upgrade(second, program);
+    });
+});

@@ -1,7 +1,9 @@
 // A user's machine with exact versions of its installers: an empty home, and a PATH without the project's tools.
 // If the tests run as root, its commands run as `nobody`.
+import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, realpathSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { root } from "../../support/suites.ts";
 import { succeed } from "./built-package.ts";
 import { pinnedPackage } from "./old-runtime.ts";
@@ -16,6 +18,8 @@ const PINNED = {
 } as const;
 export type Installer = keyof typeof PINNED | "bun";
 
+/** Only a hang should reach this limit. `timeout` then kills all the processes of the line. */
+const WITH_LIMIT = ["--signal=KILL", "20m"];
 const NOBODY = 65534;
 const IS_ROOT = process.getuid?.() === 0;
 
@@ -64,10 +68,13 @@ export async function userMachine(home: string, installers: readonly Installer[]
     if (IS_ROOT) await succeed(["chown", "-hR", `${NOBODY}:${NOBODY}`, home], home);
   };
   await handOver();
-  return {
-    home,
-    asUser,
-    handOver,
-    type: (line, dir = ".") => succeed([...asUser, "sh", "-ec", line], join(home, dir)),
+  const type = async (line: string, dir = "."): Promise<string> => {
+    const options = { cwd: join(home, dir), maxBuffer: 64 << 20 };
+    try {
+      return (await promisify(execFile)("timeout", [...WITH_LIMIT, ...asUser, "sh", "-ec", line], options)).stdout;
+    } catch (error) {
+      throw new Error(`${line} ended with ${error.code ?? error.signal}`, { cause: error });
+    }
   };
+  return { home, asUser, handOver, type };
 }
