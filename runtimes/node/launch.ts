@@ -1,4 +1,4 @@
-// How programs are started and ended. On Windows only cmd.exe runs batch files, and it reads their arguments as commands
+// How programs are started and ended. On Windows only cmd.exe runs batch files, and it runs their arguments too
 // unless they are quoted its way: https://learn.microsoft.com/en-us/windows-server/administration/windows-commands/cmd
 import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process";
 import { statSync } from "node:fs";

@@ -1,6 +1,6 @@
 // The shell that runs a line which the user gave as one string.
 
-/** Windows' shell. The runtime passes on the line after these words as it is, because cmd has its own rules for quotes. */
+/** Windows' shell. The runtime passes on the line after these words as it is, because cmd has its own quoting. */
 export const CMD_WORDS: readonly string[] = ["cmd.exe", "/d", "/s", "/c"];
 
 /** Returns the program and the arguments that run `line`. */

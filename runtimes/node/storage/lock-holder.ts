@@ -22,7 +22,7 @@ export interface Holder {
 }
 
 /**
- * `unseen`: only touches show whether it is alive. `holding`: it has the kernel's lock. `doubtful`: it took no such lock,
+ * `unseen`: only touches show whether it is alive. `holding`: it has the kernel's lock. `doubtful`: it took none,
  * and the process with its ID may be a paused agent or any other program.
  */
 export type Verdict = "dead" | "alive" | "unseen" | "holding" | "doubtful";

@@ -49,7 +49,7 @@ const WRAPPING = /[\s<>`´*\p{Quotation_Mark}\p{Cf}]/gu;
 /** The first line of a code block, which may name a language. */
 const FENCE = /^[\s>]*(?:`{3,}|~{3,}) *(?:(?!pci)[\w-]+[ \r]*\n)?/;
 
-/** The text's first word without its wrapping, and whether something ends it, such as a full stop or a closing fence. */
+/** The text's first word without its wrapping, and whether something ends it, such as a full stop or a fence. */
 function unwrapped(given: string): { word: string; isClosed: boolean } {
   const inner = given.replace(FENCE, "");
   const bare = inner.replaceAll(WRAPPING, "");

@@ -14,11 +14,11 @@ import {
 } from "../../../../runtimes/node/storage/data-dir-lock.ts";
 import { type ErrorCode, OperationalError } from "../../../../src/types/error.ts";
 import { HUNG_MS } from "../../../support/eventually.ts";
-import { runtimeCommand } from "../../../system/conformance/agent-process.ts";
 
 /** Some runtimes' default timeouts are too short for a busy machine. */
 const SLOW = { timeout: HUNG_MS };
 
+const DENO = fileURLToPath(new URL("../../../../node_modules/.bin/deno", import.meta.url));
 const hasProc = fs.existsSync("/proc/self/stat");
 
 async function inDir(run: (dir: string) => Promise<void>): Promise<void> {
@@ -47,9 +47,7 @@ function contender(
   const runtime = "Deno" in globalThis ? ["run", "-A", "--no-check"] : [];
   const file = fileURLToPath(new URL("data-dir-lock-child.ts", import.meta.url));
   const permissions = ["--no-prompt", "--allow-env", "--allow-sys", `--allow-read=${dir}`, `--allow-write=${dir}`];
-  const [program, ...words] = confined
-    ? [runtimeCommand("deno")[0], "run", ...permissions]
-    : [process.execPath, ...runtime];
+  const [program, ...words] = confined ? [DENO, "run", ...permissions] : [process.execPath, ...runtime];
   const child = spawn(program!, [...words, file, dir, JSON.stringify(confined ?? {})], {
     stdio: ["pipe", "pipe", "inherit"],
   });
