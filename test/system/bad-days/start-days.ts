@@ -1,7 +1,7 @@
 // The days on which an agent does not start, or stops, for one reason after another.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { encode } from "../../../src/codec/value.ts";
@@ -118,6 +118,7 @@ export const START_DAYS: readonly Day[] = [
     title: "a client agent is given one wrong setting after another",
     covers: [
       "The data directory … is in use by",
+      "The data directory … may be in use by",
       "the socket is in use",
       "Multiple … addresses found",
       "invalid config key",
@@ -133,6 +134,15 @@ export const START_DAYS: readonly Day[] = [
       assert.match(second.out + second.err, /The data directory \S+ is in use by/);
       assert.notEqual(second.code, 0);
       await c1.kill();
+      // An earlier version's lock, whose process ID another program has now. The later starts show that the remedy works.
+      const lock = join(
+        c1.dataDir,
+        readdirSync(c1.dataDir).find((name) => /^agent\.lock\.\d+$/.test(name))!,
+      );
+      const holder = { ...JSON.parse(readFileSync(lock, "utf8")), pid: 1, start: null, locked: undefined };
+      writeFileSync(lock, JSON.stringify(holder));
+      await refuses(site, c1, /may be in use by process 1 .* delete \S+agent\.lock/);
+      rmSync(lock);
       configure(c1, 'log_levle = "info"');
       await refuses(site, c1, /invalid config key log_levle/);
     },
