@@ -298,10 +298,10 @@ test("a client agent saves and restores snapshots", async () => {
   await withDatacenter(1, 37, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await cluster.run(client.fetch("PUT", "/v1/kv/a", "saved"));
-    const saved = await cluster.beside(client.fetch("GET", "/v1/snapshot"));
+    const saved = await cluster.run(client.fetch("GET", "/v1/snapshot"));
     assert.equal(saved.status, 200, saved.text.slice(0, 200));
     await cluster.run(client.fetch("PUT", "/v1/kv/a", "later"));
-    const restored = await cluster.beside(client.fetch("PUT", "/v1/snapshot", saved.bytes));
+    const restored = await cluster.run(client.fetch("PUT", "/v1/snapshot", saved.bytes));
     assert.equal(restored.status, 200, restored.text);
     assert.equal((await cluster.run(client.fetch("GET", "/v1/kv/a?raw"))).text, "saved");
   });

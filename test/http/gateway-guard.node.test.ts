@@ -30,7 +30,7 @@ async function throughGateway(t: TestContext, settings: Record<string, unknown>)
   return async (request: string, body?: TestBody): Promise<number> => {
     const [method, path] = request.split(" ") as [string, string];
     const target = `/v1/${path}${path.includes("?") ? "&" : "?"}dc=edge`;
-    const { status, text } = await cluster.beside(cluster.serversOf("dc1")[0]!.fetch(method, target, body));
+    const { status, text } = await cluster.run(cluster.serversOf("dc1")[0]!.fetch(method, target, body));
     assert.notEqual(status, 500, text);
     return status;
   };

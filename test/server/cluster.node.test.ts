@@ -417,10 +417,10 @@ test("a snapshot saved on one follower can be restored through another", async (
     const leader = await cluster.untilLeader();
     const [saver, restorer] = others(cluster, leader) as [Node, Node];
     await put(cluster, leader, "a", "saved");
-    const saved = await cluster.beside(saver.fetch("GET", "/v1/snapshot"));
+    const saved = await cluster.run(saver.fetch("GET", "/v1/snapshot"));
     assert.equal(saved.status, 200);
     await put(cluster, leader, "a", "later");
-    const restored = await cluster.beside(restorer.fetch("PUT", "/v1/snapshot", saved.bytes));
+    const restored = await cluster.run(restorer.fetch("PUT", "/v1/snapshot", saved.bytes));
     assert.equal(restored.status, 200);
     await cluster.untilEqual();
     for (const node of cluster.nodes) assert.equal(await get(cluster, node, "a"), "saved");
@@ -431,9 +431,9 @@ test("a large restore replicates over a slow link, and writes continue", async (
   await withCluster(3, { seed: 14 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     for (let i = 0; i < 24; i += 1) await put(cluster, leader, `k${i}`, "x".repeat(500_000));
-    const saved = await cluster.beside(leader.fetch("GET", "/v1/snapshot"));
+    const saved = await cluster.run(leader.fetch("GET", "/v1/snapshot"));
     cluster.bytesPerMs = 3000;
-    assert.equal((await cluster.beside(leader.fetch("PUT", "/v1/snapshot", saved.bytes))).status, 200);
+    assert.equal((await cluster.run(leader.fetch("PUT", "/v1/snapshot", saved.bytes))).status, 200);
     await put(cluster, leader, "after", "1");
     await cluster.untilEqual();
   });

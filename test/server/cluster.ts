@@ -19,7 +19,6 @@
 // To reach a datacenter through one address, `cluster.gateways.set("https://edge.example", server)` routes requests for
 // that address to the gateway of that server. `configOf` gives each agent its own settings.
 import assert from "node:assert/strict";
-import { setImmediate } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { type AgentOptions, createAgent, OperationalError, type RunningAgent } from "../../src/index.ts";
@@ -30,6 +29,7 @@ import { Heap } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
 import { readReply, type TestBody, testConfig, type TestReply, TestRequest } from "../support/agent.ts";
+import { quietTurn } from "../support/real-work.ts";
 
 // The module loader takes real time, which a virtual clock does not wait for.
 await loadAllLazy();
@@ -179,17 +179,6 @@ export class Cluster {
     promise.then(settled, settled);
     await this.until(() => isSettled, "the promise is settled", maxMs);
     return promise;
-  }
-
-  /** Advances time until work on other threads, such as gzip streams, has finished in real time. */
-  async beside<T>(work: Promise<T>): Promise<T> {
-    const state = { ended: false };
-    const end = (): void => {
-      state.ended = true;
-    };
-    work.then(end, end);
-    while (!state.ended) await this.advance(5);
-    return work;
   }
 
   /** The agents that are servers. */
@@ -388,7 +377,7 @@ export class Cluster {
   }
 
   async #pass(untilMs: number, condition: () => boolean): Promise<void> {
-    await setImmediate();
+    await quietTurn();
     for (;;) {
       if (condition()) return;
       const next = this.#events.peek();
@@ -397,8 +386,8 @@ export class Cluster {
       this.nowMs = next.at;
       if (next.value.isWanted?.() === false) continue;
       next.value.run();
-      // Let promises settle before time advances.
-      await setImmediate();
+      // Let promises, gzip, Web Crypto and imports finish before time advances.
+      await quietTurn();
     }
     this.nowMs = untilMs;
   }

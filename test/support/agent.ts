@@ -21,6 +21,7 @@ import { poolConstructors } from "../../src/agent/pool/pool-constructors.ts";
 import type { Feature } from "../../src/http/feature.ts";
 import { startAgent } from "../../src/http/running-agent.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
+import { quietTurn } from "./real-work.ts";
 
 // The module loader takes real time, which a virtual clock does not wait for.
 await loadAllLazy();
@@ -190,7 +191,7 @@ export class TestPlatform implements Platform {
 }
 
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < SETTLE_TURNS; turn++) await setImmediate();
+  for (let turn = 0; turn < SETTLE_TURNS; turn++) await quietTurn();
 }
 
 /** Builds a test agent's configuration. @throws Error if it is invalid. */

@@ -27,7 +27,7 @@ const votersOf = (node: Node): string[] =>
   node.server.raft.configuration.servers.filter(({ voter }) => voter).map(({ id }) => id);
 
 async function send(cluster: Cluster, node: Node, method: string, path: string, body?: TestBody): Promise<TestReply> {
-  return cluster.beside(node.fetch(method, path, body));
+  return cluster.run(node.fetch(method, path, body));
 }
 
 /** The answer's status and text. */
@@ -121,7 +121,7 @@ test("a server that leaves is removed from Raft and the catalog, and can rejoin"
     await withDatacenter(55, async (cluster, leader, client) => {
       const gone = who === "leader" ? leader : (cluster.servers.find((node) => node !== leader) as Node);
       const stay = cluster.servers.filter((node) => node !== gone) as [Node, Node];
-      await cluster.beside(gone.running!.leave());
+      await cluster.run(gone.running!.leave());
       await gone.crash();
       const isOut = (): boolean =>
         cluster.leader !== null &&

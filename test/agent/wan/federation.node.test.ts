@@ -114,10 +114,10 @@ test("federation: servers and client agents save and restore another datacenter'
     const client = await cluster.join("client", "dc1");
     for (const node of [first, client]) {
       await ask(cluster, node, "PUT", "/v1/kv/kept?dc=dc2", node.name);
-      const saved = await cluster.beside(node.fetch("GET", "/v1/snapshot?dc=dc2"));
+      const saved = await cluster.run(node.fetch("GET", "/v1/snapshot?dc=dc2"));
       assert.equal(saved.status, 200, saved.text);
       await ask(cluster, node, "DELETE", "/v1/kv/kept?dc=dc2");
-      const restored = await cluster.beside(node.fetch("PUT", "/v1/snapshot?dc=dc2", saved.bytes));
+      const restored = await cluster.run(node.fetch("PUT", "/v1/snapshot?dc=dc2", saved.bytes));
       assert.equal(restored.status, 200, restored.text);
       assert.equal(await text(cluster, node, "/v1/kv/kept?dc=dc2&raw"), node.name);
       assert.equal((await ask(cluster, node, "GET", "/v1/kv/kept")).status, 404);

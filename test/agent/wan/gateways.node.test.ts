@@ -80,9 +80,9 @@ test("servers and client agents can read, write and run blocking queries through
     await cluster.advance(2000);
     await ask(cluster, edge, "PUT", "/v1/kv/s1", "changed");
     assert.equal((await cluster.run(waiting)).text, "changed");
-    const saved = await cluster.beside(client.fetch("GET", "/v1/snapshot?dc=edge"));
+    const saved = await cluster.run(client.fetch("GET", "/v1/snapshot?dc=edge"));
     assert.equal(saved.status, 200, saved.text);
-    assert.equal((await cluster.beside(client.fetch("PUT", "/v1/snapshot?dc=edge", saved.bytes))).status, 200);
+    assert.equal((await cluster.run(client.fetch("PUT", "/v1/snapshot?dc=edge", saved.bytes))).status, 200);
     assert.equal((await ask(cluster, client, "PUT", "/v1/event/fire/e?dc=edge", "p")).status, 200);
     await cluster.until(() => edge.running?.agent.events.list("e").length === 1, "edge has the event");
     // edge knows dc1 only if its own configuration lists it.

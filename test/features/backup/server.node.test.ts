@@ -346,10 +346,10 @@ test("a follower verifies the backup, and a new leader continues the log without
 test("backup: a new leader does not append to the archived log if the last restore was never uploaded", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, put, leader } = await group(t, storage);
-  const saved = await cluster.beside(leader.fetch("GET", "/v1/snapshot"));
+  const saved = await cluster.run(leader.fetch("GET", "/v1/snapshot"));
   await put(leader, "a");
   storage.before = () => assert.fail("down");
-  assert.equal((await cluster.beside(leader.fetch("PUT", "/v1/snapshot", saved.bytes))).status, 200);
+  assert.equal((await cluster.run(leader.fetch("PUT", "/v1/snapshot", saved.bytes))).status, 200);
   await leader.crash();
   storage.before = () => {};
   await put(await cluster.untilLeader(), "b");

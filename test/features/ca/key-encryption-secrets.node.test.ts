@@ -14,15 +14,7 @@ import { chainsTo, CONFIG, LEAF, leafOf, ok, ROOTS, rootsOf, start } from "./sup
 
 await loadPki();
 
-/** Virtual time must not outrun Web Crypto's threads. */
-const tick = (cluster: Cluster) => cluster.advance(50).then(() => false);
-
-async function get(node: Node, path: string): Promise<TestReply> {
-  let isDone = false;
-  const reply = node.fetch("GET", path).finally(() => (isDone = true));
-  await eventually("the reply", () => isDone || tick(node.cluster));
-  return ok(reply);
-}
+const get = (node: Node, path: string): Promise<TestReply> => ok(node.cluster.run(node.fetch("GET", path)));
 
 test("both fixes suggested after a restore without the CA secret work", async (t) => {
   const first = await start(t);
@@ -70,7 +62,7 @@ test("the CA secret is shared only with servers, so signing survives a change of
   for (const { blobs } of cluster.servers)
     await eventually(
       "the server has the secret",
-      async () => (await blobs.list("connect-ca-")).length === 1 || tick(cluster),
+      async () => (await blobs.list("connect-ca-")).length === 1 || cluster.advance(50).then(() => false),
     );
   const id = leader.server.state.ca().value?.Key.SecretID as string;
   const head = encodeRequestHead({

@@ -119,14 +119,14 @@ test("a snapshot can be restored between datacenters with and without ACLs", asy
   const guarded = await (await start(t, 1)).untilLeader();
   const { SecretID } = await ok(guarded, "PUT acl/token", {});
   assert.deepEqual([plain.server.state.level, guarded.server.state.level], [1, 2]);
-  const without = await plain.cluster.beside(send(plain, "GET snapshot"));
-  const withTokens = await guarded.cluster.beside(send(guarded, "GET snapshot"));
+  const without = await plain.cluster.run(send(plain, "GET snapshot"));
+  const withTokens = await guarded.cluster.run(send(guarded, "GET snapshot"));
 
-  assert.equal((await guarded.cluster.beside(send(guarded, "PUT snapshot", without.bytes))).status, 200);
+  assert.equal((await guarded.cluster.run(send(guarded, "PUT snapshot", without.bytes))).status, 200);
   assert.equal((await ok(guarded, "GET acl/tokens")).length, 3);
   assert.match(await said(guarded, "PUT acl/bootstrap"), /^403/);
 
-  const restored = await plain.cluster.beside(send(plain, "PUT snapshot", withTokens.bytes));
+  const restored = await plain.cluster.run(send(plain, "PUT snapshot", withTokens.bytes));
   assert.equal(restored.status, 200, restored.text);
   assert.notEqual(plain.server.state.aclTokenBySecret(SecretID).value, null);
   assert.equal(await said(plain, "GET acl/tokens"), "401 ACL support disabled");

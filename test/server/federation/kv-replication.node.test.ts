@@ -188,7 +188,7 @@ test("one-way KV replication detects stray writes at the destination and a resto
     await untilKeys(cluster, "dc2", "s/", "s/a=1");
     const source = leader(cluster, "dc1").server;
     const saved: Uint8Array[] = [];
-    await cluster.beside(
+    await cluster.run(
       (async () => {
         for await (const chunk of source.snapshot().chunks()) saved.push(chunk);
       })(),
@@ -196,7 +196,7 @@ test("one-way KV replication detects stray writes at the destination and a resto
     await put(cluster, "dc1", "s/a", "2");
     await put(cluster, "dc1", "s/b", "2");
     await untilKeys(cluster, "dc2", "s/", "s/a=2, s/b=2");
-    await cluster.beside(source.restores.write(Buffer.concat(saved)));
+    await cluster.run(source.restores.write(Buffer.concat(saved)));
     await untilKeys(cluster, "dc2", "s/", "s/a=1", 120_000);
   });
 });

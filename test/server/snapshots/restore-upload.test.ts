@@ -19,7 +19,7 @@ describe("snapshot upload", () => {
   let isReleased = false;
 
   const ask = (node: Node, path: string, init?: RequestInit): Promise<Response> =>
-    cluster.beside(Promise.resolve(node.running!.fetch(new Request(`http://agent/v1/${path}`, init))));
+    cluster.run(Promise.resolve(node.running!.fetch(new Request(`http://agent/v1/${path}`, init))));
   const marker = async (): Promise<string> => (await ask(server!, "kv/marker?raw")).text();
   const restore = async (node: Node, bytes: Uint8Array): Promise<Response> => {
     await ask(server!, "kv/marker", { method: "PUT", body: "after" });
@@ -40,7 +40,7 @@ describe("snapshot upload", () => {
     for (let at = 0; at < 40; at++)
       await ask(server!, `kv/k/${at}`, { method: "PUT", body: crypto.getRandomValues(new Uint8Array(PIECE_BYTES)) });
     await ask(server!, "kv/marker", { method: "PUT", body: "before" });
-    file = new Uint8Array(await cluster.beside((await ask(server!, "snapshot")).arrayBuffer()));
+    file = new Uint8Array(await cluster.run((await ask(server!, "snapshot")).arrayBuffer()));
     const carry = cluster.carry.bind(cluster);
     cluster.carry = async (sender, address, path, bytes, timeoutMs) => {
       if (isReleased && text(bytes.subarray(0, 512)).includes("snapshot.upload"))

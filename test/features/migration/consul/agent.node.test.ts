@@ -108,13 +108,13 @@ test("ACLs can be turned on after a move from a Consul that has only the anonymo
   const server = await cluster.untilLeader();
   const anonymous = { AccessorID: ANONYMOUS_ACCESSOR_ID, SecretID: "anonymous", CreateIndex: 5, ModifyIndex: 5 };
   const file = await packSnapshotFile(stateOf([[TYPE.ACLToken, anonymous]]), 9, 0);
-  assert.equal((await cluster.beside(server.fetch("PUT", "/v1/snapshot", file))).status, 200);
+  assert.equal((await cluster.run(server.fetch("PUT", "/v1/snapshot", file))).status, 200);
   settings = { acl: aclOn({}, { initialManagement: "", agent: "" }) };
   await server.crash();
   await server.restart();
   await cluster.untilLeader();
-  const { SecretID } = (await cluster.beside(server.fetch("PUT", "/v1/acl/bootstrap"))).json();
-  assert.equal((await cluster.beside(server.fetch("PUT", "/v1/acl/token", {}, as(SecretID)))).status, 200);
+  const { SecretID } = (await cluster.run(server.fetch("PUT", "/v1/acl/bootstrap"))).json();
+  assert.equal((await cluster.run(server.fetch("PUT", "/v1/acl/token", {}, as(SecretID)))).status, 200);
 });
 
 test("`migrate check` names the config entries that would work differently", async (t) => {

@@ -2,7 +2,6 @@
 // datacenter of its own that exchanges snapshots in Consul's format. A test can stop any request to it halfway.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { gunzipSync, gzipSync } from "node:zlib";
 import { writeConsulSnapshotFile } from "../../../../src/features/migration/consul-snapshot.ts";
 import type { ConsulCall, ConsulReply } from "../../../../src/features/migration/agent-migration.ts";
 import { startMigration } from "../../../../src/features/migration/live/index.ts";
@@ -13,19 +12,6 @@ import { type TestBody, testConfig, type TestReply } from "../../../support/agen
 import { BACKUP, type MemoryObjects } from "../../backup/support.ts";
 
 export const ROOT = "aaaaaaaa-0000-4000-8000-000000000001";
-
-/** Gzip streams work on threads, and virtual time would run away meanwhile. */
-const synchronous = (convert: (bytes: Buffer) => Buffer): unknown =>
-  class extends TransformStream {
-    constructor() {
-      const chunks: Uint8Array[] = [];
-      super({
-        transform: (chunk) => void chunks.push(chunk),
-        flush: (out) => out.enqueue(new Uint8Array(convert(Buffer.concat(chunks)))),
-      });
-    }
-  };
-Object.assign(globalThis, { CompressionStream: synchronous(gzipSync), DecompressionStream: synchronous(gunzipSync) });
 
 export interface Stall {
   /** Lets time pass until the request has arrived. */
