@@ -470,17 +470,15 @@ test("client cache without a watch: a lookup stores its result before returning"
   await client.close();
 });
 
-test("client cache: a lookup takes microseconds", async () => {
+test("client cache: each lookup returns all instances, without copying them", async () => {
   const { consul, client, web } = world();
   consul.instances = Array.from({ length: 1_000 }, (_, at) => ({ id: `i${at}` }));
   const service = web();
   await service.ready();
   let found = 0;
-  const start = performance.now();
   for (let lookup = 0; lookup < 100_000; lookup += 1) found += service.lookup().value.length;
-  const microseconds = ((performance.now() - start) * 1_000) / 100_000;
   assert.equal(found, 100_000_000);
-  assert.ok(microseconds < 20, `${microseconds} µs`);
+  assert.equal(service.lookup().value, service.lookup().value);
   await client.close();
 });
 

@@ -40,7 +40,11 @@ function limitsRunAlone(context: Context): object {
   const message = "Use `eventually`, or move the test to a *.slow.ts file that tells the runner to run it alone.";
   return {
     ImportSpecifier(node: Syntax) {
-      if (node.imported?.name !== "within" || !/\.(?:test|slow)\.ts$/.test(context.filename)) return;
+      if (
+        !/^(?:within|enforceTimeBounds)$/.test(node.imported?.name ?? "") ||
+        !/\.(?:test|slow)\.ts$/.test(context.filename)
+      )
+        return;
       const isAlone =
         context.filename.endsWith(".slow.ts") && /^\/\/ Runner:.*\balone\b/m.test(context.sourceCode.text);
       if (!isAlone) context.report({ node, message });

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pace } from "../../support/eventually.ts";
 import type { AgentProcess } from "../../support/process.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
+import { timeBound } from "../../support/time-bounds.ts";
 import { runtimeStats } from "./live-suite.ts";
 
 const HEADER_MS_MAX = 25_000;
@@ -63,7 +64,7 @@ export function slowClientTests(agent: () => AgentProcess): () => void {
     await sleep(300);
     const from = performance.now();
     assert.equal((await agent().send("GET", "/v1/status/leader")).status, 200);
-    assert.ok(performance.now() - from < 2000);
+    assert.ok(performance.now() - from < timeBound(2000));
     for (const [at, reader] of readers.entries()) {
       // Half of them disconnect without reading.
       if (at % 2 === 0) {
@@ -71,7 +72,7 @@ export function slowClientTests(agent: () => AgentProcess): () => void {
         continue;
       }
       reader.socket.resume();
-      const answer = await reader.next(20_000);
+      const answer = await reader.next();
       assert.equal(answer?.status, 200);
       assert.equal((JSON.parse(answer.body.toString()) as unknown[]).length, 10);
       reader.close();
@@ -94,7 +95,7 @@ export function slowClientTests(agent: () => AgentProcess): () => void {
   return () => {
     test("a request whose header never completes times out", async () => {
       for (const { what, client } of slow) {
-        assert.equal(await client.ended(HEADER_MS_MAX), true, what);
+        assert.equal(await client.ended(timeBound(HEADER_MS_MAX)), true, what);
         const answer = await client.next(0);
         assert.ok(answer === null || answer.status === 408 || answer.status === 400, `${what}: ${answer?.status}`);
       }
