@@ -1,12 +1,12 @@
 // The journal's bounds with real processes: a hot key on a small disk, and a start with a wrong clock.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { toolFile } from "../../support/built.ts";
+import { noise } from "../../support/noise.ts";
 import { type AgentProcess, eventually, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 
@@ -21,7 +21,8 @@ async function put(agent: AgentProcess, key: string, value: string): Promise<num
 
 const valueAt = async (agent: AgentProcess, key: string, index: number) =>
   (await agent.send("GET", `/v1/kv/${key}?raw&at=${index}`)).text;
-const noise = () => randomBytes(75_000).toString("base64");
+let seed = 0;
+const newValue = () => noise(75_000, ++seed).toString("base64");
 
 /** Starts servers in one directory, which is an 80 MB disk if `isSmall`. */
 function home(t: TestContext, isSmall: boolean) {
@@ -52,7 +53,7 @@ for (const runtime of RUNTIMES)
       await put(agent, "cold", "new");
       const written: [number, string][] = [];
       for (let count = 0; count < 700; count++) {
-        const value = noise();
+        const value = newValue();
         written.push([await put(agent, "app/hot", value), value]);
       }
       assert.match(agent.log(), /changes so often.*app\/hot/);
@@ -71,7 +72,7 @@ test("version 0.2.0 opens a pruned journal and returns no wrong history", async 
   await put(agent, "cold", "old");
   const written: [number, string][] = [];
   while (!/changes so often/.test(agent.log())) {
-    const value = noise();
+    const value = newValue();
     written.push([await put(agent, "hot", value), value]);
   }
   for (const options of [{ ...small, tool: releasedTool("0.2.0") }, small]) {
@@ -95,14 +96,14 @@ test(
     const { path, start } = home(t, true);
     const agent = await start({});
     const cold = await put(agent, "cold", "old");
-    for (let count = 0; count < 130; count++) await put(agent, "hot", noise());
+    for (let count = 0; count < 130; count++) await put(agent, "hot", newValue());
     assert.throws(() => {
       for (;;) appendFileSync(join(path, "filler"), Buffer.alloc(65_536));
     }, /ENOSPC/);
     for (let count = 0; count < 20; count++)
       await eventually(
         "a write succeeds",
-        async () => (await agent.send("PUT", "/v1/kv/hot", noise())).text === "true",
+        async () => (await agent.send("PUT", "/v1/kv/hot", newValue())).text === "true",
       );
     assert.match(agent.log(), /gives up old history/);
     assert.equal(await valueAt(agent, "cold", cold), "old");

@@ -66,7 +66,7 @@ function sameLookUps(stored: StateStore, memory: StateStore): void {
 for (const seed of [1, 2, 3]) {
   test(`the SQLite store matches the in-memory store, also after reopening, seed ${seed}`, () => {
     const storage = fake();
-    const next = random(seed);
+    const [next, coin] = [random(seed), random(seed + 100)];
     const memory = new StateStore();
     let stored = new StateStore(over(storage));
     const generator = new Generator(next, memory);
@@ -85,7 +85,8 @@ for (const seed of [1, 2, 3]) {
         stored = new StateStore(over(storage), stored.mark());
         // Simulate rows written before weights existed.
         if (next(3) === 0)
-          storage.sql.exec("UPDATE state SET w = 0 WHERE t IN ('services', 'checks') AND random() % 2");
+          for (const { t, k } of storage.sql.exec("SELECT t, k FROM state WHERE t IN ('services', 'checks')").toArray())
+            if (coin(2) === 0) storage.sql.exec("UPDATE state SET w = 0 WHERE t = ? AND k = ?", t, k);
         sameLookUps(stored, memory);
       }
       if (index % 20 !== 0) continue;

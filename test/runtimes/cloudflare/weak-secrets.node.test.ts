@@ -1,10 +1,11 @@
 // A Worker with a secret that could be guessed keeps working, and `doctor` objects.
 import assert from "node:assert/strict";
-import { randomBytes, randomUUID } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { weakSecretsOf } from "../../../runtimes/cloudflare/weak-secrets.ts";
 import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import type { Report } from "../../../src/client/doctor/build-report.ts";
+import { noise } from "../../support/noise.ts";
 import type { Step } from "../../system/conformance/scenario.ts";
 import { runHere } from "./command-line.ts";
 import { bundle, LocalWorker } from "./local-worker.ts";
@@ -13,7 +14,7 @@ test("a secret is weak if it is short or repetitive", () => {
   const isWeak = (PROCONSUL_TOKEN: string) => weakSecretsOf({ PROCONSUL_TOKEN } as Environment).length > 0;
   for (const secret of ["x", "0123456789abcde", "a".repeat(64), "00000000-0000-0000-0000-000000000001"])
     assert.ok(isWeak(secret), secret);
-  for (const secret of ["", "0123456789abcdef", randomUUID(), randomBytes(32).toString("hex")])
+  for (const secret of ["", "0123456789abcdef", "7c1e94b2-5fd8-4a36-b0e7-29c4d18f6a53", noise(32).toString("hex")])
     assert.ok(!isWeak(secret), secret);
 });
 

@@ -1,13 +1,14 @@
 // What the app in gateway.ts must do behind a real server. It is called with `node:http`, which unlike `fetch` sends any
 // path and header, and decodes nothing.
 import assert from "node:assert/strict";
-import { createHash, randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { type IncomingHttpHeaders, type IncomingMessage, request as send } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { brotliDecompressSync, gunzipSync, inflateSync } from "node:zlib";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
+import { noise } from "../../support/noise.ts";
 import { PLAIN_TEXT, type Services, startServices } from "./services.ts";
 
 /** A server that runs the app. */
@@ -29,7 +30,7 @@ interface Echo {
   hash: string;
 }
 
-const LARGE = randomBytes(2 << 20);
+const LARGE = noise(2 << 20);
 
 /** Declares the tests. @param start starts the app with the agent's address */
 export function proxySuite(where: string, start: (address: string) => Promise<Gateway>): void {

@@ -4,6 +4,7 @@ import { after, before, describe, test } from "node:test";
 import { FORWARD_PATH, unknownEndpoint } from "../../../src/rpc/forward-request.ts";
 import { encodeError } from "../../../src/rpc/envelope.ts";
 import { text } from "../../../src/util/bytes.ts";
+import { noise } from "../../support/noise.ts";
 import { Cluster, type Node } from "../cluster.ts";
 
 const MIB = 1024 * 1024;
@@ -37,8 +38,7 @@ describe("snapshot upload", () => {
     await cluster.untilLeaders();
     [server, client] = [cluster.nodes[0], await cluster.join("client")];
     await cluster.advance(2000);
-    for (let at = 0; at < 40; at++)
-      await ask(server!, `kv/k/${at}`, { method: "PUT", body: crypto.getRandomValues(new Uint8Array(PIECE_BYTES)) });
+    for (let at = 0; at < 40; at++) await ask(server!, `kv/k/${at}`, { method: "PUT", body: noise(PIECE_BYTES, at) });
     await ask(server!, "kv/marker", { method: "PUT", body: "before" });
     file = new Uint8Array(await cluster.run((await ask(server!, "snapshot")).arrayBuffer()));
     const carry = cluster.carry.bind(cluster);

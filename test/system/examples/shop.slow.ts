@@ -9,6 +9,7 @@ import { Copies } from "./shop/copies.ts";
 import { commandOf, onMachine, onWorkers } from "./shop/datacenters.ts";
 import { Day } from "./shop/day.ts";
 import { buildWorker, type StartWorker } from "./shop/workerd.ts";
+import { SEED } from "./shop/traffic.ts";
 
 /** The runtimes' own types, as far as the example uses them. */
 const RUNTIME_TYPES = `declare const Bun: {
@@ -41,6 +42,7 @@ describe("the shop example", { concurrency: true }, () => {
     ["on a machine", onMachine, "silent"],
   ] as const)
     test(`the shop keeps serving, with a datacenter ${where}`, { concurrency: 1 }, async (t) => {
+      t.diagnostic(`seed ${SEED}`);
       const [datacenter, startGateway] = await Promise.all([
         makeDatacenter(built),
         (gateway ??= buildWorker(built.dir)),

@@ -1,7 +1,7 @@
 // Tests `curl` as Consul's documentation and typical scripts use it.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { test } from "node:test";
+import { noise } from "../../support/noise.ts";
 import type { AgentProcess } from "../../support/process.ts";
 import { missing, run } from "./command.ts";
 
@@ -26,7 +26,7 @@ export function curlTests(agent: () => AgentProcess): void {
   });
 
   test("curl: bytes are unchanged with Content-Length, chunked encoding and 100-continue", { skip }, async () => {
-    const value = randomBytes(200_000);
+    const value = noise(200_000);
     const ways: [string, string[]][] = [
       ["declared", ["--request", "PUT", "--data-binary", "@-"]],
       ["chunked", ["--upload-file", "-"]],

@@ -1,6 +1,5 @@
 // Runs the sources on the oldest versions that docs/install.md promises. package.slow.ts tries the package on them.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -8,6 +7,7 @@ import { describe, test, type TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { Machine } from "../../features/setup/machines.ts";
+import { noise } from "../../support/noise.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type RuntimeName } from "../conformance/agent-process.ts";
 import { succeed } from "./built-package.ts";
@@ -118,7 +118,7 @@ describe("the oldest runtimes", { concurrency: 2 }, () => {
     server.start(["-dev", ...server.flags.filter((flag) => !/^-(?:data-dir|https-port)/.test(flag)), "-grpc-port=-1"]);
     await server.untilNodes("", ["s1"]);
     const address = `http://127.0.0.1:${server.ports.http}`;
-    const value = randomBytes(200_000).toString("hex");
+    const value = noise(200_000).toString("hex");
     await fetch(`${address}/v1/kv/large`, { method: "PUT", body: value });
     const reply = await fetch(`${address}/v1/kv/large`);
     assert.equal(reply.headers.get("content-encoding"), "gzip");

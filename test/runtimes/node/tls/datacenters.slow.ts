@@ -1,12 +1,12 @@
 // Agent processes with every verify setting on: WAN gossip, gateways, backups, HTTPS, DNS over TLS and automatic reloads.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect } from "node:tls";
+import { noise } from "../../../support/noise.ts";
 import { eventually, RUNTIMES, temporaryDir } from "../../../support/process.ts";
 import { testAuthority } from "../../../support/test-authority.ts";
 import { ConfiguredAgent } from "./agent-process.ts";
@@ -55,7 +55,7 @@ for (const runtime of RUNTIMES)
       assert.equal(headers[":status"], 200, `${method} ${path}: ${reply.subarray(0, 300)}`);
       return reply;
     };
-    const value = randomBytes(500_000);
+    const value = noise(500_000);
     for (const name of ["dc1", "dc2", "dc3"]) {
       for (const key of "abcd") await send("PUT", `/v1/kv/${key}?dc=${name}`, value);
       const backup = await send("GET", `/v1/snapshot?dc=${name}`);

@@ -1,9 +1,12 @@
 // Steady requests to the shop. It stands in for Cloudflare's network, so it sends each to one live gateway, and once.
 import { request } from "node:http";
 import { text } from "node:stream/consumers";
+import { Random } from "../../../../src/util/random.ts";
 import { pace } from "../../../support/eventually.ts";
 import type { Copies, Copy } from "./copies.ts";
 
+/** Decides which gateway gets each request. */
+export const SEED = 1;
 const READ_EVERY_MS = 50;
 const READS = ["/api/products", "/jobs/status", "/api/products", "/checkout"];
 const TILLS = 4;
@@ -25,6 +28,7 @@ export class Traffic {
   readonly sent: Sent[] = [];
   /** For each till, how many of its sales were confirmed. */
   readonly sold: number[] = Array.from({ length: TILLS }, () => 0);
+  readonly #random = new Random(SEED);
   readonly #copies: Copies;
   readonly #loops: Promise<void>[];
   /** When the datacenter was out of the gateways' reach. */
@@ -92,7 +96,7 @@ export class Traffic {
 
   async #send(method: string, path: string): Promise<boolean> {
     const gateways = this.#copies.live("gateway");
-    const gateway = gateways[Math.floor(Math.random() * gateways.length)];
+    const gateway = gateways[this.#random.below(gateways.length)];
     if (gateway === undefined) return false;
     const sent: Sent = { gateway, path, from: Date.now(), to: Infinity, status: 0, body: "" };
     this.sent.push(sent);
