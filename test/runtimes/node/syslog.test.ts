@@ -1,5 +1,6 @@
 // Syslog, against sockets that the test opens itself.
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -8,6 +9,9 @@ import { Syslog } from "../../../runtimes/node/syslog.ts";
 import type { SyslogConfig } from "../../../src/config/syslog.ts";
 import { testConfig } from "../../support/agent.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
+
+/** The `logger` of BusyBox and of macOS cannot choose a socket. */
+const hasLogger = String(spawnSync("logger", ["--version"]).stdout).includes("util-linux");
 
 const configOf = (syslog_address: string, syslog_facility = "LOCAL0") =>
   testConfig({ settings: { enable_syslog: true, syslog_address, syslog_facility } }).syslog as SyslogConfig;
@@ -26,7 +30,7 @@ test("syslog over UDP sends priorities, shortens long lines and flushes on close
 
 test(
   "the syslog writer reports a missing Unix socket once, and connects when the socket appears",
-  { skip: process.platform !== "linux" },
+  { skip: !hasLogger && "not on this machine: util-linux's logger" },
   async () => {
     const dir = temporaryDir();
     const warnings: string[] = [];
