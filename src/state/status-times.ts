@@ -35,11 +35,14 @@ export class StatusTimes {
     for (const change of changes) {
       if (change.table !== "checks") continue;
       const { before, after } = change;
+      // Those who hear of this change ask for the old row's time, which the storage is about to lose.
+      const beforeMs = before === null || before.Status === "passing" ? undefined : this.get(before);
+      if (beforeMs !== undefined) this.#times.set(before!, beforeMs);
       if (after === null || after.Status === "passing") {
         if (before !== null && before.Status !== "passing") storage?.tables.table(TABLE).delete(rowKeyOf(before));
         continue;
       }
-      const sinceMs = before?.Status === after.Status ? this.get(before) : atMs;
+      const sinceMs = before?.Status === after.Status ? beforeMs : atMs;
       if (sinceMs === undefined) continue;
       this.#times.set(after, sinceMs);
       storage?.tables.table(TABLE).set(rowKeyOf(after), storage.encode([after.ModifyIndex, sinceMs] satisfies Row), 0);

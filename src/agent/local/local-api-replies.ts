@@ -122,7 +122,10 @@ export interface ServiceHealth {
 export function serviceHealth(local: LocalState, serviceId: string, datacenter: string): ServiceHealth | null {
   const record = local.services.get(serviceId);
   if (record === undefined) return null;
-  const checks = [...local.checksOf(serviceId), ...local.checksOf("")].map(({ check }) => check);
+  // They are sorted, because the order of registration does not survive a restart or a Worker's sleep.
+  const checks = [serviceId, ""].flatMap((id) =>
+    Array.from(local.checksOf(id), ({ check }) => check).sort((a, b) => (a.CheckID < b.CheckID ? -1 : 1)),
+  );
   return {
     AggregatedStatus: aggregateStatus(checks),
     Checks: checks.map(agentHealthCheck),

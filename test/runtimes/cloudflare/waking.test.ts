@@ -195,3 +195,16 @@ test("Worker: sessions that stay on storage expire on time", async () => {
     [ids[0]],
   );
 });
+
+test("Worker: a failing service that is deregistered during sleep, before its alert is due, still gets one", async () => {
+  const object = new Sleeper();
+  object.settings = { alerts: { after: "3m", receivers: [{ name: "chat", url: "https://chat.example/" }] } };
+  await object.put(REGISTER, {
+    Name: "web",
+    Check: { TTL: "10s", Status: "passing", DeregisterCriticalServiceAfter: "1m" },
+  });
+  await object.sleep(2 * MINUTE_MS);
+  assert.deepEqual([await idsOf(object, "web"), object.probed], [[], []]);
+  await object.sleep(5 * MINUTE_MS);
+  assert.deepEqual(object.probed, ["https://chat.example/"]);
+});

@@ -9,7 +9,8 @@ import { runStage } from "./run-stage.ts";
 import type { Step, Transcript } from "./script.ts";
 import { HOOKS } from "./stage-constants.ts";
 
-const [FIRST = 1, LAST = FIRST] = (process.env.SLEEP_SEEDS ?? "1-2").split("-").map(Number);
+const [FIRST, LAST = FIRST] = process.env.SLEEP_SEEDS?.split("-").map(Number) ?? [];
+const SEEDS = FIRST === undefined ? [1, 2, 4, 10] : Array.from({ length: LAST! - FIRST + 1 }, (_, at) => FIRST + at);
 const OPERATIONS = 60;
 
 const watch = (type: string, more: object): object => ({
@@ -84,7 +85,7 @@ async function compare(steps: Step[], hasAcls: boolean): Promise<Transcript> {
   return evicted;
 }
 
-for (let seed = FIRST; seed <= LAST; seed++)
+for (const seed of SEEDS)
   test(`sleep does not show in any reply, alert or watch (seed ${seed})`, async () => {
     const steps = randomScript(seed, OPERATIONS);
     const { instances, replies, deliveries } = await compare(steps, seed % 2 === 0);
