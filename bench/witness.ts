@@ -2,7 +2,7 @@
 //
 //   node bench/witness.ts [seconds]
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../test/runtimes/cloudflare/leaf-process.ts";
+import { eventuallyWorks } from "../test/support/eventually.ts";
 import { bundle, LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";
 import { GroupProcesses } from "../test/system/clusters/group.ts";
 
@@ -30,7 +30,7 @@ async function count(what: string, scale: number, work: () => Promise<unknown>):
 try {
   const health = async (): Promise<string> =>
     (await (await group.settled()).send("GET", "/v1/operator/autopilot/health")).text;
-  await until("the witness votes", async () => /"FailureTolerance": ?1/.test(await health()), 120_000);
+  await eventuallyWorks("the witness votes", async () => /"FailureTolerance": ?1/.test(await health()));
   const leader = await group.settled();
   await group.servers.find((server) => server !== leader)?.signal("SIGKILL");
   await sleep(SETTLE_MS);

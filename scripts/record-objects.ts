@@ -14,7 +14,8 @@ import { DatabaseSync } from "node:sqlite";
 import { brotliCompressSync, constants } from "node:zlib";
 import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checker/checker-protocol.ts";
 import { stringifyJson } from "../src/util/json.ts";
-import { Leaf, until } from "../test/runtimes/cloudflare/leaf-process.ts";
+import { Leaf } from "../test/runtimes/cloudflare/leaf-process.ts";
+import { eventuallyWorks } from "../test/support/eventually.ts";
 import { LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";
 import type { RecordedObject, Recording, RecordedValue } from "../test/system/upgrades/recorded-objects.ts";
 import { releasedWorker } from "../test/system/upgrades/released-worker.ts";
@@ -40,7 +41,10 @@ const leaf = await Leaf.make({
 try {
   await leaf.start();
   await fill(worker, `http://127.0.0.1:${(web.address() as AddressInfo).port}/`);
-  await until("the agent's service is there", async () => (await worker.text("/v1/catalog/service/leaf")) !== "[]");
+  await eventuallyWorks(
+    "the agent's service is there",
+    async () => (await worker.text("/v1/catalog/service/leaf")) !== "[]",
+  );
   const asked = await answers(worker);
   const atMs = Date.now();
   await worker.stop();

@@ -163,7 +163,7 @@ test("remote exec runs commands and scripts once, and reports their output and e
 test("remote exec kills a job when the calling CLI cancels it", async (t) => {
   const agent = await start(t);
   t.after(serveRemoteExec(agent.agent).close);
-  const { io, exit } = command(agent, ["exec", "-wait-repl=0s", "-wait=100ms", "echo $$; exec sleep 60"]);
+  const { io, exit } = command(agent, ["exec", "-wait-repl=0s", "-wait=100ms", "echo $$; exec sleep 600"]);
   const pid = Number(await eventually("the job starts", () => (io.advance(0), /n1: (\d+)/.exec(io.out)?.[1])));
   io.signal("SIGINT");
   assert.equal(await exit, 2);

@@ -61,7 +61,6 @@ test("a snapshot covers every table, and restores to a store that behaves the sa
   const snapshot = store.snapshot();
   const records = structuredClone([...snapshot.records()]);
   const tables = new Set(records.map(({ table }) => table));
-  assert.equal(tables.size, 16);
   assert.deepEqual(
     [...tables],
     [

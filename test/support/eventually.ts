@@ -8,6 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 export const PATIENCE_MS = 180_000;
 /** The `timeout` of a test that could hang. It leaves `eventually` the time to say what was missing. */
 export const HUNG_MS = 300_000;
+/** How long a test waits for a listener to close a connection. After two minutes, it would do so for idleness. */
+export const BEFORE_IDLE_MS = 100_000;
 const PAUSE_MS_MAX = 50;
 
 /** Names a condition. A function is called only after a failure, so it can add a log or the last answer. */

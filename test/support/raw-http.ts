@@ -1,6 +1,6 @@
 // Raw HTTP/1.1, for tests that send malformed requests or check the exact bytes of a reply.
 import { connect, type Socket } from "node:net";
-import { PATIENCE_MS } from "./eventually.ts";
+import { timeBound } from "./time-bounds.ts";
 
 /** One answer on a connection. */
 export interface RawAnswer {
@@ -52,20 +52,20 @@ export class RawConnection {
   }
 
   /** Returns the next complete reply, or null if the connection closes or `withinMs` passes first. */
-  async next(withinMs = PATIENCE_MS): Promise<RawAnswer | null> {
+  async next(withinMs = timeBound(10_000)): Promise<RawAnswer | null> {
     await this.#until(() => this.#answers.length > 0, withinMs);
     return this.#answers.shift() ?? null;
   }
 
   /** Returns the header lines of the next reply without waiting for its body, which may never end. */
-  async headerLines(withinMs = PATIENCE_MS): Promise<readonly string[]> {
+  async headerLines(withinMs = timeBound(10_000)): Promise<readonly string[]> {
     const end = (): number => this.#unread.indexOf("\r\n\r\n");
     await this.#until(() => this.#answers.length > 0 || end() >= 0, withinMs);
     return this.#answers[0]?.headerLines ?? this.#unread.toString("latin1", 0, end()).split("\r\n").slice(1);
   }
 
   /** True once the other side has closed; false when it has not within `withinMs`. */
-  ended(withinMs = PATIENCE_MS): Promise<boolean> {
+  ended(withinMs = timeBound(10_000)): Promise<boolean> {
     return this.#until(() => this.#closed, withinMs);
   }
 

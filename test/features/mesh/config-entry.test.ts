@@ -194,7 +194,7 @@ test("every kind of config entry has a schema, and shows its kind and name", () 
     const entry = readConfigEntry({ Kind: kind, Name: "n" });
     assert.deepEqual([entry.Kind, entry.Name], [kind, "n"]);
   }
-  assert.equal(CONFIG_ENTRY_KINDS.length, 17);
+  assert.ok(CONFIG_ENTRY_KINDS.length >= 17, "no released kind may go");
 });
 
 // ------------------------------------------------------------------------------------------------- rules

@@ -21,7 +21,7 @@ for (const runtime of RUNTIMES) {
       assert.equal((await kept.next())?.status, 200);
       for (let i = 0; i < LIMIT; i++) {
         const client = new RawConnection(port);
-        client.write(request("/v1/kv/a?index=1000&wait=60s"));
+        client.write(request("/v1/kv/a?index=1000&wait=10m"));
         clients.push(client);
       }
       await eventually("it refuses some", () => /Too many open files: refused/.test(agent.log()));

@@ -2,7 +2,7 @@
 import { test } from "node:test";
 import { listenHttpOnSockets, listenNodeHttp } from "../../../runtimes/node/http.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
-import { HUNG_MS } from "../../support/eventually.ts";
+import { BEFORE_IDLE_MS } from "../../support/eventually.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
 
 const LISTENERS: Record<string, typeof listenNodeHttp> = {
@@ -13,7 +13,7 @@ if ("Bun" in globalThis) LISTENERS["Bun.serve"] = (await import("../../../runtim
 if ("Deno" in globalThis) LISTENERS["Deno's listener"] = (await import("../../../runtimes/deno/http.ts")).listenHttp;
 
 /** Agents on Bun do not use its node:http. */
-const optionsFor = (name: string) => ({ timeout: HUNG_MS, skip: name === "node:http" && "Bun" in globalThis });
+const optionsFor = (name: string) => ({ timeout: BEFORE_IDLE_MS, skip: name === "node:http" && "Bun" in globalThis });
 
 for (const [name, listen] of Object.entries(LISTENERS))
   test(`${name} reports a hang-up to those who listen before it and after it`, optionsFor(name), async () => {

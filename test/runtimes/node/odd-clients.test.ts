@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { test, type TestContext } from "node:test";
 import { type Handle, listenHttpOnSockets } from "../../../runtimes/node/http.ts";
 import { reply } from "../../../src/http/reply.ts";
-import { HUNG_MS } from "../../support/eventually.ts";
+import { BEFORE_IDLE_MS, HUNG_MS } from "../../support/eventually.ts";
 import { exchange, requestBytes } from "../../support/raw-http.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
@@ -14,7 +14,7 @@ const LISTENERS: Record<string, typeof listenHttpOnSockets> = {
   "the agent's listener": listenHttp,
   "the fast path": listenHttpOnSockets,
 };
-const LIMIT = { timeout: HUNG_MS };
+const LIMIT = { timeout: BEFORE_IDLE_MS };
 
 async function serve(t: TestContext, listen: typeof listenHttpOnSockets, handle: Handle, more = {}): Promise<number> {
   const listener = await listen(handle, { address: "127.0.0.1", port: 0, connectionsPerClientMax: 0, ...more });
@@ -72,7 +72,7 @@ for (const [name, listen] of Object.entries(LISTENERS)) {
           () => reply(200, [], ""),
           () => reply(400, [], ""),
         );
-      const port = await serve(t, listen, store, { headersTimeoutMs: 60_000 });
+      const port = await serve(t, listen, store, { headersTimeoutMs: HUNG_MS });
       assert.doesNotMatch(await halfClosing(port, `PUT / HTTP/1.1\r\nHost: a\r\n${rest}`), / 200 /);
     });
 

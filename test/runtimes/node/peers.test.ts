@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { BodyBudget } from "../../../runtimes/peer-body-budget.ts";
 import { readBody } from "../../../runtimes/node/peer-call-body.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { eventually, PATIENCE_MS } from "../../support/eventually.ts";
+import { BEFORE_IDLE_MS, eventually } from "../../support/eventually.ts";
 
 declare const Bun: unknown;
 declare const Deno: unknown;
@@ -16,7 +16,7 @@ const { httpPeers, listenPeers } = (await import(
   `../../../runtimes/${runtime}/peers.ts`
 )) as typeof import("../../../runtimes/node/peers.ts");
 
-const TIMEOUT_MS = PATIENCE_MS;
+const TIMEOUT_MS = BEFORE_IDLE_MS;
 const rejectsWith =
   (code: string) =>
   (error: unknown): boolean =>

@@ -18,7 +18,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
 
   test("a client that disconnects during a blocking query leaks nothing", async () => {
     const client = new RawConnection(agent().ports.http);
-    client.write(requestBytes("GET", `/v1/kv/input/gone?index=${await indexOf("input/gone")}&wait=60s`));
+    client.write(requestBytes("GET", `/v1/kv/input/gone?index=${await indexOf("input/gone")}&wait=10m`));
     await eventually("the query is blocked", async () => (await blocked()) === 1);
     client.close();
     await eventually("the query is gone", async () => (await blocked()) === 0);
@@ -33,7 +33,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
       for (const [at, client] of clients.entries()) {
         const path =
           at % 2 === 0 ? `/v1/kv/input/aborted?index=${index}` : `/v1/health/service/aborted-${at}?index=${index}`;
-        client.write(requestBytes("GET", `${path}&wait=60s`));
+        client.write(requestBytes("GET", `${path}&wait=10m`));
       }
       await eventually("all are blocked", async () => (await blocked()) === perRound);
       for (const client of clients) client.close();
@@ -47,7 +47,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     const index = await indexOf("input/many");
     const open = (): RawConnection => {
       const client = new RawConnection(agent().ports.http);
-      client.write(requestBytes("GET", `/v1/kv/input/many?raw&index=${index}&wait=60s`));
+      client.write(requestBytes("GET", `/v1/kv/input/many?raw&index=${index}&wait=10m`));
       return client;
     };
     const clients = Array.from({ length: 300 }, open);

@@ -7,6 +7,7 @@ import { decode, encode } from "dns-packet";
 import { Random } from "../../../src/util/random.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { AgentProcess } from "../../support/process.ts";
+import { timeBound } from "../../support/time-bounds.ts";
 
 const QUESTION = encode({
   type: "query",
@@ -190,7 +191,10 @@ export function dnsTests(agent: () => AgentProcess): void {
     }
     await answered;
     socket.destroy();
-    assert.equal((await tcp(agent().ports.dns, Buffer.concat([message, message]), 5000, 2)).messages.length, 2);
+    assert.equal(
+      (await tcp(agent().ports.dns, Buffer.concat([message, message]), timeBound(5000), 2)).messages.length,
+      2,
+    );
   });
 }
 
@@ -221,7 +225,12 @@ function assertAnswer(answer: Buffer, sent: ArrayLike<number>, what: string): vo
 }
 
 /** Sends bytes and gathers messages until `count` have come, the other side closes, or nothing comes for `ms`. */
-function tcp(port: number, bytes: Uint8Array, ms = 5000, count = 1): Promise<{ messages: Buffer[]; closed: boolean }> {
+function tcp(
+  port: number,
+  bytes: Uint8Array,
+  ms = timeBound(5000),
+  count = 1,
+): Promise<{ messages: Buffer[]; closed: boolean }> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1");
     let unread = Buffer.alloc(0);

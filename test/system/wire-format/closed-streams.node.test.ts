@@ -6,6 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { startAgent } from "../../support/process.ts";
 import { requestBytes } from "../../support/raw-http.ts";
+import { timeBound } from "../../support/time-bounds.ts";
 
 let agent;
 before(async () => void (agent = await startAgent()));
@@ -13,12 +14,16 @@ after(() => agent.stop());
 
 for (const path of ["/v1/watch/kv/a", "/v1/agent/monitor?loglevel=error", "/v1/agent/metrics/stream"])
   for (const when of ["before", "after"])
-    test(`the agent closes ${path} when its client hangs up ${when} the reply starts`, { timeout: 8000 }, async () => {
-      const socket = connect({ port: agent.ports.http, host: "127.0.0.1", allowHalfOpen: true });
-      socket.write(requestBytes("GET", path));
-      if (when === "after") assert.match(String(await once(socket, "data")), /^HTTP\/1.1 200 [^]*chunked/);
-      await once(socket.end().resume(), "close");
-    });
+    test(
+      `the agent closes ${path} when its client hangs up ${when} the reply starts`,
+      { timeout: timeBound(8000) },
+      async () => {
+        const socket = connect({ port: agent.ports.http, host: "127.0.0.1", allowHalfOpen: true });
+        socket.write(requestBytes("GET", path));
+        if (when === "after") assert.match(String(await once(socket, "data")), /^HTTP\/1.1 200 [^]*chunked/);
+        await once(socket.end().resume(), "close");
+      },
+    );
 
 test("a client that has only half-closed its connection gets the whole snapshot", async () => {
   const socket = connect({ port: agent.ports.http, host: "127.0.0.1", allowHalfOpen: true });

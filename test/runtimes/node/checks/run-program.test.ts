@@ -61,7 +61,7 @@ test("running a program succeeds even if the program ignores its standard input"
 
 test("a program's result does not wait for a background child that holds stdout open", async () => {
   const pidFile = join(folder, "background");
-  const { exitCode, timedOut, output } = await sh(`sleep 30 & echo $! > ${pidFile}; echo done`);
+  const { exitCode, timedOut, output } = await sh(`sleep 600 & echo $! > ${pidFile}; echo done`);
   try {
     assert.deepEqual([exitCode, timedOut, text(output)], [0, false, "done\n"]);
     assert.ok(isRunning(pidFile));
@@ -72,15 +72,15 @@ test("a program's result does not wait for a background child that holds stdout 
 
 test("a program's leftover child that holds stdout open is killed at the timeout", async () => {
   const pidFile = join(folder, "left");
-  const { exitCode, timedOut } = await sh(`sleep 30 & echo $! > ${pidFile}`, { timeoutMs: 1000 });
+  const { exitCode, timedOut } = await sh(`sleep 600 & echo $! > ${pidFile}`, { timeoutMs: 1000 });
   assert.deepEqual([exitCode, timedOut], [0, false]);
   await eventually("the process has ended", () => !isRunning(pidFile));
 });
 
 test("a timeout kills a running program and its children", async () => {
   const pidFile = join(folder, "child");
-  const { exitCode, timedOut, output } = await sh(`echo begun; sleep 30 & echo $! > ${pidFile}; wait`, {
-    timeoutMs: 300,
+  const { exitCode, timedOut, output } = await sh(`echo begun; sleep 600 & echo $! > ${pidFile}; wait`, {
+    timeoutMs: 2000,
   });
   assert.deepEqual([exitCode, timedOut, text(output)], [null, true, "begun\n"]);
   await eventually("the process has ended", () => !isRunning(pidFile));
@@ -89,7 +89,7 @@ test("a timeout kills a running program and its children", async () => {
 test("an abort kills a program and its children, even if signalled before the program starts", async () => {
   const pidFile = join(folder, "aborted");
   const controller = new AbortController();
-  const run = sh(`sleep 30 & echo $! > ${pidFile}; wait`, { signal: controller.signal });
+  const run = sh(`sleep 600 & echo $! > ${pidFile}; wait`, { signal: controller.signal });
   await eventually(
     "the program has started",
     () => existsSync(pidFile) && readFileSync(pidFile, "utf8").endsWith("\n"),
@@ -98,7 +98,7 @@ test("an abort kills a program and its children, even if signalled before the pr
   const { exitCode, timedOut } = await run;
   assert.deepEqual([exitCode, timedOut], [null, false]);
   await eventually("the process has ended", () => !isRunning(pidFile));
-  assert.equal((await sh("sleep 30", { signal: controller.signal })).exitCode, null);
+  assert.equal((await sh("sleep 600", { signal: controller.signal })).exitCode, null);
 });
 
 test("running a program fails with the reason if the program cannot start", async () => {

@@ -11,7 +11,7 @@ import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import type { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import { textReply } from "../../../../src/http/reply.ts";
-import { eventually, HUNG_MS } from "../../../support/eventually.ts";
+import { BEFORE_IDLE_MS, eventually, HUNG_MS } from "../../../support/eventually.ts";
 import { DAY_MS } from "../../../support/test-authority.ts";
 import { configWith, fixture, holder, LOCAL } from "./support.ts";
 
@@ -136,7 +136,7 @@ test("HTTPS listener: connections count against the limit from before the handsh
 
 test(
   "HTTPS listener: stalled handshakes, stalled requests and idle connections are closed",
-  { timeout: HUNG_MS },
+  { timeout: BEFORE_IDLE_MS },
   async () => {
     const impatient = await serve(holder(server.files, { limits: { https_handshake_timeout: "50ms" } }));
     const port = await serve(holder(server.files), { headersTimeoutMs: 100, idleTimeoutMs: 100, readTimeoutMs: 100 });
