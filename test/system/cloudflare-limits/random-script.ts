@@ -35,6 +35,8 @@ export const CONFIGURED: object = {
 const PAUSES_MS = [1500, 1500, 1500, 3000, 3000, 7000, 12_000, 26_000, 70_000];
 /** Steps stay off whole seconds, at which checks run. Which of two things at one time comes first is not defined. */
 const FIRST_MS = 1250;
+/** Each operation comes this much later, so that it never coincides with a timer that an earlier one has set. */
+const DRIFT_MS = 2;
 
 /** A request to every GET route, with `web` for each name. A new route is included by itself. */
 const EVERY_READ = routes
@@ -116,7 +118,7 @@ export function randomScript(seed: number, count: number): Step[] {
   let atMs = FIRST_MS;
   const read = (path: string): void => void steps.push({ atMs: (atMs += pick(PAUSES_MS)), method: "GET", path });
   for (let done = 0; done < count; done++) {
-    steps.push({ atMs: (atMs += pick(PAUSES_MS)), ...pick(operations)(pick(NAMES)) });
+    steps.push({ atMs: (atMs += pick(PAUSES_MS) + DRIFT_MS), ...pick(operations)(pick(NAMES)) });
     read(pick(COMMON_READS));
     read(pick(pick([COMMON_READS, EVERY_READ])));
   }
