@@ -4,8 +4,13 @@ import { mkdtemp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
+import { judge } from "../../src/client/doctor/build-report.ts";
+import type { Facts } from "../../src/client/doctor/facts.ts";
+import { gather } from "../../src/client/doctor/gather-facts.ts";
+import { Transport } from "../../src/client/transport.ts";
 import { Machine } from "../features/setup/machines.ts";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
+import { PATIENCE_MS } from "../support/eventually.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
 import { HOSTILE, type Operations, startOperations, startReceivers } from "./operations-scene.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
@@ -203,10 +208,13 @@ test("alerts: a test message reaches its receiver, by pointer and by keyboard", 
 
 test("a token without the rights is told what it lacks, and gets no controls", async () => {
   const { ID } = await scene.send("PUT", "operator/invitation", {});
-  await using visitor = await visit("cluster/backups", await scene.tokenWith('key "a" { policy = "read" }'));
+  const token = await scene.tokenWith('key "a" { policy = "read" }');
+  await using visitor = await visit("cluster/backups", token);
   await visitor.sees(/not allowed to read the state of backups.*operator = "read"/);
   await visitor.click("link", "Doctor");
-  await visitor.sees("0 checks passed, and 15 could not be made");
+  const facts = await gather(new Transport({ address: scene.base, token }), AbortSignal.timeout(PATIENCE_MS), String);
+  const unchecked = new Set(judge(facts as Facts).Unchecked.map(({ Check }) => Check));
+  await visitor.sees(`0 checks passed, and ${unchecked.size} could not be made`);
   await visitor.sees(/not allowed.*operator = "read" agent_prefix/);
   await checkLooks(visitor);
   await visitor.click("link", "Alerts");

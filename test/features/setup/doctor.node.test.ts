@@ -125,8 +125,10 @@ test('`doctor` reports "could not check" for every check if the token has no per
   assert.equal(code, 1);
   assert.match(
     out,
-    /COULD NOT CHECK ports, .*agent:read[^]*Set CONSUL_HTTP_TOKEN[^]*Findings: 0\. Could not check: 15\. Passed: 0\./,
+    /COULD NOT CHECK ports, .*agent:read[^]*Set CONSUL_HTTP_TOKEN[^]*Findings: 0\. Could not check: \d+\. Passed: 0\./,
   );
+  const unchecked = new Set(checksOf((await examine(running, "")).Unchecked));
+  assert.ok(out.includes(`Could not check: ${unchecked.size}.`), out);
 });
 
 test("`doctor` reports a certificate that expires soon, unless it will be renewed automatically", async (t) => {
@@ -215,7 +217,7 @@ test("`doctor` passes three servers with a backup, and reports a failed server o
   const options = { config: { backup: BACKUP }, archiveOf: () => storage.place(() => START_MS) };
   const { cluster, leader, report } = await several(t, 3, options);
   await cluster.advance(6000);
-  const well = { code: 0, out: "All is well: 15 checks passed.\n", err: "" };
+  const well = { code: 0, out: `All is well: ${(await report()).Passed.length} checks passed.\n`, err: "" };
   assert.deepEqual(await cluster.run(cli(leader.running!, "doctor")), well);
   const [one, other] = cluster.nodes.filter((node) => node !== leader);
   await one!.crash();
