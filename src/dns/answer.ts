@@ -127,6 +127,13 @@ export function arrange(answer: DnsAnswer, random: Random, answersMax: number): 
   return { answers, authorities: answer.authorities, additionals, more };
 }
 
+/** Counts the CNAME records. Limits on records leave them out, because they only lead to what was asked for. */
+export function aliasCount(records: readonly ResourceRecord[]): number {
+  let count = 0;
+  for (const record of records) if (record.type === "CNAME") count += 1;
+  return count;
+}
+
 /** Swaps a random item at index `at` or later into position `at`. */
 function draw<T>(items: T[], at: number, random: Random): T {
   swap(items, at, at + random.below(items.length - at));

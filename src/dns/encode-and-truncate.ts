@@ -1,7 +1,7 @@
 // Encodes an answer and truncates it to the size that the client accepts. Follows Consul's `dns_config` reference and
 // observed behaviour. Deviations from RFC 2181 §9 and 6891 §6.1.1 are noted where they occur.
 
-import type { Sections } from "./answer.ts";
+import { aliasCount, type Sections } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
 import { FLAG } from "./message.ts";
 import type { ClientSubnet } from "./scan-packet.ts";
@@ -75,14 +75,16 @@ export function encodeReply(writer: WireWriter, form: ReplyForm, sections: Secti
     truncated = fit(draft, TCP_BYTES_MAX, TCP_BYTES_MAX, compress);
   } else {
     const size = udpBytes(form.edns);
-    const most = udpAnswersMax(config);
+    const aliases = aliasCount(sections.answers);
+    const most = aliases + udpAnswersMax(config);
     const few = size === UDP_BYTES && total > most;
     if (few) {
       draft.cut(most);
       draft.trimAdditionals();
     }
-    // Measure a count-limited reply uncompressed, because a relay may re-encode it without compression.
-    fit(draft, size - UDP_HEADER_BYTES, size, compress && !few);
+    // Measure a count-limited reply uncompressed, because a relay may re-encode it without compression. With
+    // long aliases, that could cost the address.
+    fit(draft, size - UDP_HEADER_BYTES, size, compress && (!few || aliases > 0));
     truncated = draft.count < total || sections.more;
   }
   draft.finish(compress, truncated && config.enableTruncate);

@@ -5,7 +5,7 @@ import { OperationalError } from "../types/error.ts";
 import type { HealthCheck } from "../types/records.ts";
 import type { Random } from "../util/random.ts";
 import { formatAddress, parseAddress } from "./ip-addresses.ts";
-import { type DnsAnswer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
+import { aliasCount, type DnsAnswer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
 import { isWireName, withoutFinalDot } from "./name.ts";
 import type { ClientSubnet } from "./scan-packet.ts";
@@ -33,7 +33,7 @@ import { preparedQueryTtlSeconds, serviceTtlSeconds } from "./ttl.ts";
 const SERVERS = "consul";
 /** Maximum depth to which CNAMEs are followed within the catalog. */
 const CHASE_DEPTH = 3;
-/** Maximum number of records added per host name for a client without EDNS. */
+/** Maximum number of addresses added per host name for a client without EDNS. */
 const CHASED_RECORDS_MAX = 5;
 /** Maximum number of SRV target names resolved per answer. The rest get no addresses, which RFC 2782 allows. */
 const CHASED_NAMES_MAX = 32;
@@ -254,7 +254,7 @@ class Resolution {
 
   /** Limits the records resolved for a host name, and gives them the TTL of the answer that points to them. */
   #limited(chased: readonly ResourceRecord[], ttl: number): ResourceRecord[] {
-    const kept = this.#client.edns ? chased : chased.slice(0, CHASED_RECORDS_MAX);
+    const kept = this.#client.edns ? chased : chased.slice(0, aliasCount(chased) + CHASED_RECORDS_MAX);
     return kept.map((record) => ({ ...record, ttl }));
   }
 

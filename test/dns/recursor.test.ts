@@ -134,7 +134,7 @@ test("DNS: a reverse lookup of an unknown address is forwarded to the recursors"
   assert.equal(asked.length, 1);
 });
 
-test("DNS: a service's external host name is resolved by a recursor, to at most five records without EDNS", async () => {
+test("DNS: a service's external host name is resolved by a recursor, to at most five addresses without EDNS", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [
@@ -147,12 +147,12 @@ test("DNS: a service's external host name is resolved by a recursor, to at most 
   source.register({ Node: "e", Address: "10.0.0.9", Service: { Service: "ext", Address: "db.example.org", Port: 5 } });
   const service = serviceFor(source, { recursors, serviceTtlSeconds: new Map([["ext", 7]]) });
   const plain = await askLater(service, "A", "ext.service.consul", { transport: "tcp" });
-  assert.equal(plain.answers.length, 1 + 5);
+  assert.equal(plain.answers.length, 2 + 5);
   assert.ok(plain.answers.every(({ ttl }) => ttl === 7));
   const edns = await askLater(service, "A", "ext.service.consul", { transport: "tcp", edns: 4096 });
   assert.equal(edns.answers.length, 1 + 10);
   const srv = await askLater(service, "SRV", "ext.service.consul", { transport: "tcp" });
-  assert.deepEqual([srv.answers.length, srv.additionals.length], [1, 5]);
+  assert.deepEqual([srv.answers.length, srv.additionals.length], [1, 1 + 5]);
   const aaaa = await askLater(service, "AAAA", "ext.service.consul", { transport: "tcp" });
   assert.deepEqual(
     aaaa.answers.map(({ type }) => type),

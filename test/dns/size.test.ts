@@ -158,3 +158,23 @@ test("DNS: no reply exceeds the client's size limit, whatever the records", () =
     }
   }
 });
+
+test("DNS: the limits on records count addresses, and not the aliases that lead to them", () => {
+  for (const padding of ["", "x".repeat(60)]) {
+    const source = sourceOf(10);
+    const names = [`a${padding}`, `b${padding}`, `c${padding}`, "web"];
+    for (const [at, Service] of names.slice(0, -1).entries())
+      source.register({
+        Node: "n",
+        Address: "10.9.9.9",
+        Service: { Service, Address: `${names[at + 1]}.service.consul` },
+      });
+    for (const udpAnswerLimit of [1, 3, 5]) {
+      const { answers } = ask(serviceFor(source, { udpAnswerLimit }), "A", `${names[0]}.service.consul`, {});
+      assert.deepEqual(
+        answers.map(({ type }) => type),
+        [...Array(3).fill("CNAME"), ...Array(udpAnswerLimit).fill("A")],
+      );
+    }
+  }
+});

@@ -41,7 +41,7 @@ class DnsConfigRows {
   onlyPassing: Row<boolean> = bool("dns_config.only_passing", { default: false, reload, shown });
   /** The most A or AAAA records in an answer. 0 means no limit. */
   aRecordLimit: Row<number> = int("dns_config.a_record_limit", { default: 0, reload, shown });
-  /** The most records in a UDP answer without EDNS. */
+  /** The most records in a UDP answer without EDNS. CNAME records do not count. */
   udpAnswerLimit: Row<number> = int("dns_config.udp_answer_limit", { default: 3, reload, shown: "DNSUDPAnswerLimit" });
   /** Marks shortened UDP answers as truncated, so that resolvers retry over TCP. */
   enableTruncate: Row<boolean> = bool("dns_config.enable_truncate", { default: false, reload, shown });
