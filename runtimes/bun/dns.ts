@@ -30,6 +30,9 @@ declare const Bun: BunGlobal;
 /** What Bun's own node:dgram passes. Where they have no effect, the port is not shared. */
 const FLAGS = { none: 0, port: 4, address: 16 } as const;
 
+/** When a reply bounces, Bun fails the next send instead, whichever client that is for. The failure clears the error. */
+const SEND_ATTEMPTS = 4;
+
 /** Listens on UDP and TCP, like `listenDns` on Node. */
 export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
   return listenBoth(openUdp, handle, options);
@@ -45,10 +48,12 @@ const openUdp: OpenUdp = async (hostname, port, sharing, receive) => {
   return {
     port: socket.port,
     send(packet, to, address) {
-      try {
-        socket.send(packet, to, address);
-      } catch {
-        // The client is gone, or the socket is closed.
+      for (let attempt = 0; attempt < SEND_ATTEMPTS; attempt++) {
+        try {
+          return void socket.send(packet, to, address);
+        } catch {
+          // If every attempt fails, this client is unreachable or the socket is closed.
+        }
       }
     },
     close: () => Promise.resolve(socket.close()),

@@ -10,6 +10,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import { eventually } from "../support/eventually.ts";
 import { decode, queryPacket, serviceFor } from "./ask.ts";
 import { MemorySource } from "./memory-source.ts";
+import { eventually } from "../support/eventually.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
 const { listenDns, recurse } = (await import(
@@ -310,4 +311,24 @@ test("a recursor without a network route gives an ordinary error", async () => {
   // Without the broadcast option this send fails, just as any send does while the network is down.
   const question = queryPacket("A", "www.example.com");
   await assert.rejects(recurse(question, "udp", "255.255.255.255:53", 500), OperationalError);
+});
+
+test("DNS listener: a reply to a client that has gone does not cost the next client its reply", async (t) => {
+  const held: (() => void)[] = [];
+  const { port } = await listening(t, (packet) => {
+    const copy = Uint8Array.from(packet);
+    return new Promise((resolve) => held.push(() => resolve(copy)));
+  });
+  const staying = createSocket("udp4");
+  t.after(() => void staying.close());
+  let answered = 0;
+  staying.on("message", () => answered++);
+  const leaving = createSocket("udp4");
+  for (let sent = 0; sent < 40; sent++) {
+    (sent % 2 === 0 ? leaving : staying).send(new Uint8Array(12), port, HOST);
+    await eventually("the question arrives", () => held.length > sent);
+  }
+  await new Promise<void>((resolve) => leaving.close(resolve));
+  for (const reply of held) reply();
+  await eventually("all 20 are answered", () => answered === 20);
 });
