@@ -1,21 +1,25 @@
-// Calls between agents on Bun, over streams or single HTTP POSTs. `Bun.serve` accepts both. Outgoing streams use a
-// socket, where a call costs less than half as much as a POST. Outgoing POSTs use Bun's `fetch`, which reuses
-// connections and is cheaper than its `node:http`.
+// Calls between agents on Bun, which use Node's code. `Bun.serve` has no TCP keep-alive, and Bun's `fetch` would send
+// calls to the environment's proxy. Before Bun 1.4, `node:http` cannot use our sockets, so `Bun.serve` listens.
 import type { CallListenerOptions, PeerListener } from "../node/peer-listener.ts";
 import { listenError } from "../node/open-port.ts";
 import { openPeerSocket } from "../node/peer-sockets.ts";
-import { fetchPeers, servePeer } from "../node/peers-fetch.ts";
 import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import type { BunGlobal } from "./http.ts";
+import { dial } from "../node/dialler.ts";
+import { isOldBun } from "../node/old-bun.ts";
+import { dialledPeers, listenPeersOnSockets } from "../node/peers.ts";
+import { servePeer } from "./serve-peer.ts";
+import { singleCalls } from "./single-calls.ts";
 
 declare const Bun: BunGlobal;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
-export function listenPeers(
-  handle: PeerHandle,
-  { address, port, refuses }: CallListenerOptions,
-): Promise<PeerListener> {
+export function listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener> {
+  return (isOldBun ? listenNative : listenPeersOnSockets)(handle, options);
+}
+
+function listenNative(handle: PeerHandle, { address, port, refuses }: CallListenerOptions): Promise<PeerListener> {
   try {
     const server = Bun.serve({
       hostname: address,
@@ -32,4 +36,5 @@ export function listenPeers(
 }
 
 /** Creates this runtime's transport for calls to other agents. */
-export const httpPeers = (): StreamPeers => new StreamPeers(fetchPeers, openPeerSocket);
+export const httpPeers = (): StreamPeers =>
+  isOldBun ? new StreamPeers(singleCalls, openPeerSocket) : dialledPeers(dial);

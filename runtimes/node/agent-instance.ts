@@ -28,7 +28,7 @@ import { GrpcPorts } from "./grpc/ports.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./log-output.ts";
 import { isOldBun, oldBunWarnings, refuseTlsOnOldBun } from "./old-bun.ts";
-import { listenPeers, type PeerHandle } from "./peers.ts";
+import type { PeerHandle } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { serverPortLimit } from "./server-port-limit.ts";
 import { keepSpareDescriptors } from "./spare-descriptors.ts";
@@ -336,12 +336,10 @@ export class AgentInstance {
   async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
     const max = isOldBun ? 0 : config.limits.rpcMaxConnsPerClient;
     const limit = max > 0 ? { admit: serverPortLimit(max, () => this.#running?.agent) } : {};
-    // The native servers of Bun and Deno reveal neither connections nor the caller's certificate.
-    const listen = max > 0 || usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
     const refuses = (start: Uint8Array): boolean => this.#running?.agent.encryption.refuses(start) === true;
     const at = { address: reachable(config.bindAddress, config), port: config.ports.server, refuses, ...limit };
     if (config.server && at.port > 0)
-      await this.#open("-server-port, -bind", listen(peer, { ...at, ...this.#protection() }));
+      await this.#open("-server-port, -bind", this.#runtime.listenPeers(peer, { ...at, ...this.#protection() }));
     if (config.gossipLan.port > 0) await this.#listenGossip(peer, "lan", config.gossipLan);
     if (config.server && config.gossipWan !== null) await this.#listenGossip(peer, "wan", config.gossipWan);
   }

@@ -13,6 +13,7 @@ import { tlsOptions } from "./cli-tls.ts";
 import { httpCall, readReply } from "./http-client.ts";
 import { readableError } from "./file-error.ts";
 import { IS_DENO } from "./tls/deno-chain.ts";
+import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
 
 /** The others describe the connection, or are set by the agent that the client asked. */
 const KEPT_HEADERS =
@@ -42,7 +43,7 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
   const connect = (keepAlive: boolean): RequestOptions =>
     isTls
       ? tlsOptions(caFile === "" ? {} : { ca: readAuthority(caFile) }, keepAlive)
-      : { agent: new HttpAgent({ keepAlive, maxFreeSockets: IDLE_MAX }) };
+      : { agent: new HttpAgent({ ...NO_RUNTIME_PROXY, keepAlive, maxFreeSockets: IDLE_MAX }) };
   let reused: RequestOptions | undefined;
   let single: RequestOptions | undefined;
   return async ({ method, target, body }, token, signal) => {

@@ -3,6 +3,8 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { OperationalError } from "../../src/types/error.ts";
 import { dialError, dialTimeout } from "./dial-error.ts";
+import { keepAlive } from "./keep-alive.ts";
+import { lookup } from "./lookup/look-up.ts";
 
 /** Options for one connection. */
 export interface DialOptions {
@@ -21,7 +23,7 @@ export class HandshakeError extends OperationalError {}
 /** A `Dial` that also performs a handshake if `tls` is given. */
 export function dial(address: string, options: DialOptions, tls?: ConnectionOptions): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    const to = { ...splitAddress(address), autoSelectFamily: true };
+    const to = { ...splitAddress(address), autoSelectFamily: true, lookup };
     const socket = tls === undefined ? connect(to) : connectTls({ ...to, ...tls });
     let isConnected = false;
     const fail = (error: OperationalError): void => {
@@ -40,6 +42,7 @@ export function dial(address: string, options: DialOptions, tls?: ConnectionOpti
     });
     socket.once(tls === undefined ? "connect" : "secureConnect", () => {
       clearTimeout(timer);
+      keepAlive(socket);
       resolve(socket.off("close", closed));
     });
     if (options.isBackground !== true) return;
@@ -52,7 +55,7 @@ export function dial(address: string, options: DialOptions, tls?: ConnectionOpti
 export function knock(address: string, holdMs: number, told: (isOpen: boolean) => void): void {
   let socket: Socket;
   try {
-    socket = connect({ ...splitAddress(address), autoSelectFamily: true });
+    socket = connect({ ...splitAddress(address), autoSelectFamily: true, lookup });
   } catch {
     // The port is not valid.
     return told(false);

@@ -6,6 +6,7 @@ import type { RunningAgent } from "../../src/index.ts";
 import {
   admitCall,
   type CallListenerOptions,
+  isHandedSockets,
   openCallListener,
   type PeerListener,
   refuseCall,
@@ -25,7 +26,7 @@ export async function listenGateway(getGateway: GatewayHandle, options: CallList
   const server = httpServer(
     { keepAliveTimeout: IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
     (message, response) => admitCall(options.security, message, response) && void serve(getGateway, message, response),
-    options.security !== undefined,
+    isHandedSockets(options),
   );
   return openCallListener(server, options);
 }

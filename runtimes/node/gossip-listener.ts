@@ -7,6 +7,7 @@ import {
   admitCall,
   answerCall,
   type CallListenerOptions,
+  isHandedSockets,
   openCallListener,
   type PeerListener,
   refuseCall,
@@ -37,7 +38,7 @@ export async function listenGossip(handle: PeerHandle, { path, ...at }: GossipLi
   const server = httpServer(
     { keepAliveTimeout: IDLE_MS, requestTimeout: REQUEST_MS, headersTimeout: HEADERS_MS, noDelay: true },
     (message, response) => admitCall(at.security, message, response) && void serve(handle, path, message, response),
-    at.security !== undefined,
+    isHandedSockets(at),
   );
   return openCallListener(server, at);
 }

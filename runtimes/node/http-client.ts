@@ -1,11 +1,14 @@
 // Sends one HTTP request with `node:http`, on Node, Bun and Deno. Unlike `fetch`, it allows Unix sockets, any port, any
 // Host header, TLS options and a path as written. It follows no redirect.
-import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
+import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import { concat } from "../../src/util/bytes.ts";
 import { requestByProxy, requestByTunnel } from "./checks/http-proxy.ts";
 import { trustedPool } from "./tls/outside-connections.ts";
+import { keepAlive } from "./keep-alive.ts";
+import { lookup } from "./lookup/look-up.ts";
+import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
 
 /** A request. Without `url`, it is plain HTTP to `socketPath`, or to `host` and `port`. */
 export interface HttpCall extends RequestOptions {
@@ -27,20 +30,22 @@ export async function httpCall({ body, ...call }: HttpCall): Promise<IncomingMes
     const send = (sent: ClientRequest): void => {
       // There may be several errors, some after the headers. The body's reader hears if the reply is cut short.
       sent.on("error", reject).once("response", (reply) => resolve(reply.on("error", () => {})));
+      if (call.socketPath === undefined) sent.once("socket", keepAlive);
       sent.end(body);
     };
     // On a reused connection, Deno aborts the request without emitting an error.
     aborted = () => reject(signal?.reason);
     signal?.addEventListener("abort", aborted);
-    const opened = open(call);
+    const opened = open({ lookup, ...call });
     if (opened instanceof Promise) opened.then(send).catch(reject);
     else send(opened);
   }).finally(() => signal?.removeEventListener("abort", aborted));
 }
 
 function open({ url, tls, proxy, ...options }: HttpCall): ClientRequest | Promise<ClientRequest> {
-  if (url === undefined) return httpRequest(options);
-  if (url.protocol !== "https:") return proxy ? requestByProxy(proxy, url, options) : httpRequest(url, options);
+  const direct = (): RequestOptions => ({ ...options, agent: options.agent || new Agent(NO_RUNTIME_PROXY) });
+  if (url === undefined) return httpRequest(direct());
+  if (url.protocol !== "https:") return proxy ? requestByProxy(proxy, url, options) : httpRequest(url, direct());
   if (tls === undefined) return httpsRequest(url, options);
   if (proxy) return requestByTunnel(proxy, url, tls, options);
   return httpsRequest(url, { ...options, ...tls, agent: trustedPool(tls, {}, options.signal) });

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { OperationalError } from "../../src/types/error.ts";
 import { plainAddress } from "../../src/util/ip-address.ts";
 import { bindUnix, type UnixSocket } from "./unix-socket.ts";
+import { keepAlive } from "./keep-alive.ts";
 
 /** Performs the handshake on a new connection. Calls `ready` with the socket to serve, or closes the connection. */
 export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => void;
@@ -82,6 +83,7 @@ async function bind(server: Server, options: ListenOptions): Promise<Listener> {
     await bindUnix(server, unix);
     return { port: 0, close: () => close(server) };
   }
+  server.prependListener("connection", keepAlive);
   // A machine without IPv6 refuses this. Any other error comes again with the address that was given.
   const isWide = bothFamilies === true && address === "0.0.0.0";
   const port = isWide ? await bindTcp(server, { ...options, address: "::" }).catch(() => null) : null;

@@ -6,6 +6,7 @@ import { apiIsElsewhere, type PeerHandle } from "../peer-call-limits.ts";
 import { callBodies } from "./peer-call-body.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "./open-port.ts";
+import { isOldBun } from "./old-bun.ts";
 
 /**
  * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
@@ -30,11 +31,18 @@ export interface CallListenerOptions {
   /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
   room?: DescriptorBudget;
   security?: CallSecurity | undefined;
-  /** Returns false for a new connection that must be closed. The native servers of Bun and Deno ignore it. */
+  /** Returns false for a new connection that must be closed. Bun before 1.4 ignores it. */
   admit?(socket: Socket): boolean;
   /** True if the agent refuses every call that begins with these bytes. The rest of such a call is not kept. */
   refuses?: (start: Uint8Array) => boolean;
 }
+
+/** Bun's `node:http` ignores keep-alive on the connections that it accepts itself. */
+const NEEDS_SOCKETS = "Bun" in globalThis && !isOldBun;
+
+/** True if `node:net` will own the port, and hand its connections to the HTTP server. */
+export const isHandedSockets = ({ security, admit }: CallListenerOptions): boolean =>
+  NEEDS_SOCKETS || security !== undefined || admit !== undefined;
 
 /**
  * Starts the listener.
@@ -43,14 +51,15 @@ export interface CallListenerOptions {
  */
 export async function openCallListener(
   server: Server,
-  { address, port, room, security, admit }: CallListenerOptions,
+  options: CallListenerOptions,
   closed: () => void = () => {},
 ): Promise<PeerListener> {
+  const { address, port, room, security, admit } = options;
   const listener = await listen(server, {
     address,
     port,
     backlog: BACKLOG,
-    tls: security?.accept ?? (admit && withoutHandshake),
+    tls: security?.accept ?? (isHandedSockets(options) ? withoutHandshake : undefined),
     guard: (owner) => {
       owner.maxConnections = CONNECTIONS_MAX;
       room?.guard(owner, "agent");

@@ -1,4 +1,4 @@
-// Calls between agents on Node. Frequent calls use streams (peer-sockets.ts), and the rest are `node:http` POSTs on
+// Calls between agents. Frequent calls use streams (peer-sockets.ts), and the rest are `node:http` POSTs on
 // pooled connections. The server port accepts both. Raft has its own connections, so forwarded requests cannot delay
 // its messages.
 import { Agent, type AgentOptions, type IncomingMessage, request, type ServerResponse } from "node:http";
@@ -13,6 +13,7 @@ import { readBody } from "./peer-call-body.ts";
 import {
   admitCall,
   type CallListenerOptions,
+  isHandedSockets,
   openCallListener,
   type PeerListener,
   refuseCall,
@@ -22,6 +23,9 @@ import {
 import { type Dial, splitAddress } from "./dialler.ts";
 import { httpServer } from "./http-server.ts";
 import { openPeerSocket, peerSocketOpener, takeStreams } from "./peer-sockets.ts";
+import { keepAlive } from "./keep-alive.ts";
+import { lookup } from "./lookup/look-up.ts";
+import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
 
 export type { PeerHandle } from "../peer-call-limits.ts";
 
@@ -40,7 +44,7 @@ export async function listenPeers(handle: PeerHandle, options: CallListenerOptio
   const server = httpServer(
     { keepAliveTimeout: LISTENER_IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
     (message, response) => admitCall(options.security, message, response) && serve(handle, options, message, response),
-    options.security !== undefined || options.admit !== undefined,
+    isHandedSockets(options),
   );
   const streams = new Set<Socket>();
   const requests = server.listeners("connection") as ((socket: Socket) => void)[];
@@ -59,6 +63,10 @@ export async function listenPeers(handle: PeerHandle, options: CallListenerOptio
   });
 }
 
+/** Like `listenPeers`, but `node:net` owns the port. Only then do Bun and Deno reveal its sockets. */
+export const listenPeersOnSockets: typeof listenPeers = (handle, options) =>
+  listenPeers(handle, { admit: () => true, ...options });
+
 function serve(
   handle: PeerHandle,
   { refuses }: CallListenerOptions,
@@ -73,7 +81,13 @@ function serve(
 
 /** Creates a pool of HTTP connections, which `dial` opens if it is given. */
 export function connectionPool(options: AgentOptions, dial?: Dial): Agent {
-  const agent = new Agent({ keepAlive: true, maxFreeSockets: FREE_SOCKETS_MAX, timeout: CLIENT_IDLE_MS, ...options });
+  const agent = new Agent({
+    ...NO_RUNTIME_PROXY,
+    keepAlive: true,
+    maxFreeSockets: FREE_SOCKETS_MAX,
+    timeout: CLIENT_IDLE_MS,
+    ...options,
+  });
   if (dial === undefined) return agent;
   agent.createConnection = ({ host, port }, callback) => {
     const done = callback as (error: Error | null, socket?: Socket) => void;
@@ -92,10 +106,10 @@ class HttpPeers implements Peers {
   readonly #others: Agent;
 
   constructor(dial?: Dial) {
-    // Deno resends a request if a reused connection breaks (see peers-fetch.ts).
-    const keepAlive = !("Deno" in globalThis);
-    this.#raft = connectionPool({ keepAlive, maxSockets: RAFT_SOCKETS_MAX }, dial);
-    this.#others = connectionPool({ keepAlive }, dial);
+    // Deno resends a request if a reused connection breaks, and a command would then be applied twice.
+    const reuses = !("Deno" in globalThis);
+    this.#raft = connectionPool({ keepAlive: reuses, maxSockets: RAFT_SOCKETS_MAX }, dial);
+    this.#others = connectionPool({ keepAlive: reuses }, dial);
   }
 
   call(address: string, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
@@ -105,6 +119,7 @@ class HttpPeers implements Peers {
       const call = request({
         host,
         port,
+        lookup,
         path,
         method: "POST",
         agent: path.startsWith(RAFT_PREFIX) ? this.#raft : this.#others,
@@ -117,6 +132,7 @@ class HttpPeers implements Peers {
         call.destroy();
       }, timeoutMs);
       call.on("socket", (socket) => {
+        keepAlive(socket);
         if (socket.connecting) socket.once("connect", () => (isConnected = true));
         else isConnected = true;
       });

@@ -1,6 +1,5 @@
 // The platform of Node, Bun and Deno: clocks, the timer, sockets and subprocesses, all built on `node:*` modules.
 import { createHash } from "node:crypto";
-import { lookup } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import type { ConnectionOptions } from "node:tls";
@@ -52,6 +51,7 @@ import { verifiedFetch } from "./tls/outside-fetch.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { hostname } from "./system-answers.ts";
+import { lookUp } from "./lookup/look-up.ts";
 
 /** Options for `NodePlatform`. */
 export interface NodePlatformOptions {
@@ -206,7 +206,7 @@ export class NodePlatform implements Platform {
 
   async resolve(name: string): Promise<readonly string[]> {
     try {
-      return (await lookup(name, { all: true })).map(({ address }) => address);
+      return (await lookUp(name)).map(({ address }) => address);
     } catch (error) {
       throw new OperationalError("unreachable", `lookup ${name}: no such host`, { cause: error });
     }

@@ -1,11 +1,12 @@
 // Sends one query to a recursor over UDP or TCP, for `DnsSource.recurse`. Each query uses its own socket on a random
 // port, and accepts only a reply from the recursor with a matching ID (RFC 5452).
 
-import { createSocket } from "node:dgram";
-import { connect, isIPv6 } from "node:net";
+import { connect } from "node:net";
 import type { Transport } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { splitAddress } from "./dialler.ts";
+import { lookup } from "./lookup/look-up.ts";
+import { udpSocketFor } from "./udp-socket.ts";
 
 /** Limit on queries in flight, so that a flood of external names cannot use up all sockets. */
 const UNDER_WAY_MAX = 512;
@@ -49,7 +50,7 @@ function failed({ host, port }: Place, error: Error): OperationalError {
 
 function askUdp(packet: Uint8Array, place: Place, timeoutMs: number): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const socket = createSocket(isIPv6(place.host) ? "udp6" : "udp4");
+    const socket = udpSocketFor(place.host);
     const end = (settle: () => void): void => {
       clearTimeout(timer);
       socket.removeAllListeners();
@@ -72,7 +73,7 @@ function askUdp(packet: Uint8Array, place: Place, timeoutMs: number): Promise<Ui
 
 function askTcp(packet: Uint8Array, place: Place, timeoutMs: number): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ host: place.host, port: place.port, noDelay: true });
+    const socket = connect({ host: place.host, port: place.port, noDelay: true, lookup });
     let received = Buffer.alloc(0);
     const end = (settle: () => void): void => {
       clearTimeout(timer);

@@ -1,9 +1,9 @@
 // Sends log lines to syslog. It never blocks or stops the agent: lines that cannot be sent are dropped.
 import { spawn } from "node:child_process";
-import { createSocket } from "node:dgram";
 import type { SyslogConfig } from "../../src/config/syslog.ts";
 import type { LogLevel } from "../../src/platform.ts";
 import { hostname } from "./system-answers.ts";
+import { udpSocketFor } from "./udp-socket.ts";
 
 /** The tag and the severities are Consul's, so that existing syslog rules keep working. */
 const TAG = "consul";
@@ -107,7 +107,7 @@ function throughLogger(path: string, failed: Failed): Channel {
 
 /** Sends RFC 5424 messages, one in each datagram (RFC 5426). */
 function overUdp(host: string, port: number, failed: Failed): Channel {
-  const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
+  const socket = udpSocketFor(host);
   const origin = `${hostname() || "-"} ${TAG} ${process.pid}`;
   // Connecting resolves the name once, instead of for each line.
   let sent = new Promise<void>((resolve) => {

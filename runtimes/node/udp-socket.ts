@@ -4,6 +4,7 @@ import type { LookupAddress } from "node:dns";
 import { isIP } from "node:net";
 import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { checkLookup } from "./checks/check-lookup.ts";
+import { lookup } from "./lookup/look-up.ts";
 
 /** Connects a socket, passes it to `use` and closes it. Rejects on any socket error, or when `signal` aborts. */
 export async function withUdpSocket(
@@ -24,6 +25,15 @@ export async function withUdpSocket(
   } finally {
     socket.close();
   }
+}
+
+/** Creates a socket that will be connected to `host`. A name stands for its IPv4 address. */
+export function udpSocketFor(host: string): Socket {
+  if (host.includes(":")) return createSocket("udp6");
+  return createSocket({
+    type: "udp4",
+    lookup: (name, _family, done) => lookup(name || "0.0.0.0", { family: 4 }, done as never),
+  });
 }
 
 /** Sends one datagram on a connected socket. */

@@ -1,11 +1,13 @@
 // WebSockets with custom request headers. Node, Bun and Deno all accept them in the constructor's second argument,
 // although that is not standard.
+import { isIP } from "node:net";
 import type { Socket, SocketListener } from "../../src/platform.ts";
 import { proxyFor } from "./checks/proxy-environment.ts";
 import { connectToUrl, inTime } from "./tls/outside-connections.ts";
 import { IS_DENO } from "./tls/deno-chain.ts";
 import { relayedClient, type Trust } from "./tls/deno-relay.ts";
 import { machineRoots } from "./tls/machine-authorities.ts";
+import { lookUp } from "./lookup/look-up.ts";
 
 type RequestHeaders = Readonly<Record<string, string>>;
 interface NativeOptions {
@@ -26,10 +28,33 @@ const CLOSING_MS = 1000;
 
 /** Opens a WebSocket and reports its events to `listener`. */
 export function openWebSocket(url: string, headers: RequestHeaders, listener: SocketListener): Socket {
-  if (!/^(?:wss|https):/i.test(url)) return openNative(url, { headers }, listener);
+  if (!/^(?:wss|https):/i.test(url)) return openResolved(url, { headers }, listener);
   if (IS_DENO) return openRelayed(url, headers, listener, { environment: process.env });
   const server = new URL(url.replace(/^\w+/, "https"));
-  return openNative(url, { headers, ...("Bun" in globalThis ? trustOnBun : trustOnNode)(server) }, listener);
+  if ("Bun" in globalThis) return openResolved(url, { headers, ...trustOnBun(server) }, listener);
+  return openNative(url, { headers, ...trustOnNode(server) }, listener);
+}
+
+/** The runtime's own lookup cannot be replaced. So it gets a name only once that is known to resolve. */
+function openResolved(url: string, options: NativeOptions, listener: SocketListener): Socket {
+  const host = new URL(url).hostname.replace(/[[\]]/g, "");
+  // A proxy may know names that this machine does not.
+  const mayUseProxy = Object.keys(process.env).some((name) => /^(?:https?|all)_proxy$/i.test(name));
+  if (mayUseProxy || isIP(host) !== 0) return openNative(url, options, listener);
+  let socket: Socket | undefined;
+  let isClosed = false;
+  lookUp(host)
+    .then(() => {
+      if (!isClosed) socket = openNative(url, options, listener);
+    })
+    .catch((error: Error) => isClosed || listener.closed(LOST, error.message));
+  return {
+    send: (text) => socket?.send(text),
+    close(code, reason) {
+      isClosed = true;
+      socket?.close(code, reason);
+    },
+  };
 }
 
 function trustOnBun(server: URL): Partial<NativeOptions> {

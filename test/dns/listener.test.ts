@@ -10,7 +10,6 @@ import { OperationalError } from "../../src/types/error.ts";
 import { eventually } from "../support/eventually.ts";
 import { decode, queryPacket, serviceFor } from "./ask.ts";
 import { MemorySource } from "./memory-source.ts";
-import { eventually } from "../support/eventually.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
 const { listenDns, recurse } = (await import(

@@ -8,6 +8,8 @@ import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
 import { connectTrusted, inTime } from "../tls/outside-connections.ts";
+import { keepAlive } from "../keep-alive.ts";
+import { lookup } from "../lookup/look-up.ts";
 
 type Reply = Uint8Array | string | null | Reply[];
 type Word = Uint8Array | string;
@@ -67,9 +69,10 @@ async function connectTo({ protocol, hostname, port }: URL, signal: AbortSignal)
   const host = hostname.replaceAll(/^\[|\]$/g, "");
   const to = { host, port: Number(port || 6379) };
   if (protocol === "rediss:") return connectTrusted({ ...to, ...(isIP(host) === 0 && { servername: host }) }, signal);
-  const socket = connect(to);
+  const socket = connect({ ...to, lookup });
   try {
     await once(socket, "connect", { signal });
+    keepAlive(socket);
     return socket;
   } catch (error) {
     socket.destroy();

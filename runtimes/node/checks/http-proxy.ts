@@ -1,11 +1,14 @@
 // Proxied requests on Node, Bun and Deno. Plain requests go to the proxy (RFC 9112, 3.2.2), and TLS requests go through
 // a CONNECT tunnel (RFC 9110, 9.3.6).
-import { type ClientRequest, request as httpRequest, type RequestOptions } from "node:http";
-import { request as httpsRequest } from "node:https";
-import type { Duplex } from "node:stream";
+import { Agent, type ClientRequest, request as httpRequest, type RequestOptions } from "node:http";
+import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import type { Socket } from "node:net";
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { openTrusted, withTrust } from "../tls/trust.ts";
 import { checkTlsOptions } from "./check-tls.ts";
+import { keepAlive } from "../keep-alive.ts";
+import { lookup } from "../lookup/look-up.ts";
+import { NO_RUNTIME_PROXY } from "./proxy-environment.ts";
 
 /** Creates a request for the proxy to forward. The caller must call `end` on it. */
 export function requestByProxy(proxy: URL, url: URL, options: RequestOptions): ClientRequest {
@@ -21,11 +24,10 @@ export async function requestByTunnel(
   options: RequestOptions,
 ): Promise<ClientRequest> {
   const socket = await tunnel(proxy, url, tls, options);
-  // `createConnection` is only used if `agent` is not set.
-  const { agent: _agent, ...plain } = options;
+  const agent = Object.assign(new Agent(NO_RUNTIME_PROXY), { createConnection: () => socket });
   const { hostname, pathname, search, host } = url;
   const headers = withHost(options, host);
-  return httpRequest({ ...plain, host: hostname, path: pathname + search, headers, createConnection: () => socket });
+  return httpRequest({ ...options, host: hostname, path: pathname + search, headers, agent });
 }
 
 /** Opens a verified TLS connection through a proxy. @throws as `requestByTunnel`. */
@@ -39,9 +41,9 @@ export function handshakeByProxy(
   tls: ConnectionOptions,
   options: RequestOptions,
 ): Promise<TLSSocket> {
-  const { signal, lookup, agent } = options;
+  const { signal, agent } = options;
   const place = `${url.hostname}:${url.port || "443"}`;
-  const asked = { method: "CONNECT", path: place, signal, lookup, agent } as RequestOptions;
+  const asked = { method: "CONNECT", path: place, signal, lookup: options.lookup ?? lookup, agent } as RequestOptions;
   return new Promise((resolve, reject) => {
     const refused = (status: number | undefined, reason: string | undefined): void =>
       reject(new Error(`the proxy ${proxy.host} refused a tunnel to ${place}: ${status} ${reason}`));
@@ -50,13 +52,14 @@ export function handshakeByProxy(
       call.destroy();
       refused(statusCode, statusMessage);
     });
-    call.once("connect", ({ statusCode, statusMessage }, socket: Duplex) => {
+    call.once("connect", ({ statusCode, statusMessage }, socket: Socket) => {
       // An abandoned socket would otherwise have no error listener.
       socket.on("error", reject);
       if (statusCode !== 200) {
         socket.destroy();
         return refused(statusCode, statusMessage);
       }
+      keepAlive(socket);
       signal?.addEventListener("abort", () => socket.destroy(), { once: true });
       // Without `host`, the certificate of an IP address would be compared with the proxy's name or "localhost".
       const secure = connectTls({ ...tls, host: withoutBrackets(url.hostname), socket });
@@ -75,7 +78,9 @@ function toProxy(proxy: URL, options: RequestOptions, host: string): ClientReque
   const authorization = `Basic ${Buffer.from(credentials).toString("base64")}`;
   const headers = { ...withHost(options, host), ...(username === "" ? {} : { "Proxy-Authorization": authorization }) };
   const isSecure = protocol === "https:";
-  const to = { host: withoutBrackets(hostname), port: port || (isSecure ? 443 : 80) };
+  // The default pool may apply the environment's proxy a second time.
+  const agent = options.agent || new (isSecure ? HttpsAgent : Agent)(NO_RUNTIME_PROXY);
+  const to = { agent, host: withoutBrackets(hostname), port: port || (isSecure ? 443 : 80) };
   if (!isSecure) return httpRequest({ ...options, ...to, headers });
   // The default server name comes from the Host header, which names the target instead of the proxy.
   const tls: ConnectionOptions = checkTlsOptions({ tlsServerName: "", tlsSkipVerify: false }, hostname);

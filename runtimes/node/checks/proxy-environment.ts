@@ -5,6 +5,9 @@ import { networkContains, parseCidr, parseIp } from "../../../src/util/ip-addres
 /** Variables by name, such as `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+/** Options for every pool of `node:http`. With NODE_USE_ENV_PROXY, Deno would otherwise apply the proxy to it. */
+export const NO_RUNTIME_PROXY: object = { proxyEnv: {} };
+
 const LOOPBACK = ["127.0.0.0/8", "::1/128"].map((text) => parseCidr(text)!);
 
 /** Returns the proxy for a URL, or null to connect directly. @throws Error if the proxy setting is unusable. */

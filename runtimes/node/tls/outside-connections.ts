@@ -3,8 +3,10 @@ import { Agent, type AgentOptions } from "node:https";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { checkTlsOptions } from "../checks/check-tls.ts";
 import { tunnel } from "../checks/http-proxy.ts";
-import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
+import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { openTrusted } from "./trust.ts";
+import { keepAlive } from "../keep-alive.ts";
+import { lookup } from "../lookup/look-up.ts";
 
 /** The time in which a pool's connection must open. No request's signal reaches it before that. */
 const OPENING_MS = 30_000;
@@ -14,7 +16,7 @@ export function connectTrusted(options: ConnectionOptions, signal: AbortSignal):
   const open = (tls: ConnectionOptions): Promise<TLSSocket> =>
     new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      const socket = connect(tls);
+      const socket = connect({ lookup, ...tls });
       const abort = (): void => fail(signal.reason as Error);
       const closed = (): void => fail(new Error("the connection was closed during the TLS handshake"));
       const fail = (error: Error): void => {
@@ -27,6 +29,7 @@ export function connectTrusted(options: ConnectionOptions, signal: AbortSignal):
       socket.on("error", fail).once("close", closed);
       socket.once("secureConnect", () => {
         signal.removeEventListener("abort", abort);
+        keepAlive(socket);
         resolve(socket.off("close", closed).setNoDelay(true));
       });
     });
@@ -76,7 +79,7 @@ export async function inTime<T>(open: (signal: AbortSignal) => Promise<T>, ms: n
 }
 
 function poolOf(options: AgentOptions, open: (to: ConnectionOptions) => Promise<TLSSocket>): Agent {
-  const agent = new Agent(options);
+  const agent = new Agent({ ...NO_RUNTIME_PROXY, ...options });
   agent.createConnection = (to, callback) => {
     const done = callback as (error: Error | null, socket?: TLSSocket) => void;
     open(to as ConnectionOptions).then((socket) => done(null, socket), done);

@@ -1,7 +1,9 @@
 // The `fetch` for gateways, witnesses and storages. The runtimes' own ones differ in whom they trust, Node's ignores
 // proxies, and Deno's has the flaw that `deno-chain.ts` describes. So HTTPS requests use `node:https`.
+import { Agent } from "node:http";
+import { isIP } from "node:net";
 import { readBody } from "../peer-call-body.ts";
-import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
+import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { httpCall } from "../http-client.ts";
 import { proxiedPool } from "./outside-connections.ts";
 import { IS_NODE } from "./deno-chain.ts";
@@ -15,9 +17,15 @@ const REDIRECTS_MAX = 20;
 
 let shared: Fetch | undefined;
 
-/** True if this URL needs `httpsFetch`. Bun's and Deno's own `fetch` use the environment's proxy. */
-export const needsOwnFetch = (url: URL, environment: Environment): boolean =>
-  url.protocol === "https:" || (IS_NODE && proxyFor(url, environment) !== null);
+/** True if this URL needs `httpsFetch`. A runtime's `fetch` does its own lookups, and has its own rules for proxies. */
+export function needsOwnFetch(url: URL, environment: Environment): boolean {
+  if (url.protocol !== "http:") return url.protocol === "https:";
+  const proxy = environment["HTTP_PROXY"] || environment["http_proxy"] || "";
+  const isForAll = proxy === "" && Boolean(environment["ALL_PROXY"] || environment["all_proxy"]);
+  // Only the runtime may know how to use these proxies.
+  if (!IS_NODE && (isForAll || /^socks/i.test(proxy))) return false;
+  return proxy !== "" || isIP(url.hostname.replace(/[[\]]/g, "")) === 0;
+}
 
 /** A `fetch` that trusts the machine's authorities and uses the environment's proxy. */
 export async function verifiedFetch(request: Request): Promise<Response> {
@@ -46,7 +54,7 @@ export function withRedirects(once: UrlFetch): UrlFetch {
 }
 
 /**
- * A `fetch` for `https:`, or for a URL that has a proxy. It buffers both bodies and follows no redirects.
+ * A `fetch` on our own connections. It buffers both bodies and follows no redirects.
  * @param authorities the default is the machine's.
  * @param read the default limits the size of a reply.
  */
@@ -56,10 +64,12 @@ export function httpsFetch(
   read: typeof readBody = readBody,
 ): Fetch {
   const agent = proxiedPool({ ca: authorities }, { keepAlive: true, timeout: IDLE_MS }, environment);
+  const plain = new Agent({ ...NO_RUNTIME_PROXY, keepAlive: true, timeout: IDLE_MS });
   return async (request) => {
     const url = new URL(request.url);
     const body = new Uint8Array(await request.arrayBuffer());
     const { method, signal } = request;
+    const proxy = url.protocol === "https:" ? null : proxyFor(url, environment);
     const reply = await httpCall({
       url,
       method,
@@ -67,7 +77,7 @@ export function httpsFetch(
       headers: { "user-agent": "Proconsul", ...Object.fromEntries(request.headers) },
       body,
       signal,
-      ...(url.protocol === "https:" ? { agent } : { proxy: proxyFor(url, environment) }),
+      ...(url.protocol === "https:" ? { agent } : { proxy, agent: proxy?.protocol === "https:" ? false : plain }),
     });
     const bytes = (await read(reply)) as Uint8Array<ArrayBuffer>;
     // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.

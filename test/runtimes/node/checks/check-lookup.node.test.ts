@@ -1,4 +1,5 @@
 // Checks of `localhost` must work while name resolution hangs. Node runs two lookups at a time, and DNS may not reply.
+// It needs a process of its own.
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { createServer } from "node:http";
@@ -53,11 +54,16 @@ test("a check does not repeat a pending DNS lookup, even after a timeout", async
     const lookup = (host: string): Promise<string> =>
       new Promise((resolve) => checkLookup(host, { all: true }, (error) => resolve(String(error))));
     const waiting = [lookup("silent.example"), lookup("silent.example"), lookup("other.example")];
+    for (const turn of [0, 1]) {
+      asked[turn]!(new Error("nobody answers"));
+      await waiting[2 * turn];
+    }
     assert.equal(asked.length, 2);
-    for (const done of asked) done(new Error("nobody answers"));
     assert.deepEqual(await Promise.all(waiting), Array(3).fill("Error: nobody answers"));
-    void lookup("silent.example");
+    const again = lookup("silent.example");
     assert.equal(asked.length, 3);
+    asked[2]!(new Error("nobody answers"));
+    await again;
   } finally {
     busy.mock.restore();
   }

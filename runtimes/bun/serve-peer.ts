@@ -1,14 +1,11 @@
-// Calls between agents using `fetch`, `Request` and `Response`, which are fast on Bun and Deno but not on Node.
+// Answers other agents on `Bun.serve`, for Bun before 1.4.
 import { Readable } from "node:stream";
-import type { Peers } from "../../src/platform.ts";
-import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
-import { OperationalError } from "../../src/types/error.ts";
-import { concat, text } from "../../src/util/bytes.ts";
+import { concat } from "../../src/util/bytes.ts";
 import { apiIsElsewhere, isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-limits.ts";
 import { CALL_BYTES_MAX } from "../peer-frames.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
 import { serveStream, STREAM_PATH, STREAM_TYPE } from "../peer-stream-server.ts";
-import { callBodies, type IncomingCall } from "./peer-call-body.ts";
+import { callBodies, type IncomingCall } from "../node/peer-call-body.ts";
 
 /** Answers a request from another agent at IP address `from`. */
 export async function servePeer(
@@ -90,57 +87,4 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
   return new Response(body as ReadableStream<Uint8Array<ArrayBuffer>>, {
     headers: { "Content-Type": STREAM_TYPE, "Cache-Control": "no-store, no-transform" },
   });
-}
-
-/** Matches the runtimes' errors for a failure to connect, which means that nothing was sent. */
-const REFUSED =
-  /ECONNREFUSED|ConnectionRefused|Connection refused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|Unable to connect|dns error|tcp connect error/i;
-
-interface DenoGlobal {
-  createHttpClient(options: { poolMaxIdlePerHost: number }): object;
-}
-/**
- * Disables connection reuse, because Deno resends a request if a reused connection breaks before the reply. The command
- * would then be applied twice, or appear unsent if the peer has stopped listening.
- */
-const { Deno } = globalThis as { Deno?: DenoGlobal };
-const once: object = Deno === undefined ? {} : { client: Deno.createHttpClient({ poolMaxIdlePerHost: 0 }) };
-
-/** Calls other agents. */
-export const fetchPeers: Peers = {
-  async call(address, path, body, timeoutMs) {
-    try {
-      const response = await fetch(`http://${address}${path}`, {
-        method: "POST",
-        body: body as Uint8Array<ArrayBuffer>,
-        signal: AbortSignal.timeout(timeoutMs),
-        ...once,
-      });
-      const bytes = new Uint8Array(await response.arrayBuffer());
-      if (response.ok) return bytes;
-      if (response.status === CERTIFICATE_REQUIRED)
-        throw new OperationalError("unreachable", `${address}: ${text(bytes)}`);
-      throw new OperationalError("outcome-unknown", `${address}: it answered ${response.status}`);
-    } catch (error) {
-      if (error instanceof OperationalError) throw error;
-      const said = wordsOf(error);
-      const isTimeout = (error as Error).name === "TimeoutError" || (error as Error).name === "AbortError";
-      const code = isTimeout ? "timeout" : REFUSED.test(said) ? "unreachable" : "outcome-unknown";
-      throw new OperationalError(code, `${address}: ${isTimeout ? "no answer in time" : said}`, { cause: error });
-    }
-  },
-};
-
-/** Joins the messages and codes of an error and its causes. */
-function wordsOf(error: unknown): string {
-  const words: string[] = [];
-  for (
-    let inner = error as (Error & { code?: unknown }) | undefined;
-    inner instanceof Error;
-    inner = inner.cause as Error | undefined
-  ) {
-    words.push(inner.message);
-    if (typeof inner.code === "string") words.push(inner.code);
-  }
-  return words.join(": ");
 }
