@@ -30,7 +30,7 @@ declare const Bun: BunGlobal;
 /** What Bun's own node:dgram passes. Where they have no effect, the port is not shared. */
 const FLAGS = { none: 0, port: 4, address: 16 } as const;
 
-/** When a reply bounces, Bun fails the next send instead, whichever client that is for. The failure clears the error. */
+/** When a reply bounces, Bun fails the next send instead, whoever that is for. The failure clears the error. */
 const SEND_ATTEMPTS = 4;
 
 /** Listens on UDP and TCP, like `listenDns` on Node. */

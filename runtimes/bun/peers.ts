@@ -9,8 +9,8 @@ import type { BunGlobal } from "./http.ts";
 import { dial } from "../node/dialler.ts";
 import { isOldBun } from "../node/old-bun.ts";
 import { dialledPeers, listenPeersOnSockets } from "../node/peers.ts";
-import { servePeer } from "./serve-peer.ts";
-import { singleCalls } from "./single-calls.ts";
+import { servePeer } from "../node/old-bun-answers.ts";
+import { singleCalls } from "../node/old-bun-calls.ts";
 
 declare const Bun: BunGlobal;
 

@@ -8,9 +8,9 @@ import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
 import { reasonOf } from "../../src/util/error-reason.ts";
-import { ReplyReader } from "../node/checks/reply-reader.ts";
-import { dial } from "../node/dialler.ts";
-import { readBody } from "../node/peer-call-body.ts";
+import { ReplyReader } from "./checks/reply-reader.ts";
+import { dial } from "./dialler.ts";
+import { readBody } from "./peer-call-body.ts";
 
 /** Calls other agents. */
 export const singleCalls: Peers = {

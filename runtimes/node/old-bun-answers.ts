@@ -5,7 +5,7 @@ import { apiIsElsewhere, isForeignPage, isPeerPath, type PeerHandle } from "../p
 import { CALL_BYTES_MAX } from "../peer-frames.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
 import { serveStream, STREAM_PATH, STREAM_TYPE } from "../peer-stream-server.ts";
-import { callBodies, type IncomingCall } from "../node/peer-call-body.ts";
+import { callBodies, type IncomingCall } from "./peer-call-body.ts";
 
 /** Answers a request from another agent at IP address `from`. */
 export async function servePeer(
