@@ -41,7 +41,7 @@ async function upgrade({ home, type }: UserMachine, program: string): Promise<vo
   assert.ok(existsSync(join(home, PROJECT, "node_modules/proconsul/dist/newer.js")));
 }
 
-describe("the README's Worker", { concurrency: true }, () => {
+describe("the README's Worker", () => {
   const shared = temporaryDir();
   after(() => shared.remove());
   let written: Promise<string> | undefined;

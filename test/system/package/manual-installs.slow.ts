@@ -13,7 +13,7 @@ import { type UserMachine, userMachine } from "./user-machine.ts";
 const ARCHIVE = `proconsul-${manifest.version}.tgz`;
 const IMPORT = `-e 'import("proconsul/client").then(({ createClient }) => console.log(typeof createClient))'`;
 
-describe("the manual's installs", { concurrency: 3 }, () => {
+describe("the manual's installs", () => {
   const home = temporaryDir();
   let machine: UserMachine;
   before(async () => {
