@@ -45,9 +45,13 @@ const TIME = /\d{4}-\d\d-\d\dT[\d:.]+Z/g;
 /** Alerts look at the catalog once a second at most, and a new instance does not know when the last one looked. */
 const ALERTS_WITHIN_MS = 1000;
 
+/** The messages about one subject have an order. Two subjects that are due at one time have none. */
+const seriesOf = ({ path, body }: Transcript["deliveries"][number]): string =>
+  path === "/alerts" ? `${path} ${JSON.parse(body).data.name}` : path;
+
 /** Each reply and delivery, with the times taken out of it. */
 function comparable({ replies, deliveries }: Transcript): { seen: unknown; times: number[]; withinMs: number }[] {
-  const sent = deliveries.toSorted((a, b) => a.path.localeCompare(b.path));
+  const sent = deliveries.toSorted((a, b) => seriesOf(a).localeCompare(seriesOf(b)));
   return [
     ...replies.map(({ asked, status, body }) => ({ what: asked, status, body: sorted(body) })),
     ...sent.map(({ path, atMs, body }) => ({ what: path, at: new Date(atMs), body: sorted(body) })),
