@@ -1,4 +1,4 @@
-// The OpenAPI document as a reply. It is large, so this file is loaded on first use. `npm run generate` generates the JSON.
+// The OpenAPI document as a reply. It is large, so this file is loaded on first use. `npm run generate` writes it.
 import document from "./openapi.json" with { type: "json" };
 import { jsonReply, prepared, type Reply, SharedReply } from "./reply.ts";
 
