@@ -100,7 +100,7 @@ async function send(
 
 function reached(until: Record<string, unknown>, { status, body }: Received): boolean {
   return Object.entries(until).every(
-    ([path, want]) => canonical(path === "status" ? status : at(body, path)) === canonical(want),
+    ([path, want]) => canonical(path === "status" ? status : path === "" ? body : at(body, path)) === canonical(want),
   );
 }
 
