@@ -1,6 +1,6 @@
 // The CLI's I/O, using the `node:*` modules available on Node, Bun and Deno.
 import { type ChildProcess, spawn } from "node:child_process";
-import { createWriteStream } from "node:fs";
+import { createWriteStream, fsyncSync } from "node:fs";
 import { mkdir, open, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
@@ -174,7 +174,8 @@ async function writeWhole(path: string, content: Uint8Array | ReadableStream<Uin
       if (content instanceof Uint8Array) await writeFile(temporary, content, { mode });
       else await pipeline(Readable.fromWeb(content as never), createWriteStream(temporary, { mode }));
       const file = await open(temporary, "r+");
-      await file.sync();
+      // Under Yarn's Plug'n'Play, a file handle has no `sync`.
+      fsyncSync(file.fd);
       await file.close();
       await rename(temporary, path);
     });
