@@ -166,8 +166,14 @@ test("DNS: the listener drops idle, stalled and non-reading clients, but keeps a
   every(t, 50, () => deaf.write(question));
   await deafDropped;
 
-  const busy = await connected(t, port);
+  // From here on, time passes only with each answer, so that a stalled machine cannot make the active client idle.
   let answered = 0;
+  const { now } = performance;
+  const fromMs = performance.now();
+  performance.now = () => fromMs + 100 * answered;
+  t.after(() => void (performance.now = now));
+  const busy = await connected(t, port);
+  const busyDropped = closed(busy);
   busy.on("data", () => {
     answered += 1;
   });
@@ -180,7 +186,7 @@ test("DNS: the listener drops idle, stalled and non-reading clients, but keeps a
   // Trickle bytes without ever completing a message.
   every(t, 100, () => slow.write(Uint8Array.of(0)));
   slow.write(question.subarray(0, 10));
-  await Promise.all(dropped);
+  await Promise.race([Promise.all(dropped), busyDropped]);
   assert.ok(answered > 1);
   assert.equal(busy.destroyed, false);
 });
