@@ -1,4 +1,5 @@
 // Each planted bug still applies to the source. This is cheap, so it runs long before the hunts in bugs.slow.ts.
+// Runner: first
 import assert from "node:assert/strict";
 import { stripTypeScriptTypes } from "node:module";
 import { test } from "node:test";

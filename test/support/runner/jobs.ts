@@ -20,7 +20,7 @@ export interface Job {
 export const PHASES = ["first", "together", "alone"] as const;
 
 /** These share a process only with each other. */
-const APART = /^test\/(?:runtimes(?=\/)|sim(?=\/)|features\/migration\/live(?=\/.*\.node\.test\.ts$))/;
+const APART = /^test\/(?:runtimes|sim)(?=\/)/;
 
 export const needsBuild = (file: string): boolean => file.endsWith(".slow.ts") || startsPrograms(file);
 

@@ -1,4 +1,5 @@
 // The README's Worker with npm 12. installers.slow.ts has the other installers.
+// Runner: every change
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { temporaryDir } from "../../support/eventually.ts";

@@ -33,6 +33,14 @@ export interface UserMachine {
   handOver(): Promise<void>;
 }
 
+const labelOf = (name: Installer): string => name.split(" ")[0]!;
+
+/** Returns the folder of an installer's package, which is downloaded once for each machine. */
+export function fetchInstaller(name: keyof typeof PINNED): Promise<string> {
+  const [packageName, version] = PINNED[name];
+  return pinnedPackage(packageName, version, labelOf(name));
+}
+
 /** @param home an empty folder */
 export async function userMachine(home: string, installers: readonly Installer[]): Promise<UserMachine> {
   const bin = join(home, "bin");
@@ -43,9 +51,9 @@ export async function userMachine(home: string, installers: readonly Installer[]
       cpSync(realpathSync(join(root, "node_modules/.bin", name)), join(bin, name));
       continue;
     }
-    const [packageName, version, programs] = PINNED[name];
-    const label = name.split(" ")[0]!;
-    cpSync(await pinnedPackage(packageName, version, label), join(home, "lib", label), { recursive: true });
+    const [, , programs] = PINNED[name];
+    const label = labelOf(name);
+    cpSync(await fetchInstaller(name), join(home, "lib", label), { recursive: true });
     for (const [program, path] of Object.entries(programs))
       symlinkSync(join(home, "lib", label, path), join(bin, program));
   }
