@@ -1,7 +1,8 @@
 // Runs a test file on Bun or Deno, with that runtime's own runner. Each file has a process of its own, because these
 // runners write their report only at the end, so a crash would lose the results of all files.
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { runtimeProgram } from "../runtime-program.ts";
 import { root } from "../suites.ts";
 import { parseJunit } from "./junit.ts";
 import { type FileReport, WHOLE_FILE } from "./reports.ts";
@@ -18,7 +19,7 @@ export const OTHERS: ReadonlyMap<string, (report: string) => string[]> = new Map
 
 export async function runOnOther(sandbox: Sandbox, runtime: string, file: string): Promise<FileReport[]> {
   const flags = [...OTHERS.get(runtime)!(sandbox.path("junit.xml")), `--preload=${fileURLToPath(OBSERVER)}`];
-  const program = join(root, "node_modules/.bin", runtime);
+  const program = runtimeProgram(runtime as "bun" | "deno");
   const { code, how, isTimedOut } = await sandbox.run(program, [...flags, resolve(root, file)]);
   const report = parseJunit(file, sandbox.read("junit.xml"));
   if (isTimedOut || (report.failures.length === 0 && (code !== 0 || report.names.length === 0)))
