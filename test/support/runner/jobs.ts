@@ -19,8 +19,8 @@ export interface Job {
 /** Each phase ends before the next begins. */
 export const PHASES = ["first", "together", "alone"] as const;
 
-/** These share a process only with each other. */
-const APART = /^test\/(?:runtimes|sim)(?=\/)/;
+/** These share a process only with each other, so that no job takes most of the time. */
+const APART = /^test\/(?:agent|features|runtimes|sim)(?=\/)/;
 
 export const needsBuild = (file: string): boolean => file.endsWith(".slow.ts") || startsPrograms(file);
 
