@@ -3,13 +3,15 @@
 //
 // On Node, the first use of `Headers` or `Response` loads undici, which takes twice as long as Node's own start. So
 // does `import "node:http"`. A command's client therefore gets light stand-ins for both.
-import type { ClientRequest, IncomingMessage, RequestOptions } from "node:http";
+import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../src/cli/io.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
 const REDIRECTS = new Set([301, 302, 307, 308]);
+/** As in the default pool. */
+const IDLE_MS = 5000;
 
 type Open = (url: URL, options: RequestOptions, answered: (message: IncomingMessage) => void) => ClientRequest;
 
@@ -51,8 +53,17 @@ export async function checkedFetch(options: TransportOptions): Promise<Fetch> {
   return cliFetch(options, secure);
 }
 
+let directPool: Agent | undefined;
+
+/** A runtime's default pool may use the environment's proxy even for the local agent, and so show it the token. */
 async function openPlain(): Promise<Open> {
-  return (process.getBuiltinModule?.("node:http") ?? (await import("node:http"))).request;
+  const http = process.getBuiltinModule?.("node:http") ?? (await import("node:http"));
+  const { env } = process;
+  if (!(env["HTTP_PROXY"] || env["http_proxy"] || env["ALL_PROXY"] || env["all_proxy"])) return http.request;
+  const { isDirect, NO_RUNTIME_PROXY } = await import("./checks/proxy-environment.ts");
+  const agent = (directPool ??= new http.Agent({ ...NO_RUNTIME_PROXY, keepAlive: true, timeout: IDLE_MS }));
+  return (url, settings, answered) =>
+    http.request(url, settings.socketPath || isDirect(url, env) ? { ...settings, agent } : settings, answered);
 }
 
 async function openSecure(options: TransportOptions): Promise<Open> {

@@ -10,12 +10,14 @@ export const NO_RUNTIME_PROXY: object = { proxyEnv: {} };
 
 const LOOPBACK = ["127.0.0.0/8", "::1/128"].map((text) => parseCidr(text)!);
 
+const variable = (environment: Environment, name: string): string =>
+  environment[name] || environment[name.toLowerCase()] || "";
+
 /** Returns the proxy for a URL, or null to connect directly. @throws Error if the proxy setting is unusable. */
 export function proxyFor(url: URL, environment: Environment): URL | null {
-  const of = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
   const name = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
-  const value = of(name);
-  if (value === "" || isDirect(url, of("NO_PROXY"))) return null;
+  const value = variable(environment, name);
+  if (value === "" || isDirect(url, environment)) return null;
   let proxy: URL;
   try {
     proxy = new URL(/^[a-z\d]+:\/\//i.test(value) ? value : `http://${value}`);
@@ -27,12 +29,12 @@ export function proxyFor(url: URL, environment: Environment): URL | null {
 }
 
 /** True for loopback, and for a match in NO_PROXY: `*`, a network, or an address or domain with an optional port. */
-function isDirect(url: URL, list: string): boolean {
+export function isDirect(url: URL, environment: Environment): boolean {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1").replace(/\.$/, "");
   const port = url.port || (url.protocol === "https:" ? "443" : "80");
   const ip = parseIp(host);
   if (host === "localhost" || (ip !== null && LOOPBACK.some((network) => networkContains(network, ip)))) return true;
-  return list
+  return variable(environment, "NO_PROXY")
     .toLowerCase()
     .split(",")
     .map((entry) => entry.trim())
