@@ -54,7 +54,8 @@ function unwrapped(given: string): { word: string; isClosed: boolean } {
   const inner = given.replace(FENCE, "");
   const bare = inner.replaceAll(WRAPPING, "");
   const word = /^[\w=+/-]*/.exec(bare)![0];
-  return { word, isClosed: word !== bare || (word !== "" && /[`\p{Quotation_Mark}]$/u.test(inner.trimEnd())) };
+  const closing = word === "" ? /^\p{Quotation_Mark}{2}$/u : /[`\p{Quotation_Mark}]$/u;
+  return { word, isClosed: word !== bare || closing.test(inner.trim()) };
 }
 
 /** True once the text holds a whole invitation, or can no longer become one. */

@@ -115,7 +115,16 @@ test("the prompt waits only for text that can still become an invitation", () =>
   const word = formatInvitation(SAID);
   for (let length = 0; length < word.length; length++) assert.ok(!isPasteOver(`"${word.slice(0, length)}\n`));
   const part = word.slice(0, 50);
-  for (const text of ["hello", "$INVITATION", "pci3_a", `${part}…`, `"${part}"`, `~~~\n${part}\n~~~`, word + word]) {
+  for (const text of [
+    "hello",
+    '""',
+    "$INVITATION",
+    "pci3_a",
+    `${part}…`,
+    `"${part}"`,
+    `~~~\n${part}\n~~~`,
+    word + word,
+  ]) {
     assert.ok(isPasteOver(`${text}\n`), text);
     assert.throws(() => parseInvitation(text), /invitation/);
   }
