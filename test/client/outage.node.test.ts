@@ -1,4 +1,5 @@
 // Kills a real agent while a client uses it. The client keeps its cache, keeps calling instances, and reconnects.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";

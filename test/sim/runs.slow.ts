@@ -1,6 +1,6 @@
 // Whole runs of the simulator: fixed seeds, the scenarios in files, and the same run on three runtimes.
 // `.ci/run --all` does many more.
-// Runner: every change
+// Runner: 1 core, every change
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";

@@ -1,4 +1,5 @@
 // What `init` passes on to invited machines, and what it leaves to each start.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";

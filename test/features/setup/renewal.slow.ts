@@ -1,4 +1,5 @@
 // Running agents replace their certificates, with real processes. Most of the time goes to waiting for their timer.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
 // `try` against a Worker in workerd, and against an agent on a machine.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";

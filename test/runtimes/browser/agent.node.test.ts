@@ -1,5 +1,6 @@
 // Client agents in a Chromium page and its service worker. They join a real server, serve the API, and keep their
 // identity across restarts.
+// Runner: 0.25 cores
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PATIENCE_MS } from "../../support/eventually.ts";

@@ -1,5 +1,6 @@
 // Checkers in workerd. Covers real servers that fail and recover, evictions of either object at any moment, repeated
 // alarms, a sleeping datacenter, and more checks than fit in one checker.
+// Runner: 0.25 cores
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";

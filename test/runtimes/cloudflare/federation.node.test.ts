@@ -1,4 +1,5 @@
 // A single-server Node datacenter and a Worker's datacenter forward requests to each other through their gateways.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";

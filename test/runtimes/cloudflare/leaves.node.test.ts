@@ -1,4 +1,5 @@
 // Agents on machines as clients of a Worker's datacenter, without a server agent anywhere.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { mkdtempSync, rmSync } from "node:fs";

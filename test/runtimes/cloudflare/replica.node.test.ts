@@ -1,5 +1,6 @@
 // Stale reads through a replica in workerd. They match and track the datacenter, and keep working while it is asleep or
 // down.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually, pace } from "../../support/eventually.ts";

@@ -1,5 +1,6 @@
 // A datacenter that sleeps. Its alarm runs due work, even if it fires late or repeatedly. Nothing keeps it awake, and
 // it survives a crash at any SQL statement.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";

@@ -1,4 +1,5 @@
 // Streams, WebSockets and blocking queries must not keep a datacenter awake, and must see the write that wakes it.
+// Runner: 0.25 cores
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { eventually } from "../../support/eventually.ts";

@@ -1,4 +1,5 @@
 // Two server processes with a Worker as the third voter. Writes continue if any one of the three is killed.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { decode, encode } from "../../../src/codec/value.ts";

@@ -1,4 +1,5 @@
 // An agent that can no longer write to stdout, because the disk is full or the terminal was closed.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

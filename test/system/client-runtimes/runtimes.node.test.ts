@@ -1,5 +1,6 @@
 // Runs the bundled client suite in workerd and headless Chromium. Node, Bun and Deno run the test files directly, so
 // here they run only the tests that need a real agent.
+// Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

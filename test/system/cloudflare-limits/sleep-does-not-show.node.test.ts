@@ -1,5 +1,6 @@
 // Gives the same steps to an object that is always busy, and to one that loses its memory whenever it is idle. All
 // replies, alerts and calls of watches must agree. `SLEEP_SEEDS=3-40` tries other seeds.
+// Runner: 1 core
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bundle } from "../../runtimes/cloudflare/local-worker.ts";

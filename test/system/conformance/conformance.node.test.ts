@@ -2,6 +2,7 @@
 // Node. differences.md lists and explains the deliberate differences, which may be at most 3% of the steps.
 //
 // CONFORMANCE_RUNTIMES=node,bun and CONFORMANCE_AREAS=kv,dns select a subset.
+// Runner: 1 core
 import assert from "node:assert/strict";
 import { availableParallelism } from "node:os";
 import { describe, test } from "node:test";

@@ -1,4 +1,5 @@
 // Agents in a network whose resolver is silent, or whose environment names a proxy.
+// Runner: 0.25 cores
 import { test } from "node:test";
 import { RUNTIMES } from "../conformance/agent-process.ts";
 import { CONFINED_DENO, runScene, skipWithoutNamespaces } from "./namespace.ts";

@@ -1,5 +1,5 @@
 // The README's Worker with npm 12. installers.slow.ts has the other installers.
-// Runner: every change
+// Runner: 1 core, every change
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { temporaryDir } from "../../support/eventually.ts";

@@ -1,5 +1,6 @@
 // Types the manual's console examples into one shell, against real agents. The output must match the page, apart from
 // ports, IDs and indexes.
+// Runner: 0.25 cores
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,5 +1,5 @@
 // A rolling upgrade from each release with level 3, in a datacenter that its `init` has set up.
-// Runner: every change
+// Runner: 1 core, every change
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
