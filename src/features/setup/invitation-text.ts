@@ -54,7 +54,7 @@ function unwrapped(given: string): { word: string; isClosed: boolean } {
   const inner = given.replace(FENCE, "");
   const bare = inner.replaceAll(WRAPPING, "");
   const word = /^[\w=+/-]*/.exec(bare)![0];
-  const closing = word === "" ? /^\p{Quotation_Mark}{2}$/u : /[`\p{Quotation_Mark}]$/u;
+  const closing = word === "" ? /^(?:\p{Quotation_Mark}\s*\p{Quotation_Mark}|`\s*`+)$/u : /[`\p{Quotation_Mark}]$/u;
   return { word, isClosed: word !== bare || closing.test(inner.trim()) };
 }
 

@@ -118,6 +118,9 @@ test("the prompt waits only for text that can still become an invitation", () =>
   for (const text of [
     "hello",
     '""',
+    '" "',
+    "``",
+    "```\n```",
     "$INVITATION",
     "pci3_a",
     `${part}…`,
