@@ -105,7 +105,8 @@ async function preview(script: Script, agent: SimAgent): Promise<string> {
   await script.until(() => asked.reply !== undefined, 5000);
   const client = { operator: { replication: async () => JSON.parse(asked.reply?.body ?? "") } };
   let printed = "";
-  await warnOfReplication({ warn: (line: string) => void (printed += line) } as Invocation, client as Client);
+  const call = { io: { env: {} }, warn: (line: string) => void (printed += line) };
+  await warnOfReplication(call as Invocation, client as Client);
   return printed;
 }
 
