@@ -2,7 +2,7 @@
 // Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
 import type { Clock } from "./clock.ts";
 import { asyncDispose, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
-import type { TransportOptions } from "./transport.ts";
+import type { TokenSource, TransportOptions } from "./transport.ts";
 import { Transport } from "./transport.ts";
 import type { AgentArea } from "./agent.ts";
 import { agentArea } from "./agent.ts";
@@ -39,7 +39,7 @@ import type { DiscoverOptions, Discovery } from "./discovery.ts";
 import { discover } from "./discovery.ts";
 
 /** Options for `createClient`. */
-export interface ClientOptions extends TransportOptions {
+export interface ClientOptions<Token extends TokenSource = string> extends TransportOptions<Token> {
   /** A second-level cache for the data that `discover` and `kv.follow` hold in memory. */
   storage?: ClientStorage;
   /** Keeps work alive after a response. It must serve all requests, as the one from "cloudflare:workers" does. */
@@ -103,7 +103,7 @@ export interface Client extends AsyncDisposable {
 }
 
 /** Creates a client. This sends no requests and starts no background work. */
-export function createClient(options: ClientOptions = {}): Client {
+export function createClient(options: ClientOptions<TokenSource> = {}): Client {
   return clientWith(discover, options, new Transport(options));
 }
 
@@ -114,7 +114,7 @@ export function createClient(options: ClientOptions = {}): Client {
  */
 export function clientWith<D extends Discovery>(
   find: (...given: Parameters<typeof discover>) => D,
-  options: ClientOptions,
+  options: ClientOptions<TokenSource>,
   reader: Transport,
   closing?: (feed: Feed<unknown>) => unknown,
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {

@@ -21,7 +21,8 @@ export interface Client extends AdminAreas {
 
 /** Creates a client. This sends no requests. */
 export function createClient(options: TransportOptions = {}): Client {
-  const transport = new Transport(options);
+  // A command waits for as long as its user does, like those of Consul.
+  const transport = new Transport({ silenceMs: Infinity, ...options });
   return {
     ...adminAreas(transport),
     kv: kvRequests(transport),

@@ -5,6 +5,11 @@ export const BACKOFF_MS = 250;
 /** The longest such pause. */
 export const BACKOFF_MAX_MS = 30_000;
 
+/** By default, a request fails if the agent is silent for this long. */
+export const SILENCE_MS = 20_000;
+/** An upload gets the time that it takes at this speed on top. */
+export const UPLOAD_BYTES_PER_MS = 4;
+
 /** How long a replica's blocking query waits, give or take 10%. */
 export const WAIT_MS = 60_000;
 /** A grace period for its reply, after the wait and the 1/16 jitter that Consul adds. */

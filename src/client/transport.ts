@@ -2,19 +2,27 @@
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
+import type { Sleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
+import { SILENCE_MS } from "./retries-and-timeouts.ts";
+import { heldMs, Silence } from "./silence.ts";
 
 /** The part of `fetch` the client uses. */
 export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
 
+/** A token, or a function that returns the current one. It is called for each request, so it should cache. */
+export type TokenSource = string | (() => string | undefined | Promise<string | undefined>);
+
 /** The agent's address, and defaults for every request. */
-export interface TransportOptions {
+export interface TransportOptions<Token extends TokenSource = string> {
   /** Default: "http://127.0.0.1:8500". The scheme defaults to http. */
   address?: string;
-  /** Sent as X-Consul-Token. */
-  token?: string;
+  /** Sent as X-Consul-Token. `createClient` also takes a function, so that the token can rotate. */
+  token?: Token;
   /** The default datacenter for requests. If unset, the agent uses its own. */
   datacenter?: string;
+  /** A request fails if the agent is silent for this long. Default: 20,000. `Infinity` turns the limit off. */
+  silenceMs?: number | undefined;
   /** Sent with every request. */
   headers?: Record<string, string>;
   /** A `fetch` function, or an object with one, such as a Worker's service binding. Defaults to the global `fetch`. */
@@ -26,6 +34,8 @@ export interface RequestOptions {
   datacenter?: string;
   token?: string;
   signal?: AbortSignal;
+  /** Replaces the client's limit on silence. A blocking query gets its `wait` on top. */
+  silenceMs?: number | undefined;
 }
 
 /** Options for reads. The API docs list which ones each endpoint supports. */
@@ -97,7 +107,12 @@ export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
 /** Answers a read in the network's place, or leaves it to the network. `target` is its path and query below "/v1/". */
 export type Via = ((target: string, signal?: AbortSignal) => Promise<Response | undefined>) | undefined;
 /** The options of a replica's read. It may be part of a batch. `reload` makes the replica read again. */
-export type RideOptions = ReadOptions & { via?: Via; reload?: () => Promise<unknown> };
+export type RideOptions = ReadOptions & {
+  via?: Via;
+  reload?: () => Promise<unknown>;
+  /** Sends and times a request that must keep no process alive. */
+  background?: { fetch: typeof callFetch; sleep: Sleep };
+};
 
 /** The key under which `fetch` gets that `reload`. A test agent looks for it, and any other `fetch` ignores it. */
 export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
@@ -116,52 +131,42 @@ export interface ClientRequest {
 /** Sends all of the client's API requests, one per method call. */
 export class Transport {
   readonly #base: string;
-  readonly #defaults: TransportOptions;
+  readonly #defaults: TransportOptions<TokenSource> & { clock?: { sleep?: Sleep }; Headers?: typeof Headers };
 
-  constructor(options: TransportOptions = {}) {
+  constructor(options: TransportOptions<TokenSource> = {}) {
     const address = options.address ?? "http://127.0.0.1:8500";
     this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
     this.#defaults = options;
   }
 
-  /** Returns the base URL, datacenter and token for a request with these options. */
-  identity({ datacenter = this.#defaults.datacenter, token = this.#defaults.token }: RequestOptions): {
+  /** Returns the base URL, datacenter and token for a request with these options. A token function is left out. */
+  identity({ datacenter = this.#defaults.datacenter, token }: RequestOptions): {
     base: string;
     datacenter?: string;
     token?: string;
   } {
-    return { base: this.#base, datacenter, token };
+    const own = this.#defaults.token;
+    return { base: this.#base, datacenter, token: token === undefined && typeof own !== "function" ? own : token };
   }
 
-  /** @throws ClientError if the agent is unreachable or returns an error, or the signal's reason if aborted. */
-  async send({ method, path, query, options = {}, body, outcomes }: ClientRequest): Promise<Response> {
-    const { base, datacenter, token } = this.identity(options);
-    const target = path + queryString(query, options, datacenter);
-    const url = base + target;
-    // The command line brings a lighter class, which loads faster than Node's.
-    const headers = new ((this.#defaults as { Headers?: typeof Headers }).Headers ?? Headers)(this.#defaults.headers);
-    if (token) headers.set("X-Consul-Token", token);
-    const { signal, via, reload } = options as RideOptions;
-    const init = { method, headers, body: body as BodyInit, signal, ...(reload && { [RELOAD]: reload }) };
-    const response =
-      (via && (await via(target, signal))) ??
-      (await callFetch(this.#defaults.fetch, url, init).catch((cause: unknown) => {
-        const message = `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(cause)}`;
-        throw signal?.aborted ? cause : new ClientError(0, "", message, { cause });
-      }));
-    if (!response.ok && !outcomes?.includes(response.status))
-      throw new ClientError(response.status, (await response.text()).trim());
-    // Consul and version 0.1.0 ignore `at`, and answer for the present.
-    if (options.at === undefined || response.headers.has("X-Proconsul-At")) return response;
-    await response.text();
-    throw new ClientError(501, "the agent cannot read the past");
+  /** Returns the token in force for a request with these options. @throws what the client's token function throws */
+  async token(options: RequestOptions = {}): Promise<string | undefined> {
+    const { token = this.#defaults.token } = options;
+    return typeof token === "function" ? token() : token;
+  }
+
+  /**
+   * Returns the response once its headers are there. The limit on silence ends at that point.
+   * @throws ClientError if the agent is unreachable or returns an error, or the signal's reason if aborted.
+   */
+  async send(request: ClientRequest): Promise<Response> {
+    return (await this.#exchange(request, false)).response;
   }
 
   /** Sends a GET and parses the JSON. If `missing` is given, it is the value for a 404. */
   async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     const outcomes = missing === undefined ? [] : [404];
-    const response = await this.send({ method: "GET", path, query, options, outcomes });
-    const text = await response.text();
+    const { response, text } = await this.#exchange({ method: "GET", path, query, options, outcomes }, true);
     return { value: (response.ok ? parseJson(text) : missing) as T, ...readMeta(response.headers) };
   }
 
@@ -173,9 +178,55 @@ export class Transport {
     query?: Query,
     body?: object,
   ): Promise<T> {
-    const response = await this.send({ method, path, query, options, body: body && stringifyJson(body) });
-    const text = await response.text();
+    const { text } = await this.#exchange({ method, path, query, options, body: body && stringifyJson(body) }, true);
     return (text ? parseJson(text) : undefined) as T;
+  }
+
+  async #exchange(request: ClientRequest, isWhole: boolean): Promise<{ response: Response; text: string }> {
+    const { method, path, query, options = {}, body, outcomes } = request;
+    const defaults = this.#defaults;
+    const { signal, via, reload, background, silenceMs = defaults.silenceMs ?? SILENCE_MS } = options as RideOptions;
+    if (!(silenceMs > 0)) throw new ClientError(0, "", "silenceMs must be above 0, or Infinity for no limit");
+    let { base, datacenter, token } = this.identity(options);
+    const target = path + queryString(query, options, datacenter);
+    const url = base + target;
+    // The command line brings a lighter class, which loads faster than Node's.
+    const headers = new (defaults.Headers ?? Headers)(defaults.headers);
+    if (token) headers.set("X-Consul-Token", token);
+    const carried = via && (await via(target, signal));
+    const silence = new Silence(+silenceMs, background?.sleep ?? defaults.clock?.sleep, signal, !isWhole);
+    const isFailure = ({ ok, status }: Response): boolean => !ok && !outcomes?.includes(status);
+    // Consul and version 0.1.0 ignore `at`, and answer for the present.
+    const isPresent = (given: Response): boolean => options.at !== undefined && !given.headers.has("X-Proconsul-At");
+    const { response, text } = await silence
+      .run(async () => {
+        if (!carried && typeof defaults.token === "function") {
+          silence.restart();
+          token = await this.token(options);
+          silence.signal?.throwIfAborted();
+          if (token) headers.set("X-Consul-Token", token);
+        }
+        const sent = silence.send(body, /[?&](index|hash)=(?!0?(&|$))/.test(target) ? heldMs(options.wait) : 0);
+        const init = {
+          method,
+          headers,
+          body: sent as BodyInit,
+          signal: silence.signal,
+          ...(reload && { [RELOAD]: reload }),
+        };
+        const given = carried ?? (await (background?.fetch ?? callFetch)(defaults.fetch, url, init));
+        return {
+          response: given,
+          text: isWhole || isFailure(given) || isPresent(given) ? await silence.text(given) : "",
+        };
+      })
+      .catch((cause: unknown) => {
+        const message = `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(Object(cause))}`;
+        throw signal?.aborted ? cause : new ClientError(0, "", message, { cause });
+      });
+    if (isFailure(response)) throw new ClientError(response.status, text.trim());
+    if (isPresent(response)) throw new ClientError(501, "the agent cannot read the past");
+    return { response, text };
   }
 }
 
@@ -202,7 +253,8 @@ export async function callFetch(
   throw new TypeError(`fetch blocks port ${port}: move ${host} to another port`);
 }
 
-function queryString(
+/** Returns the query of a request with its "?", or "" if it has none. */
+export function queryString(
   query: Query = {},
   { consistency = "default", maxStale, cached, index, wait, at, filter, near, nodeMeta = {} }: ReadOptions,
   dc?: string,

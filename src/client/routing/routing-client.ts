@@ -1,4 +1,5 @@
 // Puts the routing `discover` on the application client.
+import type { TokenSource } from "../transport.ts";
 import type { Client, ClientOptions } from "../app-client.ts";
 import { clientWith } from "../app-client.ts";
 import type { WatchSource } from "../blocking-watch.ts";
@@ -16,7 +17,7 @@ export interface RoutingClient extends Client {
 }
 
 /** Creates a client that obeys the rules. This sends no requests and starts no background work. */
-export function createClient(options: ClientOptions = {}): RoutingClient {
+export function createClient(options: ClientOptions<TokenSource> = {}): RoutingClient {
   const { watchSource = streamsOrPolls } = options;
   // No server streams a chain.
   const source: WatchSource = (target, given) =>

@@ -1,0 +1,116 @@
+// Ends a request when the agent has been silent for too long. Every sign of progress starts the time anew.
+import type { Sleep } from "./clock.ts";
+import { either, TimeoutError } from "./clock.ts";
+import { UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
+
+/** Timers fire at once if they are set for longer. */
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
+/** The limit on silence of one request. */
+export class Silence {
+  /** The signal for `fetch`. */
+  readonly signal: AbortSignal | undefined;
+  readonly #outer: AbortSignal | undefined;
+  readonly #inner: AbortController | undefined;
+  readonly #sleep: Sleep | undefined;
+  #ms: number;
+  #stopTimer: (() => void) | undefined;
+  #fail: ((reason: unknown) => void) | undefined;
+
+  /** @param lasts whether `outer` must still end the response after `run` has returned it */
+  constructor(ms: number, sleep: Sleep | undefined, outer: AbortSignal | undefined, lasts: boolean) {
+    this.#ms = ms;
+    this.#sleep = sleep;
+    this.signal = this.#outer = outer;
+    if (ms > TIMER_MAX_MS) return;
+    const { signal } = (this.#inner = new AbortController());
+    this.signal = lasts && outer ? either(outer, signal) : signal;
+  }
+
+  /** Rejects at the limit or on an abort, even if the task ignores the signal. Leaves no timer and no listener. */
+  run<T>(task: () => Promise<T>): Promise<T> {
+    const outer = this.#outer;
+    const abort = (): void => this.#fail?.(outer?.reason);
+    return new Promise<T>((resolve, reject) => {
+      this.#fail = (reason) => {
+        reject(reason as Error);
+        this.#inner?.abort(reason);
+      };
+      if (outer?.aborted) return abort();
+      outer?.addEventListener("abort", abort);
+      task().then(resolve, reject);
+    }).finally(() => {
+      outer?.removeEventListener("abort", abort);
+      this.restart((this.#ms = Infinity));
+    });
+  }
+
+  /** Starts the time anew, with `extraMs` on top of the limit. */
+  restart(extraMs = 0): void {
+    this.#stopTimer?.();
+    const ms = this.#ms + extraMs;
+    if (ms > TIMER_MAX_MS) return;
+    const expire = (): void => this.#fail?.(new TimeoutError(`no answer within ${Math.round(ms)} ms (silenceMs)`));
+    if (this.#sleep) {
+      const over = new AbortController();
+      this.#stopTimer = () => over.abort(0);
+      void this.#sleep(ms, over.signal).then(() => over.signal.aborted || expire());
+    } else {
+      const timer = setTimeout(expire, ms);
+      this.#stopTimer = () => clearTimeout(timer);
+    }
+  }
+
+  /**
+   * Starts the time for a request, and returns the body to send. `fetch` does not tell when bytes have left its
+   * buffers, so they get the time that a slow line needs.
+   */
+  send(body: unknown, waitMs: number): unknown {
+    // The size of a stream is unknown. If it is not a web stream, so is its progress.
+    const isWebStream = this.#inner && (body as ReadableStream | undefined)?.getReader;
+    let { size = 0, length = size, byteLength: bytes = length } = Object(body);
+    if (!isWebStream && Symbol.asyncIterator in Object(body)) bytes = Infinity;
+    const sent = (): void => this.restart(waitMs + Math.floor(bytes / UPLOAD_BYTES_PER_MS));
+    sent();
+    if (!isWebStream) return body;
+    const reader = (body as ReadableStream<Uint8Array>).getReader();
+    return new ReadableStream({
+      pull: async (stream) => {
+        // A slow source is not the agent's silence.
+        this.restart(Infinity);
+        const { done, value } = await reader.read();
+        bytes += value?.length ?? 0;
+        sent();
+        if (done) stream.close();
+        else stream.enqueue(value);
+      },
+      cancel: (reason) => reader.cancel(reason),
+    });
+  }
+
+  /** Reads the whole body. */
+  async text(response: Response): Promise<string> {
+    // Mocks and node-fetch have no web stream, so their progress is unknown.
+    const reader = this.#inner && response.body?.getReader?.();
+    if (!reader) {
+      this.restart(Infinity);
+      return response.text();
+    }
+    const decoder = new TextDecoder();
+    for (let text = ""; ;) {
+      this.restart();
+      const { done, value } = await reader.read();
+      text += decoder.decode(value, { stream: !done });
+      if (done) return text;
+    }
+  }
+}
+
+/** The longest that an agent holds a blocking query: the wait, which is 5 minutes by default, and 1/16 as jitter. */
+export function heldMs(wait = ""): number {
+  const units: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
+  let ms = 0;
+  for (const [, count, unit] of `${wait}`.matchAll(/([\d.]+)([^\d.]+)/g)) ms += +count! * (units[unit!] ?? 0.001);
+  // An agent may have another default, up to its usual maximum.
+  return ((ms || 600_000) * 17) / 16;
+}
