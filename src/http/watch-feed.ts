@@ -71,9 +71,14 @@ export const PART_CHARS: number = 256 * 1024;
 
 /**
  * Yields the messages of a watch.
- * @throws OperationalError if the first read fails. Later failures produce an `end` message.
+ * @throws OperationalError if the first read fails. Later failures produce an `end` message, unless `throwsAll`.
  */
-export async function* changeFeed(followed: Followed, since: Place | null, signal: AbortSignal): Feed {
+export async function* changeFeed(
+  followed: Followed,
+  since: Place | null,
+  signal: AbortSignal,
+  throwsAll = false,
+): Feed {
   let place = since;
   let isFirst = true;
   const asked = <T>(promise: Promise<T>): Promise<T> => unlessAborted(promise, signal);
@@ -98,7 +103,7 @@ export async function* changeFeed(followed: Followed, since: Place | null, signa
       yield at(changes === "" ? "progress" : "change", place, contactOf(followed) + (step.fields ?? "") + changes);
     } catch (error) {
       if (signal.aborted) return;
-      if (isFirst || !(error instanceof OperationalError)) throw error;
+      if (isFirst || throwsAll || !(error instanceof OperationalError)) throw error;
       yield message("end", "", `"Reason":${stringifyJson(error.message, false)}`);
       return;
     }

@@ -14,7 +14,7 @@ export async function caughtUp(feed: Feed, watches: number): Promise<Reply> {
   for await (const message of feed) {
     text += eventText(message);
     const [, name = "", fields = ""] = HEAD.exec(message.body) ?? [];
-    if (message.event !== "compacted" && !fields.includes('"More":true')) done.add(name);
+    if (name !== "" && message.event !== "compacted" && !fields.includes('"More":true')) done.add(name);
     if (done.size === watches || text.length > CHARS_MAX) break;
   }
   return textReply(200, text, ["Cache-Control", "no-store"]);

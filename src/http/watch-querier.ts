@@ -8,7 +8,7 @@ import type { Context } from "./handler-context.ts";
 import { explainOldServer } from "./error-replies.ts";
 
 /** How often an idle stream sends a progress message. Up to 1/16 is added as jitter. */
-const PROGRESS_MS = 25_000;
+export const PROGRESS_MS = 25_000;
 
 /** Runs queries in the request's consistency mode. With an index, blocks at most until a progress message is due. */
 export class Querier {

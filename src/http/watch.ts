@@ -10,6 +10,8 @@ import { QueryString } from "./query-string.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 import { decodeTail } from "./canonical-path.ts";
+import { compactReply } from "./watch-compact.ts";
+import { MemberRequest } from "./watch-member.ts";
 import { caughtUp } from "./watch-once.ts";
 import { checksOf, instancesOf, keysOf, nodesOf, servicesOf, sessionsOf } from "./watch-sources.ts";
 
@@ -80,16 +82,22 @@ export const watchRoutes = (watches: readonly Watch[]): RouteRow[] => [
   ...watches.map(({ follow, ...row }): RouteRow => ({
     ...row,
     method: "GET",
-    handle: (c) =>
-      streamed(c, (since, signal) => changeFeed(follow(c), since === "" ? null : parsePlace(since), signal)),
+    handle(c) {
+      checkParams(c.query);
+      if (c.request instanceof MemberRequest) return c.request.serve(c, follow);
+      return streamed(c, (since, signal) => changeFeed(follow(c), since === "" ? null : parsePlace(since), signal));
+    },
   })),
   {
     method: "GET",
     path: "/v1/watch",
-    params: ["of", "once", ...WATCH_PARAMS],
+    params: ["of", "once", "compact", ...WATCH_PARAMS],
     summary: "Streams several watches in one reply; not in Consul",
-    handle: (c) =>
-      streamed(c, (since, signal) => mergedFeed(watchesOf(c, watches), since, signal), c.query.has("once")),
+    handle(c) {
+      checkParams(c.query);
+      if (c.query.has("compact")) return compactReply(c, (path) => watchAt(path, watches) !== undefined);
+      return streamed(c, (since, signal) => mergedFeed(watchesOf(c, watches), since, signal), c.query.has("once"));
+    },
   },
 ];
 
@@ -99,6 +107,9 @@ const invalid = (why: string): OperationalError =>
 function checkParams(query: QueryString): void {
   for (const [name, why] of REFUSED) if (query.has(name)) throw invalid(`${name}: ${why}`);
 }
+
+const watchAt = (path: string, watches: readonly Watch[]): Watch | undefined =>
+  watches.find((each) => (each.tail === undefined ? path === each.path : path.startsWith(each.path.slice(0, -1))));
 
 function watchesOf(c: Context, watches: readonly Watch[]): NamedWatch[] {
   const names = c.query.all("of");
@@ -112,9 +123,7 @@ function namedWatch(c: Context, name: string, watches: readonly Watch[]): NamedW
   const [encoded = ""] = name.split("?", 1);
   const own = new QueryString(name.slice(encoded.length + 1));
   const path = WATCH_PATH + decodeTail(encoded);
-  const watch = watches.find((each) =>
-    each.tail === undefined ? path === each.path : path.startsWith(each.path.slice(0, -1)),
-  );
+  const watch = watchAt(path, watches);
   if (watch === undefined) throw invalid(`of: ${JSON.stringify(encoded)} is not a path below ${WATCH_PATH}`);
   checkParams(own);
   for (const shared of ["token", "since"])
@@ -138,7 +147,6 @@ async function streamed(
   isOnce = false,
 ): Promise<Reply> {
   const { query, request } = c;
-  checkParams(query);
   const since = query.get("since") ?? request.header("last-event-id") ?? "";
   const over = new AbortController();
   const feed = open(since, over.signal);
