@@ -95,7 +95,9 @@ export async function sendToPool(
     } catch (cause) {
       error = cause;
       if (signal?.aborted) {
-        done(null);
+        const isTimeout = (signal.reason as Error | null)?.name === "TimeoutError";
+        // During an upload, the instance may be the one that waits.
+        done(isTimeout ? "timeout" : isStream(init.body) ? null : "abort");
         throw error;
       }
     }

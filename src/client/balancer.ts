@@ -11,6 +11,11 @@ const EJECTION_MS = 10_000;
 const EJECTION_MAX_MS = 300_000;
 /** A measured latency decays to about a third in this time, so that a slow instance is tried again eventually. */
 const MEMORY_MS = 10_000;
+/** Aborted requests count as failures once an instance has kept them waiting this long in all, without any success. */
+const HUNG_MS = 1_000;
+
+/** How a request ended: well or badly, by its signal's timeout, by another abort, or null if that says nothing. */
+type Ending = boolean | "timeout" | "abort" | null;
 
 /** The load and the health of one instance. */
 interface Load {
@@ -20,7 +25,7 @@ interface Load {
   isFailing(): boolean;
   /** True if it has `spillInFlight` requests in flight. */
   isFull(): boolean;
-  begin(): (isHealthy: boolean | null) => void;
+  begin(): (ending: Ending) => void;
 }
 
 type Test = (instance: Instance) => boolean;
@@ -40,8 +45,8 @@ export interface Balancer {
    * keeps its statistics for as long as it is in the list.
    */
   pick(instances: readonly Instance[], tried?: ReadonlySet<string>): Instance | null;
-  /** Counts a picked instance as busy. Call the returned function once with the outcome, or null if it is unknown. */
-  begin(instance: Instance): (isHealthy: boolean | null) => void;
+  /** Counts a picked instance as busy. Call the returned function once, when the request ends. */
+  begin(instance: Instance): (ending: Ending) => void;
   /** Whether the last request to the instance has failed. */
   isFailing(instance: Instance): boolean;
   /** Keys of the currently ejected instances. */
@@ -61,6 +66,8 @@ export function balancer(
   let allBackAt = -Infinity;
   /** Mean latency over all instances, used for those not measured yet. */
   let meanMs = 1;
+  /** The same mean, but it starts at the first measurement. */
+  let usualMs: number | undefined;
 
   const newLoad = (): Load => {
     let inFlight = 0;
@@ -70,14 +77,22 @@ export function balancer(
     let failures = 0;
     let ejections = 0;
     let ejectedUntil = -Infinity;
+    /** How long overdue requests have waited since the last success, and up to when that is counted. */
+    let hungMs = 0;
+    let countedAt = -Infinity;
     /** The share of the measured latency that still counts. */
     const memory = (): number => Math.exp((measuredAt - now()) / MEMORY_MS);
-    const succeeded = (tookMs: number): void => {
+    const measured = (tookMs: number): void => {
       const weight = latencyMs && memory() * 0.7;
       latencyMs = Math.max(0.01, latencyMs * weight + tookMs * (1 - weight));
       measuredAt = now();
+    };
+    const succeeded = (tookMs: number): void => {
+      measured(tookMs);
       meanMs += (tookMs - meanMs) / 16;
-      failures = 0;
+      usualMs = ((usualMs ?? tookMs) * 15 + tookMs) / 16;
+      failures = hungMs = 0;
+      countedAt = now();
       if (now() - ejectedUntil > EJECTION_MS) ejections = 0;
     };
     const failed = (): void => {
@@ -93,6 +108,16 @@ export function balancer(
         failures = FAILURES_MAX - 1;
       }
     };
+    const aborted = (tookMs: number, isTimeout: boolean): void => {
+      // The reply would have taken at least this long. Unmeasured, an instance that hangs would look fastest.
+      if (tookMs > (latencyMs && latencyMs * memory())) measured(tookMs);
+      // A plain abort may come from a timer or from a visitor who left. Only the length of the wait tells them apart.
+      if (!isTimeout && tookMs <= 2 * (usualMs ?? HUNG_MS / 2)) return;
+      // Waits that overlap count once, so a page that cancels many requests together ejects nothing.
+      hungMs += Math.min(tookMs, now() - countedAt);
+      countedAt = now();
+      if (hungMs >= HUNG_MS) failed();
+    };
     return {
       wait: () => (latencyMs ? latencyMs * memory() * (inFlight + 1) : meanMs * inFlight),
       ejected: () => ejectedUntil > now(),
@@ -101,10 +126,11 @@ export function balancer(
       begin() {
         const start = now();
         inFlight++;
-        return (isHealthy) => {
+        return (ending) => {
           inFlight--;
-          if (isHealthy) succeeded(now() - start);
-          else if (isHealthy === false) failed();
+          if (ending === true) succeeded(now() - start);
+          else if (ending === false) failed();
+          else if (ending) aborted(now() - start, ending === "timeout");
         };
       },
     };
