@@ -4,8 +4,9 @@ import type { Codec } from "./kv-codec.ts";
 import { serializable } from "./json.ts";
 import type { DeleteOptions, KvRequests, PutOptions, WireKeyValue } from "./kv-requests.ts";
 import { decodeEntry } from "./kv-requests.ts";
+import { take } from "./kv-take.ts";
 import type { Updater } from "./kv-update.ts";
-import type { Read, ReadOptions, RequestOptions } from "./transport.ts";
+import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
 import type { WatchOptions } from "./blocking-watch.ts";
 
@@ -26,12 +27,12 @@ export interface KvEntry<T> {
   get(options?: ReadOptions): Promise<KvValue<T>>;
   /** Returns false if `cas`, `acquire` or `release` was refused. */
   set(value: T, options?: PutOptions): Promise<boolean>;
-  /** Returns false if the `cas` check fails. */
+  /** Returns false if the `cas` check fails. A key that is gone already gives true: use `update` to take it once. */
   delete(options?: DeleteOptions): Promise<boolean>;
   /**
    * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key take turns, and a
    * conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined, nothing
-   * is written. Returns the stored value.
+   * is written. Only the last call of `change` takes effect. Returns the stored value.
    * @throws Error after 100 conflicts; ClientError, or TimeoutError after 30 s: the write may then have happened
    */
   update(
@@ -44,6 +45,7 @@ export interface KvEntry<T> {
 
 /** Builds a `KvEntry` on top of the KV methods. */
 export function kvEntry<T>(
+  transport: Transport,
   kv: KvRequests,
   key: string,
   codec: Codec<T>,
@@ -73,7 +75,9 @@ export function kvEntry<T>(
         if (changed === undefined || (changed === null && modifyIndex === 0)) return true;
         return timed((signal) => {
           const cas = { ...options, signal, cas: modifyIndex };
-          return changed === null ? kv.delete(key, cas) : kv.put(key, codec.encode(changed), { flags, ...cas });
+          return changed === null
+            ? take(transport, key, modifyIndex, cas)
+            : kv.put(key, codec.encode(changed), { flags, ...cas });
         });
       });
       return next;

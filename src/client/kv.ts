@@ -58,7 +58,7 @@ export function kvArea(
   return {
     ...requests,
     entry: (key, codec) =>
-      kvEntry(requests, key, codec, updater, (options) =>
+      kvEntry(transport, requests, key, codec, updater, (options) =>
         source(watchTarget(transport, keyPath(key), {}, {}, []), options),
       ),
     follow: (key, codec, options) =>
