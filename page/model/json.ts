@@ -12,9 +12,17 @@ export function isJson(text: string): boolean {
   }
 }
 
-/** Whether a value should stay JSON. A plain `5` or `true` is also valid JSON, but is rarely meant as such. */
+/** Whether a value is shown as JSON. A plain `5` or `true` is also valid JSON, but may be meant as text. */
 export const expectsJson = (name: string, text: string): boolean =>
   name.endsWith(".json") || (/^\s*[[{]/.test(text) && isJson(text));
+
+/** Warns if a value such as `true` or `5` stops being JSON, since a program may read it as that. Otherwise null. */
+export function scalarWarning(before: string, draft: string): string | null {
+  if (!isJson(before) || isJson(draft)) return null;
+  const word = draft.trim().toLowerCase();
+  const hint = ["true", "false", "null"].includes(word) ? ` In JSON, write ${word}.` : "";
+  return `The stored value is valid JSON, but yours is not. A program that expects JSON cannot read it.${hint}`;
+}
 
 /** The position of the first error, or null for valid JSON. */
 export function jsonFault(text: string): string | null {

@@ -5,7 +5,7 @@ import { hasDraft, href, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
 import { journal } from "../data/store.ts";
 import { changedLines, diffLines, firstChangedLine, mergeLines, type MergePart } from "../model/diff.ts";
-import { expectsJson, formatJson, jsonFault } from "../model/json.ts";
+import { expectsJson, formatJson, jsonFault, scalarWarning } from "../model/json.ts";
 import { count } from "../model/words.ts";
 import { Button, Diff } from "./parts.tsx";
 
@@ -50,6 +50,8 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
   const lines = useMemo(() => diffLines(base.text, draft, 2), [base, draft]);
   const wantsJson = useMemo(() => expectsJson(name, base.text), [base]);
   const fault = wantsJson ? jsonFault(draft) : null;
+  // It shows only after a click on Save, because every word is invalid while it is being typed.
+  const warning = wantsJson ? null : scalarWarning(base.text, draft);
   const isChanged = draft !== base.text;
   const isBehind = current.index !== base.index && stage !== "saving";
   const canSave = isOnline.value && !isBehind && stage !== "saving" && (isChanged || base.index === 0);
@@ -77,7 +79,7 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
   };
   const submit = async (): Promise<void> => {
     if (!canSave) return;
-    if (fault && stage === "editing") return setStage("warned");
+    if ((fault || warning) && stage === "editing") return setStage("warned");
     setStage("saving");
     await save(draft, base).then(close, (failure) => {
       setError(messageOf(failure));
@@ -147,6 +149,11 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
           current={current}
           done={rebase}
         />
+      )}
+      {warning && stage === "warned" && (
+        <p class="note bad" role="alert">
+          {warning}
+        </p>
       )}
       {error && (
         <p class="note bad" role="alert">

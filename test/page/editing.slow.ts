@@ -68,6 +68,21 @@ test("web page: concurrent edits of a key are merged, and never overwritten by S
   assert.equal(await read("kv/db.json?raw"), database(4, "other"));
 });
 
+test("web page: False over true needs a second click, and plain text does not", async () => {
+  await put("kv/flag", "true");
+  await using visitor = await open("kv/flag?edit");
+  await visitor.page.fill("textarea", "False");
+  await visitor.click("button", "Save 1 line");
+  await visitor.sees("In JSON, write false.");
+  assert.equal(await read("kv/flag?raw"), "true");
+  await visitor.click("button", "Save invalid JSON");
+  await visitor.sees("False", "pre[role=region]");
+  await visitor.click("button", "Edit");
+  await visitor.page.fill("textarea", "off");
+  await visitor.click("button", "Save 1 line");
+  await eventually("the text is saved", async () => (await read("kv/flag?raw")) === "off");
+});
+
 test("web page: moving, deleting and restoring a folder leaves the neighbouring folder unchanged", async () => {
   await Promise.all(Array.from({ length: 70 }, (_, at) => put(`kv/test/${at}`, "x")));
   await put("kv/test2/9", "kept");

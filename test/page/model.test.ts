@@ -4,7 +4,7 @@ import { addressOf, dashboardUrl, placeOf } from "../../page/model/address.ts";
 import type { JournalRow } from "../../src/causes/changes.ts";
 import { diffLines, mergeLines } from "../../page/model/diff.ts";
 import { History } from "../../page/model/journal.ts";
-import { formatJson, jsonFault } from "../../page/model/json.ts";
+import { formatJson, jsonFault, scalarWarning } from "../../page/model/json.ts";
 import { batchesOf, childrenOf, textOf, valueOf } from "../../page/model/keys.ts";
 import { problemsOf } from "../../src/causes/problems.ts";
 import { bestMatches, serviceFilter } from "../../page/model/search.ts";
@@ -145,4 +145,23 @@ test("web page: a dashboard URL contains the service name as plain text", () => 
   );
   for (const template of ["", "{{Service.Name}}", "data:text/html,x"])
     assert.equal(dashboardUrl(template, "a", "dc1"), null);
+});
+
+test("the editor warns when a scalar stops being JSON, and never about plain text", () => {
+  assert.match(scalarWarning("true", "False\n"), /write false\.$/);
+  for (const [before, draft] of [
+    ["5", "5,5"],
+    ['"a"', "a"],
+    ["null", "None"],
+    ["true\n", ""],
+  ])
+    assert.match(scalarWarning(before, draft), /cannot read it\.$/);
+  for (const [before, draft] of [
+    ["true", "false"],
+    ["5", "6"],
+    ["blue", "False"],
+    ["", "a"],
+    ["1.2.3", "1.2.4"],
+  ])
+    assert.equal(scalarWarning(before, draft), null);
 });
