@@ -25,6 +25,7 @@ import type { Leadership, LeadOptions } from "./lead.ts";
 import { lead } from "./lead.ts";
 import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
 import { acquireLock } from "./lock.ts";
+import { closeWaits } from "./lock-waits.ts";
 import type { RegisteredService, RegisterOptions, Registration } from "./registration.ts";
 import { register } from "./registration.ts";
 import type { UrlServiceOptions } from "./url-service.ts";
@@ -134,6 +135,7 @@ export function clientWith<D extends Discovery>(
     isClosed = true;
     const open = [...feeds.values()];
     await Promise.all([
+      closeWaits(client.session),
       ...open.map((feed) => closing?.(feed)),
       ...[...open, ...registrations.keys(), ...leads].map((each) => each.close()),
     ]);

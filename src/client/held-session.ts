@@ -1,8 +1,8 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import type { Clock } from "./clock.ts";
-import { within } from "./clock.ts";
+import { onAbort, within } from "./clock.ts";
 import { abortedBecause } from "./outage.ts";
-import { ANSWER_MS, RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
+import { ANSWER_MS, LAST_TRY_MS, RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { SessionArea } from "./session.ts";
 import type { ClientError } from "./transport.ts";
 import type { SessionRequest } from "./types.ts";
@@ -21,19 +21,45 @@ export interface HeldSession {
   readonly end: () => Promise<void>;
 }
 
-/** Creates a session with a TTL and keeps renewing it. @throws ClientError if it cannot be created. */
+/** Creates a session. If the caller gives up first, the request goes on, and the session that it brings is destroyed. */
+async function create(
+  sessions: SessionArea,
+  request: SessionRequest,
+  sleep: Timing["sleep"],
+  stop: AbortSignal | undefined,
+  limitMs: number,
+): Promise<string> {
+  stop?.throwIfAborted();
+  const over = new AbortController();
+  const end = (): void => over.abort();
+  const creating = within(sleep, 2 * ANSWER_MS, over.signal, (signal) => sessions.create(request, { signal }));
+  creating.then(end, end);
+  // A process that shuts down must not wait long for a silent agent.
+  onAbort(stop, () => void sleep(LAST_TRY_MS, over.signal).then(end), over.signal);
+  try {
+    return await within(sleep, limitMs, stop, () => creating);
+  } catch (error) {
+    creating.then((id) => destroy(sessions, id, sleep)).catch(() => {});
+    throw error;
+  }
+}
+
+async function destroy(sessions: SessionArea, id: string, sleep: Timing["sleep"]): Promise<void> {
+  await within(sleep, ANSWER_MS, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
+}
+
+/** Creates a session with a TTL and keeps renewing it. @throws ClientError, or TimeoutError after `createMs` or 10 s */
 export async function holdSession(
   sessions: SessionArea,
   request: SessionRequest,
   ttlMs: number,
   { now, sleep }: Timing,
   stop?: AbortSignal,
+  createMs: number = Infinity,
 ): Promise<HeldSession> {
   // Count from the send time. The agent cannot start the TTL any earlier.
   let endsAt = now() + ttlMs;
-  const id = await within(sleep, 2 * ANSWER_MS, stop, (signal) =>
-    sessions.create({ ...request, TTL: `${ttlMs / 1000}s` }, { signal }),
-  );
+  const id = await create(sessions, { ...request, TTL: `${ttlMs / 1000}s` }, sleep, stop, createMs);
   const over = new AbortController();
   /** Returns when the session is lost or ended, and says why. */
   const keep = async (): Promise<string> => {
@@ -62,9 +88,9 @@ export async function holdSession(
     id,
     lost: over.signal,
     abandon: () => over.abort(),
-    async end() {
+    end() {
       over.abort();
-      await within(sleep, ANSWER_MS, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
+      return destroy(sessions, id, sleep);
     },
   };
 }

@@ -6,20 +6,25 @@ import type { Uint64 } from "../types/records.ts";
 import { asyncDispose, either, systemClock, within } from "./clock.ts";
 import type { HeldSession, Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
+import type { Waits } from "./lock-waits.ts";
+import { waitsOf } from "./lock-waits.ts";
 import { abortedBecause, isOutage, report } from "./outage.ts";
 import {
   ANSWER_MS,
+  CLOSE_MS,
+  LAST_TRY_MS,
   LET_GO_MS,
   LOCK_DELAY_MAX_MS,
   LOCK_DELAY_MS,
   LOCK_DELAY_RETRY_MS,
   LOCK_WAIT_MS,
   MONITOR_WAIT_MS,
+  NODE_KNOWN_MS,
   RELEASE_MS,
   RENEW_RETRY_MS,
   WAIT_GRACE_MS,
 } from "./retries-and-timeouts.ts";
-import type { Read } from "./transport.ts";
+import type { ClientError, Read } from "./transport.ts";
 import type { KeyValue, TxnOperation } from "./types.ts";
 
 /** What a lock needs of a client. */
@@ -41,7 +46,7 @@ export interface LockOptions extends Partial<Timing> {
   nodeChecks?: string[];
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
-  /** How long to try before giving up. Default: forever. If the last attempt failed, its error is thrown. */
+  /** How long to try. Even 0 makes one attempt. Default: forever. If the last attempt failed, its error is thrown. */
   tryForMs?: number;
   /** How many consecutive read failures to tolerate while the lock is held. Default: any number within the TTL. */
   monitorRetries?: number;
@@ -79,16 +84,21 @@ export class LockConflict extends Error {
   override readonly name: string = "LockConflict";
 }
 
+/** Sends a request within the time that is left. `waitMs` is how long it may block. */
+type Timed = <T>(request: (signal: AbortSignal) => Promise<T>, waitMs?: number) => Promise<T>;
+
 /** The steps that differ between a lock and a semaphore. `E` is what a read returns. */
 export interface Recipe<E> {
   /** Runs before a session's first attempt. Returns the key that the session will hold. */
   key(session: string, signal: AbortSignal): string | Promise<string>;
   read(wait: ReadWait): Promise<Read<E>>;
   /** "ours": acquired. "taken": wait for a change. "refused": free, but not granted. "again": retry now. */
-  attempt(entries: E, session: string, signal: AbortSignal): Promise<"ours" | "taken" | "refused" | "again">;
+  attempt(entries: E, session: string, timed: Timed): Promise<"ours" | "taken" | "refused" | "again">;
   /** Returns the fencing token if the session is a holder, and otherwise false. */
   fence(entries: E, session: string): Uint64 | false;
   release(session: string, signal: AbortSignal): Promise<void>;
+  /** Undoes `key` for a session that gives up. */
+  leave?(session: string, signal: AbortSignal): Promise<unknown>;
   readonly cleanUp: () => Promise<boolean>;
 }
 interface ReadWait {
@@ -101,7 +111,7 @@ interface ReadWait {
 /** Waits indefinitely for the lock at `key`. @throws LockConflict, ClientError */
 export function acquireLock(client: LockClient, key: string, options?: PatientLockOptions): Promise<Lock>;
 /**
- * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
+ * Waits for the lock at `key`. Returns null if `tryForMs` elapses, the signal aborts or the client closes.
  * @throws LockConflict, ClientError
  */
 export function acquireLock(client: LockClient, key: string, options?: LockOptions): Promise<Lock | null>;
@@ -119,11 +129,12 @@ export function acquireLock(client: LockClient, key: string, options: LockOption
   return acquire<KeyValue | null>(client, options, "Consul API Lock", {
     key: () => key,
     read: (wait) => kv.get(key, wait),
-    async attempt(entry, session, signal) {
+    async attempt(entry, session, timed) {
       if (holder(entry)) return entry?.Session === session ? "ours" : "taken";
-      if (await kv.put(key, value, { acquire: session, flags: lockFlags, signal })) return "ours";
+      if (await timed((signal) => kv.put(key, value, { acquire: session, flags: lockFlags, signal }))) return "ours";
       // Either another client won the race, or a lock delay is in effect.
-      return (await kv.get(key, { consistency: "consistent", signal })).value?.Session ? "again" : "refused";
+      const read = await timed((signal) => kv.get(key, { consistency: "consistent", signal }));
+      return read.value?.Session ? "again" : "refused";
     },
     fence: (entry, session) => entry?.Session === session && entry.ModifyIndex,
     async release(session, signal) {
@@ -136,60 +147,100 @@ export function acquireLock(client: LockClient, key: string, options: LockOption
   });
 }
 
-/** Acquires and holds a lock using `recipe`. It waits through outages. @throws the recipe's other errors */
+/**
+ * Acquires and holds a lock using `recipe`. It waits through outages, until the client is closed.
+ * @throws the recipe's other errors, or an AbortError in place of a null that the options rule out
+ */
 export async function acquire<E>(
   client: LockClient,
   given: LockOptions,
   name: string,
   recipe: Recipe<E>,
 ): Promise<Lock | null> {
-  const options = { ...systemClock, ...given };
-  const { sessionName = name, sessionTtlMs = 15_000, tryForMs = Infinity, signal: stop, now, sleep } = options;
+  const waits = waitsOf(client.session);
+  // A program may need a lock while it shuts down, but nothing would end its wait any more.
+  const { sessionName = name, tryForMs = waits.isClosed ? 0 : Infinity } = given;
+  const options = { ...systemClock, ...given, sessionName, tryForMs };
+  const closed = new AbortController();
+  const waiting = waitFor(client, options, recipe, either(closed.signal, given.signal));
+  const close = async (): Promise<unknown> => {
+    closed.abort();
+    return within(options.sleep, CLOSE_MS, null, () => waiting);
+  };
+  waits.open.add(close);
+  const lock = await waiting.finally(() => waits.open.delete(close));
+  if (lock || given.signal || given.tryForMs !== undefined) return lock;
+  throw abortedBecause("the client was closed before it got the lock");
+}
+
+/** Returns null if the time is over or `stop` aborts. */
+async function waitFor<E>(
+  client: LockClient,
+  options: LockOptions & Timing & { tryForMs: number },
+  recipe: Recipe<E>,
+  stop: AbortSignal,
+): Promise<Lock | null> {
+  const { sessionName, sessionTtlMs = 15_000, tryForMs, now, sleep } = options;
+  const waits = waitsOf(client.session);
+  const isLasting = lastingErrors(waits, now);
   // A server also ends a session whose node fails. A holder that is cut off must have given up before the next begins.
   const LockDelay = sessionTtlMs > LOCK_DELAY_MS ? `${Math.min(sessionTtlMs, LOCK_DELAY_MAX_MS)}ms` : undefined;
   const request = { Name: sessionName, LockDelay, NodeChecks: options.nodeChecks };
   const endsAt = now() + tryForMs;
   const left = (mostMs: number): number => Math.min(mostMs, Math.max(1, Math.ceil(endsAt - now())));
+  // A short time means "do not wait for the holder". Its one attempt must also succeed over a slow link.
+  const graceMs = tryForMs < LAST_TRY_MS ? 2 * LAST_TRY_MS : LAST_TRY_MS;
+  const limit = (waitMs = 0): number => Math.max(left(longest(waitMs)), longest(waitMs, graceMs));
   let session: HeldSession | undefined;
   let key: string | undefined;
   let index: Uint64 | undefined;
   /** Whether the session may hold the key, for example after a reply was lost. */
   let mayHold = false;
   let failures = 0;
+  let isSilent = false;
 
   /** Returns the lock, or nothing if another round is needed. */
   const contend = async ({ id, lost }: HeldSession): Promise<Lock | undefined> => {
     const signal = either(lost, stop);
     const waitMs = left(LOCK_WAIT_MS);
-    const result = await within(sleep, longest(index ? waitMs : 0), signal, async (inner) => {
-      key ??= await recipe.key(id, inner);
-      const read = await recipe.read({ index, wait: `${waitMs}ms`, signal: inner });
-      mayHold = true;
-      const outcome = await recipe.attempt(read.value, id, inner);
-      mayHold = outcome === "ours";
-      index = outcome === "taken" ? read.index : undefined;
-      return outcome;
-    });
+    const timed: Timed = (send, blocksMs) => within(sleep, limit(blocksMs), signal, send);
+    key ??= await timed(async (inner) => recipe.key(id, inner));
+    const read = await timed((inner) => recipe.read({ index, wait: `${waitMs}ms`, signal: inner }), index ? waitMs : 0);
+    mayHold = true;
+    const result = await recipe.attempt(read.value, id, timed);
+    mayHold = result === "ours";
+    index = result === "taken" ? read.index : undefined;
     if (result === "refused") await sleep(left(LOCK_DELAY_RETRY_MS), signal);
     signal.throwIfAborted();
-    if (mayHold) return hold(recipe, session as HeldSession, key as string, { ...options, sessionTtlMs });
+    if (mayHold) return hold(recipe, session as HeldSession, key, timed, { ...options, sessionTtlMs });
+  };
+
+  const giveUp = async ({ id, abandon, end }: HeldSession): Promise<void> => {
+    abandon();
+    // If the session ended with the key, the lock delay would keep the others waiting.
+    const undo = mayHold ? recipe.release : recipe.leave;
+    if (undo) await within<unknown>(sleep, RELEASE_MS, null, (signal) => undo(id, signal)).catch(() => {});
+    await end();
   };
 
   try {
     for (;;) {
       try {
-        stop?.throwIfAborted();
+        stop.throwIfAborted();
         if (!session || session.lost.aborted) {
           key = undefined;
-          session = await holdSession(client.session, request, sessionTtlMs, options, stop);
+          session = await holdSession(client.session, request, sessionTtlMs, options, stop, limit());
+          waits.hadSession = true;
         }
         const lock = await contend(session);
         if (lock) session = undefined;
         if (lock || now() >= endsAt) return lock ?? null;
         failures = 0;
       } catch (error) {
-        if (stop?.aborted) return null;
-        if (!isOutage(error) || now() >= endsAt) throw error;
+        if (stop.aborted) return null;
+        const isOver = now() >= endsAt;
+        isSilent = isOver && (error as Error).name === "TimeoutError";
+        if (isOver || isLasting(error, session)) throw error;
         report(options.onError, "a request for a lock", error, !failures++);
         index = undefined;
         await sleep(left(RENEW_RETRY_MS), stop);
@@ -197,22 +248,35 @@ export async function acquire<E>(
     }
   } finally {
     if (session) {
-      const { id, end } = session;
-      // If the session ended with the key, the lock delay would keep the others waiting.
-      if (mayHold) await within(sleep, RELEASE_MS, null, (signal) => recipe.release(id, signal)).catch(() => {});
-      await end();
+      const leaving = giveUp(session);
+      // A caller with a time limit does not wait for a silent agent twice. The cleaning up then goes on by itself.
+      if (mayHold || !isSilent)
+        await within(sleep, tryForMs < Infinity ? graceMs : Infinity, null, () => leaving).catch(() => {});
     }
   }
 }
 
+/** Returns a test for the errors of one wait. It is true if waiting longer cannot help. */
+function lastingErrors(waits: Waits, now: Timing["now"]): (error: unknown, session?: HeldSession) => boolean {
+  let missingSince: number | undefined;
+  return (error, session) => {
+    const { status, body } = error as Partial<ClientError>;
+    if (!waits.hadSession && body?.includes("Missing node")) return now() - (missingSince ??= now()) > NODE_KNOWN_MS;
+    missingSince = undefined;
+    // The servers have granted the same session before, so its checks are not mistyped.
+    return !isOutage(error) && !(status === 500 && session?.lost.aborted);
+  };
+}
+
 /** The longest that a read can take which blocks for `waitMs`. Servers add up to a sixteenth. */
-const longest = (waitMs: number): number => waitMs * 1.0625 + WAIT_GRACE_MS;
+const longest = (waitMs: number, graceMs = WAIT_GRACE_MS): number => waitMs * 1.0625 + graceMs;
 
 /** Watches a key that the session has acquired. Returns nothing if it is lost already. */
 async function hold<E>(
   recipe: Recipe<E>,
   { id, abandon, end, lost: ended }: HeldSession,
   Key: string,
+  timed: Timed,
   options: LockOptions & Timing & { sessionTtlMs: number },
 ): Promise<Lock | undefined> {
   const { monitorRetries = Infinity, monitorRetryMs = 2_000, sessionTtlMs, now, sleep } = options;
@@ -223,18 +287,18 @@ async function hold<E>(
   const waitMs = isLong ? LOCK_DELAY_MAX_MS / 3 : MONITOR_WAIT_MS;
 
   /** Runs a blocking read after `index`. An outage ends the lock only through its session's TTL. @throws ClientError */
-  const patientRead = async (index?: Uint64): Promise<Read<E>> => {
+  const patientRead = async (stop: AbortSignal, index?: Uint64): Promise<Read<E>> => {
     const givesUpAt = isLong ? now() + LOCK_DELAY_MAX_MS / 2 : Infinity;
     for (let failures = 0; ; failures++) {
       try {
-        return await within(sleep, longest(index ? waitMs : 0), lost, (signal) =>
+        return await within(sleep, longest(index ? waitMs : 0), stop, (signal) =>
           recipe.read({ index, wait: `${waitMs / 1000}s`, consistency: "consistent", signal }),
         );
       } catch (error) {
         // One timeout may only mean that this process was busy.
         const isTooLong = failures > 0 && now() > givesUpAt;
-        if (lost.aborted || !isOutage(error) || failures >= monitorRetries || isTooLong) throw error;
-        await sleep(monitorRetryMs, lost);
+        if (stop.aborted || !isOutage(error) || failures >= monitorRetries || isTooLong) throw error;
+        await sleep(monitorRetryMs, stop);
         index = undefined;
       }
     }
@@ -265,11 +329,11 @@ async function hold<E>(
     }));
   };
 
-  let read = await patientRead();
+  let read = await timed(patientRead);
   const fence = recipe.fence(read.value, id);
   if (!fence) return;
   const monitor = async (): Promise<string> => {
-    while (recipe.fence(read.value, id)) read = await patientRead(read.index);
+    while (recipe.fence(read.value, id)) read = await patientRead(lost, read.index);
     return "the lock was taken away";
   };
   void monitor()

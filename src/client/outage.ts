@@ -7,15 +7,20 @@ export function isRefusal(error: unknown): boolean {
   return status >= 400 && status < 500;
 }
 
+/** The bad input to locks and registrations that Consul reports with a 500. A node gets `serfHealth` by itself. */
+const BAD_INPUT =
+  /Session TTL|Missing check '(?!serfHealth')|invalid key name|root ACL|Must provide|Service\.Service|Invalid service|Scripts are disabled|errors? occurred:/i;
+
 /** True if the same request may succeed later. */
 export function isOutage(error: unknown): boolean {
   const { name, status, cause, body } = Object(error) as Partial<ClientError>;
   // A reply that breaks off gives the runtime's own error, so only the known lasting ones are ruled out.
-  if (status === undefined) return name !== "LockConflict" && name !== "SyntaxError";
+  if (status === undefined) return name !== "LockConflict" && name !== "SyntaxError" && name !== "URIError";
   // Without a cause, the request was never sent.
   if (!status) return !!cause;
-  // Consul reports this bad input with a 500.
-  return status === 408 || status === 429 || (status >= 500 && !body?.includes("Invalid Session TTL"));
+  // The name is mistyped, unless that datacenter has answered before. Servers forget one whose members have all left.
+  if (body?.includes("No path to datacenter")) return "wasReached" in (error as object);
+  return status === 408 || status === 429 || status > 500 || (status === 500 && !BAD_INPUT.test(`${body}`));
 }
 
 /** The reason for a signal. It keeps the usual name, which callers of `fetch` test for. */

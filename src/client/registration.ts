@@ -96,7 +96,8 @@ export async function register(
   };
   const failed = (failure: unknown): void => {
     if (over.signal.aborted) return;
-    const isFirst = !error;
+    // A refusal that follows an outage is news, since it will not pass by itself.
+    const isFirst = !error || (isOutage(error) && !isOutage(failure));
     error = failure;
     report(options.onError, `a heartbeat of ${service.Name}`, failure, isFirst);
   };

@@ -108,6 +108,10 @@ export const LOCK_DELAY_MAX_MS = 60_000;
 export const MONITOR_WAIT_MS = 120_000;
 /** How long a blocking read waits for a lock. */
 export const LOCK_WAIT_MS = 15_000;
+/** A request for a lock gets this long although `tryForMs` is over, and twice as long if that was shorter than this. */
+export const LAST_TRY_MS = 1_000;
+/** Servers add a new agent's node to the catalog within this time. After it, they are those of another datacenter. */
+export const NODE_KNOWN_MS = 120_000;
 /** The pause when a lock delay keeps us from taking a free key. */
 export const LOCK_DELAY_RETRY_MS = 5_000;
 /** How often `update` tries its check-and-set. */

@@ -17,7 +17,7 @@ export function acquireSemaphore(
   options?: PatientLockOptions,
 ): Promise<Lock>;
 /**
- * Waits for one of `limit` slots at `prefix`. Returns null if `tryForMs` elapses or the signal aborts first.
+ * Waits for one of `limit` slots at `prefix`. Returns null if `tryForMs` elapses, the signal aborts or the client closes.
  * @throws LockConflict (also if the semaphore has a different limit), ClientError
  */
 export function acquireSemaphore(
@@ -43,7 +43,10 @@ export function acquireSemaphore(
       throw new LockConflict("Existing key does not match semaphore use");
     if (entry === undefined || entry.Value.length === 0)
       return { index: entry?.ModifyIndex ?? 0, limit, holders: new Set() };
-    const stored = parseJson(text.decode(entry.Value)) as { Limit: number; Holders?: Record<string, boolean> | null };
+    const stored = Object(parseJson(text.decode(entry.Value))) as {
+      Limit: number;
+      Holders?: Record<string, boolean> | null;
+    };
     // A holder is dead if its session no longer holds a contender key.
     const alive = new Set(entries.map(({ Session }) => Session));
     const holders = new Set(Object.keys(stored.Holders ?? {}).filter((session) => alive.has(session)));
@@ -64,14 +67,14 @@ export function acquireSemaphore(
       return contender(session);
     },
     read: (wait) => kv.list(`${base}/`, wait),
-    async attempt(entries, session, signal) {
+    async attempt(entries, session, timed) {
       const found = slots(entries);
       if (found.limit !== limit)
         throw new LockConflict(`Semaphore limit conflict: the key says ${found.limit}, ${limit} was asked for`);
       // The reply to an earlier attempt was lost.
       if (found.holders.has(session)) return "ours";
       if (found.holders.size >= limit) return "taken";
-      return (await store(found.index, found.holders.add(session), signal)) ? "ours" : "again";
+      return (await timed((signal) => store(found.index, found.holders.add(session), signal))) ? "ours" : "again";
     },
     // The key that lists the holders is the one written last.
     fence: (entries, session) =>
@@ -83,6 +86,7 @@ export function acquireSemaphore(
       }
       await kv.delete(contender(session), { signal });
     },
+    leave: (session, signal) => kv.delete(contender(session), { signal }),
     async cleanUp() {
       const found = slots((await kv.list(`${base}/`)).value);
       if (found.index === 0) return true;

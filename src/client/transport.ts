@@ -131,6 +131,8 @@ export interface ClientRequest {
 /** Sends all of the client's API requests, one per method call. */
 export class Transport {
   readonly #base: string;
+  /** The datacenters that have answered. */
+  readonly #reached = new Set<string>();
   readonly #defaults: TransportOptions<TokenSource> & { clock?: { sleep?: Sleep }; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}) {
@@ -224,7 +226,12 @@ export class Transport {
         const message = `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(Object(cause))}`;
         throw signal?.aborted ? cause : new ClientError(0, "", message, { cause });
       });
-    if (isFailure(response)) throw new ClientError(response.status, text.trim());
+    if (isFailure(response)) {
+      const error = new ClientError(response.status, text.trim());
+      throw datacenter && this.#reached.has(datacenter) ? Object.defineProperty(error, "wasReached", {}) : error;
+    }
+    // The agent answers most other routes itself, whatever the datacenter.
+    if (datacenter && /^(kv|session|txn|health|catalog\/(?!datacenters))/.test(path)) this.#reached.add(datacenter);
     if (isPresent(response)) throw new ClientError(501, "the agent cannot read the past");
     return { response, text };
   }
