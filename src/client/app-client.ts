@@ -58,10 +58,10 @@ export interface ClientOptions<Token extends TokenSource = string> extends Trans
 export interface Client extends AsyncDisposable {
   /** Tracks a service's healthy instances in memory. The same arguments return the same object. */
   discover(service: string, options?: DiscoverOptions): Discovery;
-  /** Waits indefinitely for the lock at `key`, also through outages. @throws LockConflict, ClientError */
+  /** Waits for the lock at `key`, also through outages. @throws LockConflict, ClientError, or AbortError at `close` */
   lock(key: string, options?: PatientLockOptions): Promise<Lock>;
   /**
-   * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
+   * Waits for the lock at `key`. Returns null if `tryForMs` elapses, the signal aborts or the client closes.
    * @throws LockConflict, ClientError
    */
   lock(key: string, options?: LockOptions): Promise<Lock | null>;
@@ -81,7 +81,7 @@ export interface Client extends AsyncDisposable {
    * `agent.deregisterService` removes it. Returns its id. @throws ClientError
    */
   registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
-  /** Stops background watches, registrations and `lead`. A lock needs its own `release` or `signal`. */
+  /** Stops background watches, registrations, `lead` and waits for locks. A held lock needs its own `release`. */
   close(): Promise<void>;
   /** Keys and values. */
   readonly kv: KvArea;

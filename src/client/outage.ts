@@ -9,11 +9,14 @@ export function isRefusal(error: unknown): boolean {
 
 /** The bad input to locks and registrations that Consul reports with a 500. A node gets `serfHealth` by itself. */
 const BAD_INPUT =
-  /Session TTL|Missing check '(?!serfHealth')|invalid key name|root ACL|Must provide|Service\.Service|Invalid service|Scripts are disabled|errors? occurred:/i;
+  /Session TTL|Missing check '(?!serfHealth')|invalid key name|root ACL|Must provide|Service\.Service|Invalid service|tagged address|Scripts are disabled|errors? occurred:/i;
+/** How runtimes refuse an address or a token that they cannot send. */
+const UNSENDABLE = /invalid (URL|header value)|URL is invalid|has invalid value|ByteString|fetch blocks port/i;
 
 /** True if the same request may succeed later. */
 export function isOutage(error: unknown): boolean {
   const { name, status, cause, body } = Object(error) as Partial<ClientError>;
+  if (!status && UNSENDABLE.test(String(error))) return false;
   // A reply that breaks off gives the runtime's own error, so only the known lasting ones are ruled out.
   if (status === undefined) return name !== "LockConflict" && name !== "SyntaxError" && name !== "URIError";
   // Without a cause, the request was never sent.

@@ -49,6 +49,7 @@ test("bad input that gets status 500 is thrown, and leaves no session", async ()
     () => client.lock("k", { ...strict, nodeChecks: ["serfHelth"] }),
     () => acquireSemaphore(client, " s", 1, strict),
     () => register({ Checks: [{ Args: ["true"], Interval: "10s" }] }),
+    () => register({ TaggedAddresses: { lan_ipv4: { Address: "::1" } } }),
     () => register({ Name: "" }, node),
     () => register({ Address: "0.0.0.0" }, node),
     () => register({ Meta: { "a b": "c" } }, node),
@@ -58,6 +59,14 @@ test("bad input that gets status 500 is thrown, and leaves no session", async ()
     await assert.rejects(call(), { status: 500 }, String(call));
   await assert.rejects(client.lock("\ud800", strict), URIError);
   assert.deepEqual((await client.session.list()).value, []);
+});
+
+test("a lock throws for an address or a token that cannot be sent", async () => {
+  for (const options of [
+    { address: "127.0.0.1:85000" },
+    ...["a\nb", "“a”"].map((token) => ({ token, fetch: () => assert.fail() })),
+  ])
+    await assert.rejects(createClient(options).lock("k", strict), /invalid|ByteString/i);
 });
 
 test("a lock waits out the errors of a datacenter that starts or fails", async () => {
