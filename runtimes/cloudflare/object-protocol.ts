@@ -29,6 +29,10 @@ export const PONG = "pong";
 export const WATCH_PATH = "/v1/watch";
 /** Sent by a watch's client to request the next message. */
 export const NEXT = "next";
+/** With this header, a frame of a compact stream may hold several messages, one on each line. */
+export const LINES_HEADER = "x-proconsul-lines";
+/** Such a frame ends with this line if the object's silence from now on means that no watch has news. */
+export const SETTLED = "settled";
 
 /** Where the Worker opens a socket for a blocking query that it holds. */
 export const POLL_PATH = "/object/poll";

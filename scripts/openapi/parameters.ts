@@ -155,6 +155,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
   },
   "/v1/xds/service/{service}": { node: [STRING, "Asks only the agent of this node."] },
   "/v1/watch": {
+    compact: [FLAG, "Allows 256 watches. Each message has only its own watch's ID, and one progress confirms all."],
     kind: [STRINGS, "Only changes to these kinds of record, such as kv, service or check."],
     since: [STRING, "Resumes after the message with this ID."],
   },

@@ -5,6 +5,8 @@ import type { ChangesArgs, Feed, RangeArgs } from "../state/kv-replication-feed.
 import { byIndex, type KVChange, type KVSince, type SinceArgs } from "../state/kv-changes-since.ts";
 import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
+import { kvPrefixTopic, kvTopic } from "../state/topic.ts";
+import { OperationalError } from "../types/error.ts";
 import { sorted, type Work } from "../util/interruptible-work.ts";
 import { everything, type QueryEndpoint } from "./endpoint.ts";
 import { lazyEntries, type LazyList, wholeList } from "./lazy-list.ts";
@@ -56,6 +58,36 @@ export const kvSince: QueryEndpoint<SinceArgs, KVSince> = {
   // Not cached: the answer includes the store's overall progress, which would go stale.
   key: () => null,
 };
+
+/** Which of several keys or prefixes have changed, up to `Index`. */
+export interface KVTouched extends Pick<KVSince, "Identity" | "Index"> {
+  /** Their positions in the arguments. It includes those whose changes are no longer known. */
+  Touched: number[];
+}
+
+/** The most watches in one compact stream, and so in one `kvTouched`. */
+export const COMPACT_WATCHES_MAX = 256;
+
+/** Blocks until one of several keys or prefixes has changed after its own index. Ask with the lowest of those. */
+export const kvTouched: QueryEndpoint<readonly SinceArgs[], KVTouched> = {
+  kind: "query",
+  name: "kv.touched",
+  needs: (all, state) => checked(all).flatMap((args) => kvSince.needs(args, state)),
+  visible: everything,
+  run(state, all) {
+    const { Identity, Index } = state.kvSinceWith({ key: "", recurse: false, index: 0 }, []).value;
+    const Touched = checked(all).flatMap((args, at) => (state.kvChangesAfter(args, 0)?.length === 0 ? [] : at));
+    const topics = all.map(({ key, recurse }) => (recurse ? kvPrefixTopic(key) : kvTopic(key)));
+    return { value: { Identity, Index, Touched }, index: Touched.length > 0 ? Index : 1, topics };
+  },
+  key: () => null,
+};
+
+function checked(all: readonly SinceArgs[]): readonly SinceArgs[] {
+  const isList = Array.isArray(all) && all.length > 0 && all.length <= COMPACT_WATCHES_MAX;
+  if (isList && all.every((args) => typeof args?.key === "string" && args.index > 0)) return all;
+  throw new OperationalError("invalid-request", `kv.touched takes 1 to ${COMPACT_WATCHES_MAX} keys with their indexes`);
+}
 
 /** All entries under a prefix. Null if something else is asked for. */
 function lazyState(state: StateStore, args: SinceArgs, rights: Rights): Read<LazyList<KVSince>> | null {

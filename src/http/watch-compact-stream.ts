@@ -26,6 +26,8 @@ export interface Mark {
 export interface Refusal {
   readonly status: number;
   readonly reason: string;
+  /** The request is at fault, although Consul's status for that is 500. */
+  readonly isOwnFault?: boolean;
 }
 
 /** One watch of a compact stream. */
@@ -46,7 +48,8 @@ interface Running extends Mark {
 }
 
 /** True if asking again would not help. */
-const isLasting = ({ status }: Refusal): boolean => (status < 500 && status !== 429) || status === 501;
+const isLasting = ({ status, isOwnFault = false }: Refusal): boolean =>
+  isOwnFault || (status < 500 && status !== 429) || status === 501;
 
 /** Runs the watches of one stream. It starts them when it is first read. */
 export class CompactStream {
@@ -86,6 +89,10 @@ export class CompactStream {
 
   set marks(marks: readonly Readonly<Mark>[]) {
     for (const [at, { id, told }] of marks.entries()) Object.assign(this.#watches[at] as Running, { id, told });
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** Waits until `take` has a message. Returns false if the stream has ended. */

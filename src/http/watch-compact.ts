@@ -1,4 +1,5 @@
 // /v1/watch?compact: reads the request for a stream of many watches, and replies with it. See docs/watching.md.
+import { COMPACT_WATCHES_MAX } from "../endpoint/kv-feed.ts";
 import { OperationalError } from "../types/error.ts";
 import { canonicalTarget, collapsedTarget } from "./canonical-path.ts";
 import type { Context } from "./handler-context.ts";
@@ -7,11 +8,12 @@ import type { Reply } from "./reply.ts";
 import { tokenOf } from "./request-token.ts";
 import { CompactStream } from "./watch-compact-stream.ts";
 import { parsePlace } from "./watch-feed.ts";
+import { JointWait } from "./watch-joint-wait.ts";
 import { MemberRequest, type Membership } from "./watch-member.ts";
 import { caughtUp } from "./watch-once.ts";
+import { answerRoom, countWatches } from "./watch-room.ts";
 import { eventStream } from "./watch-sse.ts";
 
-const WATCHES_MAX = 256;
 /** Limits the watches' URLs together. Each has its own copy of the outer parameters. */
 const CHARS_MAX = 64 * 1024;
 /** The outer parameters that the watches do not inherit. */
@@ -30,8 +32,8 @@ const invalid = (why: string): OperationalError =>
 export function compactReply(c: Context, isWatch: (path: string) => boolean): Reply | Promise<Reply> {
   const { agent, query, request } = c;
   const names = query.all("of");
-  if (names.length === 0 || names.length > WATCHES_MAX || new Set(names).size < names.length)
-    throw invalid(`of: name 1 to ${WATCHES_MAX} different watches, such as ?of=kv/a&of=health/state/any`);
+  if (names.length === 0 || names.length > COMPACT_WATCHES_MAX || new Set(names).size < names.length)
+    throw invalid(`of: name 1 to ${COMPACT_WATCHES_MAX} different watches, such as ?of=kv/a&of=health/state/any`);
   const outer = query.pairs
     .filter(([name]) => !OF_STREAM.has(name))
     .map((pair) => pair.map(encodeURIComponent).join("="))
@@ -48,15 +50,25 @@ export function compactReply(c: Context, isWatch: (path: string) => boolean): Re
       ["user-agent", request.header("user-agent")],
       ["host", request.header("host")],
     ]),
+    route: agent.route,
+    joint: new JointWait(agent, c.datacenter, names.length),
+    room: answerRoom(agent),
     targetOf(name) {
       const target = canonicalTarget(`/v1/watch/${name}`, agent.config.disableHttpUnprintableCharFilter);
       return withOuter(collapsedTarget(target) ?? target, outer, isWatch);
     },
   };
   const members = names.map((name) => new MemberRequest(name, shared));
+  const uncount = countWatches(
+    agent,
+    shared.remoteAddress,
+    members.map(({ target }) => target),
+  );
   let forget: (() => void) | undefined = undefined;
   const stream = new CompactStream(agent.timers, members, ids, () => {
     forget?.();
+    uncount();
+    shared.joint.close();
   });
   forget = request.onGone(() => stream.close());
   if (query.has("once")) return caughtUp(stream.feed(), names.length);

@@ -82,25 +82,29 @@ export async function* changeFeed(
   let place = since;
   let isFirst = true;
   const asked = <T>(promise: Promise<T>): Promise<T> => unlessAborted(promise, signal);
+  // A waiting generator keeps its old variables. With one for each round, an idle watch keeps no values.
+  async function* round(): Feed {
+    const step: FeedStep | null =
+      place && (await asked(isFirst ? followed.resume(place, signal) : followed.next(place, signal)));
+    if (step?.rows === null)
+      yield message("compacted", "", `"Reason":"the changes since ${place!.index} are no longer available"`);
+    if (step === null || step.rows === null) {
+      const state: FeedState = await asked(followed.state(signal));
+      ({ place } = state);
+      for await (const part of stateParts(state, contactOf(followed))) {
+        isFirst = false;
+        yield part;
+      }
+      return;
+    }
+    isFirst = false;
+    ({ place } = step);
+    const changes = step.rows.length === 0 ? "" : `,"Changes":[${step.rows.join(",")}]`;
+    yield at(changes === "" ? "progress" : "change", place, contactOf(followed) + (step.fields ?? "") + changes);
+  }
   while (!signal.aborted) {
     try {
-      const step: FeedStep | null =
-        place && (await asked(isFirst ? followed.resume(place, signal) : followed.next(place, signal)));
-      if (step?.rows === null)
-        yield message("compacted", "", `"Reason":"the changes since ${place!.index} are no longer available"`);
-      if (step === null || step.rows === null) {
-        const state: FeedState = await asked(followed.state(signal));
-        ({ place } = state);
-        for await (const part of stateParts(state, contactOf(followed))) {
-          isFirst = false;
-          yield part;
-        }
-        continue;
-      }
-      isFirst = false;
-      ({ place } = step);
-      const changes = step.rows.length === 0 ? "" : `,"Changes":[${step.rows.join(",")}]`;
-      yield at(changes === "" ? "progress" : "change", place, contactOf(followed) + (step.fields ?? "") + changes);
+      yield* round();
     } catch (error) {
       if (signal.aborted) return;
       if (isFirst || throwsAll || !(error instanceof OperationalError)) throw error;

@@ -1,7 +1,9 @@
 // One watch of a compact stream. It enters the API as a request of its own, so that `block_endpoints`, rate limits, the
 // audit log and features treat it like a single watch.
-import { onAbort } from "../rpc/request.ts";
+import type { Answer } from "../rpc/answer.ts";
+import { callerGone, type CommandRequest, onAbort, type QueryRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
+import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
 import { statusOf } from "./error-replies.ts";
 import type { Context } from "./handler-context.ts";
@@ -9,12 +11,17 @@ import { emptyReply, type Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { Member, Refusal } from "./watch-compact-stream.ts";
 import { changeFeed, type Feed, type FeedMessage, type Followed, parsePlace } from "./watch-feed.ts";
+import type { JointWait } from "./watch-joint-wait.ts";
+import { type Room, withRoom } from "./watch-room.ts";
 
 /** What the watches of one stream share. */
 export interface Membership {
   readonly api: Context["api"];
   readonly remoteAddress: string;
   readonly headers: ReadonlyMap<string, string | null>;
+  readonly route: Context["target"];
+  readonly joint: JointWait;
+  readonly room: Room;
   /** The canonical target of the watch with this name. @throws OperationalError */
   targetOf(name: string): string;
 }
@@ -23,7 +30,8 @@ export interface Membership {
 export class MemberRequest implements Member, HttpRequest {
   readonly method: string = "GET";
   readonly name: string;
-  target = "";
+  readonly target: string = "";
+  readonly #invalid: Refusal | undefined;
   readonly #shared: Membership;
   readonly #over = new AbortController();
   #since = "";
@@ -33,6 +41,11 @@ export class MemberRequest implements Member, HttpRequest {
   constructor(name: string, shared: Membership) {
     this.name = name;
     this.#shared = shared;
+    try {
+      this.target = shared.targetOf(name);
+    } catch (error) {
+      this.#invalid = refusalOf(error);
+    }
   }
 
   get remoteAddress(): string {
@@ -53,11 +66,7 @@ export class MemberRequest implements Member, HttpRequest {
 
   async start(since: string): Promise<FeedMessage | Refusal> {
     this.#since = since;
-    try {
-      this.target = this.#shared.targetOf(this.name);
-    } catch (error) {
-      return refusalOf(error);
-    }
+    if (this.#invalid !== undefined) return this.#invalid;
     const { status, body } = await this.#shared.api.handle(this);
     const first = this.#first;
     this.#first = undefined;
@@ -67,9 +76,33 @@ export class MemberRequest implements Member, HttpRequest {
   /** The watch's route calls this instead of replying with a stream. @throws OperationalError */
   async serve(c: Context, follow: (c: Context) => Followed): Promise<Reply> {
     const place = this.#since === "" ? null : parsePlace(this.#since);
+    c.target = this;
     this.#feed = changeFeed(follow(c), place, this.#over.signal, true);
     this.#first = (await this.#feed.next()).value ?? undefined;
     return emptyReply();
+  }
+
+  /** Runs a query of this watch. By now, the reader has taken all that came of the one before. */
+  query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
+    const { route, joint, room } = this.#shared;
+    room.leave(this);
+    const ask = (again: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> => {
+      this.#over.signal.throwIfAborted();
+      return andThen(route.query(again), (answer) => this.#unlessStopped(answer));
+    };
+    return andThen(joint.query(this, request), (answer) =>
+      withRoom(room, this, request, this.#unlessStopped(answer), ask),
+    );
+  }
+
+  #unlessStopped<R>(answer: Answer<R>): Answer<R> {
+    if (!this.#over.signal.aborted) return answer;
+    answer.shared.read.rest?.close();
+    throw callerGone();
+  }
+
+  command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
+    return this.#shared.route.command(request);
   }
 
   next(): Promise<FeedMessage | Refusal> {
@@ -79,6 +112,8 @@ export class MemberRequest implements Member, HttpRequest {
   stop(): void {
     // Without a reason, each watch would build an error with a stack trace.
     this.#over.abort(STOPPED);
+    this.#shared.room.leave(this);
+    this.#shared.joint.leave(this);
     // A state that is partly sent holds a snapshot, or pages at a server.
     this.#feed?.return().catch(() => {});
   }
@@ -88,5 +123,5 @@ const STOPPED: Refusal = { status: 503, reason: "the watch has ended" };
 
 function refusalOf(error: unknown): Refusal {
   if (!(error instanceof OperationalError)) throw error;
-  return { status: statusOf(error), reason: error.message };
+  return { status: statusOf(error), reason: error.message, isOwnFault: error.code === "refused" };
 }

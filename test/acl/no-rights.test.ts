@@ -132,6 +132,7 @@ const ARGS: Record<string, unknown> = {
   "history.undo": { key: "hush", recurse: false, cas: 1, writes: [] },
   "kv.changes": { prefix: "" },
   "kv.range": { prefix: "" },
+  "kv.touched": [{ key: "a", recurse: false, index: 1 }],
   "operator.raft-configuration": null,
   "txn.read": [{ kind: "kv", verb: "get-tree", key: "" }],
   "snapshot.restore": new Uint8Array(1),

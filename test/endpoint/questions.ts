@@ -119,6 +119,7 @@ export const WHOLE: Record<string, [reason: string, ...args: unknown[]]> = {
   "ca.roots": [ONE_ROW],
   "mesh.imported-services": ["it is always empty"],
   "mesh.peerings": ["it is always empty"],
+  "kv.touched": ["it says only which keys have changed after the indexes that it is given"],
   "txn.read": ["it never blocks"],
   "acl.page": ["it never blocks"],
   "history.read": [JOURNAL],

@@ -36,7 +36,7 @@ export interface SocketPurpose {
   /** The tag of its sockets. */
   readonly name: string;
   /** Whether it handles upgrade requests for this path. */
-  serves(path: string): boolean;
+  serves(path: string, request: Request): boolean;
   /** Accepts an upgrade request, or returns the response that refuses it. */
   admit(request: Request, context: SocketContext): Admission | Response | Promise<Admission | Response>;
   /** Called after accepting, with the result of `admit`. Messages sent here arrive first. */
@@ -63,7 +63,7 @@ export class ObjectSockets {
   /** Handles a WebSocket upgrade. Returns null for other requests, and for paths without a handler. */
   async open(request: Request, path: string, running: RunningAgent): Promise<Response | null> {
     if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return null;
-    const purpose = [...this.#purposes.values()].find((one) => one.serves(path));
+    const purpose = [...this.#purposes.values()].find((one) => one.serves(path, request));
     if (purpose === undefined) return null;
     const context = { running, sockets: this };
     const admission = await purpose.admit(request, context);
@@ -110,6 +110,12 @@ export class ObjectSockets {
     if (purpose === undefined) hangUp(socket, 1012, "this datacenter no longer serves this kind of socket");
     return purpose;
   }
+}
+
+/** Whether `attach` can store this. One wide character makes every character take two bytes. */
+export function fitsAttachment(attachment: unknown): boolean {
+  const written = JSON.stringify(attachment);
+  return written.length * (/[\u0100-\uffff]/.test(written) ? 2 : 1) <= ATTACHMENT_CHARS_MAX;
 }
 
 /** Stores state with a socket, so that it survives the object's sleep. */

@@ -4,12 +4,14 @@ import type { FeedEvent } from "../../../src/http/watch-feed.ts";
 import { EVENT_STREAM, eventText } from "../../../src/http/watch-sse.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import {
+  LINES_HEADER,
   NEXT,
   PING,
   POLL_PATH,
   POLL_TARGET_CHARS_MAX,
   type PollHead,
   PONG,
+  SETTLED,
   TARGET_HEADER,
   WATCH_PATH,
 } from "../object-protocol.ts";
@@ -20,6 +22,8 @@ import { boundedWait, durationMs } from "../wait-limit.ts";
 const ALIVE_MS = 25_000;
 /** How long a ping may take. */
 const PONG_MS = 5_000;
+/** Confirms the watches of a compact stream. The idle ones need it even while others send messages. */
+const PROGRESS = '{"Event":"progress","ID":"","LastContact":0}';
 /** The paths that support blocking queries in Consul. */
 const BLOCKING = /^\/v1\/(?:kv|catalog|health|session|coordinate|query|config|event)\//;
 
@@ -31,7 +35,8 @@ export function held(request: Request, inner: Request, object: Reach): Promise<R
   if (request.method !== "GET" || request.headers.has("upgrade")) return null;
   const { pathname, search, searchParams } = new URL(inner.url);
   if (searchParams.has("at")) return null;
-  if (pathname.startsWith(WATCH_PATH)) return eventsOf(request, inner, object);
+  if (pathname.startsWith(WATCH_PATH))
+    return eventsOf(request, inner, object, pathname === WATCH_PATH && searchParams.has("compact"));
   const index = searchParams.get("index") ?? "";
   if (!BLOCKING.test(pathname) || !/[1-9]/.test(index) || search.length > POLL_TARGET_CHARS_MAX) return null;
   return answerOf(inner, object);
@@ -92,16 +97,19 @@ class Messages {
 async function opened(inner: Request, object: Reach): Promise<Messages | Response> {
   const asked = new Request(inner);
   asked.headers.set("Upgrade", "websocket");
+  asked.headers.set(LINES_HEADER, "1");
   const response = (await object().fetch(asked)) as Response & { webSocket?: WorkerSocket | null };
   return response.webSocket ? new Messages(response.webSocket) : response;
 }
 
-async function eventsOf(request: Request, inner: Request, object: Reach): Promise<Response> {
+async function eventsOf(request: Request, inner: Request, object: Reach, isCompact: boolean): Promise<Response> {
   const messages = await opened(inner, object);
   if (messages instanceof Response) return messages;
   request.signal.addEventListener("abort", () => messages.close());
   let isAsked = true;
   let isPinged = false;
+  let alive = isCompact ? "" : ": alive\n\n";
+  let pingAtMs = Date.now() + ALIVE_MS;
   const body = new ReadableStream<Uint8Array<ArrayBuffer>>(
     {
       async pull(controller) {
@@ -109,14 +117,25 @@ async function eventsOf(request: Request, inner: Request, object: Reach): Promis
           if (!isAsked) messages.send(NEXT);
           isAsked = true;
           for (;;) {
-            const message = await messages.next(isPinged ? PONG_MS : ALIVE_MS);
+            const message = await messages.next(
+              isPinged ? PONG_MS : isCompact ? Math.max(0, pingAtMs - Date.now()) : ALIVE_MS,
+            );
             if (message === PONG) {
               isPinged = false;
-              return controller.enqueue(utf8(": alive\n\n") as Uint8Array<ArrayBuffer>);
+              pingAtMs = Date.now() + ALIVE_MS;
+              if (alive === "") continue;
+              return controller.enqueue(utf8(alive) as Uint8Array<ArrayBuffer>);
             }
             if (typeof message === "string") {
               isAsked = false;
-              return controller.enqueue(utf8(eventOf(message)) as Uint8Array<ArrayBuffer>);
+              const lines = message.split("\n");
+              if (lines.at(-1) === SETTLED) {
+                lines.pop();
+                alive = eventOf(PROGRESS);
+              }
+              // The object is awake, and has confirmed the watches itself.
+              if (lines.includes(PROGRESS)) pingAtMs = Date.now() + ALIVE_MS;
+              return controller.enqueue(utf8(lines.map(eventOf).join("")) as Uint8Array<ArrayBuffer>);
             }
             // The object is gone or silent. The client will reconnect with its last ID.
             if (message !== undefined || isPinged) break;

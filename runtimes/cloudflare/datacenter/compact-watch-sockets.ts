@@ -1,0 +1,149 @@
+// Compact streams over WebSockets. They work like the watches of `watch-sockets.ts`, but the socket stores what its
+// client knows of each watch. After a sleep, only the watches with news send a message.
+import { toResponse } from "../../../src/http/reply.ts";
+import type { RunningAgent } from "../../../src/http/running-agent.ts";
+import { compactStreamOf } from "../../../src/http/watch-compact.ts";
+import type { CompactStream } from "../../../src/http/watch-compact-stream.ts";
+import { PART_CHARS } from "../../../src/http/watch-feed.ts";
+import { LINES_HEADER, NEXT, SETTLED, WATCH_PATH } from "../object-protocol.ts";
+import type { ObjectSocket } from "../object-state.ts";
+import { packedCharsMax, packMarks, unpackMarks } from "./packed-marks.ts";
+import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
+import { type Admission, attach, attachmentOf, fitsAttachment, hangUp, type SocketPurpose } from "./sockets.ts";
+
+/** A wake-up waits at most this long for the watches to resume. */
+const RESUME_MS = 2000;
+
+/** The state of a stream, stored in its socket's attachment. */
+interface KeptStream extends SocketClient {
+  readonly target: string;
+  /** See `packMarks`. */
+  readonly marks: string;
+  /** The client is waiting for a frame. */
+  readonly isAsked: boolean;
+  /** The client has sent `LINES_HEADER`. */
+  readonly takesLines: boolean;
+  /** The watches read this object's own store, which cannot change while it sleeps. */
+  readonly isLocal: boolean;
+}
+
+/** Aborting it ends a socket's stream, even one that is still being opened. */
+const endings = new WeakMap<ObjectSocket, AbortController>();
+const streams = new WeakMap<ObjectSocket | Admission, CompactStream>();
+
+/** Handles the sockets of compact streams. */
+export const compactWatchSockets: SocketPurpose = {
+  name: "compact-watch",
+  serves: (path, request) => path === WATCH_PATH && new URL(request.url).searchParams.has("compact"),
+
+  async admit(request, { running }) {
+    const { search, searchParams } = new URL(request.url);
+    const datacenter = searchParams.get("datacenter") ?? searchParams.get("dc");
+    const kept: KeptStream = {
+      target: shortTarget(searchParams),
+      ...clientOf(request),
+      marks: "",
+      isAsked: true,
+      takesLines: request.headers.has(LINES_HEADER),
+      isLocal: !datacenter || datacenter === running.agent.datacenter,
+    };
+    const marks = "-".repeat(packedCharsMax(searchParams.getAll("of").length));
+    if (!fitsAttachment({ ...kept, marks, isAsked: false }))
+      return new Response("The URL is too long: use several streams\n", { status: 414 });
+    const { signal } = new AbortController();
+    const reply = await running.handle(new SocketRequest(WATCH_PATH + search, kept, signal, request.headers));
+    const stream = compactStreamOf(reply);
+    if (stream === undefined) return toResponse(reply);
+    const admission = { attachment: { ...kept, marks: packMarks(stream.marks) } };
+    streams.set(admission, stream);
+    return admission;
+  },
+
+  opened(socket, { running }, admission) {
+    streams.set(socket, streams.get(admission)!);
+    void send(socket, running);
+  },
+
+  // The event that woke the object comes afterwards. If it reaped tombstones first, every position would be too old.
+  async woken(sockets, { running }) {
+    const asked = sockets.filter((socket) => attachmentOf<KeptStream>(socket).isAsked);
+    const done = new AbortController();
+    void Promise.allSettled(asked.map((socket) => resume(socket, running))).then(() => done.abort());
+    await running.agent.timers.sleep(RESUME_MS, done.signal);
+  },
+
+  message(socket, data, { running }) {
+    if (data !== NEXT) return end(socket, 1003, `a watch accepts only "${NEXT}" and "ping"`);
+    if (attachmentOf<KeptStream>(socket).isAsked) return;
+    keep(socket, { isAsked: true });
+    void (streams.has(socket) ? send(socket, running) : resume(socket, running));
+  },
+
+  closed: (socket, code, reason) => end(socket, code, reason),
+};
+
+/** The target without `since`, and without the escapes that a query does not need. */
+function shortTarget(params: URLSearchParams): string {
+  const short = (value: string): string => encodeURIComponent(value).replace(/%(?:2F|3[ADF])/g, decodeURIComponent);
+  const kept = [...params].filter(([name]) => name !== "since");
+  return `${WATCH_PATH}?${kept.map(([name, value]) => `${encodeURIComponent(name)}=${short(value)}`).join("&")}`;
+}
+
+function keep(socket: ObjectSocket, changes: Partial<KeptStream>): void {
+  attach(socket, { ...attachmentOf<KeptStream>(socket), ...changes });
+}
+
+function end(socket: ObjectSocket, code: number, reason: string): void {
+  endings.get(socket)?.abort();
+  streams.get(socket)?.close();
+  hangUp(socket, code, reason);
+}
+
+/** Resumes a stream after the object has slept. Resolves when all watches run again, or one has sent a message. */
+async function resume(socket: ObjectSocket, running: RunningAgent): Promise<void> {
+  const [kept, over] = [attachmentOf<KeptStream>(socket), new AbortController()];
+  endings.set(socket, over);
+  try {
+    const reply = await running.handle(new SocketRequest(kept.target, kept, over.signal));
+    const stream = compactStreamOf(reply);
+    if (stream === undefined) {
+      const reason = (await toResponse(reply).text()).trim();
+      socket.send(JSON.stringify({ Event: "end", ID: "", Reason: reason }));
+      return end(socket, 1012, reason);
+    }
+    stream.marks = unpackMarks(kept.marks);
+    streams.set(socket, stream);
+    await new Promise<void>((resolve) => {
+      stream.onSettled = () => {
+        keep(socket, { marks: packMarks(stream.marks) });
+        resolve();
+      };
+      void send(socket, running).then(resolve);
+    });
+  } catch (error) {
+    end(socket, 1011, String(error));
+  }
+}
+
+/** Waits for messages, and sends one frame. */
+async function send(socket: ObjectSocket, { agent }: RunningAgent): Promise<void> {
+  const stream = streams.get(socket)!;
+  try {
+    const { takesLines, isLocal } = attachmentOf<KeptStream>(socket);
+    const lines: string[] = [];
+    while (lines.length === 0 && (await stream.ready())) {
+      // Each frame costs a round trip, so the other watches get a turn to add their messages.
+      if (takesLines) await agent.timers.sleep(0);
+      for (let room = takesLines ? PART_CHARS : 1, next; room > 0 && (next = stream.take()); room -= next.text.length)
+        lines.push(next.text);
+    }
+    if (lines.length > 0) {
+      if (takesLines && isLocal && stream.marks.every(({ told }) => told !== "new")) lines.push(SETTLED);
+      socket.send(lines.join("\n"));
+      keep(socket, { marks: packMarks(stream.marks), isAsked: false });
+    }
+    if (stream.isClosed) end(socket, 1012, "the watch has ended");
+  } catch (error) {
+    end(socket, 1011, String(error));
+  }
+}

@@ -1,0 +1,38 @@
+// Packs the positions of a compact stream's watches into a text of bounded size, for its socket's attachment. The text
+// has the endings of the IDs, and then for each watch its index in base 36 and a letter for its ending and its `told`.
+import type { Mark } from "../../../src/http/watch-compact-stream.ts";
+
+const TOLD: readonly Mark["told"][] = ["new", "whole", "filtered", "failed"];
+const LETTERS = "ABCDEFGHIJKLMNOP";
+/**
+ * IDs end alike, except just after a restore or a change of rights. A watch with yet another ending loses its position,
+ * and sends its state again.
+ */
+const ENDINGS_MAX = 3;
+const ENDING_CHARS_MAX = 80;
+const MARK_CHARS_MAX = 12;
+
+/** The longest text for this many watches. */
+export const packedCharsMax = (watches: number): number => ENDINGS_MAX * ENDING_CHARS_MAX + watches * MARK_CHARS_MAX;
+
+/** The text for these marks. */
+export function packMarks(marks: readonly Mark[]): string {
+  const endings: string[] = [];
+  const packed = marks.map(({ id, told }) => {
+    const ending = id.slice(id.indexOf("."));
+    if (id !== "" && endings.length < ENDINGS_MAX && !endings.includes(ending)) endings.push(ending);
+    const which = endings.indexOf(ending) + 1;
+    return (which === 0 ? "" : parseInt(id, 10).toString(36)) + LETTERS[which * TOLD.length + TOLD.indexOf(told)];
+  });
+  return [...endings, packed.join("")].join(",");
+}
+
+/** The marks in a text from `packMarks`. */
+export function unpackMarks(text: string): Mark[] {
+  const endings = text.split(",");
+  return [...endings.pop()!.matchAll(/([0-9a-z]*)([A-P])/g)].map(([, index = "", letter = ""]) => {
+    const code = LETTERS.indexOf(letter);
+    const ending = endings[Math.floor(code / TOLD.length) - 1];
+    return { id: ending === undefined ? "" : parseInt(index, 36) + ending, told: TOLD[code % TOLD.length]! };
+  });
+}
