@@ -81,11 +81,13 @@ export async function connect(): Promise<void> {
       token,
       headers,
       fetch: uncached,
+      // Each request has a time limit of its own.
+      silenceMs: Infinity,
       datacenter: datacenter.value || undefined,
     });
     self = await get<Self | null>("internal/ui/self", {}, null).catch((error) => {
       // A proxy may answer unknown paths with a page of its own.
-      if (error instanceof SyntaxError) return null;
+      if (error instanceof ClientError && error.isStranger && (error.status < 300 || error.status === 404)) return null;
       throw error;
     });
     if (self !== null) break;

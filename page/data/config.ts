@@ -43,8 +43,8 @@ export async function writeEntry(name: string, text: string | null, cas: number)
     text === null
       ? ({ method: "DELETE", path: pathOf(name) } as const)
       : ({ method: "PUT", path: "config", body: text } as const);
-  const response = await api.send({ ...request, query: { cas }, options: inTime() });
-  if ((await response.text()).trim() !== "false") return;
+  const reply = await api.ask({ ...request, query: { cas }, options: inTime() });
+  if (reply.text.trim() !== "false") return;
   writes.value++;
   throw changed;
 }

@@ -150,14 +150,14 @@ async function commit(batch: readonly KeyEdit[]): Promise<Map<string, number>> {
       Flags: after?.Flags,
     },
   }));
-  const response = await api.send({
+  const reply = await api.ask({
     method: "PUT",
     path: "txn",
     options: inTime(),
     body: stringifyJson(operations),
     outcomes: [409],
   });
-  const { Results, Errors } = parseJson(await response.text()) as {
+  const { Results, Errors } = parseJson(reply.text) as {
     Results?: { KV: KeyEntry }[];
     Errors?: { OpIndex: number; What: string }[];
   };
@@ -169,14 +169,14 @@ async function commit(batch: readonly KeyEdit[]): Promise<Map<string, number>> {
 async function commitLarge(edit: KeyEdit): Promise<Map<string, number>> {
   const { key, before, after } = edit;
   const query = { cas: before?.ModifyIndex ?? 0, flags: after!.Flags };
-  const response = await api.send({
+  const reply = await api.ask({
     method: "PUT",
     path: pathOf(key),
     query,
     options: inTime(),
     body: decodeBase64(after!.Value!),
   });
-  if (!(await response.json())) throw new Conflict(edit);
+  if (!parseJson(reply.text)) throw new Conflict(edit);
   const ours = (await readEntries(key)).filter(({ Value }) => Value === after!.Value);
   return new Map(ours.map(({ Key, ModifyIndex }) => [Key, ModifyIndex]));
 }

@@ -1,6 +1,6 @@
 // Formats errors like Consul's command line. Runtimes report connection failures differently, and scripts should not
 // have to care.
-import { ClientError } from "../client/transport.ts";
+import { ClientError, MAY_HAVE_HAPPENED } from "../client/transport.ts";
 import { CliError } from "./cli-error.ts";
 
 const RESET = "read: connection reset by peer";
@@ -55,7 +55,8 @@ export function errorText(error: unknown): string {
   // Some servers refuse a client certificate by closing the connection, without an alert.
   const hint = url.startsWith("https:") && found[1] === RESET ? ". Check -client-cert and -client-key." : "";
   const place = unixSocket === undefined ? `tcp ${hostPort(url)}` : `unix ${unixSocket}`;
-  return `${request}: dial ${place}: ${found[1]}${hint}`;
+  const doubt = found[1] === RESET && error.message.endsWith(MAY_HAVE_HAPPENED) ? MAY_HAVE_HAPPENED : "";
+  return `${request}: dial ${place}: ${found[1]}${doubt}${hint}`;
 }
 
 function hostPort(url: string): string {

@@ -1,7 +1,7 @@
 // Reads the keys below a prefix as they arrive, so that a command never holds a large tree in memory.
 import { parseJson } from "../client/json.ts";
 import { decodeEntry, type WireKeyValue } from "../client/kv-requests.ts";
-import { segments } from "../client/transport.ts";
+import { type ClientError, segments } from "../client/transport.ts";
 import type { KeyValue } from "../client/types.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
@@ -11,17 +11,17 @@ const NOT_FOUND = 404;
 /** Yields the entries in order, some at a time. @throws ClientError, or CliError if the answer is incomplete. */
 export async function* readTree(call: Invocation, prefix: string): AsyncGenerator<KeyValue[]> {
   const { transport } = await call.client();
-  const response = await transport.send({
-    method: "GET",
-    path: `kv/${segments(prefix)}`,
-    query: { recurse: true },
-    options: call.reads,
-    outcomes: [NOT_FOUND],
-  });
-  if (!response.ok) {
-    await response.text();
-    return;
-  }
+  const response = await transport
+    .send({
+      method: "GET",
+      path: `kv/${segments(prefix)}`,
+      query: { recurse: true },
+      options: call.reads,
+    })
+    .catch((error: ClientError) => {
+      if (error.status !== NOT_FOUND || error.isStranger || error.body !== "") throw error;
+    });
+  if (!response) return;
   const reader = (response.body ?? new Blob([]).stream()).getReader();
   const [decoder, list] = [new TextDecoder(), new ListParser<WireKeyValue>()];
   try {

@@ -47,8 +47,12 @@ export function agentAdminArea(transport: Transport): AgentAdminArea {
   const health = async <T>(path: string, options: ReadOptions | undefined, missing: T): Promise<T> => {
     // The HTTP status reports the health: 429 is warning and 503 is critical.
     const outcomes = [404, 429, 503];
-    const response = await transport.send({ method: "GET", path: `agent/health/service/${path}`, options, outcomes });
-    const text = await response.text();
+    const { response, text } = await transport.ask({
+      method: "GET",
+      path: `agent/health/service/${path}`,
+      options,
+      outcomes,
+    });
     return response.status === 404 ? missing : (parseJson(text) as T);
   };
   return {
@@ -62,14 +66,14 @@ export function agentAdminArea(transport: Transport): AgentAdminArea {
     async maintenanceAt(node, enable, { serviceId, reason, ...options } = {}) {
       // Older agents and Consul ignore `node` and would change their own mode. To detect them, first send an empty
       // `node`, which only newer agents refuse.
-      const probe = await transport.send({
+      const probe = await transport.ask({
         method: "PUT",
         path: "agent/maintenance",
         query: { node: true },
         options,
         outcomes: [400],
       });
-      if (!(await probe.text()).startsWith("Missing node name"))
+      if (!probe.text.startsWith("Missing node name"))
         throw new ClientError(501, "Maintenance at another node needs an agent of Proconsul 0.2.0 or later");
       const path = serviceId === undefined ? "maintenance" : `service/maintenance/${segment(serviceId)}`;
       await put(path, options, { node: node || true, enable: String(enable), reason });

@@ -1,8 +1,9 @@
 // The journal of changes, and several watches in one stream (docs/watching.md). Consul has neither.
 import type { FailingCheck, JournalKind, JournalRow } from "../types/journal.ts";
+import { systemClock, within } from "./clock.ts";
 import { serializable } from "./json.ts";
 import { messagesOf } from "./watch-stream.ts";
-import { ClientError, type Query, type ReadOptions, type Transport } from "./transport.ts";
+import { ClientError, type Query, type ReadOptions, strangerError, type Transport } from "./transport.ts";
 
 /** One message of a watch. */
 export interface WatchMessage<T = unknown> {
@@ -44,30 +45,46 @@ export interface ChangesArea {
 
 /** Creates the methods for the journal and for merged watches. */
 export function changesArea(transport: Transport): ChangesArea {
-  const follow: ChangesArea["follow"] = ({ kinds, prefix, limit, since, ...options } = {}) =>
-    stream(transport, "watch/changes", { kind: kinds, prefix, limit, since }, options);
+  const journal = (
+    { kinds, prefix, limit, since, ...options }: JournalOptions & { since?: string } = {},
+    isBrief = false,
+  ): ReturnType<ChangesArea["follow"]> =>
+    stream(transport, "watch/changes", { kind: kinds, prefix, limit, since }, options, isBrief);
   return {
-    follow,
-    recent: (options) => stateOf(follow(options), options),
-    failing: (options = {}) => stateOf(stream<FailingCheck>(transport, "watch/health/since", {}, options), options),
+    follow: (options) => journal(options),
+    recent: (options) => stateOf(journal(options, true), options),
+    failing: (options = {}) =>
+      stateOf(stream<FailingCheck>(transport, "watch/health/since", {}, options, true), options),
     watch: (of, { since, ...options } = {}) => stream(transport, "watch", { of, since }, options),
   };
 }
 
+/** @param isBrief whether only the state is wanted, which an agent sends without a pause */
 async function* stream<T>(
   transport: Transport,
   path: string,
   query: Query,
   options: ReadOptions,
+  isBrief = false,
 ): AsyncGenerator<WatchMessage<T>, void> {
   let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   try {
-    reader = (await transport.send({ method: "GET", path, query, options })).body!.getReader();
-    for await (const message of messagesOf(() => reader!.read())) {
+    const { body, headers, status } = await transport.send({ method: "GET", path, query, options });
+    reader = body?.getReader();
+    const [ms, sleep = systemClock.sleep] = transport.limit(options);
+    const read = (): Promise<ReadableStreamReadResult<Uint8Array>> =>
+      isBrief
+        ? within(sleep, ms, options.signal, () => reader!.read()).catch((cause: Error) => {
+            throw new ClientError(0, "", `/v1/${path}: ${cause?.message}`, { cause });
+          })
+        : reader!.read();
+    let isWatch = !!headers.get("Content-Type")?.startsWith("text/event-stream");
+    for await (const message of reader ? messagesOf(read) : []) {
+      isWatch ||= !!message.Event;
       if (message.Event === "end") throw new ClientError(0, "", `the stream has ended: ${message.Reason}`);
       if (message.Event !== undefined) yield serializable(message) as WatchMessage<T>;
     }
-    throw new ClientError(0, "", "the stream has ended");
+    throw isWatch ? new ClientError(0, "", "the stream has ended") : strangerError(`/v1/${path}`, status, "");
   } catch (error) {
     if (!options.signal?.aborted) throw error;
   } finally {

@@ -27,8 +27,8 @@ export function eventArea(transport: Transport): EventArea {
     async fire(name, payload, { node, service, tag, ...options } = {}) {
       const query = { node, service, tag };
       const path = `event/fire/${segment(name)}`;
-      const response = await transport.send({ method: "PUT", path, query, options, body: payload });
-      return decode(parseJson(await response.text()) as WireEvent);
+      const { text } = await transport.ask({ method: "PUT", path, query, options, body: payload });
+      return decode(parseJson(text) as WireEvent);
     },
     async list(options = {}) {
       const read = await transport.read<WireEvent[]>("event/list", options, { name: options.name });

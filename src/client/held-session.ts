@@ -1,7 +1,7 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import type { Clock } from "./clock.ts";
 import { onAbort, within } from "./clock.ts";
-import { abortedBecause } from "./outage.ts";
+import { abortedBecause, isRefusal } from "./outage.ts";
 import { ANSWER_MS, LAST_TRY_MS, RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { SessionArea } from "./session.ts";
 import type { ClientError } from "./transport.ts";
@@ -78,7 +78,7 @@ export async function holdSession(
         waitMs = ttlMs / 2;
       } catch (error) {
         // A 403 is final. Other errors may be transient.
-        if ((error as ClientError).status === 403) return String(error);
+        if (isRefusal(error) && (error as ClientError).status === 403) return String(error);
         waitMs = Math.min(RENEW_RETRY_MS, ttlMs / 2);
       }
     }

@@ -23,11 +23,16 @@ export function stringifyJson(value: unknown, quote: "" | '"' = ""): string {
   const text = JSON.stringify(value, function write(this: Record<string, unknown>, name: string, given: unknown) {
     // Read the original field, because `given` has already been through `toJSON`.
     const field = this[name] as { toJSON?: unknown } | bigint | null;
-    if (field instanceof Uint8Array) return encodeBase64(field);
+    if (isBytes(field)) return encodeBase64(field);
     if (typeof field === "bigint") return (mark ||= `${systemClock.random()}`) + field;
     return field?.toJSON === toJSON ? field : given;
   });
   return mark ? text.replace(RegExp(`"${mark}(.*?)"`, "g"), `${quote}$1${quote}`) : (text ?? "null");
+}
+
+/** `instanceof` would miss the bytes of another realm, such as those of `TextEncoder` under jsdom. */
+function isBytes(value: unknown): value is Uint8Array {
+  return (value as Uint8Array | undefined)?.[Symbol.toStringTag] === "Uint8Array";
 }
 
 /** Makes `JSON.stringify` work on an object that may hold bigints (as decimal strings) and bytes (as base64). */

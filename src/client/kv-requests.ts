@@ -66,8 +66,8 @@ export function kvRequests(transport: Transport): KvRequests {
       transport.read(keyPath(prefix), options, { keys: true, separator: options?.separator }, []),
     async put(key, value, { flags, cas, acquire, release, ...options } = {}) {
       const query = { flags, cas, acquire, release };
-      const response = await transport.send({ method: "PUT", path: keyPath(key), query, options, body: value });
-      return (await response.text()).trim() === "true";
+      const { text } = await transport.ask({ method: "PUT", path: keyPath(key), query, options, body: value });
+      return text.trim() === "true";
     },
     delete: (key, { cas, ...options } = {}) => transport.write("DELETE", keyPath(key), options, { cas }),
     deleteTree: (prefix, options) => transport.write("DELETE", keyPath(prefix), options, { recurse: true }),

@@ -106,13 +106,13 @@ export function operatorArea(transport: Transport): OperatorArea {
       transport.write("PUT", "operator/autopilot/configuration", options, { cas }, configuration),
     async autopilotHealth(options) {
       const path = "operator/autopilot/health";
-      const response = await transport.send({ method: "GET", path, options, outcomes: [429] });
-      return parseJson(await response.text()) as UserMap<unknown> & { Healthy: boolean };
+      const { text } = await transport.ask({ method: "GET", path, options, outcomes: [429] });
+      return parseJson(text) as UserMap<unknown> & { Healthy: boolean };
     },
     autopilotState: (options) => transport.read("operator/autopilot/state", options),
     async backup(options) {
-      const response = await transport.send({ method: "GET", path: "operator/backup", options, outcomes: [429] });
-      return parseJson(await response.text()) as BackupStatus;
+      const { text } = await transport.ask({ method: "GET", path: "operator/backup", options, outcomes: [429] });
+      return parseJson(text) as BackupStatus;
     },
     alerts: async (options) => (await transport.read<AlertStatus>("alerts", options)).value,
     retireService: (service, options) => transport.write("PUT", `alerts/retire/${segment(service)}`, options),

@@ -37,8 +37,7 @@ export function atAgent(transport: Transport, service: RegisteredService, mark: 
 
   const put = async (path: string, signal: AbortSignal, ifNotes?: string, body?: object): Promise<Headers> => {
     const request = { path: `agent/${path}`, query: { "if-notes": ifNotes }, options: { signal } };
-    const response = await transport.send({ ...request, method: "PUT", body: body && stringifyJson(body) });
-    await response.text();
+    const { response } = await transport.ask({ ...request, method: "PUT", body: body && stringifyJson(body) });
     return response.headers;
   };
 
@@ -48,8 +47,12 @@ export function atAgent(transport: Transport, service: RegisteredService, mark: 
     if (!notes) return holders;
     // The status of this reply is the instances' worst health. A proxy may forbid the route.
     const path = `agent/health/service/name/${segment(Name)}`;
-    const response = await transport.send({ method: "GET", path, options: { signal }, outcomes: [403, 404, 429, 503] });
-    const text = await response.text();
+    const { response, text } = await transport
+      .ask({ method: "GET", path, options: { signal }, outcomes: [429, 503] })
+      .catch((error: ClientError) => {
+        if (error.status !== 403 && error.status !== 404) throw error;
+        return { response: error, text: "" };
+      });
     if (text[0] !== "[") {
       if (response.status > 404) throw new ClientError(response.status, text.trim());
       return holders;
@@ -113,7 +116,8 @@ export function atAgent(transport: Transport, service: RegisteredService, mark: 
           return await update(status, output, signal);
       } catch (error) {
         // The agent was replaced or has forgotten the service, or another copy has the ID.
-        if (![404, 409, 500].includes((error as ClientError).status)) throw error;
+        const { status: code, isStranger } = error as ClientError;
+        if (isStranger || ![404, 409, 500].includes(code)) throw error;
       }
       return place(status, output, signal);
     },

@@ -24,8 +24,7 @@ export function sessionArea(transport: Transport): SessionArea {
     destroy: (id, options) => transport.write("PUT", `session/destroy/${segment(id)}`, options),
     async renew(id, options) {
       const path = `session/renew/${segment(id)}`;
-      const response = await transport.send({ method: "PUT", path, options, outcomes: [404] });
-      const text = await response.text();
+      const { response, text } = await transport.ask({ method: "PUT", path, options, outcomes: [404] });
       return response.ok ? ((parseJson(text) as Session[])[0] ?? null) : null;
     },
     async info(id, options) {

@@ -106,11 +106,21 @@ export class Silence {
   }
 }
 
-/** The longest that an agent holds a blocking query: the wait, which is 5 minutes by default, and 1/16 as jitter. */
-export function heldMs(wait = ""): number {
+/** Whether an agent may rightly be silent for minutes, because it works through all data or waits for others. */
+export function takesLong(method: string, path: string): boolean {
+  return (
+    /^(snapshot|operator\/keyring|agent\/(monitor|metrics\/stream|join|(force-)?leave|reload))/.test(path) ||
+    (method !== "GET" && /^(operator|history|alerts\/test|connect\/ca)/.test(path))
+  );
+}
+
+/** The longest that an agent holds a read: for a blocking query its wait, and 1/16 as jitter. */
+export function heldMs(url: string): number {
+  if (!/[?&](index|hash)=(?!0?(&|$))/.test(url)) return 0;
+  const wait = new URLSearchParams(url.split("?")[1]).get("wait") ?? "";
   const units: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
   let ms = 0;
-  for (const [, count, unit] of `${wait}`.matchAll(/([\d.]+)([^\d.]+)/g)) ms += +count! * (units[unit!] ?? 0.001);
-  // An agent may have another default, up to its usual maximum.
+  for (const [, count, unit] of wait.matchAll(/([\d.]+)([^\d.]+)/g)) ms += +count! * (units[unit!] ?? 0.001);
+  // The default is 5 minutes, but an agent may be set to use its maximum.
   return ((ms || 600_000) * 17) / 16;
 }

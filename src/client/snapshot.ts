@@ -23,14 +23,13 @@ export function snapshotArea(transport: Transport): SnapshotArea {
       return { value: response.body ?? new ReadableStream(), ...readMeta(response.headers) };
     },
     async restore(archive, options) {
-      const response = await transport.send({ method: "PUT", path: "snapshot", options, body: archive });
-      const report = await response.text();
-      return report.startsWith("{") ? ((JSON.parse(report) as { LeftOut?: LeftOut[] }).LeftOut ?? []) : [];
+      const { text } = await transport.ask({ method: "PUT", path: "snapshot", options, body: archive });
+      return text.startsWith("{") ? ((JSON.parse(text) as { LeftOut?: LeftOut[] }).LeftOut ?? []) : [];
     },
     async restoreWith(archive, { access, dryRun, ...options } = {}) {
       const query = { access, "dry-run": dryRun };
-      const response = await transport.send({ method: "PUT", path: "snapshot/restore", query, options, body: archive });
-      return JSON.parse(await response.text()) as Restored;
+      const { text } = await transport.ask({ method: "PUT", path: "snapshot/restore", query, options, body: archive });
+      return JSON.parse(text) as Restored;
     },
   };
 }

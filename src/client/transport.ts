@@ -5,7 +5,8 @@ import type { Uint64 } from "../types/records.ts";
 import type { Sleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import { SILENCE_MS } from "./retries-and-timeouts.ts";
-import { heldMs, Silence } from "./silence.ts";
+import { heldMs, Silence, takesLong } from "./silence.ts";
+import { strangerTest } from "./strangers.ts";
 
 /** The part of `fetch` the client uses. */
 export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -88,6 +89,8 @@ export class ClientError extends Error {
   declare readonly status: number;
   /** The response body. */
   declare readonly body: string;
+  /** True if the reply is not an agent's, but perhaps a proxy's. Its status then says nothing about the data. */
+  declare readonly isStranger?: boolean;
   constructor(
     status: number,
     body: string,
@@ -128,11 +131,18 @@ export interface ClientRequest {
   outcomes?: readonly number[];
 }
 
+/** A response whose body has been read. */
+export interface Reply {
+  response: Response;
+  text: string;
+}
+
 /** Sends all of the client's API requests, one per method call. */
 export class Transport {
   readonly #base: string;
   /** The datacenters that have answered. */
   readonly #reached = new Set<string>();
+  readonly #isStranger = strangerTest();
   readonly #defaults: TransportOptions<TokenSource> & { clock?: { sleep?: Sleep }; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}) {
@@ -168,7 +178,7 @@ export class Transport {
   /** Sends a GET and parses the JSON. If `missing` is given, it is the value for a 404. */
   async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     const outcomes = missing === undefined ? [] : [404];
-    const { response, text } = await this.#exchange({ method: "GET", path, query, options, outcomes }, true);
+    const { response, text } = await this.ask({ method: "GET", path, query, options, outcomes });
     return { value: (response.ok ? parseJson(text) : missing) as T, ...readMeta(response.headers) };
   }
 
@@ -180,66 +190,107 @@ export class Transport {
     query?: Query,
     body?: object,
   ): Promise<T> {
-    const { text } = await this.#exchange({ method, path, query, options, body: body && stringifyJson(body) }, true);
+    const { text } = await this.ask({ method, path, query, options, body: body && stringifyJson(body) });
     return (text ? parseJson(text) : undefined) as T;
   }
 
-  async #exchange(request: ClientRequest, isWhole: boolean): Promise<{ response: Response; text: string }> {
-    const { method, path, query, options = {}, body, outcomes } = request;
-    const defaults = this.#defaults;
-    const { signal, via, reload, background, silenceMs = defaults.silenceMs ?? SILENCE_MS } = options as RideOptions;
+  /** Like `send`, but also reads the body, within the limit on silence, and makes sure that it is an agent's. */
+  ask(request: ClientRequest): Promise<Reply> {
+    return this.#exchange(request, true);
+  }
+
+  /** Returns the limit on silence for these options, and what times it. @throws ClientError if it is invalid */
+  limit({ silenceMs = this.#defaults.silenceMs ?? SILENCE_MS, background }: RideOptions): [number, Sleep | undefined] {
     if (!(silenceMs > 0)) throw new ClientError(0, "", "silenceMs must be above 0, or Infinity for no limit");
-    let { base, datacenter, token } = this.identity(options);
+    return [+silenceMs, background?.sleep ?? this.#defaults.clock?.sleep];
+  }
+
+  async #exchange(request: ClientRequest, isWhole: boolean): Promise<Reply> {
+    const { method, path, query, options = {}, outcomes } = request;
+    const { signal, via, at } = options as RideOptions;
+    const { base, datacenter } = this.identity(options);
     const target = path + queryString(query, options, datacenter);
-    const url = base + target;
+    const route = `${method} ${path}`;
+    const isExpected = ({ ok, status }: Response): boolean => ok || !!outcomes?.includes(status);
+    const carried = via && (await via(target, signal));
+    const reply = carried
+      ? { response: carried, text: await carried.text() }
+      : await this.#fetch(request, base + target, isWhole ? undefined : isExpected);
+    const { response, text = "" } = reply;
+    const { status } = response;
+    const isStranger = !carried && this.#isStranger(route, response, reply.text?.trim());
+    let error: ClientError | undefined;
+    // Under an address with a wrong path, an agent would seem to have no keys.
+    if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
+      error = new ClientError(status, text.trim());
+    else if (isStranger) error = strangerError(nameOf(method, base + target), status, text);
+    // Consul and version 0.1.0 ignore `at`, and answer for the present.
+    else if (at !== undefined && !response.headers.has("X-Proconsul-At"))
+      error = new ClientError(501, "the agent cannot read the past");
+    if (!error) {
+      // The agent answers most other routes itself, whatever the datacenter.
+      if (datacenter && /^(kv|session|txn|health|catalog\/(?!datacenters))/.test(path)) this.#reached.add(datacenter);
+      return { response, text };
+    }
+    if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
+    if (reply.text === undefined) response.body?.cancel?.().catch(() => {});
+    throw isStranger ? Object.assign(error, { isStranger }) : error;
+  }
+
+  /** Sends a request, and reads the reply's body unless it `streams`. */
+  #fetch(
+    { method, path, options = {}, body }: ClientRequest,
+    url: string,
+    streams?: (response: Response) => boolean,
+  ): Promise<{ response: Response; text: string | undefined }> {
+    const defaults = this.#defaults;
+    const { signal, reload, background, silenceMs, token = defaults.token } = options as RideOptions;
+    const [ms, sleep] = this.limit(options);
+    const silence = new Silence(!silenceMs && takesLong(method, path) ? Infinity : ms, sleep, signal, !!streams);
     // The command line brings a lighter class, which loads faster than Node's.
     const headers = new (defaults.Headers ?? Headers)(defaults.headers);
-    if (token) headers.set("X-Consul-Token", token);
-    const carried = via && (await via(target, signal));
-    const silence = new Silence(+silenceMs, background?.sleep ?? defaults.clock?.sleep, signal, !isWhole);
-    const isFailure = ({ ok, status }: Response): boolean => !ok && !outcomes?.includes(status);
-    // Consul and version 0.1.0 ignore `at`, and answer for the present.
-    const isPresent = (given: Response): boolean => options.at !== undefined && !given.headers.has("X-Proconsul-At");
-    const { response, text } = await silence
+    const sign = (secret?: string): unknown => secret && headers.set("X-Consul-Token", secret);
+    if (typeof token !== "function") sign(token);
+    let isSent = false;
+    return silence
       .run(async () => {
-        if (!carried && typeof defaults.token === "function") {
+        if (typeof token === "function") {
           silence.restart();
-          token = await this.token(options);
-          silence.signal?.throwIfAborted();
-          if (token) headers.set("X-Consul-Token", token);
+          sign(await token());
+          if (silence.signal?.aborted) throw silence.signal.reason;
         }
-        const sent = silence.send(body, /[?&](index|hash)=(?!0?(&|$))/.test(target) ? heldMs(options.wait) : 0);
-        const init = {
-          method,
-          headers,
-          body: sent as BodyInit,
-          signal: silence.signal,
-          ...(reload && { [RELOAD]: reload }),
-        };
-        const given = carried ?? (await (background?.fetch ?? callFetch)(defaults.fetch, url, init));
-        return {
-          response: given,
-          text: isWhole || isFailure(given) || isPresent(given) ? await silence.text(given) : "",
-        };
+        const sent = silence.send(body, method === "GET" ? heldMs(url) : 0) as BodyInit;
+        const init = { method, headers, body: sent, signal: silence.signal, ...(reload && { [RELOAD]: reload }) };
+        isSent = true;
+        const response = await (background?.fetch ?? callFetch)(defaults.fetch, url, init);
+        return { response, text: streams?.(response) ? undefined : await silence.text(response) };
       })
       .catch((cause: unknown) => {
-        const message = `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(Object(cause))}`;
-        throw signal?.aborted ? cause : new ClientError(0, "", message, { cause });
+        if (signal?.aborted) throw cause;
+        let why = reason(Object(cause));
+        if (!isSent && typeof token === "function") why = `the token function failed: ${why}`;
+        if (isSent && method !== "GET" && !UNSENT.test(why)) why += MAY_HAVE_HAPPENED;
+        throw new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
       });
-    if (isFailure(response)) {
-      const error = new ClientError(response.status, text.trim());
-      throw datacenter && this.#reached.has(datacenter) ? Object.defineProperty(error, "wasReached", {}) : error;
-    }
-    // The agent answers most other routes itself, whatever the datacenter.
-    if (datacenter && /^(kv|session|txn|health|catalog\/(?!datacenters))/.test(path)) this.#reached.add(datacenter);
-    if (isPresent(response)) throw new ClientError(501, "the agent cannot read the past");
-    return { response, text };
   }
+}
+
+/** How the runtimes word a failure that comes before the first byte of a request. */
+const UNSENT = /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|Invalid URL/i;
+/** Ends the message of a write whose reply did not arrive. */
+export const MAY_HAVE_HAPPENED = "; the write may have happened";
+
+const nameOf = (method: Method, url: string): string => `${method[0]}${method.slice(1).toLowerCase()} "${url}"`;
+
+/** The error for a reply that would have counted as an answer, had it been an agent's. */
+export function strangerError(request: string, status: number, text: string): ClientError {
+  const message = `${request}: the reply (status ${status}) is not an agent's: check the address and any proxy`;
+  return Object.assign(new ClientError(status, text.trim(), message), { isStranger: true });
 }
 
 /** True for bodies that can be read only once: streams (including Node's) and generators. */
 export function isStream(body: unknown): boolean {
-  return body instanceof ReadableStream || Symbol.asyncIterator in Object(body);
+  return "getReader" in Object(body) || Symbol.asyncIterator in Object(body);
 }
 
 /** Calls a `fetch` function, or the `fetch` method of an object. */

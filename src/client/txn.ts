@@ -16,8 +16,8 @@ export type Txn = (operations: readonly TxnOperation[], options?: ReadOptions) =
 export function txnCall(transport: Transport): Txn {
   return async (operations, options) => {
     const body = stringifyJson(operations.map(encodeOperation));
-    const response = await transport.send({ method: "PUT", path: "txn", options, body, outcomes: [409] });
-    const { Results, Errors } = parseJson(await response.text()) as WireOutcome;
+    const { response, text } = await transport.ask({ method: "PUT", path: "txn", options, body, outcomes: [409] });
+    const { Results, Errors } = parseJson(text) as WireOutcome;
     const results = (Results ?? []).map(({ KV, ...rest }) => (KV ? { KV: decodeEntry(KV) } : rest));
     return { ok: response.ok, results, errors: Errors ?? [] };
   };

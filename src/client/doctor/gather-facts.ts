@@ -63,6 +63,7 @@ export async function gather(
       if (!isLate && ending.signal.aborted) return new Unknown("No cluster leader");
       if (!isLate && !(error instanceof ClientError)) return strange;
       const { status = 0, body } = error as ClientError;
+      if (status >= 200 && status < 300) return strange;
       if (status === 404 && !body.startsWith("A server is too old"))
         return new Unknown(`The agent has no /v1/${route}: it is Consul, or an older version`);
       if (status > 0) return new Unknown(body.slice(0, REASON_CHARS_MAX) || `Status ${status}`);

@@ -65,8 +65,11 @@ export class Lock {
   async keep(): Promise<void> {
     const nowMs = this.#clock.now();
     if (nowMs - this.#renewedMs < RENEW_MS) return;
-    const response = await this.#api.send({ method: "PUT", path: `session/renew/${this.#session}`, outcomes: [404] });
-    await response.text();
+    const { response } = await this.#api.ask({
+      method: "PUT",
+      path: `session/renew/${this.#session}`,
+      outcomes: [404],
+    });
     if (!response.ok) throw new CliError("this run has lost its lock");
     this.#renewedMs = nowMs;
   }

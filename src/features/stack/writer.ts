@@ -81,14 +81,13 @@ export class StepWriter {
   async #putLarge([{ name, body }, present]: Write): Promise<void> {
     const query = { cas: present?.stored.ModifyIndex ?? 0, flags: body?.["Flags"] as Uint64 | undefined };
     const value = decodeBase64(String(body?.["Value"]));
-    const response = await this.#api.send({ method: "PUT", path: `kv/${segments(name)}`, query, body: value });
-    if ((await response.text()).trim() !== "true") throw new Conflict(`the key ${quote(name)} is not as it was read`);
+    const reply = await this.#api.ask({ method: "PUT", path: `kv/${segments(name)}`, query, body: value });
+    if (reply.text.trim() !== "true") throw new Conflict(`the key ${quote(name)} is not as it was read`);
   }
 
   async #transact(operations: readonly Body[]): Promise<void> {
     const body = stringifyJson([...this.#guards, ...operations]);
-    const response = await this.#api.send({ method: "PUT", path: "txn", body, outcomes: [409] });
-    const reply = await response.text();
+    const { response, text: reply } = await this.#api.ask({ method: "PUT", path: "txn", body, outcomes: [409] });
     if (response.ok) return;
     const [first] = (parseJson(reply) as { Errors: { OpIndex: number; What: string }[] }).Errors;
     throw new Conflict(first!.OpIndex < this.#guards.length ? "this run has lost its lock" : first!.What);
