@@ -146,7 +146,7 @@ export class Transport {
   readonly #defaults: TransportOptions<TokenSource> & { clock?: { sleep?: Sleep }; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}) {
-    const address = options.address ?? "http://127.0.0.1:8500";
+    const address = options.address || "http://127.0.0.1:8500";
     this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
     this.#defaults = options;
   }
@@ -260,7 +260,16 @@ export class Transport {
           if (silence.signal?.aborted) throw silence.signal.reason;
         }
         const sent = silence.send(body, method === "GET" ? heldMs(url) : 0) as BodyInit;
-        const init = { method, headers, body: sent, signal: silence.signal, ...(reload && { [RELOAD]: reload }) };
+        const init = {
+          method,
+          headers,
+          body: sent,
+          // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
+          // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
+          signal: silence.signal ?? new AbortController().signal,
+          next: { internal: true },
+          ...(reload && { [RELOAD]: reload }),
+        };
         isSent = true;
         const response = await (background?.fetch ?? callFetch)(defaults.fetch, url, init);
         return { response, text: streams?.(response) ? undefined : await silence.text(response) };
