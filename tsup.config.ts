@@ -36,6 +36,9 @@ export const libraryEntries: Record<string, string> = {
   hono: "runtimes/hono/index.ts",
 };
 
+/** Those that scripts/commonjs.ts builds too. */
+export const commonJsEntries: string[] = ["client", "client/admin", "client/routing", "hono"];
+
 const { cloudflare: _worker, ...sharingEntries } = libraryEntries;
 
 /** The `proconsul` command, bundled with its dependencies. */

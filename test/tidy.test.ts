@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { commandEntry, libraryEntries } from "../tsup.config.ts";
+import { commandEntry, commonJsEntries, libraryEntries } from "../tsup.config.ts";
 import { filesOfTests, importsOf as loadedBy, suiteOf, SUITES } from "./support/suites.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
@@ -470,16 +470,25 @@ test("the Bun and Deno folders have the required files, and only files that Node
 
 interface PackageFile {
   version: string;
-  exports: Record<string, string | { types: string; default: string }>;
+  exports: Record<string, unknown>;
   bin: Record<string, string>;
   files: string[];
 }
 
 test("the package's exports, command and build agree", () => {
   const { exports, bin, files } = JSON.parse(read("package.json")) as PackageFile;
+  const forRequire = (path: string): object => ({
+    types: { require: `${path}.d.cts`, default: `${path}.d.ts` },
+    ...Object.fromEntries(["module-sync", "module", "bun", "deno", "workerd"].map((name) => [name, `${path}.js`])),
+    require: `${path}.cjs`,
+  });
   const wanted = Object.keys(libraryEntries).map((name) => [
     name === "index" ? "." : `./${name}`,
-    { types: `./dist/${name}.d.ts`, default: `./dist/${name}.js` },
+    {
+      types: `./dist/${name}.d.ts`,
+      default: `./dist/${name}.js`,
+      ...(commonJsEntries.includes(name) && forRequire(`./dist/${name}`)),
+    },
   ]);
   assert.deepEqual(exports, {
     ...Object.fromEntries(wanted),
