@@ -17,6 +17,7 @@ const declarationOf = (path: string): string => join(outDir, path.replace(/(?:\.
 export async function writeDeclarations(entries: Record<string, string>): Promise<Record<string, string>> {
   // Imported lazily, because Bun reads the build's configuration without its tools.
   const { isolatedDeclarationSync } = await import("oxc-transform");
+  const { allowUndefinedOptions } = await import("./undefined-options.ts");
   rmSync(outDir, { recursive: true, force: true });
   for (const path of ["src", "runtimes"].flatMap(sourcesIn)) {
     const source = readFileSync(join(root, path), "utf8");
@@ -25,7 +26,7 @@ export async function writeDeclarations(entries: Record<string, string>): Promis
       : isolatedDeclarationSync(path, source);
     if (errors.length > 0) throw new Error(errors.map(({ codeframe, message }) => codeframe ?? message).join("\n"));
     mkdirSync(dirname(declarationOf(path)), { recursive: true });
-    writeFileSync(declarationOf(path), code);
+    writeFileSync(declarationOf(path), allowUndefinedOptions(path, code));
   }
   return Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, declarationOf(path)]));
 }

@@ -1,9 +1,7 @@
 // Puts a client on Hono's context. All requests share its cache, and each keeps its own refreshes alive.
 import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type ClientOptions, createClient } from "../../src/client/app-client.ts";
-
-/** A client, or a program's own stand-in for one, which may be older than `lead`. */
-type GivenClient = Omit<Client, "lead">;
+import { withDefaults } from "../../src/client/with-defaults.ts";
 
 /**
  * Returns middleware that sets `c.var.consul`.
@@ -11,13 +9,13 @@ type GivenClient = Omit<Client, "lead">;
  * the first request.
  */
 export function consul<Bindings = Record<string, string | undefined>>(
-  given: GivenClient | ClientOptions | ((env: Bindings) => GivenClient | ClientOptions) = {},
+  given: Client | ClientOptions | ((env: Bindings) => Client | ClientOptions) = {},
 ): MiddlewareHandler {
   let shared: Client | undefined;
   return (c, next) => {
     if (shared === undefined) {
       const made = typeof given === "function" ? given(c.env ?? {}) : given;
-      shared = "discover" in made ? (made as Client) : createClient(made);
+      shared = "discover" in made ? made : createClient(made);
     }
     c.set("consul", forRequest(shared, c));
     return next();
@@ -31,11 +29,11 @@ function forRequest(client: Client, c: Context): Client {
   const { kv } = client;
   return {
     ...client,
-    discover: (name, options) => client.discover(name, { waitUntil, ...options }),
+    discover: (name, options) => client.discover(name, withDefaults({ waitUntil }, options)),
     kv: {
       ...kv,
-      follow: (key, codec, options) => kv.follow(key, codec, { waitUntil, ...options }),
-      followTree: (prefix, codec, options) => kv.followTree(prefix, codec, { waitUntil, ...options }),
+      follow: (key, codec, options) => kv.follow(key, codec, withDefaults({ waitUntil }, options)),
+      followTree: (prefix, codec, options) => kv.followTree(prefix, codec, withDefaults({ waitUntil }, options)),
     },
   };
 }

@@ -69,7 +69,7 @@ function shapeOf(
   const bases: string[] = [];
   const members: ts.Node[] = [...node.members].filter(({ name }) => !name || !ts.isPrivateIdentifier(name));
   for (const base of node.heritageClauses?.flatMap(({ types }) => [...types]) ?? []) {
-    const [found] = resolve(node.getSourceFile(), base.getText());
+    const [found] = resolve(node.getSourceFile(), base.getText().replace(/^Added<(\w+)>$/, "$1"));
     if (hasMembers(found) && !exported.has(found)) {
       const inherited = shapeOf(found, exported);
       bases.push(...inherited.bases);
@@ -106,6 +106,11 @@ function unexported(exported: ReadonlySet<ts.Node>): Declared[] {
   const visit = (node: ts.Node): void => {
     if (ts.isBlock(node) || (ts.isPropertyDeclaration(node) && ts.isPrivateIdentifier(node.name))) return;
     const name = ts.isTypeReferenceNode(node) ? node.typeName.getText() : "";
+    // Added members are listed with their interface.
+    if (ts.isExpressionWithTypeArguments(node) && node.expression.getText() === "Added") {
+      for (const added of resolve(node.getSourceFile(), node.typeArguments![0]!.getText())) visit(added);
+      return;
+    }
     // The fields of all config entries would fill the page.
     if (name === "EntryOfKind") return;
     const nodes = resolve(node.getSourceFile(), name).filter((each) => !seen.has(each));

@@ -1,4 +1,5 @@
 // The operator APIs of a client.
+import type { Added } from "./added.ts";
 import { aclArea, type AclArea } from "./acl.ts";
 import { agentAdminArea, type AgentAdminArea } from "./agent-admin.ts";
 import { agentArea, type AgentArea } from "./agent.ts";
@@ -16,23 +17,26 @@ import { snapshotArea, type SnapshotArea } from "./snapshot.ts";
 import type { Transport } from "./transport.ts";
 
 /** One member for each operator API. */
-export interface AdminAreas {
+export interface AdminAreas extends Added<AddedAreas> {
   readonly agent: AgentArea & AgentAdminArea;
   readonly query: QueryArea & QueryAdminArea;
-  readonly acl: AclArea;
-  readonly ca: CaArea;
-  readonly changes: ChangesArea;
-  readonly history: HistoryArea;
   readonly event: EventArea;
   readonly config: ConfigArea;
-  readonly intention: IntentionArea;
   readonly operator: OperatorArea;
   readonly snapshot: SnapshotArea;
   readonly coordinate: CoordinateArea;
 }
 
+interface AddedAreas {
+  readonly acl: AclArea;
+  readonly ca: CaArea;
+  readonly changes: ChangesArea;
+  readonly history: HistoryArea;
+  readonly intention: IntentionArea;
+}
+
 /** Creates the operator methods. */
-export function adminAreas(transport: Transport): AdminAreas {
+export function adminAreas(transport: Transport): Required<AdminAreas> {
   return {
     agent: { ...agentArea(transport), ...agentAdminArea(transport) },
     query: { ...queryArea(transport), ...queryAdminArea(transport) },

@@ -1,11 +1,12 @@
 // Agent administration: https://developer.hashicorp.com/consul/api-docs/agent
 import type { XdsClient, XdsClientDetail, XdsServiceStatus } from "../types/xds.ts";
+import type { Added } from "./added.ts";
 import { parseJson } from "./json.ts";
 import { ClientError, type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "./transport.ts";
 import type { AgentMember, AgentServiceHealth, UserMap } from "./types.ts";
 
 /** The agent methods that only operators need. */
-export interface AgentAdminArea {
+export interface AgentAdminArea extends Added<AddedToAgent> {
   /** Returns the health of one local service, or null if it does not exist. */
   serviceHealth(id: string, options?: ReadOptions): Promise<AgentServiceHealth | null>;
   /** Returns the health of all local services with this name. The list may be empty. */
@@ -15,30 +16,33 @@ export interface AgentAdminArea {
   metrics(options?: ReadOptions): Promise<Read<UserMap<unknown>>>;
   members(options?: ReadOptions & { wan?: boolean; segment?: string }): Promise<Read<AgentMember[]>>;
   maintenance(enable: boolean, reason?: string, options?: RequestOptions): Promise<void>;
-  /** Sets the maintenance mode of any node with an agent, or of one of its service instances. Not in Consul. */
-  maintenanceAt(
-    node: string,
-    enable: boolean,
-    options?: RequestOptions & { serviceId?: string; reason?: string },
-  ): Promise<void>;
   join(address: string, options?: RequestOptions & { wan?: boolean }): Promise<void>;
   leave(options?: RequestOptions): Promise<void>;
   forceLeave(node: string, options?: RequestOptions & { prune?: boolean; wan?: boolean }): Promise<void>;
   reload(options?: RequestOptions): Promise<void>;
   /** `kind` is default, agent, agent_recovery, replication, config_file_service_registration or dns. */
   setToken(kind: string, token: string, options?: RequestOptions): Promise<void>;
+  /** Streams log lines until the signal is aborted. */
+  monitor(options?: RequestOptions & { logLevel?: string; logJson?: boolean }): Promise<ReadableStream<Uint8Array>>;
+}
+
+interface AddedToAgent {
+  /** Sets the maintenance mode of any node with an agent, or of one of its service instances. Not in Consul. */
+  maintenanceAt(
+    node: string,
+    enable: boolean,
+    options?: RequestOptions & { serviceId?: string; reason?: string },
+  ): Promise<void>;
   /** Lists the agent's sidecars and other xDS clients. Not in Consul. */
   xdsClients(options?: ReadOptions): Promise<Read<XdsClient[]>>;
   /** Returns what one of them was sent, by its ID or name. Not in Consul. */
   xdsClient(id: string, options?: ReadOptions): Promise<Read<XdsClientDetail>>;
   /** Asks all agents of the datacenter, or one node's, for a service's sidecars and callers. Not in Consul. */
   xdsService(service: string, options?: ReadOptions & { node?: string }): Promise<Read<XdsServiceStatus>>;
-  /** Streams log lines until the signal is aborted. */
-  monitor(options?: RequestOptions & { logLevel?: string; logJson?: boolean }): Promise<ReadableStream<Uint8Array>>;
 }
 
 /** Creates the agent administration methods. */
-export function agentAdminArea(transport: Transport): AgentAdminArea {
+export function agentAdminArea(transport: Transport): Required<AgentAdminArea> {
   const put = (
     path: string,
     options?: RequestOptions,

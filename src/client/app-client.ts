@@ -1,5 +1,6 @@
 // The application client, small enough for edge runtimes. It needs only `fetch`, and works with both Consul and
 // Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
+import type { Added } from "./added.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
 import type { TokenSource, TransportOptions } from "./transport.ts";
@@ -38,6 +39,7 @@ import { streamsOrPolls } from "./watch-stream.ts";
 import type { WatchSource } from "./blocking-watch.ts";
 import type { DiscoverOptions, Discovery } from "./discovery.ts";
 import { discover } from "./discovery.ts";
+import { type Optional, withDefaults } from "./with-defaults.ts";
 
 /** Options for `createClient`. */
 export interface ClientOptions<Token extends TokenSource = string> extends TransportOptions<Token> {
@@ -48,14 +50,14 @@ export interface ClientOptions<Token extends TokenSource = string> extends Trans
   /** How to receive changes. Defaults to a stream if the server supports it, and long polling otherwise. */
   watchSource?: WatchSource;
   /** Overrides the runtime's time and randomness. */
-  clock?: Partial<Clock>;
+  clock?: Optional<Clock>;
 }
 
 /**
  * One member per area of the API. Reads return a `Read`, which holds the value and header metadata, or the bare value
  * if the endpoint has no such headers. All methods reject with `ClientError`, or with the signal's reason if aborted.
  */
-export interface Client extends AsyncDisposable {
+export interface Client extends AsyncDisposable, Added<AddedToClient> {
   /** Tracks a service's healthy instances in memory. The same arguments return the same object. */
   discover(service: string, options?: DiscoverOptions): Discovery;
   /** Waits for the lock at `key`, also through outages. @throws LockConflict, ClientError, or AbortError at `close` */
@@ -66,21 +68,10 @@ export interface Client extends AsyncDisposable {
    */
   lock(key: string, options?: LockOptions): Promise<Lock | null>;
   /**
-   * Runs `work` whenever this process holds the lock at `key`. If the lead is lost or `work` throws, it waits for the
-   * lock again. Resolves when `work` returns as the leader, the signal aborts or the client is closed.
-   * @throws LockConflict, or ClientError for a refusal such as a missing right
-   */
-  lead(key: string, work: (leadership: Leadership) => unknown, options?: LeadOptions): Promise<void>;
-  /**
    * Registers this program as an instance of a service, and keeps it passing with heartbeats.
    * @throws ClientError, or an Error in an edge runtime unless `background` or `node` is set
    */
   register(service: RegisteredService, options?: RegisterOptions): Promise<Registration>;
-  /**
-   * Registers a URL as an instance of a service, with an HTTP check that the agent runs. It stays until
-   * `agent.deregisterService` removes it. Returns its id. @throws ClientError
-   */
-  registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
   /** Stops background watches, registrations, `lead` and waits for locks. A held lock needs its own `release`. */
   close(): Promise<void>;
   /** Keys and values. */
@@ -103,6 +94,20 @@ export interface Client extends AsyncDisposable {
   readonly transport: Transport;
 }
 
+interface AddedToClient {
+  /**
+   * Runs `work` whenever this process holds the lock at `key`. If the lead is lost or `work` throws, it waits for the
+   * lock again. Resolves when `work` returns as the leader, the signal aborts or the client is closed.
+   * @throws LockConflict, or ClientError for a refusal such as a missing right
+   */
+  lead(key: string, work: (leadership: Leadership) => unknown, options?: LeadOptions): Promise<void>;
+  /**
+   * Registers a URL as an instance of a service, with an HTTP check that the agent runs. It stays until
+   * `agent.deregisterService` removes it. Returns its id. @throws ClientError
+   */
+  registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
+}
+
 /** Creates a client. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions<TokenSource> = {}): Client {
   return clientWith(discover, options, new Transport(options));
@@ -120,7 +125,7 @@ export function clientWith<D extends Discovery>(
   closing?: (feed: Feed<unknown>) => unknown,
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
   const transport = new Transport(options);
-  const clock: Clock = { ...systemClock, ...options.clock };
+  const clock: Clock = withDefaults(systemClock, options.clock);
   const { storage, waitUntil, watchSource = streamsOrPolls } = options;
   const feeds = new Map<string, Feed<unknown>>();
   const feedOf = sharedFeeds(feeds, reader, clock, watchSource, storage);
@@ -128,7 +133,7 @@ export function clientWith<D extends Discovery>(
   const leads = new Set<Pick<Registration, "close">>();
   const lock = (key: string, given?: LockOptions): Promise<Lock | null> => {
     const sessionName = given?.sessionName ?? [...registrations.values()][0] ?? programName();
-    return acquireLock(client, key, { ...clock, ...given, sessionName });
+    return acquireLock(client, key, { ...withDefaults(clock, given), sessionName });
   };
   let isClosed = false;
   const close = async (): Promise<void> => {

@@ -1,5 +1,6 @@
 // Configuration entries: https://developer.hashicorp.com/consul/api-docs/config
 import type { ConfigEntry, Uint64 } from "../types/records.ts";
+import type { Added } from "./added.ts";
 import type { ConfigEntryDefinition } from "./definitions.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "./transport.ts";
 
@@ -16,7 +17,7 @@ export interface ExportedService {
 }
 
 /** Configuration entries by kind and name. */
-export interface ConfigArea {
+export interface ConfigArea extends Added<AddedToConfig> {
   /** Null when there is no such entry. */
   get(kind: string, name: string, options?: ReadOptions): Promise<Read<ConfigEntry | null>>;
   list(kind: string, options?: ReadOptions): Promise<Read<ConfigEntry[]>>;
@@ -30,12 +31,15 @@ export interface ConfigArea {
   ): Promise<boolean>;
   /** Returns false if the `cas` check fails. */
   delete(kind: string, name: string, options?: CasOptions): Promise<boolean>;
+}
+
+interface AddedToConfig {
   /** The services in the `exported-services` entry, with "*" expanded. */
   exportedServices(options?: ReadOptions): Promise<Read<ExportedService[]>>;
 }
 
 /** Creates the configuration entry methods. */
-export function configArea(transport: Transport): ConfigArea {
+export function configArea(transport: Transport): Required<ConfigArea> {
   const path = (kind: string, name: string): string => `config/${segment(kind)}/${segment(name)}`;
   return {
     get: (kind, name, options) => transport.read(path(kind, name), options, {}, null),

@@ -32,6 +32,7 @@ export type {
   ReadMeta,
   ReadOptions,
   RequestOptions,
+  TokenSource,
   Transport,
 } from "./transport.ts";
 export { ClientError } from "./transport.ts";

@@ -26,6 +26,7 @@ import {
 } from "./retries-and-timeouts.ts";
 import type { ClientError, Read } from "./transport.ts";
 import type { KeyValue, TxnOperation } from "./types.ts";
+import { type Optional, withDefaults } from "./with-defaults.ts";
 
 /** What a lock needs of a client. */
 export interface LockClient {
@@ -37,7 +38,7 @@ export interface LockClient {
 export const lockFlags = 0x2ddccbc058a50c18n;
 
 /** Options for acquiring and holding a lock. */
-export interface LockOptions extends Partial<Timing> {
+export interface LockOptions extends Optional<Timing> {
   /** Tells people who holds the lock. A client's `lock` and `lead` default to the program's name. */
   sessionName?: string;
   /** The lock outlasts an outage until this long after its last renewal. Default: 15 s. */
@@ -160,7 +161,7 @@ export async function acquire<E>(
   const waits = waitsOf(client.session);
   // A program may need a lock while it shuts down, but nothing would end its wait any more.
   const { sessionName = name, tryForMs = waits.isClosed ? 0 : Infinity } = given;
-  const options = { ...systemClock, ...given, sessionName, tryForMs };
+  const options = { ...withDefaults(systemClock, given), sessionName, tryForMs };
   const closed = new AbortController();
   const waiting = waitFor(client, options, recipe, either(closed.signal, given.signal));
   const close = async (): Promise<unknown> => {

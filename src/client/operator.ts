@@ -2,6 +2,7 @@
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
 import type { AlertRetirement, AlertStatus, AlertTest } from "../types/alerts.ts";
 import type { BackupStatus } from "../types/backup.ts";
+import type { Added } from "./added.ts";
 import type { CasOptions } from "./config-entry.ts";
 import { parseJson } from "./json.ts";
 import type { Method, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
@@ -24,17 +25,7 @@ export interface KeyringOptions extends RequestOptions {
   relayFactor?: number;
 }
 
-export interface OperatorArea {
-  /** The status of the migration from Consul. Proconsul only. */
-  migration(options?: RequestOptions): Promise<MigrationStatus>;
-  /**
-   * Takes a step of that migration. `ignore` names safety checks to override, and `force` overrides them all. `timeout`
-   * limits how long writes are held, such as "15s". Proconsul only.
-   */
-  migrate(
-    step: MigrationStep,
-    options?: RequestOptions & { force?: boolean; ignore?: readonly string[]; dryRun?: boolean; timeout?: string },
-  ): Promise<MigrationOutcome>;
+export interface OperatorArea extends Added<AddedToOperator> {
   raftConfiguration(options?: ReadOptions): Promise<Read<RaftConfiguration>>;
   /** Removes a server by its id or its `address:port`. */
   raftRemovePeer(peer: { id: string } | { address: string }, options?: RequestOptions): Promise<void>;
@@ -50,14 +41,6 @@ export interface OperatorArea {
   /** Returns normally even if the cluster is unhealthy. */
   autopilotHealth(options?: ReadOptions): Promise<UserMap<unknown> & { Healthy: boolean }>;
   autopilotState(options?: ReadOptions): Promise<Read<AutopilotState>>;
-  /** Returns the state of continuous backups, also if they are unhealthy. Proconsul only. */
-  backup(options?: RequestOptions): Promise<BackupStatus>;
-  /** Returns the open alerts that the token may see, and the receivers. Proconsul only. */
-  alerts(options?: RequestOptions): Promise<AlertStatus>;
-  /** Sends a test message to a receiver of alerts. Returns normally even if the receiver fails. Proconsul only. */
-  testAlerts(receiver: string, options?: RequestOptions): Promise<AlertTest>;
-  /** Says that a service loses its last instance on purpose, so that it gets no alert for that. Proconsul only. */
-  retireService(service: string, options?: RequestOptions): Promise<AlertRetirement>;
   keyringList(options?: KeyringOptions & { localOnly?: boolean }): Promise<KeyringResponse[]>;
   keyringInstall(key: string, options?: KeyringOptions): Promise<void>;
   keyringUse(key: string, options?: KeyringOptions): Promise<void>;
@@ -73,7 +56,28 @@ export interface OperatorArea {
   usage(options?: ReadOptions & { global?: boolean }): Promise<Read<{ Usage: UserMap<UserMap<unknown>> }>>;
 }
 
-export function operatorArea(transport: Transport): OperatorArea {
+interface AddedToOperator {
+  /** The status of the migration from Consul. Proconsul only. */
+  migration(options?: RequestOptions): Promise<MigrationStatus>;
+  /**
+   * Takes a step of that migration. `ignore` names safety checks to override, and `force` overrides them all. `timeout`
+   * limits how long writes are held, such as "15s". Proconsul only.
+   */
+  migrate(
+    step: MigrationStep,
+    options?: RequestOptions & { force?: boolean; ignore?: readonly string[]; dryRun?: boolean; timeout?: string },
+  ): Promise<MigrationOutcome>;
+  /** Returns the state of continuous backups, also if they are unhealthy. Proconsul only. */
+  backup(options?: RequestOptions): Promise<BackupStatus>;
+  /** Returns the open alerts that the token may see, and the receivers. Proconsul only. */
+  alerts(options?: RequestOptions): Promise<AlertStatus>;
+  /** Sends a test message to a receiver of alerts. Returns normally even if the receiver fails. Proconsul only. */
+  testAlerts(receiver: string, options?: RequestOptions): Promise<AlertTest>;
+  /** Says that a service loses its last instance on purpose, so that it gets no alert for that. Proconsul only. */
+  retireService(service: string, options?: RequestOptions): Promise<AlertRetirement>;
+}
+
+export function operatorArea(transport: Transport): Required<OperatorArea> {
   const keyring = (method: Method, key: string, { relayFactor, ...options }: KeyringOptions = {}): Promise<void> =>
     transport.write(method, "operator/keyring", options, { "relay-factor": relayFactor || undefined }, { Key: key });
   return {

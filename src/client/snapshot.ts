@@ -1,14 +1,18 @@
 // Snapshots of all replicated state, as streams: https://developer.hashicorp.com/consul/api-docs/snapshot
 import type { LeftOut } from "../types/left-out.ts";
 import type { AccessMode, Restored } from "../types/restore-access.ts";
+import type { Added } from "./added.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { readMeta } from "./transport.ts";
 
-export interface SnapshotArea {
+export interface SnapshotArea extends Added<AddedToSnapshot> {
   /** Streams the archive, a gzipped tar file. The caller must verify its SHA256SUMS. */
   save(options?: ReadOptions): Promise<Read<ReadableStream<Uint8Array>>>;
   /** Replaces everything the cluster holds. For a snapshot of Consul, returns what could not be restored. */
   restore(archive: Uint8Array | ReadableStream<Uint8Array>, options?: RequestOptions): Promise<LeftOut[]>;
+}
+
+interface AddedToSnapshot {
   /** Like `restore`, but chooses and reports what happens to tokens. `Access` is null where none is in force. */
   restoreWith(
     archive: Uint8Array | ReadableStream<Uint8Array>,
@@ -16,7 +20,7 @@ export interface SnapshotArea {
   ): Promise<Restored>;
 }
 
-export function snapshotArea(transport: Transport): SnapshotArea {
+export function snapshotArea(transport: Transport): Required<SnapshotArea> {
   return {
     async save(options) {
       const response = await transport.send({ method: "GET", path: "snapshot", options });

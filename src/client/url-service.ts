@@ -4,6 +4,7 @@ import type { AgentArea } from "./agent.ts";
 import { rooted, URL_PARTS } from "./instance.ts";
 import type { RegisteredService } from "./registration.ts";
 import type { CheckDefinition } from "./types.ts";
+import { withDefaults } from "./with-defaults.ts";
 
 /** The rest of a URL's registration, with Consul's field names. */
 export interface UrlServiceOptions extends Omit<RegisteredService, "Name" | "Address" | "Port"> {
@@ -31,7 +32,7 @@ export async function registerUrl(
     Address: Address.replace(/[[\]]/g, ""),
     Port: Number(port) || (scheme === "https" ? 443 : 80),
     Meta: { ...Meta, scheme, base_path: path } as Record<string, string>,
-    Check: { HTTP: checkPath ? url.replace(/\/$/, "") + rooted(checkPath) : url, Interval: "10s", ...Check },
+    Check: withDefaults({ HTTP: checkPath ? url.replace(/\/$/, "") + rooted(checkPath) : url, Interval: "10s" }, Check),
   });
   return ID;
 }

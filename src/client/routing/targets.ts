@@ -39,9 +39,8 @@ export function openTarget(
   given: SharedOptions,
 ): Target {
   const options: SharedOptions = {
-    ...(isRemote && { addressTag: "wan" }),
     ...given,
-    ...(isRemote && { datacenter: Datacenter }),
+    ...(isRemote && { datacenter: Datacenter, addressTag: given.addressTag ?? "wan" }),
     filter: given.filter && Subset.Filter ? `(${Subset.Filter}) and (${given.filter})` : given.filter || Subset.Filter,
     passing: Subset.OnlyPassing || given.passing,
   };

@@ -4,15 +4,19 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { type Declarations, declarationsIn, recordedTypes } from "../upgrades/recorded-types.ts";
+import {
+  type Declarations,
+  declarationsIn,
+  isEntry,
+  recordedTypes,
+  TYPED_RELEASES,
+} from "../upgrades/recorded-types.ts";
 import { type BuiltPackage, runProgram } from "./built-package.ts";
 import { root } from "./console-examples.ts";
 import { looseProgram, strictProgram } from "./typed-programs.ts";
 
 /** A program only passes these from one of our functions to another. */
 const OPAQUE = /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore) .*\{$/gm;
-/** The bundler's shared files have a hash in their names. */
-const isEntry = (path: string): boolean => !/-[\w-]{8}\.d\.ts$/.test(path) && path !== "cli.d.ts";
 
 /** Classes with private fields are compared by name, and every version has its own. */
 function write(folder: string, declarations: Declarations): void {
@@ -31,14 +35,25 @@ function write(folder: string, declarations: Declarations): void {
   }
 }
 
+/** Our own objects have all members. upgrades/own-objects.node.test.ts shows that callers can rely on that. */
+const withAddedMembers = (declarations: Declarations): Declarations =>
+  Object.fromEntries(
+    Object.entries(declarations).map(([path, text]) => [
+      path,
+      text.replace(/^type Added</m, "type Added<Members> = Members;\ntype HiddenAdded<"),
+    ]),
+  );
+
 const exportedNames = (text: string): string[] =>
   [...text.matchAll(/^export (?:type )?\{(.*?)\}/gm)].flatMap(([, list]) => list.match(/\w+(?=,|\s*$)/g) ?? []);
 
 /** Uses the current entry point in the place of the released one. */
 const programFor = (version: string, path: string, text: string): string => {
   const entry = path.replace(/\.d\.ts$/, ".js");
+  // The middleware takes a client, and the other entry points give one.
+  const folder = entry === "hono.js" ? "current" : "whole";
   return `import type * as Released from "./${version}/${entry}";
-import type * as Current from "./current/${entry}";
+import type * as Current from "./${folder}/${entry}";
 export type { ${exportedNames(text).join(", ")} } from "./current/${entry}";
 declare const current: typeof Current;
 // The bundler declared this type as a class, but it was never exported as a value.
@@ -50,8 +65,10 @@ export const released: Omit<typeof Released, "Discovery"> = current;
 export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void {
   test("the package's types are compatible with those of each release, and definitions catch mistakes", async () => {
     const folder = join(built().dir, "released-types");
-    write(join(folder, "current"), declarationsIn(join(built().dir, "node_modules/proconsul/dist")));
-    const files = ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0"].flatMap((version) => {
+    const current = declarationsIn(join(built().dir, "node_modules/proconsul/dist"));
+    write(join(folder, "current"), current);
+    write(join(folder, "whole"), withAddedMembers(current));
+    const files = TYPED_RELEASES.flatMap((version) => {
       const declarations = recordedTypes(version);
       write(join(folder, version), declarations);
       return Object.keys(declarations)

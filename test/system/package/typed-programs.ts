@@ -1,4 +1,4 @@
-// Programs that released-types.ts compiles. Each takes the folder of a version's declarations.
+// Programs that the tests of types compile. The first two take the folder of a version's declarations.
 
 /** What the released types allowed: any kind, field and verb, and reading them back. */
 export const looseProgram = (dist: string): string => `
@@ -58,4 +58,56 @@ export const offered: [
   Extract<NonNullable<app.TxnOperation["KV"]>["Verb"], "cas">,
   Extract<Parameters<Client["config"]["set"]>[0]["Kind"], "mesh">,
 ] = ["cas", "mesh"];
+`;
+
+/** A program for fbef0ca0 that makes its own clients. This one and the next two take the name of an entry point. */
+export const ownClientProgram = (entry: string): string => `
+import { type Client, createClient } from "${entry}";
+const { discover, lock, register, registerUrl, close, kv, catalog, health, agent, session, txn, query, status, transport } =
+  createClient();
+const parts = { discover, lock, register, kv, catalog, health, agent, session, txn, query, status, transport };
+export const fake: Client = { ...parts, close, [Symbol.asyncDispose]: close, registerUrl: async (name) => name.trim() };
+declare const Parts: new () => typeof parts;
+export class Fake extends Parts implements Client {
+  async registerUrl(name: string, url: string) { return registerUrl(name, url); }
+  async close() {}
+  async [Symbol.asyncDispose]() {}
+}
+const start = (client = createClient()) => client.registerUrl("a", "https://a.example");
+void start(new Fake());
+export const made: ReturnType<typeof createClient> = fake;
+`;
+
+/** A program for 0.3.0 that uses the members which came after 0.1.0. */
+export const leadingProgram = (adminEntry: string): string => `
+import { type AclArea, type Client, createClient } from "${adminEntry}";
+declare const annotated: Client, picked: Pick<Client, "lead">, rest: Omit<Client, "kv">;
+void createClient().lead("a", ({ signal }) => signal.aborted);
+void annotated.lead("a", ({ signal }) => signal.aborted);
+void picked.lead("a", ({ fence }) => fence);
+void rest.lead.bind(rest)("a", ({ fence }) => fence);
+const { lead, acl } = { ...annotated };
+export const wrapped: Client = { ...annotated, lead: (key, work) => lead(key.trim(), work) };
+export const given: Parameters<Client["lead"]> = ["a", ({ session }) => session];
+export const area: AclArea = acl;
+export type Login = ReturnType<Client["acl"]["login"]>;
+export interface Narrower extends Client { lead(key: string): Promise<void> }
+void annotated.operator.retireService("a").then(() => annotated.ca.roots());
+// @ts-expect-error
+void annotated.lead(1, () => {});
+// @ts-expect-error
+export const wrong: Client = { ...annotated, lead: 1 };
+`;
+
+/** A program with `exactOptionalPropertyTypes` that takes its options from the environment. */
+export const undefinedOptionsProgram = (adminEntry: string): string => `
+import { type AgentService, createClient } from "${adminEntry}";
+declare const unset: string | undefined, reply: AgentService;
+const consul = createClient({ address: unset, token: unset, datacenter: unset, clock: { now: undefined } });
+void consul.register({ Name: "a", Address: unset, ID: unset });
+void consul.agent.registerService({ Name: "a", Check: { HTTP: unset } });
+void consul.agent.members({ segment: unset });
+void consul.discover("a", { tag: unset }).fetch("/", { retries: undefined });
+createClient({ waitUntil(_: Promise<void>) {} });
+export const exact: { Kind?: string } = reply;
 `;

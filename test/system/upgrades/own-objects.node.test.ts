@@ -1,0 +1,141 @@
+// Programs make their own objects of our types: fakes, wrappers and options. What a release accepted must still fit, for
+// every type of every entry point. A new member of an interface is optional, or goes through src/client/added.ts.
+import assert from "node:assert/strict";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import ts from "typescript";
+import { buildIfStale } from "../../support/built.ts";
+import { temporaryDir } from "../../support/eventually.ts";
+import { root } from "../../support/suites.ts";
+import { leadingProgram, ownClientProgram, undefinedOptionsProgram } from "../package/typed-programs.ts";
+import { type Declarations, declarationsIn, isEntry, recordedTypes, TYPED_RELEASES } from "./recorded-types.ts";
+
+/** A program gets these from us. It cannot make its own, mostly because they have private fields. */
+const OURS =
+  /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|Transport|NodeTls|NodePlatform) .*\{$/gm;
+
+function comparable(version: string, text: string): string {
+  const common = text
+    .replaceAll("#private;", "")
+    .replaceAll(OURS, "type $1 = any;\ndeclare class Hidden$1 {")
+    .replace(/^type Command =/m, "type Command = any;\ntype HiddenCommand =");
+  // Later releases promise callers more from these two methods. docs/operating/upgrading.md names them.
+  return version === "0.1.0"
+    ? common.replaceAll(/^( +(?:lock\(key|restore\(archive).*): Promise<.*>;$/gm, "$1: Promise<any>;")
+    : common;
+}
+
+describe("the types of the releases", () => {
+  let dir: ReturnType<typeof temporaryDir>;
+  let program: ts.Program;
+  const entries = new Map<string, string[]>();
+
+  function write(path: string, text: string): string {
+    const file = join(dir.path, path);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, text);
+    return file;
+  }
+
+  /** Adds files to the program. */
+  function compile(files: string[], more: ts.CompilerOptions = {}): void {
+    const options = { strict: true, module: ts.ModuleKind.Preserve, types: ["node"], ...more };
+    const host = ts.createCompilerHost(options);
+    const { getSourceFile } = host;
+    host.getCurrentDirectory = () => dir.path;
+    host.getSourceFile = (name, ...rest) => program?.getSourceFile(name) ?? getSourceFile(name, ...rest);
+    program = ts.createProgram([...(program?.getRootFileNames() ?? []), ...files], options, host);
+  }
+
+  function errorsIn(name: string, text: string, more?: ts.CompilerOptions): string[] {
+    const file = write(name, text);
+    compile([file], more);
+    return ts
+      .getPreEmitDiagnostics(program, program.getSourceFile(file))
+      .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, "\n").replaceAll(dir.path, ""));
+  }
+
+  function typesOf(version: string, entry: string): Map<string, ts.Symbol> {
+    const checker = program.getTypeChecker();
+    const module = checker.getSymbolAtLocation(program.getSourceFile(join(dir.path, version, entry))!)!;
+    const target = (each: ts.Symbol) => (each.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(each) : each);
+    const all = checker.getExportsOfModule(module).map((each) => [each.name, target(each)] as const);
+    return new Map(all.filter(([, { flags }]) => flags & (ts.SymbolFlags.Interface | ts.SymbolFlags.TypeAlias)));
+  }
+
+  const membersOf = (type: ts.Symbol): ts.Symbol[] =>
+    program.getTypeChecker().getDeclaredTypeOfSymbol(type).getProperties();
+
+  function mayBeUndefined(member: ts.Symbol): boolean {
+    const checker = program.getTypeChecker();
+    return checker.isTypeAssignableTo(checker.getUndefinedType(), checker.getTypeOfSymbol(member));
+  }
+
+  before(async () => {
+    await buildIfStale();
+    dir = temporaryDir();
+    symlinkSync(join(root, "node_modules"), join(dir.path, "node_modules"), "junction");
+    for (const version of [...TYPED_RELEASES, "current"]) {
+      const all: Declarations = version === "current" ? declarationsIn(join(root, "dist")) : recordedTypes(version);
+      for (const [path, text] of Object.entries(all)) write(join(version, path), comparable(version, text));
+      entries.set(version, Object.keys(all).filter(isEntry));
+    }
+    compile([...entries].flatMap(([version, paths]) => paths.map((path) => join(dir.path, version, path))));
+  });
+  after(() => dir?.remove());
+
+  for (const version of TYPED_RELEASES) {
+    test(`a program's own object of any type of ${version} still has that type`, () => {
+      const lines = entries.get(version)!.flatMap((entry) =>
+        [...typesOf(version, entry)].map(([name, { declarations }]) => {
+          const { typeParameters = [] } = declarations![0] as ts.InterfaceDeclaration;
+          const given = typeParameters
+            .filter((each) => !each.default)
+            .map((each) => (each.constraint ? "any" : "Date"));
+          const type = `${entry.replace(".d.ts", ".js")}").${name}${given.length > 0 ? `<${given.join()}>` : ""}`;
+          return `(own: import("./${version}/${type}): import("./current/${type} => own;`;
+        }),
+      );
+      assert.ok(lines.length > 150, `only ${lines.length} types were found`);
+      assert.deepEqual(errorsIn(`own-${version}.ts`, lines.join("\n")), []);
+    });
+
+    test(`a member that ${version} always had still needs no check`, () => {
+      const lost = entries.get(version)!.flatMap((entry) => {
+        const current = typesOf("current", entry);
+        return [...typesOf(version, entry)].flatMap(([name, type]) => {
+          const certain = (of: ts.Symbol) => membersOf(of).flatMap((each) => (mayBeUndefined(each) ? [] : each.name));
+          const kept = certain(current.get(name)!);
+          return certain(type).flatMap((member) => (kept.includes(member) ? [] : `${entry}: ${name}.${member}`));
+        });
+      });
+      assert.deepEqual(lost, []);
+    });
+  }
+
+  test("programs that make a client without `lead`, and programs that call it, both compile", () => {
+    for (const version of ["fbef0ca0", "current"])
+      assert.deepEqual(errorsIn(`fake-${version}.ts`, ownClientProgram(`./${version}/client.js`)), []);
+    for (const version of ["0.3.0", "current"])
+      assert.deepEqual(errorsIn(`lead-${version}.ts`, leadingProgram(`./${version}/client/admin.js`)), []);
+  });
+
+  test("with exactOptionalPropertyTypes, every option may be undefined", () => {
+    const lines = entries.get("current")!.flatMap((entry) =>
+      [...typesOf("current", entry)]
+        .filter(([name]) => name.endsWith("Options"))
+        .flatMap(([name, type]) =>
+          membersOf(type)
+            .filter(({ flags }) => flags & ts.SymbolFlags.Optional)
+            .map(({ name: member }) => {
+              const whole = `import("./current/${entry.replace(".d.ts", ".js")}").${name}`;
+              return `({ ${member}: undefined }) satisfies Pick<${whole}, "${member}">;`;
+            }),
+        ),
+    );
+    assert.ok(lines.length > 150, `only ${lines.length} options were found`);
+    const text = undefinedOptionsProgram("./current/client/admin.js") + lines.join("\n");
+    assert.deepEqual(errorsIn("options.ts", text, { exactOptionalPropertyTypes: true }), []);
+  });
+});
