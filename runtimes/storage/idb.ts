@@ -2,6 +2,7 @@
 // across page loads, so a page opened while all servers are down still has the last known answers.
 import { createStore, get, set, type UseStore } from "idb-keyval";
 import type { ClientStorage } from "../../src/client/index.ts";
+import { isBytes } from "../../src/client/json.ts";
 
 /**
  * Creates a second-level cache in IndexedDB. The database is opened on first use.
@@ -14,7 +15,7 @@ export function fromIdb(database = "proconsul"): ClientStorage {
     async get(name) {
       const value = await get<unknown>(name, open());
       // Ignore values that we did not write.
-      return value instanceof Uint8Array ? value : null;
+      return isBytes(value) ? value : null;
     },
     set: (name, value) => set(name, value, open()),
   };

@@ -63,12 +63,14 @@ function base64(bytes: Uint8Array): string {
 }
 
 async function toBytes(value: unknown): Promise<Uint8Array> {
-  if (value instanceof Uint8Array) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-  if (value instanceof ArrayBuffer) return new Uint8Array(value);
+  // `instanceof` would miss the bytes of another realm, as under jsdom.
+  const kind = Object.prototype.toString.call(value);
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  if (kind === "[object ArrayBuffer]") return new Uint8Array(value as ArrayBuffer);
   if (typeof value === "string") return new TextEncoder().encode(value);
   if (value instanceof Blob || value instanceof ReadableStream)
     return new Uint8Array(await new Response(value).arrayBuffer());
-  throw new Error(`the storage gave ${Object.prototype.toString.call(value)} instead of bytes`);
+  throw new Error(`the storage gave ${kind} instead of bytes`);
 }
 
 type Env = Readonly<Record<string, string | undefined>>;

@@ -31,7 +31,7 @@ export function stringifyJson(value: unknown, quote: "" | '"' = ""): string {
 }
 
 /** `instanceof` would miss the bytes of another realm, such as those of `TextEncoder` under jsdom. */
-function isBytes(value: unknown): value is Uint8Array {
+export function isBytes(value: unknown): value is Uint8Array {
   return (value as Uint8Array | undefined)?.[Symbol.toStringTag] === "Uint8Array";
 }
 

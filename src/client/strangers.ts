@@ -8,7 +8,7 @@ const RECORDS =
   /^\w+ (kv|session|txn|catalog|health|query|config|coordinate|connect|acl|agent\/(service|check|health))\b/;
 /** How agents word a 404. */
 const MISSING =
-  /^(unknown (service|check)|(Session id|Query|Config entry|Intention) .*not found|Invalid URL path)|ACL not/i;
+  /^(unknown (service|check)|(Session id|Query|Config entry|Intention) .*not found|Invalid URL path|(Token|ServiceID) ")|ACL not| to delete$/i;
 /** Writes whose reply is empty. */
 const EMPTY = /^[PD]\w+ (agent\/|query\/|coordinate|snapshot$|connect\/ca|operator\/(keyring|raft\/peer))/;
 /** Routes whose callers can do nothing with an empty reply, even a mock's. */

@@ -313,6 +313,9 @@ export async function callFetch(
     // Browsers and Workers throw if the global `fetch` is called as a method of another object.
     return await (typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init));
   } catch (error) {
+    // Node refuses the signals of jsdom before it sends anything. The callers stop waiting by themselves.
+    if (init.signal && /Expected signal.*AbortSignal/.test(reason(Object(error))))
+      return callFetch(fetch, url, { ...init, signal: null });
     // Node and Deno obey https://fetch.spec.whatwg.org/#port-blocking.
     if (!/^bad port$|port \d+ are blocked/.test(reason(Object(error)))) throw error;
   }

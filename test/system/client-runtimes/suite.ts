@@ -10,6 +10,7 @@ import "../../client/kv-entry.test.ts";
 import "../../client/lock.test.ts";
 import "../../client/registration.test.ts";
 import "../../client/replica.test.ts";
+import "../../client/silence.test.ts";
 import "../../client/watch-stream.test.ts";
 import "../../client/blocking-watch.test.ts";
 
