@@ -21,7 +21,7 @@ export interface HeldSession {
   readonly end: () => Promise<void>;
 }
 
-/** Creates a session. If the caller gives up first, the request goes on, and the session that it brings is destroyed. */
+/** Creates a session. If the caller gives up first, the request goes on, and its session is destroyed. */
 async function create(
   sessions: SessionArea,
   request: SessionRequest,

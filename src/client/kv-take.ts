@@ -26,5 +26,7 @@ export async function take(
     // The plain delete reports a missing right with its usual status.
     if (!/Permission denied|kv_replication/.test(what)) throw new ClientError(409, what);
   }
-  return kvRequests(transport).delete(key, { ...options, cas: Index });
+  // A second read makes it less likely that two callers succeed, but cannot rule it out.
+  const kv = kvRequests(transport);
+  return (await kv.get(key, options)).value?.ModifyIndex === Index && kv.delete(key, { ...options, cas: Index });
 }

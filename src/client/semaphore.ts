@@ -17,7 +17,7 @@ export function acquireSemaphore(
   options?: PatientLockOptions,
 ): Promise<Lock>;
 /**
- * Waits for one of `limit` slots at `prefix`. Returns null if `tryForMs` elapses, the signal aborts or the client closes.
+ * Waits for one of `limit` slots at `prefix`. Returns null after `tryForMs`, an abort or the client's `close`.
  * @throws LockConflict (also if the semaphore has a different limit), ClientError
  */
 export function acquireSemaphore(
