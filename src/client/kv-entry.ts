@@ -33,7 +33,7 @@ export interface KvEntry<T> {
    * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key take turns, and a
    * conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined, nothing
    * is written. Only the last call of `change` takes effect. Returns the stored value.
-   * @throws Error after 100 conflicts; ClientError, or TimeoutError after 30 s: the write may then have happened
+   * @throws Error after 100 conflicts; ClientError, or TimeoutError after `silenceMs`: the write may have happened
    */
   update(
     change: (value: T | null) => T | null | undefined | Promise<T | null | undefined>,

@@ -1,11 +1,11 @@
 // Makes concurrent updates of one key succeed. Those of one client take turns, and a random pause after each conflict
 // separates those of different clients. Check-and-set keeps the value right either way, so a turn may safely run out.
 import type { Clock } from "./clock.ts";
-import { isEdgeRuntime, systemClock, within } from "./clock.ts";
-import { CALL_MS, JOIN_MS, UPDATE_ATTEMPTS, UPDATE_PAUSE_MAX_MS, UPDATE_TURN_MS } from "./retries-and-timeouts.ts";
+import { isEdgeRuntime, systemClock, TimeoutError, within } from "./clock.ts";
+import { JOIN_MS, UPDATE_ATTEMPTS, UPDATE_PAUSE_MAX_MS, UPDATE_TURN_MS } from "./retries-and-timeouts.ts";
 import type { RequestOptions } from "./transport.ts";
 
-/** Sends a request with a time limit. */
+/** Sends a request. @throws TimeoutError after `silenceMs` */
 type Timed = <T>(request: (signal: AbortSignal) => Promise<T>) => Promise<T>;
 /** Calls `attempt` until it returns true. @throws Error if it never does, its errors, or the signal's reason */
 export type Updater = (
@@ -13,6 +13,11 @@ export type Updater = (
   options: RequestOptions,
   attempt: (timed: Timed) => Promise<boolean>,
 ) => Promise<void>;
+
+/** Programs rely on `update` to report silence with a TimeoutError. */
+function asTimeout(error: Error): never {
+  throw error?.cause instanceof TimeoutError ? new TimeoutError(error.message, { cause: error.cause }) : error;
+}
 
 /** Returns the updater of one client. */
 export function updater({ now, sleep, random }: Clock): Updater {
@@ -52,7 +57,7 @@ export function updater({ now, sleep, random }: Clock): Updater {
     (isEdgeRuntime() ? atEdge : inOrder)(`${datacenter}/${key}`, signal, async () => {
       for (let count = 1; ; count++) {
         const since = now();
-        if (await attempt((request) => within(sleep, CALL_MS, signal, request))) return;
+        if (await attempt((request) => within(sleep, Infinity, signal, request).catch(asTimeout))) return;
         if (count === UPDATE_ATTEMPTS)
           throw new Error(`${key}: update conflicted ${count} times: spread the writes over more keys`);
         // Attempts collide for as long as one takes, so that is the unit of the pause.
