@@ -31,8 +31,8 @@ export class Settler {
 
   /** Sees the options of each request to the agent. */
   note(init: RequestInit | undefined): void {
-    const reload = (init as { [RELOAD]?: Reload } | undefined)?.[RELOAD];
-    if (reload !== undefined) this.#reloads.add(reload);
+    const reload = (init as { [RELOAD]?: Reload | Reload[] } | undefined)?.[RELOAD];
+    for (const each of [reload ?? []].flat()) this.#reloads.add(each);
   }
 
   /** @throws TimeoutError that says what is unfinished, or TypeError if the agent is closed */

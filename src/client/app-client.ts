@@ -32,10 +32,9 @@ import { register } from "./registration.ts";
 import type { UrlServiceOptions } from "./url-service.ts";
 import { registerUrl } from "./url-service.ts";
 import { sharedFeeds } from "./replica-registry.ts";
-import type { Feed } from "./replica-feed.ts";
+import type { Feed } from "./feed.ts";
 import type { ClientStorage } from "./replica-storage.ts";
 import { CLOSE_MS } from "./retries-and-timeouts.ts";
-import { streamsOrPolls } from "./watch-stream.ts";
 import type { WatchSource } from "./blocking-watch.ts";
 import type { DiscoverOptions, Discovery } from "./discovery.ts";
 import { discover } from "./discovery.ts";
@@ -126,9 +125,8 @@ export function clientWith<D extends Discovery>(
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
   const transport = new Transport(options);
   const clock: Clock = withDefaults(systemClock, options.clock);
-  const { storage, waitUntil, watchSource = streamsOrPolls } = options;
-  const feeds = new Map<string, Feed<unknown>>();
-  const feedOf = sharedFeeds(feeds, reader, clock, watchSource, storage);
+  const { waitUntil } = options;
+  const feeds = sharedFeeds(reader, clock, options);
   const registrations = new Map<Registration, string>();
   const leads = new Set<Pick<Registration, "close">>();
   const lock = (key: string, given?: LockOptions): Promise<Lock | null> => {
@@ -138,15 +136,14 @@ export function clientWith<D extends Discovery>(
   let isClosed = false;
   const close = async (): Promise<void> => {
     isClosed = true;
-    const open = [...feeds.values()];
     await Promise.all([
       closeWaits(client.session),
-      ...open.map((feed) => closing?.(feed)),
-      ...[...open, ...registrations.keys(), ...leads].map((each) => each.close()),
+      feeds.close(closing),
+      ...[...registrations.keys(), ...leads].map((each) => each.close()),
     ]);
   };
   const client: ReturnType<typeof clientWith<D>> = {
-    discover: (name, given) => find(feedOf, clock, waitUntil, name, given),
+    discover: (name, given) => find(feeds.feedOf, clock, waitUntil, name, given),
     lock: lock as Client["lock"],
     async lead(key, work, given = {}) {
       // A signal to shut down may have come while the program was starting.
@@ -169,7 +166,7 @@ export function clientWith<D extends Discovery>(
     registerUrl: (name, url, given) => registerUrl(client.agent, name, url, given),
     close,
     [asyncDispose]: close,
-    kv: kvArea(transport, feedOf, watchSource, updater(clock), waitUntil),
+    kv: kvArea(transport, feeds, updater(clock), waitUntil),
     catalog: catalogArea(transport),
     health: healthArea(transport),
     agent: agentArea(transport),

@@ -22,7 +22,8 @@ export function onAbort(signal: AbortSignal | null | undefined, listener: () => 
   else signal?.addEventListener("abort", listener, { signal: until });
 }
 
-const defaultSleep: Sleep = (ms, signal) =>
+/** A `Sleep` that shows its timer to `started`. */
+export const timerSleep = (ms: number, signal?: AbortSignal, started?: (timer: unknown) => void): Promise<void> =>
   new Promise((resolve) => {
     const done = (): void => {
       clearTimeout(timer);
@@ -30,6 +31,7 @@ const defaultSleep: Sleep = (ms, signal) =>
       resolve();
     };
     const timer = setTimeout(done, ms);
+    started?.(timer);
     if (signal?.aborted) done();
     else signal?.addEventListener("abort", done);
   });
@@ -38,7 +40,7 @@ const defaultSleep: Sleep = (ms, signal) =>
 export const systemClock: Clock = {
   now: () => performance.now(),
   wall: () => new Date().getTime(),
-  sleep: defaultSleep,
+  sleep: timerSleep,
   random: () => (crypto.getRandomValues(new Uint32Array(1))[0] as number) / 2 ** 32,
 };
 

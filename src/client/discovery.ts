@@ -9,7 +9,7 @@ import { instanceOf, rooted } from "./instance.ts";
 import { poolOf, RIGHTS } from "./instance-pool.ts";
 import { CALL_MS } from "./retries-and-timeouts.ts";
 import type { LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
-import type { ReadyOptions } from "./replica-feed.ts";
+import type { ReadyOptions } from "./feed.ts";
 import type { FeedOf } from "./replica-registry.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";
 

@@ -6,7 +6,7 @@ import type { Clock } from "./clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf } from "./instance.ts";
 import type { LookupOptions, ReplicaOptions } from "./replica.ts";
-import type { Feed } from "./replica-feed.ts";
+import type { Feed } from "./feed.ts";
 import type { FeedOf } from "./replica-registry.ts";
 import { BUDGET_MAX, DOWN_MAX_MS, DOWN_MS, DOWN_RISKY_MS, FORMER_MS, RENEW_MS } from "./retries-and-timeouts.ts";
 import type { ReadOptions } from "./transport.ts";

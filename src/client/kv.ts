@@ -7,13 +7,11 @@ import type { KvRequests, WireKeyValue } from "./kv-requests.ts";
 import { decodeEntry, keyPath, kvRequests } from "./kv-requests.ts";
 import type { Updater } from "./kv-update.ts";
 import type { Decode } from "./replica-decoder.ts";
-import type { Hiding } from "./replica-feed.ts";
+import type { Hiding } from "./feed.ts";
 import type { Replica, ReplicaOptions } from "./replica.ts";
-import type { FeedOf } from "./replica-registry.ts";
-import { watchTarget } from "./replica-registry.ts";
+import type { Feeds } from "./replica-registry.ts";
 import type { ReadOptions, Transport } from "./transport.ts";
 import { segments } from "./transport.ts";
-import type { WatchSource } from "./blocking-watch.ts";
 
 /** KV methods, for raw bytes or for typed values through a codec. */
 export interface KvArea extends KvRequests {
@@ -36,8 +34,7 @@ export type KvReplica<T> = Replica<T>;
 /** Creates the KV methods. */
 export function kvArea(
   transport: Transport,
-  feedOf: FeedOf,
-  source: WatchSource,
+  { feedOf, watchKey }: Feeds,
   updater: Updater,
   clientWaitUntil: FollowOptions["waitUntil"],
 ): KvArea {
@@ -58,9 +55,7 @@ export function kvArea(
   return {
     ...requests,
     entry: (key, codec) =>
-      kvEntry(transport, requests, key, codec, updater, (options) =>
-        source(watchTarget(transport, keyPath(key), {}, {}, []), options),
-      ),
+      kvEntry(transport, requests, key, codec, updater, (options) => watchKey(keyPath(key), options)),
     follow: (key, codec, options) =>
       follow(key, false, codec, ([entry]) => (entry ? codec.decode(decodeEntry(entry).Value) : null), null, options),
     followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
@@ -80,7 +75,7 @@ export function kvArea(
         }
         return values;
       };
-      return follow(prefix, true, codec, decode, new Map(), options, treeHiding(transport, seen, options));
+      return follow(prefix, true, codec, decode, new Map(), options, treeHiding(seen));
     },
   };
 }

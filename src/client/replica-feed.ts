@@ -1,122 +1,66 @@
 // One answer of the API, kept in memory and up to date for all the replicas that ask the same question. Each replica
-// decodes it in its own way. In a long-running process, a watch keeps the answer current.
+// decodes it in its own way. In a long-running process, a watch keeps the answer current while it is in use.
 //
 // On runtimes where nothing runs between requests, such as Workers, lookups trigger the refresh. A value younger than
 // `freshMs` is served as is. Up to `youngMs`, it is served while a refresh runs. After that, the caller waits for the
 // refresh, and gets the old value only if the refresh fails. `shared-read.ts` says how requests share a refresh.
 import type { Uint64 } from "../types/records.ts";
-import type { Clock } from "./clock.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, within } from "./clock.ts";
+import type { ChangesOptions, Feed, FeedContext, ReadyOptions } from "./feed.ts";
 import { stringifyJson } from "./json.ts";
 import { isRefusal } from "./outage.ts";
 import {
   ASK_AGAIN_MS,
-  INTERVAL_MS,
+  CATCH_UP_MS,
+  FIRST_MS,
+  IDLE_MS,
   KEEP_MS,
   REFUSALS_MAX,
   REFUSED_AGAIN_MS,
-  WAIT_GRACE_MS,
+  SILENCE_MS,
   WAIT_MAX_MS,
-  WAIT_MS,
 } from "./retries-and-timeouts.ts";
 import type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import { type Answers, type Decode, decoder } from "./replica-decoder.ts";
-import type { Kept } from "./replica-storage.ts";
-import { LEFT_OUT, type Rider } from "./refresh-together.ts";
+import { LEFT_OUT } from "./refresh-together.ts";
 import { sharedRead } from "./shared-read.ts";
 import type { Read, RideOptions, Via } from "./transport.ts";
 import { ClientError } from "./transport.ts";
-import type { Watched, WatchSource, WatchTarget } from "./blocking-watch.ts";
-
-/** How a feed of a list reports the rows that ACLs hide. */
-export interface Hiding<W> {
-  /** Names the missing right. */
-  readonly message: string;
-  /** Whether the answer is empty only for lack of the right. The feed then keeps what it has `known`. */
-  hidesAll?(answer: Read<W>, known: () => Promise<W | undefined>, nowMs: number, signal: AbortSignal): Promise<boolean>;
-}
-
-/** With `isUrgent`, a caller waits for a refresh that `waitUntil` would let run after the response. */
-export type ReadyOptions = LookupOptions & { isUrgent?: boolean };
-
-/** The shared part of the replicas of one question. */
-export interface Feed<W> extends Rider {
-  readonly background: boolean;
-  /**
-   * Returns a new replica, and a function that reads it without starting a refresh. Replicas with the same `codec`
-   * share the decoded value. `empty` is the value before the first answer. Closing it drops the shared value of `key`.
-   */
-  open<T>(
-    codec: object,
-    decode: Decode<W, T>,
-    empty: T,
-    waitUntil: LookupOptions["waitUntil"],
-    key?: object,
-  ): [replica: Replica<T>, peek: () => Lookup<T>];
-  /** Returns the value that the feed keeps for `key`. The first call makes it. */
-  shared<T>(key: object, make: () => T): T;
-  /** Whether ACLs removed rows from the answer. */
-  filteredByAcls(): boolean | Promise<boolean>;
-  /** Whether the last read has failed, and the next one is not due yet. */
-  isPausing(): boolean;
-  /** Whether the last read has met an outage. */
-  isAway(): boolean;
-  /** When a server first answered after the last outage. */
-  backAt(): number;
-  /**
-   * For a caller who cannot use the value: waits for another read, if the last one met an outage or is older than
-   * `ageMs`. A watch that works needs none. Never rejects.
-   */
-  renew(options: LookupOptions, ageMs: number): Promise<unknown>;
-  /** Keeps a value that is rarely needed in memory. It rides along in batches, and starts a read only when old. */
-  standBy(signal?: AbortSignal): Promise<unknown> | undefined;
-  /** Waits for a read that begins now. @throws TimeoutError if a watch stays silent */
-  reload(): Promise<unknown>;
-  /** Closes all its replicas. */
-  close(): Promise<void>;
-}
+import { feedWatch, type Watcher } from "./replica-watch.ts";
+import { wakeup } from "./wakeup.ts";
+import type { Target } from "./watch/target.ts";
 
 /** An answer. If ACLs have withheld all of it, `value` is the one before. */
 type Vetted<W> = Read<W> & { isWithheld?: boolean };
 
-/**
- * Starts a feed. `kept` is its slot in the storage, and `onClose` is called once when it closes.
- * @param together refreshes this feed, along with others that have been looked up since `sinceMs`
- */
+/** Starts a feed. */
 export function openFeed<W>(
-  target: WatchTarget<W>,
-  { background, freshMs = 5_000, youngMs = 60_000, timeoutMs = 5_000 }: ReplicaOptions & { background: boolean },
-  clock: Clock,
-  watchSource: WatchSource,
-  kept: Kept | undefined,
-  onClose: () => void,
-  together: (sinceMs: number, signal?: AbortSignal) => Promise<unknown>,
-  hiding?: Hiding<W>,
+  target: Target<W>,
+  { freshMs = 5_000, youngMs = 60_000, timeoutMs = 5_000 }: ReplicaOptions,
+  { clock, watching, kept, hiding, legacy, onClose, together }: FeedContext<W>,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;
   const reading = sharedRead(now, timeoutMs);
-  /** Called at the next change. */
-  const waiting = new Set<() => void>();
+  const { wait: change, notify: changed } = wakeup();
   const values = new WeakMap<object, unknown>();
-  const answers: Answers<W> = {};
-  let watch: AbortController | undefined;
+  const answers: Answers<W> = { latest: legacy?.latest, good: legacy?.good };
   /** The first decoder. It sees every answer, also those that nobody looks up. */
   let check: (() => unknown) | undefined;
   let holders = 0;
   let isClosed = false;
-  let index: Uint64 = 0;
-  let source: Lookup<unknown>["source"] = "none";
+  let index: Uint64 = legacy?.index ?? 0;
+  let source: Lookup<unknown>["source"] = legacy?.source ?? "none";
   /** Set while ACLs hide rows. */
   let hidden: Error | undefined;
   let isWithheld = false;
   let filtered: boolean | Promise<boolean> = false;
   let filteredAt = -Infinity;
   /** When the value was last known to be current, and when an answer last was. They differ while it is withheld. */
-  let confirmedAt = -Infinity;
-  let answeredAt = -Infinity;
+  let confirmedAt = legacy?.confirmedAt ?? -Infinity;
+  let answeredAt = legacy?.answeredAt ?? -Infinity;
   /** How old the value was after the last attempt to refresh it. */
   let lagMs = 0;
-  let error: unknown = null;
+  let error: unknown = legacy?.error ?? null;
   let failures = 0;
   /** How many reads have begun, which of them gave the value, and how many have ended. */
   let begun = 0;
@@ -130,34 +74,27 @@ export function openFeed<W>(
   let usedAt = -Infinity;
   let keeping: Promise<void> | null = null;
   let hasWarned = false;
+  /** Set while the watch may have missed changes: until when `ready` waits for it. */
+  let catchUpBy: number | undefined;
 
   const shared = <T>(key: object, make: () => T): T => {
     if (!values.has(key)) values.set(key, make());
     return values.get(key) as T;
   };
+  const isWatching = (): boolean => !!watch?.isRunning();
   const age = (): number => now() - answeredAt;
   const isAway = (): boolean => !!error && !isRefusal(error);
   const isPausing = (): boolean => now() < retryAt;
   /** Without a value there is nothing to serve during a long pause. */
   const isDue = (ageMs = freshMs): boolean =>
-    !background &&
+    !isWatching() &&
     !reading.isRunning() &&
     (answers.latest
       ? age() > ageMs && !isPausing()
       : !isPausing() || now() - endedAt >= (isAway() ? ASK_AGAIN_MS : REFUSED_AGAIN_MS));
+  const isOld = (): boolean => !isClosed && !isPausing() && isDue(Math.max(freshMs, youngMs));
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> =>
     within(sleep, timeoutMs, signal, task);
-
-  /** Resolves at the next change. If the signal aborts first, it never does. */
-  const change = (signal: AbortSignal): Promise<void> =>
-    new Promise((resolve) => {
-      waiting.add(resolve);
-      signal.addEventListener("abort", () => waiting.delete(resolve));
-    });
-  const changed = (): void => {
-    for (const resolve of waiting) resolve();
-    waiting.clear();
-  };
 
   /** Saves the answer to storage. If a write is in progress, the latest answer is written after it. */
   const keep = (): void => {
@@ -185,6 +122,7 @@ export function openFeed<W>(
     endedAt = now();
     if (isAway()) backAt = endedAt;
     failures = 0;
+    catchUpBy = undefined;
     error = null;
     retryAt = -Infinity;
     // A follower's answer is only as recent as its last contact with the leader.
@@ -222,12 +160,11 @@ export function openFeed<W>(
     return answers.latest;
   };
 
-  const vet = async (answer: Read<W>, signal: AbortSignal): Promise<Vetted<W>> =>
-    (await hiding?.hidesAll?.(answer, recall, now(), signal))
+  const vet = async (answer: Read<W>, signal?: AbortSignal): Promise<Vetted<W>> =>
+    (await hiding?.hidesAll?.(answer, recall, now(), (path) => target.ask(path, { signal })))
       ? { ...answer, value: answers.latest ?? answer.value, isWithheld: true }
       : answer;
-  const read = async (options: RideOptions & { signal: AbortSignal }): Promise<Vetted<W>> =>
-    vet(await target.read(options), options.signal);
+  const read = async (options: RideOptions): Promise<Vetted<W>> => vet(await target.read(options), options.signal);
 
   const ride = (via?: Via, signal?: AbortSignal): Promise<void> =>
     reading.run(async (wasDropped) => {
@@ -257,42 +194,46 @@ export function openFeed<W>(
     return waitUntil ? within(sleep, Infinity, signal, () => refreshing).catch(() => {}) : refreshing;
   };
 
-  const poll: Watched<W> = (options) => {
-    const waitMs = Math.round(WAIT_MS * (0.9 + 0.2 * random()));
-    return within(sleep, waitMs * 1.0625 + WAIT_GRACE_MS, options.signal, (inner) =>
-      read({ ...options, wait: `${waitMs}ms`, signal: inner }),
-    );
+  const watcher: Watcher<W> = {
+    retryMs: nextPauseMs,
+    onError: failed,
+    onAnswer(answer) {
+      // A refresh from before the watch must not overwrite this.
+      taken = ++begun;
+      confirmed(answer);
+    },
+    onValue: (value, isFirst) => (isFirst ? takeIfNew : take)(value),
+    onGap(lostMs) {
+      confirmedAt -= lostMs;
+      answeredAt -= lostMs;
+      retryAt = -Infinity;
+      if (answers.latest) catchUpBy = now() + Math.min(timeoutMs, CATCH_UP_MS);
+      else void recall();
+    },
+    // A lost request is soon sent again, and a slow agent gets more time after a few attempts.
+    silenceMs: () => Math.max(timeoutMs, Math.min(FIRST_MS * 1.25 ** failures, SILENCE_MS)),
+    upkeep: () => (isOld() ? refresh({}) : undefined),
   };
-  /** Starts the watch, or starts it again. */
-  const follow = async (): Promise<void> => {
-    let isAgain = !!watch;
-    watch?.abort();
-    const { signal } = (watch = new AbortController());
+  const watch = watching && feedWatch(watching, { ...target, read, vet }, watcher);
+  const use = (): void => {
+    watching?.lifetimes.noticeFreeze();
+    watch?.use();
+  };
+  const restart = (): void => {
     retryAt = -Infinity;
-    const options = {
-      ...clock,
-      signal,
-      intervalMs: INTERVAL_MS,
-      retryMs: nextPauseMs,
-      onAnswer: (answer: Read<unknown>) => signal.aborted || confirmed(answer),
-      onError: failed,
-    };
-    try {
-      for await (const { value } of watchSource({ ...target, read: poll, vet }, options)) {
-        if (signal.aborted) return;
-        (isAgain ? takeIfNew : take)(value);
-        isAgain = false;
-      }
-    } catch (failure) {
-      if (!signal.aborted) failed(failure);
-    }
+    watch?.restart();
+  };
+  /** Waits briefly for a watch that may have missed changes. Never rejects. */
+  const caughtUp = async (signal?: AbortSignal): Promise<void> => {
+    const leftMs = (): number => (isClosed || signal?.aborted ? 0 : (catchUpBy ?? -Infinity) - now());
+    while (leftMs() > 0) await within(sleep, leftMs(), signal, change).catch(() => {});
   };
   /** Waits for the watch, and cuts its long pauses short. @throws TimeoutError, or the signal's reason */
   const hurry = (mustWait: () => boolean, signal?: AbortSignal): Promise<void> =>
     inTime(async (inner) => {
       while (mustWait() && !inner.aborted) {
         // The first pauses are short, and a stream that is refused must get as far as long polling.
-        if (failures >= REFUSALS_MAX && isAway() && isPausing() && now() - endedAt >= ASK_AGAIN_MS) void follow();
+        if (failures >= REFUSALS_MAX && isAway() && isPausing() && now() - endedAt >= ASK_AGAIN_MS) restart();
         await within(sleep, ASK_AGAIN_MS, inner, change).catch(() => {});
       }
     }, signal);
@@ -301,8 +242,8 @@ export function openFeed<W>(
     const { signal } = options;
     const seen = ended;
     const mustWait = (): boolean => ended === seen && !isClosed && !signal?.aborted;
-    if (error ? !isAway() : background || now() - endedAt <= ageMs) return;
-    if (background) return hurry(mustWait, signal).catch(() => {});
+    if (error ? !isAway() : isWatching() || now() - endedAt <= ageMs) return;
+    if (isWatching()) return hurry(mustWait, signal).catch(() => {});
     // All who come during this pause share the read after it.
     const pauseMs = endedAt + ASK_AGAIN_MS - now();
     if (error && isPausing() && pauseMs > 0) await sleep(pauseMs, signal);
@@ -312,11 +253,11 @@ export function openFeed<W>(
   const close = async (): Promise<void> => {
     if (isClosed) return;
     isClosed = true;
-    watch?.abort();
+    watch?.close();
     onClose();
     changed();
     // At the edge, the write belongs to the request that began it.
-    if (background || !isEdgeRuntime()) await keeping;
+    if (watch || !isEdgeRuntime()) await keeping;
   };
 
   const open: Feed<W>["open"] = <T>(
@@ -329,6 +270,7 @@ export function openFeed<W>(
     const current = shared(codec, () => decoder(answers, decode, empty));
     check ??= current;
     holders++;
+    const handle = watch?.handle();
     let isReleased = false;
     const isOpen = (): boolean => !isReleased && !isClosed;
     const peek = (obstacle: unknown = null): Lookup<T> => {
@@ -338,14 +280,16 @@ export function openFeed<W>(
       const stale =
         !!trouble ||
         source !== "server" ||
+        now() >= (catchUpBy ?? Infinity) ||
         // The rows that ACLs leave are current.
         (!!hidden && (isWithheld || !(answers.latest as unknown[] | undefined)?.length)) ||
         // An open replica without a watch grows old whenever nobody asks, and that is no trouble.
-        (background || !isOpen() ? ageMs : lagMs) > WAIT_MAX_MS;
+        (isWatching() || !isOpen() ? ageMs : lagMs) > WAIT_MAX_MS;
       return { value, ageMs, stale, error: trouble ?? hidden ?? null, index, source };
     };
     const lookup = ({ signal, waitUntil = defaultWaitUntil }: LookupOptions = {}): Lookup<T> => {
       usedAt = now();
+      if (isOpen()) watch?.use(handle);
       if (!isOpen() || !isDue()) return peek();
       if (!waitUntil && isEdgeRuntime()) {
         const obstacle = new Error("lookup() needs waitUntil to refresh here: pass it, or await ready()");
@@ -363,7 +307,8 @@ export function openFeed<W>(
         !signal?.aborted && (!answers.latest || (isOpen() && age() > (waitUntil && !isUrgent ? youngMs : freshMs)));
       let timeout: unknown;
       usedAt = now();
-      if (!background) {
+      if (isOpen()) use();
+      if (!isWatching()) {
         if (!answers.latest) await recall();
         // During an outage, one request waits for the server and the others take the old value.
         const mustJoin = (): boolean => mustWait() && !(answers.latest && error);
@@ -371,7 +316,8 @@ export function openFeed<W>(
         else if (mustWait()) await reading.after(mustJoin, () => isDue() && mustWait() && refresh(options));
       } else if (!answers.latest)
         await hurry(() => !answers.latest && isOpen(), signal).catch((failure: unknown) => (timeout = failure));
-      if (answers.latest) return waitUntil ? lookup(options) : peek();
+      else if (catchUpBy !== undefined) await caughtUp(signal);
+      if (answers.latest) return waitUntil && !isWatching() ? lookup(options) : peek();
       signal?.throwIfAborted();
       throw error ?? timeout ?? new Error("closed");
     };
@@ -385,16 +331,22 @@ export function openFeed<W>(
     const replica: Replica<T> = {
       lookup,
       ready,
-      async *changes({ signal } = {}) {
+      async *changes({ signal, isPassive }: ChangesOptions = {}) {
         let shown: W | undefined;
         while (isOpen()) {
           if (signal?.aborted) return;
-          if (!background) await ready({ signal }).catch(() => {});
+          if (!isPassive) {
+            use();
+            await (isWatching() ? caughtUp(signal) : ready({ signal }).catch(() => {}));
+          }
           if (answers.latest !== shown) {
             shown = answers.latest;
             yield peek();
-          } else if (background) await within(sleep, Infinity, signal, change).catch(() => {});
-          else await sleep(freshMs, signal);
+          } else if (isOpen()) {
+            // This timer keeps the process alive, and the watch in use.
+            const waitMs = isPassive ? Infinity : isWatching() ? IDLE_MS / 2 : freshMs;
+            await within(sleep, waitMs, signal, change).catch(() => {});
+          }
         }
       },
       close: release,
@@ -403,20 +355,24 @@ export function openFeed<W>(
     return [replica, peek];
   };
 
-  if (background) {
-    void recall();
-    void follow();
-  }
+  watch?.use();
   return {
-    background,
+    background: !!watch,
+    isWatching,
+    use,
+    legacy() {
+      // A watch that works would have brought any change.
+      const isCurrent = isWatching() && !error && catchUpBy === undefined;
+      return { ...answers, index, source, error, confirmedAt, answeredAt: isCurrent ? now() : answeredAt };
+    },
     open,
     shared,
     // From half of its time on. Feeds that began at different times then fall into step within one round.
-    wants: (sinceMs) => !!answers.latest && usedAt >= sinceMs && isDue(freshMs / 2),
+    wants: (sinceMs) => !!answers.latest && (usedAt >= sinceMs || !!watch?.hasHandle()) && isDue(freshMs / 2),
     ride,
     filteredByAcls() {
       // The stream of an earlier version does not tell, so ask. Only a failing call needs this.
-      if (background && !hidden && now() - filteredAt > timeoutMs) {
+      if (isWatching() && !hidden && now() - filteredAt > timeoutMs) {
         filteredAt = now();
         filtered = inTime((signal) => target.read({ signal })).then(
           (answer) => answer.filteredByAcls,
@@ -431,14 +387,13 @@ export function openFeed<W>(
     renew,
     standBy(signal) {
       usedAt = now();
-      const isOld = (): boolean => !isClosed && !isPausing() && isDue(Math.max(freshMs, youngMs));
       return isOld() ? recall().then(() => isOld() && refresh({ signal })) : undefined;
     },
     async reload() {
       if (isClosed) return;
       const seen = ended;
-      if (!background) return ride();
-      void follow();
+      if (!isWatching()) return ride();
+      restart();
       return hurry(() => ended === seen && !isClosed);
     },
     close,

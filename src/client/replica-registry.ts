@@ -1,15 +1,21 @@
 // A client's feeds, one for each question, so that a handler can ask for a replica in every request.
+import type { WatchOptions, WatchSource } from "./blocking-watch.ts";
+import { longPolls } from "./blocking-watch.ts";
 import type { Clock } from "./clock.ts";
-import { isEdgeRuntime } from "./clock.ts";
+import { isEdgeRuntime, onAbort } from "./clock.ts";
+import type { Feed, Hiding, Legacy } from "./feed.ts";
 import { batches } from "./refresh-together.ts";
-import type { Feed, Hiding } from "./replica-feed.ts";
 import { openFeed } from "./replica-feed.ts";
-import { FEEDS_MAX, WATCHES_MAX } from "./retries-and-timeouts.ts";
+import { FEEDS_MAX, OTHER_WATCHES_MAX, WATCHES_MAX } from "./retries-and-timeouts.ts";
 import type { ReplicaOptions } from "./replica.ts";
 import type { ClientStorage } from "./replica-storage.ts";
 import { kept } from "./replica-storage.ts";
-import type { Query, ReadOptions, Transport } from "./transport.ts";
-import type { WatchSource, WatchTarget } from "./blocking-watch.ts";
+import type { Query, Read, ReadOptions, Transport } from "./transport.ts";
+import { keepAlive, unrefFetch, unrefSleep } from "./unref.ts";
+import { type ReadQueue, readQueue, reserver } from "./watch/connections.ts";
+import { lifetimes } from "./watch/lifetimes.ts";
+import { sharedSource } from "./watch/shared-source.ts";
+import { watchTarget } from "./watch/target.ts";
 
 /** Returns the feed of a GET, and starts it if there is none. */
 export type FeedOf = <W>(
@@ -20,77 +26,118 @@ export type FeedOf = <W>(
   hiding?: Hiding<W>,
 ) => Feed<W>;
 
-/** Returns the `FeedOf` that keeps its feeds in `feeds`, the most recently used last. */
-export function sharedFeeds(
-  feeds: Map<string, Feed<unknown>>,
-  transport: Transport,
-  clock: Clock,
-  source: WatchSource,
-  storage: ClientStorage | undefined,
-): FeedOf {
-  let watches = 0;
-  const together = batches(transport, clock.now);
-  /** Feeds share a request only if they have one asker, and none would keep the others waiting. */
-  const groups = new WeakMap<object, string>();
-  return <W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W, hiding?: Hiding<W>) => {
-    const id = JSON.stringify([path, query, options]);
-    let feed = feeds.get(id);
-    if (!feed) {
-      const {
-        consistency = "stale",
-        filter,
-        near,
-        nodeMeta,
-        background = watches < WATCHES_MAX && !isEdgeRuntime(),
-      } = options;
-      const { token = "", ...place } = transport.identity(options);
-      const settled = { ...options, consistency, background, reload: () => made.reload() };
-      const slot = storage && kept(storage, JSON.stringify([place, path, query, filter, near, nodeMeta]), token);
-      watches += +background;
-      const group = JSON.stringify([place, token, consistency, options.timeoutMs]);
-      const closed = (): void => {
-        watches -= +background;
-        if (feeds.get(id) === made) feeds.delete(id);
-      };
-      const refresh = (sinceMs: number, signal?: AbortSignal): Promise<unknown> => {
-        const others = [...feeds.values()].filter((each) => groups.get(each) === group);
-        return together(made, others, sinceMs, { datacenter: place.datacenter, token, consistency }, signal);
-      };
-      const target = watchTarget(transport, path, query, settled, missing);
-      const made: Feed<unknown> = openFeed(target, settled, clock, source, slot, closed, refresh, hiding);
-      groups.set((feed = made), group);
-    }
-    feeds.delete(id);
-    feeds.set(id, feed);
-    for (const [oldId, old] of feeds) {
-      if (feeds.size <= FEEDS_MAX + watches) break;
-      if (!old.background) feeds.delete(oldId);
-    }
-    return feed as Feed<W>;
-  };
+/** The feeds and the watches of one client. */
+export interface Feeds {
+  readonly feedOf: FeedOf;
+  /** Yields each state of a key, without a replica. It keeps the process alive, until the client is closed. */
+  readonly watchKey: <W>(path: string, options: WatchOptions) => AsyncIterable<Read<W[]>>;
+  /** Closes them all. Later feeds begin with their values, and never watch. */
+  close(closing?: (feed: Feed<unknown>) => unknown): Promise<unknown>;
 }
 
-/** The requests with which a GET can be watched. `missing` is the value for a 404. */
-export function watchTarget<W>(
+/** Returns those of a new client. */
+export function sharedFeeds(
   transport: Transport,
-  path: string,
-  query: Query,
-  reads: ReadOptions,
-  missing?: W,
-): WatchTarget<W> {
+  clock: Clock,
+  given: { storage?: ClientStorage; watchSource?: WatchSource; clock?: Partial<Clock> },
+): Feeds {
+  const { storage, watchSource } = given;
+  const background = { fetch: unrefFetch, sleep: given.clock?.sleep ?? unrefSleep };
+  const unrefClock = { ...clock, sleep: background.sleep };
+  // Watches on another clock may never become idle, and must not use up the connections of the process.
+  const reserve = reserver(given.clock || isEdgeRuntime() ? {} : globalThis, transport.identity({}).base);
+  const isOwnSource = !watchSource || watchSource === longPolls;
+  const watching = {
+    source: isOwnSource ? sharedSource(reserve, !watchSource) : watchSource,
+    lifetimes: lifetimes(unrefClock, isOwnSource ? WATCHES_MAX : OTHER_WATCHES_MAX),
+    clock: unrefClock,
+  };
+  const together = batches(transport, clock.now);
+  /** The most recently used is last. */
+  const feeds = new Map<string, Feed<unknown>>();
+  /** Feeds share a request only if they have one asker, and none would keep the others waiting. */
+  const groups = new WeakMap<object, string>();
+  const queues = new Map<string | undefined, ReadQueue>();
+  const keyWatches = new Set<AbortController>();
+  /** Set once the client is closed. */
+  let legacies: Map<string, Legacy<unknown>> | undefined;
+
+  /** A silent datacenter must not hold up the reads of another, nor a Worker's request those of the next. */
+  const queueOf = (datacenter?: string): ReadQueue | undefined => {
+    if (!queues.has(datacenter) && !isEdgeRuntime() && queues.size < FEEDS_MAX) queues.set(datacenter, readQueue());
+    return queues.get(datacenter);
+  };
+
+  const start = (id: string, ...[path, query, options, missing, hiding]: Parameters<FeedOf>): Feed<unknown> => {
+    const { datacenter, token, consistency = "stale", filter, near, nodeMeta } = options;
+    const mayWatch = !legacies && (options.background ?? !isEdgeRuntime());
+    const { token: ownToken, ...place } = transport.identity(options);
+    const group = JSON.stringify([place, ownToken, consistency, options.timeoutMs]);
+    const question = JSON.stringify([place, path, query, filter, near, nodeMeta]);
+    const reload = (): Promise<unknown> => feed.reload();
+    const reads = { ...options, consistency, reload, background: mayWatch ? background : undefined };
+    const target = watchTarget(transport, path, query, reads, missing, mayWatch ? queueOf(datacenter) : undefined);
+    const feed = openFeed({ ...target, isPinned: options.background }, options, {
+      clock,
+      hiding,
+      watching: mayWatch ? watching : undefined,
+      kept: storage && kept(storage, question, () => transport.token(options)),
+      legacy: legacies?.get(id),
+      onClose: () => void (feeds.get(id) === feed && feeds.delete(id)),
+      together(sinceMs, signal): Promise<unknown> {
+        const others = [...feeds.values()].filter((each) => groups.get(each) === group);
+        return together(feed, others, sinceMs, { datacenter, token, consistency }, signal);
+      },
+    });
+    groups.set(feed, group);
+    return feed;
+  };
+
   return {
-    path,
-    read: (given) => transport.read<W>(path, { ...reads, ...given }, query, missing),
-    // Streams cannot sort by distance.
-    stream:
-      reads.near === undefined
-        ? (since, signal) =>
-            transport.send({
-              method: "GET",
-              path: `watch/${path}`,
-              query: { ...query, since: since || undefined },
-              options: { ...reads, signal },
-            })
-        : undefined,
+    feedOf<W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W, hiding?: Hiding<W>) {
+      const id = JSON.stringify([path, query, options]);
+      const feed = feeds.get(id) ?? start(id, path, query, options, missing, hiding);
+      feeds.delete(id);
+      feeds.set(id, feed);
+      for (const [oldId, old] of feeds) {
+        if (feeds.size <= FEEDS_MAX + watching.lifetimes.count()) break;
+        if (!old.isWatching()) feeds.delete(oldId);
+      }
+      return feed as Feed<W>;
+    },
+    async *watchKey(path, options) {
+      const over = new AbortController();
+      const { signal } = over;
+      const target = watchTarget(transport, path, {}, { background }, [], queueOf());
+      // A shared stream cannot follow one watch's timing.
+      const group = options.retryMs || options.sleep ? undefined : target.group;
+      const { sleep = background.sleep, now = clock.now } = options;
+      // At the edge, a signal belongs to one request.
+      if (!isEdgeRuntime()) keyWatches.add(over);
+      onAbort(options.signal, () => over.abort(), signal);
+      let letGo = keepAlive();
+      try {
+        for await (const read of watching.source(
+          { ...target, group, isPinned: isEdgeRuntime() },
+          { ...options, sleep, now, signal },
+        )) {
+          letGo();
+          yield read;
+          letGo = keepAlive();
+        }
+      } finally {
+        letGo();
+        over.abort();
+        keyWatches.delete(over);
+      }
+    },
+    close(closing) {
+      legacies ??= new Map();
+      for (const [id, feed] of feeds) legacies.set(id, feed.legacy());
+      watching.lifetimes.close();
+      for (const each of keyWatches) each.abort();
+      const open = [...feeds.values()];
+      return Promise.all([...open.map((feed) => closing?.(feed)), ...open.map((feed) => feed.close())]);
+    },
   };
 }

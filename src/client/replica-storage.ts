@@ -26,16 +26,17 @@ export interface Kept {
   readonly write: (answer: KeptAnswer) => Promise<void>;
 }
 
-/** Returns the storage slot for `question`. The token (`secret`) is hashed into the slot's name. */
-export function kept(storage: ClientStorage, question: string, secret: string): Kept {
-  const name = `proconsul-${hash(`${question}\n${secret}`)}`;
+/** Returns the storage slot for `question`. The token in force is hashed into the slot's name. */
+export function kept(storage: ClientStorage, question: string, token: () => Promise<string | undefined>): Kept {
+  const name = async (): Promise<string> => `proconsul-${hash(`${question}\n${(await token()) ?? ""}`)}`;
   return {
     async read() {
-      const bytes = await storage.get(name);
+      const bytes = await storage.get(await name());
       const answer = bytes && (parseJson(new TextDecoder().decode(bytes)) as KeptAnswer & { of: string });
       return answer?.of === question ? answer : null;
     },
-    write: (answer) => storage.set(name, new TextEncoder().encode(stringifyJson({ of: question, ...answer }))),
+    write: async (answer) =>
+      storage.set(await name(), new TextEncoder().encode(stringifyJson({ of: question, ...answer }))),
   };
 }
 

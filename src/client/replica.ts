@@ -3,7 +3,7 @@ import type { Uint64 } from "../types/records.ts";
 
 /** How a replica is kept up to date. */
 export interface ReplicaOptions {
-  /** Whether to run a background watch. By default a client's first 150 replicas do, if the runtime allows it. */
+  /** True keeps a watch until `close`, and false starts none. By default one runs while the replica is in use. */
   background?: boolean;
   /** Without a watch: values up to this age are served without a refresh. Default: 5 s. */
   freshMs?: number;
@@ -52,8 +52,8 @@ export interface Replica<T> {
    */
   lookup(options?: LookupOptions): Lookup<T>;
   /**
-   * Like `lookup`, but waits for a first value or, without a watch, for a recent enough one. If no server is reachable,
-   * returns the cached value regardless of its age.
+   * Like `lookup`, but waits for a first value or, without a watch, for a recent enough one. After a freeze or an idle
+   * time, it waits up to 1 s. If no server is reachable, returns the cached value regardless of its age.
    * @throws the server's error, a TimeoutError or the signal's reason, if there is no value
    */
   ready(options?: LookupOptions): Promise<Lookup<T>>;

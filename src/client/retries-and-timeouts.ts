@@ -34,8 +34,22 @@ export const ASK_AGAIN_MS = 500;
 export const REFUSED_AGAIN_MS = 5_000;
 /** How often the client asks whether an empty tree is still hidden, if the answers do not say so. */
 export const RIGHTS_MS = 60_000;
-/** Further feeds get no watch by default, because an agent allows 200 connections from one machine. */
-export const WATCHES_MAX = 150;
+/** A client runs this many watches. Further feeds refresh when they are read. */
+export const WATCHES_MAX = 1_024;
+/** The same with a program's own `watchSource`, which may need a connection for each. */
+export const OTHER_WATCHES_MAX = 150;
+/** A watch ends when nobody has used it for this long. */
+export const IDLE_MS = 60_000;
+/** That time grows up to this, for a feed that is looked up less often. */
+export const IDLE_MAX_MS = 3_600_000;
+/** How often a client looks for idle watches. */
+export const TICK_MS = 5_000;
+/** If it has not looked for this long, the process was frozen. */
+export const FROZEN_MS = 7_000;
+/** After a freeze or an idle time, `ready` waits this long for the watch to catch up. */
+export const CATCH_UP_MS = 1_000;
+/** A watch keeps this many answers for a slow reader. */
+export const BACKLOG_MAX = 64;
 /** Beyond this many feeds without a watch, the least recently used one is forgotten. Its replicas keep working. */
 export const FEEDS_MAX = 1_000;
 /** One request refreshes at most this many feeds. */
@@ -57,9 +71,36 @@ export const HELD_MS = 500;
 /** The server sends a message about every 25 s. A stream that is silent for this long is dropped. */
 export const SILENT_MS = 60_000;
 /** If the first message takes longer than this, assume that a proxy is buffering the stream. */
-export const FIRST_MS = 10_000;
+export const FIRST_MS = 4_000;
 /** A stream gives way to long polling after this many consecutive 5xx or 429 replies. */
 export const REFUSALS_MAX = 3;
+/** Watches that poll try a stream again after this time, which doubles with each refusal. */
+export const STREAM_AGAIN_MS = 60_000;
+/** The longest such time. */
+export const STREAM_AGAIN_MAX_MS = 600_000;
+/** A stream carries at most this many watches. */
+export const STREAM_WATCHES_MAX = 256;
+/** Agents before 0.4.0 take only this many. */
+export const PLAIN_WATCHES_MAX = 16;
+/** Their encoded names are at most this long in all. */
+export const STREAM_CHARS_MAX = 26_000;
+/** New watches take over a stream that has up to this many times as many. */
+export const MERGE_FACTOR = 4;
+
+/** All watches of a process hold at most this many connections to one agent. */
+export const CONNECTIONS_MAX = 40;
+/** A folder's blocking query gets one only while fewer than this are open, which leaves some for services. */
+export const FOLDER_CONNECTIONS_MAX = 32;
+/** The same for a key's. */
+export const KEY_CONNECTIONS_MAX = 24;
+/** A client's watches send this many plain reads at a time to one datacenter. */
+export const READS_MAX = 6;
+/** A watch without a connection reads this often. */
+export const REREAD_MS = 5_000;
+/** If its folder keeps changing, it reads this often. This must exceed `HELD_MS`. */
+export const REREAD_MIN_MS = 600;
+/** Many such watches slow down, until they send one read in this time. */
+export const REREAD_EACH_MS = 10;
 
 /** By default, `discover` repeats a call to a service this often. */
 export const RETRIES = 2;

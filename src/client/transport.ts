@@ -112,7 +112,8 @@ export type Via = ((target: string, signal?: AbortSignal) => Promise<Response | 
 /** The options of a replica's read. It may be part of a batch. `reload` makes the replica read again. */
 export type RideOptions = ReadOptions & {
   via?: Via;
-  reload?: () => Promise<unknown>;
+  /** A shared stream has that of each of its replicas. */
+  reload?: (() => Promise<unknown>) | (() => Promise<unknown>)[];
   /** Sends and times a request that must keep no process alive. */
   background?: { fetch: typeof callFetch; sleep: Sleep };
 };

@@ -1,7 +1,7 @@
 // The client inside a request handler, where the same calls are made for every request.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Client, ClientFetch, ClientOptions, Codec } from "../../src/client/index.ts";
+import type { Client, ClientFetch, ClientOptions, Codec, WatchSource } from "../../src/client/index.ts";
 import { createClient, json, text } from "../../src/client/index.ts";
 import { FakeClock, settle, until } from "./fake-clock.ts";
 import { FakeConsul } from "./fake-consul.ts";
@@ -131,7 +131,12 @@ test("the client caps its watches and replicas, and evicted replicas still work"
     reads += 1;
     return Response.json([{ Key: "k", Value: btoa(value) }]);
   };
-  const client = createClient({ fetch, clock });
+  // With a program's own source, each watch may take a connection.
+  const watchSource: WatchSource = async function* (target, { signal }) {
+    await target.stream?.("", signal!);
+    yield* [];
+  };
+  const client = createClient({ fetch, clock, watchSource });
   const user = (id: number) => client.kv.follow(`user/${id}`, text);
   const replicas = Array.from({ length: 1_150 }, (_, id) => user(id));
   await Promise.all([user(150).ready(), user(151).ready(), user(150).ready()]);

@@ -196,7 +196,7 @@ test("the client falls back to long polls if the stream gets a 404, a wrong cont
   }
 });
 
-test("the client falls back to long polls after ten seconds if a proxy buffers the stream", async () => {
+test("the client falls back to long polls after four seconds if a proxy buffers the stream", async () => {
   for (const isOpen of [true, false]) {
     const clock = new FakeClock();
     const consul = new FakeConsul(clock);
@@ -213,7 +213,7 @@ test("the client falls back to long polls after ten seconds if a proxy buffers t
     });
     const web = client.discover("web", { background: true });
     await settle();
-    await clock.advance(10_000);
+    await clock.advance(4_000);
     await until(() => web.lookup().source === "server");
     await client.close();
   }

@@ -19,8 +19,9 @@ export class ChainTransport extends Transport {
   override async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     if (!path.startsWith(CHAINS)) return super.read(path, options, query, missing);
     // The options that select instances mean nothing to a chain.
-    const { datacenter, token, signal, consistency, index, wait, via, reload }: RideOptions = options ?? {};
-    const asker = { datacenter, token, signal, consistency };
+    const { datacenter, token, signal, consistency, background, silenceMs, index, wait, via, reload }: RideOptions =
+      options ?? {};
+    const asker = { datacenter, token, signal, consistency, background, silenceMs };
     try {
       return await super.read(path, { ...asker, index, wait, via, reload } as RideOptions);
     } catch (error) {

@@ -175,6 +175,7 @@ function routedDiscovery(
 /** Finds a split's target in memory, and returns all that it has looked at. Without `options`, refreshes nothing. */
 function walk(router: Router, split: Split, options?: LookupOptions): { seen: Instances[]; target?: Target } {
   const seen: Instances[] = [];
+  if (options) router.useAhead();
   for (const given of split.targets.filter(({ Peer }) => !Peer)) {
     const target = router.target(given);
     const known = options ? target.replica.lookup(options) : target.peek();

@@ -7,9 +7,9 @@ import { NoInstanceError } from "../discovery.ts";
 import type { Pool, Visit } from "../instance-pool.ts";
 import { RIGHTS } from "../instance-pool.ts";
 import type { Lookup, LookupOptions, Replica } from "../replica.ts";
-import type { Feed, ReadyOptions } from "../replica-feed.ts";
+import type { ChangesOptions, Feed, ReadyOptions } from "../feed.ts";
 import type { FeedOf } from "../replica-registry.ts";
-import { RENEW_MS } from "../retries-and-timeouts.ts";
+import { RENEW_MS, TICK_MS } from "../retries-and-timeouts.ts";
 import type { ChainReply } from "./chain-transport.ts";
 import type { Plan, Route, Split } from "./plan.ts";
 import { planOf } from "./plan.ts";
@@ -17,7 +17,7 @@ import { messageOf, RoutingError } from "./routing-error.ts";
 import type { SharedOptions, Target } from "./targets.ts";
 import { openTarget, targetKey } from "./targets.ts";
 
-/** With watches, this many targets are loaded before a request needs them. Each watch takes a connection. */
+/** With watches, this many targets are loaded before a request needs them. With Consul, each takes a connection. */
 const WATCHED_AHEAD_MAX = 16;
 /** Without watches, a request refreshes this many of its route's splits. A Worker has six connections at a time. */
 const REFRESHED_AHEAD_MAX = 4;
@@ -39,6 +39,7 @@ export class Router {
   isClosed = false;
   readonly #open: (target: ChainTarget, isRemote: boolean) => Target;
   #plan: Plan | null = null;
+  #usedAt = -Infinity;
   readonly #feed: Feed<ChainReply>;
   readonly #clock: Clock;
   readonly #aheadAt = new WeakMap<Route, number>();
@@ -50,9 +51,8 @@ export class Router {
     const decode = (reply: ChainReply): Plan => planOf(reply, (message) => this.#warn(message));
     [this.chain, this.peek] = feed.open<Plan | null>(planOf, decode, null, undefined, Router);
     // Nothing would stop a watch that starts after the end.
-    const mayWatch = (): boolean => feed.background && !this.isClosed;
     this.#open = (target, isRemote) =>
-      openTarget(feedOf, clock, target, isRemote, mayWatch() ? options : { ...options, background: false });
+      openTarget(feedOf, clock, target, isRemote, this.isClosed ? { ...options, background: false } : options);
     if (feed.background) void this.#follow(this.chain);
   }
 
@@ -75,8 +75,17 @@ export class Router {
     const { error } = await this.chain.ready(options).catch((failure: unknown) => ({ error: failure }));
     options.signal?.throwIfAborted();
     const plan = this.plan();
+    this.useAhead();
     if (plan) return plan;
     throw new RoutingError(`the rules of ${this.name} could not be read: ${messageOf(error)}`, { cause: error });
+  }
+
+  /** While the service is in use, so are its rare splits and its failover targets. */
+  useAhead(): void {
+    const nowMs = this.#clock.now();
+    if (nowMs - this.#usedAt < TICK_MS) return;
+    this.#usedAt = nowMs;
+    for (const { pool } of [...this.targets.values()].slice(0, WATCHED_AHEAD_MAX)) pool.feed.use();
   }
 
   /** A target of the current plan. The first call opens its replica. */
@@ -134,7 +143,7 @@ export class Router {
       // While a target cannot be read, it must not delay each request on its way to the next one.
       if (!hasFailed || !(pool.feed.background || options.waitUntil || pool.feed.isPausing()))
         await target.replica.ready(options).catch((cause: unknown) => (failure = cause));
-      else if (!pool.feed.isPausing()) target.replica.lookup(options);
+      else if (pool.feed.background || !pool.feed.isPausing()) target.replica.lookup(options);
       options.signal?.throwIfAborted();
       if (this.plan() !== plan) return null;
       const known = target.peek();
@@ -194,7 +203,7 @@ export class Router {
   }
 
   async #follow(replica: Replica<unknown>): Promise<void> {
-    for await (const _ of replica.changes()) {
+    for await (const _ of replica.changes({ isPassive: true } as ChangesOptions)) {
       const plan = replica === this.chain && this.plan();
       if (plan) for (const target of targetsOf(plan).slice(0, WATCHED_AHEAD_MAX)) this.target(target);
       this.#changed();

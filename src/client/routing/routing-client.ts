@@ -2,10 +2,8 @@
 import type { TokenSource } from "../transport.ts";
 import type { Client, ClientOptions } from "../app-client.ts";
 import { clientWith } from "../app-client.ts";
-import type { WatchSource } from "../blocking-watch.ts";
 import type { DiscoverOptions } from "../discovery.ts";
-import { streamsOrPolls } from "../watch-stream.ts";
-import { CHAINS, ChainTransport } from "./chain-transport.ts";
+import { ChainTransport } from "./chain-transport.ts";
 import type { RoutedDiscovery } from "./routed-discovery.ts";
 import { discoverRouted } from "./routed-discovery.ts";
 import { Router } from "./router.ts";
@@ -18,11 +16,7 @@ export interface RoutingClient extends Client {
 
 /** Creates a client that obeys the rules. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions<TokenSource> = {}): RoutingClient {
-  const { watchSource = streamsOrPolls } = options;
-  // No server streams a chain.
-  const source: WatchSource = (target, given) =>
-    watchSource(target.path.startsWith(CHAINS) ? { ...target, stream: undefined } : target, given);
-  return clientWith(discoverRouted, { ...options, watchSource: source }, new ChainTransport(options), (feed) =>
+  return clientWith(discoverRouted, options, new ChainTransport(options), (feed) =>
     feed.shared<Router | undefined>(Router, () => undefined)?.close(),
   );
 }

@@ -60,4 +60,4 @@ export async function world(entries: Case["entries"], instances: CaseInstance[],
 }
 export const textOf = async (response: Promise<Response>): Promise<string> => (await response).text();
 export const failing = (part: string) => (url: URL) =>
-  url.href.includes(part) ? new Response("No cluster leader", { status: 500 }) : undefined;
+  decodeURIComponent(url.href).includes(part) ? new Response("No cluster leader", { status: 500 }) : undefined;

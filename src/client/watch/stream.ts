@@ -1,0 +1,106 @@
+// One connection, which carries the streams of one watch or of several (docs/watching.md).
+import type { Sleep } from "../clock.ts";
+import { within } from "../clock.ts";
+import { FIRST_MS, PLAIN_WATCHES_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
+import { ClientError, type Read, readMeta } from "../transport.ts";
+import { type Message, messagesOf } from "../watch-stream.ts";
+import type { Rows } from "./rows.ts";
+import type { Target } from "./target.ts";
+
+/** A watch, as its streams see it. */
+export interface Member {
+  readonly target: Target;
+  readonly rows: Rows;
+  onAnswer(answer: Read<unknown>): void;
+  onError(error: unknown, pauseMs: number): void;
+  /** It gets no stream for now, and must poll until its next `onAnswer`. */
+  onRefused(): void;
+}
+
+/** One connection. */
+export interface Stream {
+  /** Those that its request names. */
+  readonly named: readonly Member[];
+  /** Those of them that still listen. */
+  readonly members: Set<Member>;
+  /** Those of them that it has not brought up to date yet. */
+  readonly loading: Set<Member>;
+  readonly over: AbortController;
+}
+
+/**
+ * Opens the stream, and hands its messages to its members.
+ * @param onMessage gets the member, if the message refuses one
+ * @throws why it has ended
+ */
+export async function runStream(
+  { named, members, loading, over }: Stream,
+  sleep: Sleep,
+  onMessage: (refused?: Member) => void,
+): Promise<never> {
+  let limitMs = FIRST_MS;
+  const inTime = <T>(task: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+    within(sleep, limitMs, over.signal, task);
+  const places = placesByName(named);
+  const { headers, body } = await inTime((signal) => request(named, [...places.keys()], signal));
+  const reader = body?.getReader();
+  const meta = { ...readMeta(headers), knownLeader: true };
+  const tell = (member: Member, message: Partial<Message>): void => {
+    const answer = member.rows.apply(message);
+    if (!answer) return;
+    loading.delete(member);
+    member.onAnswer({ ...meta, ...answer, lastContactMs: message.LastContact ?? 0 });
+  };
+  try {
+    if (!reader || !headers.get("Content-Type")?.startsWith("text/event-stream"))
+      throw new ClientError(404, "the reply is not a stream");
+    for await (const message of messagesOf(() => inTime(() => reader.read()))) {
+      over.signal.throwIfAborted();
+      limitMs = SILENT_MS;
+      const { Event, Of = "", ID = "", LastContact } = message;
+      const place = named.length === 1 && Event ? 0 : (places.get(Of) ?? -1);
+      const member = named[place];
+      // Before 0.4.0, a watch that fails from the start may end the stream for all.
+      const isRefused = Event === "failed" || (Event === "end" && !!Of && loading.has(member!));
+      onMessage(isRefused && members.has(member!) ? member : undefined);
+      if (Event === "end") throw new Error(message.Reason);
+      if (!member) {
+        for (const each of members) if (!loading.has(each)) tell(each, { LastContact });
+      } else if (members.has(member)) {
+        // Before 0.4.0, each message has the IDs of all watches.
+        const own = ID.split(",")[place] ?? ID;
+        tell(member, { ...message, ID: own === "-" ? "" : own });
+      }
+    }
+    throw new Error("the stream has ended");
+  } finally {
+    // An error means that the connection is already closed.
+    reader?.cancel().catch(() => {});
+  }
+}
+
+/** An agent wants different names, so equal ones get a parameter that it ignores. */
+function placesByName(members: readonly Member[]): Map<string, number> {
+  const places = new Map<string, number>();
+  for (const [place, { target }] of members.entries()) {
+    const { name } = target;
+    places.set(places.has(name) ? `${name}${name.includes("?") ? "&" : "?"}_=${place}` : name, place);
+  }
+  return places;
+}
+
+function request(members: readonly Member[], of: string[], signal: AbortSignal): Promise<Response> {
+  const [first] = members as [Member];
+  if (members.length === 1) return first.target.stream!(first.rows.since, signal);
+  let lastRest: string | undefined;
+  const ids = members.map(({ rows: { since } }) => {
+    if (!since) return "-";
+    const [index, rest] = since.split(/\.(.*)/);
+    // An agent that takes this many watches also completes an index from the ID before it.
+    if (rest === lastRest && members.length > PLAIN_WATCHES_MAX) return index;
+    lastRest = rest;
+    return since;
+  });
+  const reload = members.flatMap(({ target }) => target.reload ?? []);
+  return first.target.streamAll({ compact: true, of, since: lastRest && ids.join() }, { signal, reload });
+}

@@ -1,0 +1,58 @@
+// The requests with which one GET can be read and watched.
+import type { WatchTarget } from "../blocking-watch.ts";
+import type { Query, Read, RideOptions, Transport } from "../transport.ts";
+import { queryString } from "../transport.ts";
+import type { ReadQueue } from "./connections.ts";
+import type { Rows } from "./rows.ts";
+
+/** A `WatchTarget`, with what it needs to share connections. */
+export interface Target<T = unknown> extends WatchTarget<T> {
+  /** Its path and its own parameters. */
+  readonly name: string;
+  /** Equal for targets with the same datacenter, token and consistency. Absent if it must not share a connection. */
+  readonly group?: string;
+  /** The program has asked for this watch, so it gets a connection even beyond the limit. */
+  readonly isPinned?: boolean;
+  readonly reload?: RideOptions["reload"];
+  /** Set by its first watch, so that a later one resumes. */
+  rows?: Rows;
+  /** Reads another path with the same datacenter, token and consistency. A 404 gives null. */
+  ask(path: string, options: RideOptions, query?: Query): Promise<Read<unknown>>;
+  /** Opens a stream of several watches in the same way. */
+  streamAll(query: Query, options: RideOptions): Promise<Response>;
+}
+
+/** @param missing the value for a 404 */
+export function watchTarget<T>(
+  transport: Transport,
+  path: string,
+  query: Query,
+  reads: RideOptions,
+  missing?: T,
+  queue?: ReadQueue,
+): Target<T> {
+  const { datacenter, token, consistency, background, reload, filter, nodeMeta, near } = reads;
+  const asker = { datacenter, token, consistency, background };
+  // A stream has its own limits on silence.
+  const open = (at: string, given: Query, options: RideOptions): Promise<Response> =>
+    transport.send({ method: "GET", path: at, query: given, options: { ...options, silenceMs: Infinity } });
+  const get = <R>(at: string, options: RideOptions, given?: Query, absent?: R): Promise<Read<R>> => {
+    const read = (): Promise<Read<R>> => transport.read(at, options, given, absent);
+    return queue && !options.via && !options.index && !given?.["index"] ? queue(read) : read();
+  };
+  return {
+    path,
+    name: path + queryString(query, { filter, nodeMeta }),
+    // In a stream of several watches, a key that ends in a slash would mean its tree.
+    group: path.endsWith("/") && !query["recurse"] ? undefined : JSON.stringify([datacenter, token, consistency]),
+    reload,
+    read: (options) => get(path, { ...reads, ...options }, query, missing),
+    ask: (at, options, given) => get(at, { ...asker, ...options }, given, null),
+    // Streams cannot sort by distance, and no server streams a discovery chain.
+    stream:
+      near === undefined && /^(kv|health)\//.test(path)
+        ? (since, signal) => open(`watch/${path}`, { ...query, since: since || undefined }, { ...reads, signal })
+        : undefined,
+    streamAll: (given, options) => open("watch", given, { ...asker, ...options }),
+  };
+}

@@ -1,0 +1,113 @@
+// What keeps a real process alive, on each runtime, and watches at the agents of released versions.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, test, type TestContext } from "node:test";
+import { createClient, text } from "../../../src/client/index.ts";
+import { type AgentProcess, eventually, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
+import { runtimeCommand } from "../../system/conformance/agent-process.ts";
+import { releasedTool } from "../../system/upgrades/released.ts";
+import { names } from "./world.ts";
+
+const CLIENT = new URL("../../../src/client/routing/index.ts", import.meta.url);
+
+describe("a process with watches", () => {
+  let agent: AgentProcess;
+  before(async () => (agent = await startAgent()));
+  after(() => agent.stop());
+
+  /** A pinned watch never becomes idle, so a process that it holds would never end. */
+  function run(t: TestContext, command: string[], program: string) {
+    const dir = temporaryDir();
+    const file = join(dir.path, "program.mjs");
+    writeFileSync(
+      file,
+      `import { createClient, longPolls, text } from "${CLIENT.href}";
+      const address = "${agent.base}", pinned = { background: true, timeoutMs: 100_000 };
+      const consul = createClient({ address });
+      (async () => { ${program} })();`,
+    );
+    const child = spawn(command[0]!, [...command.slice(1), file], { stdio: ["ignore", "pipe", "inherit"] });
+    const closed = once(child, "close");
+    t.after(() => (child.kill("SIGKILL"), closed.then(() => dir.remove())));
+    let output = "";
+    child.stdout.on("data", (chunk) => (output += String(chunk)));
+    return {
+      says: (line: string) => eventually(`it says ${line}`, () => output.includes(line)),
+      async ends() {
+        await eventually("it ends", () => child.exitCode !== null);
+        assert.equal(child.exitCode, 0);
+      },
+    };
+  }
+
+  for (const runtime of RUNTIMES) {
+    test(`ends on ${runtime} while they stream, poll or retry`, async (t) => {
+      const program = run(
+        t,
+        runtimeCommand(runtime),
+        `createClient({ address: "127.0.0.1:0" }).kv.follow("a", text, pinned);
+        await consul.kv.get("a");
+        for (const client of [createClient({ address, watchSource: longPolls }), consul]) {
+          await client.discover("web", pinned).ready();
+          await client.kv.followTree("a/", text, pinned).ready();
+        }
+        await consul.kv.entry("a", text).watch().next();
+        await consul.kv.get("a", { index: 1e9, wait: "300ms" });
+        console.log("done");`,
+      );
+      await program.says("done");
+      await program.ends();
+    });
+
+    test(`stays alive on ${runtime} while it waits for changes`, async (t) => {
+      const program = run(
+        t,
+        runtimeCommand(runtime),
+        `const loops = [consul.kv.follow("${runtime}", text, pinned).changes(), consul.kv.entry("${runtime}", text).watch()];
+        for (const [at, loop] of loops.entries()) {
+          await loop.next();
+          setTimeout(() => console.log("waits " + at), 200).unref();
+          for await (const { value } of loop) if (value === String(at)) break;
+        }
+        console.log("done");`,
+      );
+      for (const at of [0, 1]) {
+        await program.says(`waits ${at}`);
+        await agent.send("PUT", `/v1/kv/${runtime}`, `${at}`);
+      }
+      await program.says("done");
+      await program.ends();
+    });
+  }
+
+  test("stops refreshing the replicas of a client that a hot reload has dropped", async (t) => {
+    const program = run(
+      t,
+      [...runtimeCommand("node"), "--expose-gc"],
+      `let skippedMs = 0;
+      const clock = { now: () => performance.now() + skippedMs };
+      const load = async (client) => new WeakRef((await client.discover("consul", { timeoutMs: 100_000 }).ready()).value[0]);
+      const instance = await load(createClient({ address, clock }));
+      skippedMs = 60_000;
+      while (instance.deref()) await new Promise((resolve) => setTimeout(() => resolve(gc()), 500));
+      console.log("collected");`,
+    );
+    await program.says("collected");
+  });
+});
+
+for (const version of ["0.1.0", "0.3.0"] as const)
+  test(`a client follows 250 keys at an agent of ${version}, which allows 200 connections`, async (t) => {
+    const agent = await startAgent({ tool: releasedTool(version) });
+    t.after(() => agent.stop());
+    await using client = createClient({ address: agent.base });
+    for (const count of [5, 10, 250]) {
+      const replicas = names(count).map((key) => client.kv.follow(key, text));
+      await eventually("all are read", () => replicas.every((each) => !each.lookup().stale));
+      for (const key of names(count)) await client.kv.put(key, `${count}`);
+      await eventually("all have changed", () => replicas.every((each) => each.lookup().value === `${count}`));
+    }
+  });
