@@ -290,7 +290,9 @@ const UNSENT = /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks por
 /** Ends the message of a write whose reply did not arrive. */
 export const MAY_HAVE_HAPPENED = "; the write may have happened";
 
-const nameOf = (method: Method, url: string): string => `${method[0]}${method.slice(1).toLowerCase()} "${url}"`;
+/** The URL of a shared stream would fill a screen. */
+const nameOf = (method: Method, url: string): string =>
+  `${method[0]}${method.slice(1).toLowerCase()} "${url.replace(/(&of=.{100}).+/, "$1…")}"`;
 
 /** The error for a reply that would have counted as an answer, had it been an agent's. */
 export function strangerError(request: string, status: number, text: string): ClientError {
@@ -326,7 +328,7 @@ export async function callFetch(
 
 /** Returns the query of a request with its "?", or "" if it has none. */
 export function queryString(
-  query: Query = {},
+  query: Query | undefined = {},
   { consistency = "default", maxStale, cached, index, wait, at, filter, near, nodeMeta = {} }: ReadOptions,
   dc?: string,
 ): string {

@@ -94,9 +94,10 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
     else if (isBadRequest && most > 1) members.forEach(refuse);
     else {
       most = STREAM_WATCHES_MAX;
+      const isNoStream = status === 200 || status === 404;
       // A proxy may buffer the stream.
       const isSilent = !wasOpen && error instanceof TimeoutError;
-      if (isBadRequest || status === 404 || isSilent || (status && ++errorReplies >= REFUSALS_MAX)) {
+      if (isBadRequest || isNoStream || isSilent || (status && ++errorReplies >= REFUSALS_MAX)) {
         hasStreams = false;
         pending.forEach(refuse);
         return;

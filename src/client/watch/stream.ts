@@ -53,7 +53,7 @@ export async function runStream(
   };
   try {
     if (!reader || !headers.get("Content-Type")?.startsWith("text/event-stream"))
-      throw new ClientError(404, "the reply is not a stream");
+      throw new ClientError(200, "the reply is not a stream");
     for await (const message of messagesOf(() => inTime(() => reader.read()))) {
       over.signal.throwIfAborted();
       limitMs = SILENT_MS;
