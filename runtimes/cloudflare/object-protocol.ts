@@ -33,6 +33,8 @@ export const NEXT = "next";
 export const LINES_HEADER = "x-proconsul-lines";
 /** Such a frame ends with this line if the object's silence from now on means that no watch has news. */
 export const SETTLED = "settled";
+/** A frame that makes the Worker write to a stream's client. It may learn only then that the client has left. */
+export const PROBE = "probe";
 
 /** Where the Worker opens a socket for a blocking query that it holds. */
 export const POLL_PATH = "/object/poll";

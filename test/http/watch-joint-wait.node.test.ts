@@ -51,13 +51,15 @@ async function throughGateway(t: TestContext, config: ClusterOptions["config"] =
   const [near, edge] = cluster.servers as [Node, Node];
   cluster.gateways.set(address, edge);
   await cluster.untilLeaders();
-  await cluster.run(near.fetch("GET", "/v1/status/leader?dc=edge"));
+  await cluster.advance(3000);
   const send = (method: string, path: string, body?: string | object) =>
     cluster.run(edge.fetch(method, `/v1/${path}`, body, { "X-Consul-Token": "root" }));
   const follow = async (more = "") => {
     const stream = await open(near, [...keyNames(100), "kv/p/?recurse"], `&dc=edge${more}`);
     const after = (ms: number) => cluster.advance(ms).then(() => stream.drain());
-    assert.equal(count(await after(3000), "state"), 101);
+    await cluster.advance(3000);
+    const first = JSON.stringify(stream.messages[0]);
+    assert.equal(count(stream.drain(), "state"), 101, first);
     return { stream, after };
   };
   return { cluster, edge, send, follow };
@@ -101,7 +103,6 @@ test("of keys that share a query, only the one whose right is taken away fails",
   const settings = { acl: { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } } };
   const { acl } = testConfig({ settings });
   const { cluster, send, follow } = await throughGateway(t, { acl, primaryDatacenter: "edge" });
-  await cluster.advance(3000);
   const Rules = 'key_prefix "" { policy = "read" }';
   const { ID } = (await send("PUT", "acl/policy", { Name: "p", Rules })).json();
   const { SecretID } = (await send("PUT", "acl/token", { Policies: [{ ID }] })).json();

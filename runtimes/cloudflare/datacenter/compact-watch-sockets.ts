@@ -5,7 +5,7 @@ import type { RunningAgent } from "../../../src/http/running-agent.ts";
 import { compactStreamOf } from "../../../src/http/watch-compact.ts";
 import type { CompactStream } from "../../../src/http/watch-compact-stream.ts";
 import { PART_CHARS } from "../../../src/http/watch-feed.ts";
-import { LINES_HEADER, NEXT, SETTLED, WATCH_PATH } from "../object-protocol.ts";
+import { LINES_HEADER, NEXT, PROBE, SETTLED, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { packedCharsMax, packMarks, unpackMarks } from "./packed-marks.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
@@ -13,6 +13,9 @@ import { type Admission, attach, attachmentOf, fitsAttachment, hangUp, type Sock
 
 /** A wake-up waits at most this long for the watches to resume. */
 const RESUME_MS = 2000;
+/** Smaller streams count for little, and one address may have too many of them to probe. */
+const PROBED_WATCHES_MIN = 16;
+const TAG_CHARS_MAX = 256;
 
 /** The state of a stream, stored in its socket's attachment. */
 interface KeptStream extends SocketClient {
@@ -36,7 +39,7 @@ export const compactWatchSockets: SocketPurpose = {
   name: "compact-watch",
   serves: (path, request) => path === WATCH_PATH && new URL(request.url).searchParams.has("compact"),
 
-  async admit(request, { running }) {
+  async admit(request, { running, sockets }) {
     const { search, searchParams } = new URL(request.url);
     const datacenter = searchParams.get("datacenter") ?? searchParams.get("dc");
     const kept: KeptStream = {
@@ -50,11 +53,15 @@ export const compactWatchSockets: SocketPurpose = {
     const marks = "-".repeat(packedCharsMax(searchParams.getAll("of").length));
     if (!fitsAttachment({ ...kept, marks, isAsked: false }))
       return new Response("The URL is too long: use several streams\n", { status: 414 });
+    // A client that adds keys replaces its streams. The old ones must not count against it for long.
+    const tag = `compact-watch ${kept.from}`.slice(0, TAG_CHARS_MAX);
+    sockets.of(tag).forEach(probe);
     const { signal } = new AbortController();
     const reply = await running.handle(new SocketRequest(WATCH_PATH + search, kept, signal, request.headers));
     const stream = compactStreamOf(reply);
     if (stream === undefined) return toResponse(reply);
-    const admission = { attachment: { ...kept, marks: packMarks(stream.marks) } };
+    const tags = kept.takesLines && stream.marks.length >= PROBED_WATCHES_MIN ? [tag] : [];
+    const admission = { attachment: { ...kept, marks: packMarks(stream.marks) }, tags };
     streams.set(admission, stream);
     return admission;
   },
@@ -87,6 +94,14 @@ function shortTarget(params: URLSearchParams): string {
   const short = (value: string): string => encodeURIComponent(value).replace(/%(?:2F|3[ADF])/g, decodeURIComponent);
   const kept = [...params].filter(([name]) => name !== "since");
   return `${WATCH_PATH}?${kept.map(([name, value]) => `${encodeURIComponent(name)}=${short(value)}`).join("&")}`;
+}
+
+function probe(socket: ObjectSocket): void {
+  try {
+    if (attachmentOf<KeptStream>(socket).isAsked) socket.send(PROBE);
+  } catch {
+    // It is closing already.
+  }
 }
 
 function keep(socket: ObjectSocket, changes: Partial<KeptStream>): void {

@@ -11,6 +11,7 @@ import {
   POLL_TARGET_CHARS_MAX,
   type PollHead,
   PONG,
+  PROBE,
   SETTLED,
   TARGET_HEADER,
   WATCH_PATH,
@@ -126,6 +127,8 @@ async function eventsOf(request: Request, inner: Request, object: Reach, isCompa
               if (alive === "") continue;
               return controller.enqueue(utf8(alive) as Uint8Array<ArrayBuffer>);
             }
+            // A comment without an empty line after it is no event, so it confirms nothing.
+            if (message === PROBE) return controller.enqueue(utf8(":\n") as Uint8Array<ArrayBuffer>);
             if (typeof message === "string") {
               isAsked = false;
               const lines = message.split("\n");

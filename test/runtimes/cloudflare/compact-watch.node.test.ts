@@ -80,6 +80,14 @@ test("a Worker refuses a stream that is too long or one too many, and frees thos
   }
   assert.equal((await ask(1)).status, 429);
   for (const stream of streams) await stream.close();
-  await eventually("the sockets are closed", async () => (await worker.json<number>("/test/sockets")) === 0);
-  await new CompactReader(await ask(1)).close();
+  await eventually("the sockets are closed", async () => {
+    await worker.text(compactPath(["kv/a"], "&once"));
+    return (await worker.json<number>("/test/sockets")) === 0;
+  });
+  // workerd reports a client that has left only at the next write, so these would add up to the limit.
+  for (let round = 0; round < 12; round++) {
+    const stream = new CompactReader(await ask(1));
+    await stream.take(256);
+    await stream.close();
+  }
 });

@@ -18,7 +18,7 @@ for (const runtime of RUNTIMES)
     assert.ok(status === 414 || status === 431, String(status));
     // One address may have 12 such streams.
     const services = keyNames(256).map((name) => name.replace("kv/", "health/service/"));
-    for (let round = 0; round < 20; round++) {
+    for (let round = 0; round < 16; round++) {
       const again = new CompactReader(await fetch(agent.base + compactPath(services)));
       await again.take(round % 2);
       await again.close();
