@@ -3,9 +3,9 @@
 // An agent's headers settle it. But old versions of Consul omit them on many routes, CORS may hide them, and mocks
 // seldom have them. Such a reply is judged by whether an agent could have sent its body on that route.
 
-/** Routes that every agent has, and whose 404 means that a record is missing. */
-const RECORDS =
-  /^\w+ (kv|session|txn|catalog|health|query|config|coordinate|connect|acl|agent\/(service|check|health))\b/;
+/** Routes that old versions of Consul have too. */
+const OLD_ROUTES =
+  /^\w+ (kv|session|txn|catalog|health|query|config|coordinate|connect|acl|status|event|snapshot$|agent\/(?!doctor|xds|version|authority))/;
 /** How agents word a 404. */
 const MISSING =
   /^(unknown (service|check)|(Session id|Query|Config entry|Intention) .*not found|Invalid URL path|(Token|ServiceID) ")|ACL not| to delete$/i;
@@ -66,7 +66,7 @@ export function strangerTest(): StrangerTest {
       if (text) return !MISSING.test(text) && (isVital || showsHeaders || !!url || /^[<{]|not found/i.test(text));
       if (isVital) return showsHeaders || hadIndex;
       // On other routes, this is how old versions of Consul say that they lack one.
-      return isBare && RECORDS.test(route);
+      return isBare && OLD_ROUTES.test(route);
     }
     if (!ok && status < 408 && status !== 404)
       // A bad request stays bad, whoever says so.

@@ -279,7 +279,7 @@ export class Transport {
         if (signal?.aborted) throw cause;
         let why = reason(Object(cause));
         if (!isSent && typeof token === "function") why = `the token function failed: ${why}`;
-        if (isSent && method !== "GET" && !UNSENT.test(why)) why += MAY_HAVE_HAPPENED;
+        if (isSent && method !== "GET" && !UNSENT.test(why.replace(url, ""))) why += MAY_HAVE_HAPPENED;
         throw new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
       });
   }

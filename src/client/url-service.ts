@@ -3,11 +3,13 @@
 import type { AgentArea } from "./agent.ts";
 import { rooted, URL_PARTS } from "./instance.ts";
 import type { RegisteredService } from "./registration.ts";
+import type { RequestOptions } from "./transport.ts";
 import type { CheckDefinition } from "./types.ts";
 import { withDefaults } from "./with-defaults.ts";
 
 /** The rest of a URL's registration, with Consul's field names. */
-export interface UrlServiceOptions extends Omit<RegisteredService, "Name" | "Address" | "Port"> {
+export interface UrlServiceOptions
+  extends Omit<RegisteredService, "Name" | "Address" | "Port">, Pick<RequestOptions, "signal" | "silenceMs"> {
   /** Defaults to the name and the URL, so that the same call never adds a second instance. */
   ID?: string;
   /** What the check requests below the URL, such as "/health". Default: the URL itself. */
@@ -21,18 +23,32 @@ export async function registerUrl(
   agent: AgentArea,
   Name: string,
   url: string,
-  { ID = `${Name}-${url}`.replace(/[:/]+/g, "-"), checkPath, Meta, Check, ...service }: UrlServiceOptions = {},
+  {
+    ID = `${Name}-${url}`.replace(/[:/]+/g, "-"),
+    checkPath,
+    Meta,
+    Check,
+    signal,
+    silenceMs,
+    ...service
+  }: UrlServiceOptions = {},
 ): Promise<string> {
   const [, scheme, Address, port, path] = URL_PARTS.exec(url) ?? [];
   if (!Address) throw new Error("registerUrl() needs http(s)://host:port/path");
-  await agent.registerService({
-    ...service,
-    ID,
-    Name,
-    Address: Address.replace(/[[\]]/g, ""),
-    Port: Number(port) || (scheme === "https" ? 443 : 80),
-    Meta: { ...Meta, scheme, base_path: path } as Record<string, string>,
-    Check: withDefaults({ HTTP: checkPath ? url.replace(/\/$/, "") + rooted(checkPath) : url, Interval: "10s" }, Check),
-  });
+  await agent.registerService(
+    {
+      ...service,
+      ID,
+      Name,
+      Address: Address.replace(/[[\]]/g, ""),
+      Port: Number(port) || (scheme === "https" ? 443 : 80),
+      Meta: { ...Meta, scheme, base_path: path } as Record<string, string>,
+      Check: withDefaults(
+        { HTTP: checkPath ? url.replace(/\/$/, "") + rooted(checkPath) : url, Interval: "10s" },
+        Check,
+      ),
+    },
+    { signal, silenceMs },
+  );
   return ID;
 }
