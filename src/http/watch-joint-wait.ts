@@ -14,7 +14,7 @@ const ALONE_MAX = 8;
 /** The query starts when no watch has joined for this long, because each new one needs a new query. */
 const GATHER_MS = 250;
 /** How many watches read at once. */
-const READS_MAX = 16;
+const READS_MAX = 8;
 /** A read of changes waits only if its server lags. */
 const READ_WAIT_MS = 1000;
 

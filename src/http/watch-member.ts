@@ -1,5 +1,6 @@
 // One watch of a compact stream. It enters the API as a request of its own, so that `block_endpoints`, rate limits, the
 // audit log and features treat it like a single watch.
+import { federationIdentify } from "../endpoint/federation.ts";
 import type { Answer } from "../rpc/answer.ts";
 import { callerGone, type CommandRequest, onAbort, type QueryRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
@@ -22,6 +23,8 @@ export interface Membership {
   readonly route: Context["target"];
   readonly joint: JointWait;
   readonly room: Room;
+  /** The command that gives a new store its ID, which all watches ask for at once. */
+  identifying?: Promise<unknown>;
   /** The canonical target of the watch with this name. @throws OperationalError */
   targetOf(name: string): string;
 }
@@ -102,7 +105,10 @@ export class MemberRequest implements Member, HttpRequest {
   }
 
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
-    return this.#shared.route.command(request);
+    const shared = this.#shared;
+    if (request.endpoint.name !== federationIdentify.name) return shared.route.command(request);
+    shared.identifying ??= Promise.resolve(shared.route.command(request)).finally(() => delete shared.identifying);
+    return shared.identifying as Promise<R>;
   }
 
   next(): Promise<FeedMessage | Refusal> {

@@ -24,7 +24,9 @@ const counts = new WeakMap<object, { all: number; readonly byAddress: Map<string
  */
 export function countWatches({ timers }: HandlerAgent, address: string, targets: readonly string[]): () => void {
   const { memory, cacheBytes = Infinity } = timers;
-  const max = Math.min(WATCHES_MAX, Math.floor((2 * (memory?.cacheBytes ?? cacheBytes)) / WATCH_BYTES));
+  // Watches may take twice what the caches do. A machine allows for forwarded ones, which are twice as large.
+  const bytes = memory === undefined ? cacheBytes : 2 * memory.cacheBytes;
+  const max = Math.min(WATCHES_MAX, Math.floor(bytes / WATCH_BYTES));
   const weight = targets.reduce((sum, target) => sum + (target.startsWith("/v1/watch/kv/") ? 1 : LIST_WEIGHT), 0);
   const held = counts.get(timers) ?? { all: 0, byAddress: new Map<string, number>() };
   counts.set(timers, held);

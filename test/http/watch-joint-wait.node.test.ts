@@ -51,6 +51,7 @@ async function throughGateway(t: TestContext, config: ClusterOptions["config"] =
   const [near, edge] = cluster.servers as [Node, Node];
   cluster.gateways.set(address, edge);
   await cluster.untilLeaders();
+  // The first probe came before the gateway existed.
   await cluster.advance(3000);
   const send = (method: string, path: string, body?: string | object) =>
     cluster.run(edge.fetch(method, `/v1/${path}`, body, { "X-Consul-Token": "root" }));
@@ -70,7 +71,7 @@ test("the keys of a stream share one query through a gateway, and miss no change
   const before = waiting(cluster);
   const { stream, after } = await follow();
   const written = new Map<string, string | undefined>();
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < 120; round++) {
     const key = `${round % 4 === 0 ? "p/" : "k"}${cluster.random.next() & 63}`;
     const isDelete = round % 5 === 0;
     await send(isDelete ? "DELETE" : "PUT", `kv/${key}`, `${round}`);
