@@ -1,4 +1,4 @@
-// Ends a request when the agent has been silent for too long. Every sign of progress starts the time anew.
+// Ends a request when the agent has been silent for too long. Every sign of progress restarts the timer.
 import type { Sleep } from "./clock.ts";
 import { either, TimeoutError } from "./clock.ts";
 import { UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
@@ -45,7 +45,7 @@ export class Silence {
     });
   }
 
-  /** Starts the time anew, with `extraMs` on top of the limit. */
+  /** Restarts the timer, with `extraMs` on top of the limit. */
   restart(extraMs = 0): void {
     this.#stopTimer?.();
     const ms = this.#ms + extraMs;
