@@ -2,8 +2,6 @@
 // API and DNS settings all use. A duration is a whole number of nanoseconds. It is exact up to 2^53 (104 days) and
 // rounded to a double beyond that.
 
-import { utf8 } from "./bytes.ts";
-
 /** The longest delay that runtime timers support (24 days). A timer set for longer fires immediately. */
 export const TIMER_MS_MAX: number = 2 ** 31 - 1;
 
@@ -107,7 +105,8 @@ function skipDigits(text: string, at: number): number {
 /** Go's time package quotes byte by byte, writing control and non-ASCII bytes as \xNN. */
 function quote(text: string): string {
   let quoted = '"';
-  for (const byte of utf8(text)) {
+  // bytes.ts makes its encoder on load, and the client must load in jsdom, which has none.
+  for (const byte of new TextEncoder().encode(text)) {
     if (byte >= 0x80 || byte < 0x20) quoted += `\\x${byte.toString(16).padStart(2, "0")}`;
     else if (byte === 0x22 || byte === 0x5c) quoted += `\\${String.fromCharCode(byte)}`;
     else quoted += String.fromCharCode(byte);
