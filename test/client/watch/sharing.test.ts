@@ -36,7 +36,10 @@ test("a stream is halved until a proxy takes its URL", async (t) => {
   const w = await world(t);
   w.intercept = ({ href }) => (href.length > 1_000 ? new Response("<html>", { status: 414 }) : undefined);
   await w.until(allHave(names(200).map(w.follow), null));
-  assert.deepEqual([w.open.size, w.requests.every(({ pathname }) => pathname === "/v1/watch")], [Math.ceil(200 / 32), true]);
+  assert.deepEqual(
+    [w.open.size, w.requests.every(({ pathname }) => pathname === "/v1/watch")],
+    [Math.ceil(200 / 32), true],
+  );
 });
 
 test("equal watches, a key that ends in a slash and a bad filter do not disturb the others", async (t) => {

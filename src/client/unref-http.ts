@@ -1,0 +1,92 @@
+// A GET that keeps no process alive, for runtimes whose `fetch` gives a request no socket of its own.
+interface IncomingMessage extends AsyncIterable<Uint8Array> {
+  readonly statusCode: number;
+  readonly headers: Record<string, string>;
+}
+interface ClientRequest {
+  on(event: "socket", listener: (socket: { unref?(): void }) => void): this;
+  on(event: "response", listener: (message: IncomingMessage) => void): this;
+  on(event: "error", listener: (error: Error) => void): this;
+  destroy(): void;
+}
+interface Runtime {
+  process: {
+    getBuiltinModule(name: "http" | "https"): { get(url: URL, options: object): ClientRequest };
+    getBuiltinModule(name: "stream"): { Duplex: { fromWeb(pair: object): object } };
+    readonly versions: { undici?: string; bun?: string };
+    readonly env: object;
+  };
+  Deno?: {
+    readonly permissions: { querySync?(right: { name: string }): { state: string; partial?: boolean } };
+    connectTls(to: { hostname: string; port: number }): Promise<{ unref(): void }>;
+  };
+  [dispatcher: symbol]: object | undefined;
+}
+
+const runtime = globalThis as unknown as Runtime;
+const firstFetch = globalThis.fetch;
+
+/** True if such a request is needed, and would go where the program's `fetch` goes. */
+export function needsNodeHttp(url: string): boolean {
+  const { process, Deno } = runtime;
+  const { bun, undici = "" } = process.versions;
+  const isSecure = /^https/i.test(url);
+  if (globalThis.fetch !== firstFetch || firstFetch.name !== "fetch") return false;
+  // Before Bun 1.4, `node:http` is built on `fetch`.
+  if (bun) return !/^1\.[0-3]\./.test(bun);
+  if (Deno) {
+    // Only a lasting request is worth a handshake of its own.
+    if (!isSecure || !/\/v1\/watch|[?&]index=/.test(url)) return !isSecure;
+    // `connectTls` knows no proxies, and looking for one must not prompt for a permission.
+    const { state, partial } = Deno.permissions.querySync?.({ name: "env" }) ?? {};
+    return (
+      state === "granted" && !partial && !Object.keys(process.env).some((name) => /^(https|all)_proxy$/i.test(name))
+    );
+  }
+  // From version 8, undici prefers HTTP/2.
+  const dispatcher = runtime[Symbol.for("undici.globalDispatcher.2")];
+  return isSecure && parseInt(undici) >= 8 && (!dispatcher || dispatcher.constructor.name === "Agent");
+}
+
+/** Deno's `node:https` accepts forged certificates (`deno-chain.ts`). Its own TLS checks them as `fetch` does. */
+async function overDenoTls({ hostname, port }: URL): Promise<object> {
+  const connection = await runtime.Deno!.connectTls({ hostname, port: +port || 443 });
+  const socket = runtime.process.getBuiltinModule("stream").Duplex.fromWeb(connection);
+  connection.unref();
+  return { protocol: "http:", createConnection: () => socket };
+}
+
+/** @throws if there is no response, or a redirect */
+export async function getByNodeHttp(address: string, init: RequestInit): Promise<Response> {
+  const url = new URL(address);
+  const { signal } = init;
+  // Some firewalls refuse a request without a user agent.
+  const headers = { host: url.host, "user-agent": "Proconsul", ...Object.fromEntries(init.headers as Headers) };
+  const isSecure = url.protocol === "https:";
+  const tunnel = isSecure && runtime.Deno ? await overDenoTls(url) : undefined;
+  const request = runtime.process
+    .getBuiltinModule(isSecure && !tunnel ? "https" : "http")
+    .get(url, { headers, ...tunnel });
+  const cancel = (): void => request.destroy();
+  const message = await new Promise<IncomingMessage>((resolve, reject) => {
+    request
+      .on("socket", (socket) => socket.unref?.())
+      .on("response", resolve)
+      .on("error", reject);
+    // The signal is this request's own, so the listener needs no removal.
+    signal?.addEventListener("abort", cancel);
+    if (signal?.aborted) cancel();
+  });
+  const status = message.statusCode;
+  if (status > 200 && status < 400) {
+    cancel();
+    throw new Error(`unexpected status ${status}`);
+  }
+  const chunks = message[Symbol.asyncIterator]();
+  const pull = async (body: ReadableStreamDefaultController): Promise<void> => {
+    const { done, value } = await chunks.next();
+    if (done) body.close();
+    else body.enqueue(value);
+  };
+  return new Response(new ReadableStream({ pull, cancel }), { status, headers: message.headers });
+}
