@@ -38,7 +38,7 @@ export interface FeedWatch {
   /** Once the watch has ended, the feed is refreshed for as long as a replica refers to this. */
   handle(): Upkeep;
   hasHandle(): boolean;
-  /** Connects anew. */
+  /** Connects again. */
   restart(): void;
   close(): void;
 }

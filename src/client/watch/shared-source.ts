@@ -119,7 +119,8 @@ function join(
       hasFailed = false;
       tell({ answer });
     },
-    onError: (error, pauseMs) => polling ?? onError(error, pauseMs),
+    onError,
+    isPolling: () => !!polling,
     onRefused() {
       if (polling) return;
       const { signal } = (polling = new AbortController());

@@ -102,9 +102,12 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
         pending.forEach(refuse);
         return;
       }
+      // Those that poll will notice the end of the outage by themselves.
+      for (const member of pending) if (member.isPolling()) refuse(member);
+      if (!pending.size) return;
       // Streams that break together count as one failure.
       const pauseMs = retryMs(pause ? failures : ++failures);
-      for (const member of pause ? members : pending) member.onError(error, pauseMs);
+      for (const member of pending) if (!pause || members.has(member)) member.onError(error, pauseMs);
       pause ??= after(pauseMs, resume);
     }
   };

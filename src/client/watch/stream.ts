@@ -15,6 +15,7 @@ export interface Member {
   onError(error: unknown, pauseMs: number): void;
   /** It gets no stream for now, and must poll until its next `onAnswer`. */
   onRefused(): void;
+  isPolling(): boolean;
 }
 
 /** One connection. */
