@@ -132,7 +132,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
       stream.over.signal.addEventListener("abort", release);
       for (const member of named) pending.delete(member);
       void runStream(stream, sleep, (member) => {
-        if (!isOpen) failures = errorReplies = 0;
+        if (!isOpen) failures = errorReplies = retries = 0;
         isOpen = true;
         if (member) refuse(member);
         resolve();

@@ -43,7 +43,7 @@ export function watchTarget<T>(
   return {
     path,
     name: path + queryString(query, { filter, nodeMeta }),
-    // In a stream of several watches, a key that ends in a slash would mean its tree.
+    // Before 0.4.0, a key that ends in a slash means its tree in a stream of several watches.
     group: path.endsWith("/") && !query["recurse"] ? undefined : JSON.stringify([datacenter, token, consistency]),
     reload,
     read: (options) => get(path, { ...reads, ...options }, query, missing),
