@@ -1,6 +1,7 @@
 // Puts a client on Hono's context. All requests share its cache, and each keeps its own refreshes alive.
 import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type ClientOptions, createClient } from "../../src/client/app-client.ts";
+import type { TokenSource } from "../../src/client/transport.ts";
 import { withDefaults } from "../../src/client/with-defaults.ts";
 
 /**
@@ -9,7 +10,7 @@ import { withDefaults } from "../../src/client/with-defaults.ts";
  * the first request.
  */
 export function consul<Bindings = Record<string, string | undefined>>(
-  given: Client | ClientOptions | ((env: Bindings) => Client | ClientOptions) = {},
+  given: Client | ClientOptions<TokenSource> | ((env: Bindings) => Client | ClientOptions<TokenSource>) = {},
 ): MiddlewareHandler {
   let shared: Client | undefined;
   return (c, next) => {

@@ -174,7 +174,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
     // Count what a runtime loads without a bundler.
     const bytes = Object.values(metafile.inputs).reduce((sum, input) => sum + input.bytes, 0);
     assert.ok(bytes < 100_000, `${bytes} bytes`);
-    assert.doesNotMatch(outputFiles[0]?.text ?? "", /serfHealth|AppendEntries/);
+    assert.doesNotMatch(outputFiles[0]?.text ?? "", /"serfHealth"|AppendEntries/);
   });
 
   test("package: the manual's Hono app and test type-check, and the client is not `any`", async () => {

@@ -35,14 +35,8 @@ function write(folder: string, declarations: Declarations): void {
   }
 }
 
-/** Our own objects have all members. upgrades/own-objects.node.test.ts shows that callers can rely on that. */
-const withAddedMembers = (declarations: Declarations): Declarations =>
-  Object.fromEntries(
-    Object.entries(declarations).map(([path, text]) => [
-      path,
-      text.replace(/^type Added</m, "type Added<Members> = Members;\ntype HiddenAdded<"),
-    ]),
-  );
+const replaced = (declarations: Declarations, pattern: RegExp, by: string): Declarations =>
+  Object.fromEntries(Object.entries(declarations).map(([path, text]) => [path, text.replace(pattern, by)]));
 
 const exportedNames = (text: string): string[] =>
   [...text.matchAll(/^export (?:type )?\{(.*?)\}/gm)].flatMap(([, list]) => list.match(/\w+(?=,|\s*$)/g) ?? []);
@@ -51,7 +45,7 @@ const exportedNames = (text: string): string[] =>
 const programFor = (version: string, path: string, text: string): string => {
   const entry = path.replace(/\.d\.ts$/, ".js");
   // The middleware takes a client, and the other entry points give one.
-  const folder = entry === "hono.js" ? "current" : "whole";
+  const folder = entry === "hono.js" ? "taken" : "given";
   return `import type * as Released from "./${version}/${entry}";
 import type * as Current from "./${folder}/${entry}";
 export type { ${exportedNames(text).join(", ")} } from "./current/${entry}";
@@ -67,7 +61,10 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
     const folder = join(built().dir, "released-types");
     const current = declarationsIn(join(built().dir, "node_modules/proconsul/dist"));
     write(join(folder, "current"), current);
-    write(join(folder, "whole"), withAddedMembers(current));
+    // Our own objects have all members. upgrades/own-objects.node.test.ts shows that callers can rely on that.
+    write(join(folder, "given"), replaced(current, /^type Added</m, "type Added<T> = T;\ntype HiddenAdded<"));
+    // A transport has private fields, so the one in a program's own client is always of the current version.
+    write(join(folder, "taken"), replaced(current, /readonly transport: Transport/, "readonly transport: unknown"));
     const files = TYPED_RELEASES.flatMap((version) => {
       const declarations = recordedTypes(version);
       write(join(folder, version), declarations);
