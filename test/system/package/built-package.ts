@@ -105,6 +105,12 @@ export async function packDependencies(into: string): Promise<Record<string, str
   return Object.fromEntries((await pack(folders, into)).map(({ name, archive }) => [name, `file:${archive}`]));
 }
 
+/** Packs the current build. @returns the archive's path */
+export async function packBuiltPackage(into: string): Promise<string> {
+  await buildIfStale();
+  return (await pack(["."], into))[0]!.archive;
+}
+
 /** Packs and installs the current build. @throws Error with the output of the step that failed. */
 export async function installBuiltPackage(): Promise<BuiltPackage> {
   const temporary = mkdtempSync(join(tmpdir(), "proconsul-package-"));
