@@ -11,7 +11,8 @@ export function isRefusal(error: unknown): boolean {
 const BAD_INPUT =
   /Session TTL|Missing check '(?!serfHealth')|invalid key name|root ACL|Must provide|Service\.Service|Invalid service|tagged address|Scripts are disabled|errors? occurred:/i;
 /** How runtimes refuse an address or a token that they cannot send. */
-const UNSENDABLE = /invalid (URL|header value)|URL is invalid|has invalid value|ByteString|fetch blocks port/i;
+const UNSENDABLE =
+  /invalid (URL|header value)|URL is invalid|has invalid value|ByteString|fetch blocks port|no fetch here/i;
 
 /** True if the same request may succeed later. */
 export function isOutage(error: unknown): boolean {

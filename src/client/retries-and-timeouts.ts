@@ -7,6 +7,8 @@ export const BACKOFF_MAX_MS = 30_000;
 
 /** By default, a request fails if the agent is silent for this long. */
 export const SILENCE_MS = 20_000;
+/** A refused request is repeated this often if the token has changed. A blocking query may outlast several tokens. */
+export const ROTATIONS_MAX = 8;
 /** An upload gets the time that it takes at this speed on top. */
 export const UPLOAD_BYTES_PER_MS = 4;
 

@@ -4,7 +4,7 @@ import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
 import type { Sleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
-import { SILENCE_MS } from "./retries-and-timeouts.ts";
+import { ROTATIONS_MAX, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { heldMs, Silence, takesLong } from "./silence.ts";
 import { strangerTest } from "./strangers.ts";
 
@@ -238,6 +238,18 @@ export class Transport {
     throw isStranger ? Object.assign(error, { isStranger }) : error;
   }
 
+  /** @throws TypeError without the token's text, which the runtime's own error would show */
+  #headers(token: string | undefined): Headers {
+    // The command line brings a lighter class, which loads faster than Node's.
+    const headers = new (this.#defaults.Headers ?? Headers)(this.#defaults.headers);
+    try {
+      if (token) headers.set("X-Consul-Token", token);
+      return headers;
+    } catch {
+      throw new TypeError("the token is an invalid header value: remove its line breaks and special characters");
+    }
+  }
+
   /** Sends a request, and reads the reply's body unless it `streams`. */
   #fetch(
     { method, path, options = {}, body }: ClientRequest,
@@ -248,32 +260,39 @@ export class Transport {
     const { signal, reload, background, silenceMs, token = defaults.token } = options as RideOptions;
     const [ms, sleep] = this.limit(options);
     const silence = new Silence(!silenceMs && takesLong(method, path) ? Infinity : ms, sleep, signal, !!streams);
-    // The command line brings a lighter class, which loads faster than Node's.
-    const headers = new (defaults.Headers ?? Headers)(defaults.headers);
-    const sign = (secret?: string): unknown => secret && headers.set("X-Consul-Token", secret);
-    if (typeof token !== "function") sign(token);
+    const fixed = typeof token === "function" ? undefined : this.#headers(token);
     let isSent = false;
+    const attempt = async (headers: Headers): Promise<{ response: Response; text: string | undefined }> => {
+      if (silence.signal?.aborted) throw silence.signal.reason;
+      const init = {
+        method,
+        headers,
+        body: silence.send(body, method === "GET" ? heldMs(url) : 0) as BodyInit,
+        // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
+        // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
+        signal: silence.signal ?? new AbortController().signal,
+        next: { internal: true },
+        ...(reload && { [RELOAD]: reload }),
+      };
+      isSent = true;
+      const response = await (background?.fetch ?? callFetch)(defaults.fetch, url, init);
+      return { response, text: streams?.(response) ? undefined : await silence.text(response) };
+    };
+    const currentToken = (): Promise<string | undefined> => {
+      isSent = false;
+      silence.restart();
+      return this.token(options);
+    };
     return silence
       .run(async () => {
-        if (typeof token === "function") {
-          silence.restart();
-          sign(await token());
-          if (silence.signal?.aborted) throw silence.signal.reason;
+        if (fixed) return attempt(fixed);
+        for (let secret = await currentToken(), left = ROTATIONS_MAX; ; left--) {
+          const reply = await attempt(this.#headers(secret));
+          if (reply.response.status !== 403 || isStream(body) || !left) return reply;
+          // The token may have been replaced and deleted while this request waited.
+          const refused = secret;
+          if ((secret = await currentToken()) === refused) return reply;
         }
-        const sent = silence.send(body, method === "GET" ? heldMs(url) : 0) as BodyInit;
-        const init = {
-          method,
-          headers,
-          body: sent,
-          // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
-          // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
-          signal: silence.signal ?? new AbortController().signal,
-          next: { internal: true },
-          ...(reload && { [RELOAD]: reload }),
-        };
-        isSent = true;
-        const response = await (background?.fetch ?? callFetch)(defaults.fetch, url, init);
-        return { response, text: streams?.(response) ? undefined : await silence.text(response) };
       })
       .catch((cause: unknown) => {
         if (signal?.aborted) throw cause;
@@ -286,7 +305,7 @@ export class Transport {
 }
 
 /** How the runtimes word a failure that comes before the first byte of a request. */
-const UNSENT = /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|Invalid URL/i;
+const UNSENT = /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
 /** Ends the message of a write whose reply did not arrive. */
 export const MAY_HAVE_HAPPENED = "; the write may have happened";
 
@@ -311,6 +330,8 @@ export async function callFetch(
   url: string,
   init: RequestInit & { duplex?: "half" },
 ): Promise<Response> {
+  if (typeof fetch !== "function" && !fetch.fetch)
+    throw new TypeError("there is no fetch here: pass one in the options");
   if (isStream(init.body)) init.duplex = "half";
   try {
     // Browsers and Workers throw if the global `fetch` is called as a method of another object.

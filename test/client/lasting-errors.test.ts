@@ -67,6 +67,12 @@ test("a lock throws for an address or a token that cannot be sent", async () => 
     ...["a\nb", "“a”"].map((token) => ({ token, fetch: () => assert.fail() })),
   ])
     await assert.rejects(createClient(options).lock("k", strict), /invalid|ByteString/i);
+  await assert.rejects(
+    createClient({ fetch: {} as never }).lock("k", strict),
+    /no fetch here: pass one in the options$/,
+  );
+  for (const token of ["secret\nb", () => "secret\nb"])
+    await assert.rejects(createClient({ token }).lock("k", strict), (error) => !String(error).includes("secret"));
 });
 
 test("a lock waits out the errors of a datacenter that starts or fails", async () => {
