@@ -70,13 +70,14 @@ export function sharedFeeds(
 
   const start = (id: string, ...[path, query, options, missing, hiding]: Parameters<FeedOf>): Feed<unknown> => {
     const { datacenter, token, consistency = "stale", filter, near, nodeMeta } = options;
-    const mayWatch = !legacies && (options.background ?? !isEdgeRuntime());
+    const isLongRunning = options.background ?? !isEdgeRuntime();
+    const mayWatch = isLongRunning && !legacies;
     const { token: ownToken, ...place } = transport.identity(options);
     const group = JSON.stringify([place, ownToken, consistency, options.timeoutMs]);
     const question = JSON.stringify([place, path, query, filter, near, nodeMeta]);
     const reload = (): Promise<unknown> => feed.reload();
     const reads = { ...options, consistency, reload, background: mayWatch ? background : undefined };
-    const target = watchTarget(transport, path, query, reads, missing, mayWatch ? queueOf(datacenter) : undefined);
+    const target = watchTarget(transport, path, query, reads, missing, isLongRunning ? queueOf(datacenter) : undefined);
     const feed = openFeed({ ...target, isPinned: options.background }, options, {
       clock,
       hiding,

@@ -15,6 +15,7 @@ export interface Message {
   LastContact?: number;
   /** Whether ACLs have left out rows. It holds until the next state, or the next message that has it. */
   Filtered?: boolean;
+  Status?: number;
   Reason?: string;
 }
 

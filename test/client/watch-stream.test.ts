@@ -35,7 +35,7 @@ function served(...answers: (Connection | Response | Error)[]): {
       sleep: (ms, signal) =>
         new Promise((resolve) => {
           // Pauses end quickly, and timeouts never fire.
-          if (ms < 40_000) setTimeout(resolve, 1);
+          if (ms < 4_000) setTimeout(resolve, 1);
           signal?.addEventListener("abort", () => resolve());
         }),
     },

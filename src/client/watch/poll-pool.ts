@@ -2,16 +2,18 @@
 // others repeat a plain read: a key when the index of its folder has moved, and anything else at intervals.
 import { watch, type Watched, type WatchOptions } from "../blocking-watch.ts";
 import type { Sleep } from "../clock.ts";
-import { backoffMs, within } from "../clock.ts";
+import { backoffMs, systemClock, within } from "../clock.ts";
 import {
   CONNECTIONS_MAX,
   FOLDER_CONNECTIONS_MAX,
+  HELD_MS,
   KEY_CONNECTIONS_MAX,
   REREAD_EACH_MS,
   REREAD_MIN_MS,
   REREAD_MS,
   WAIT_MS,
 } from "../retries-and-timeouts.ts";
+import type { ClientError, Read, ReadOptions } from "../transport.ts";
 import { wakeup, type Wakeup } from "../wakeup.ts";
 import type { Reserve } from "./connections.ts";
 import type { Target } from "./target.ts";
@@ -23,14 +25,26 @@ export type Poll = (target: Target, options: WatchOptions & { signal: AbortSigna
 interface Folder extends Wakeup {
   /** Absent while the query fails. */
   index?: unknown;
-  users: number;
+  /** Each hears when the agent cannot be reached. */
+  readonly users: Set<(error: unknown, pauseMs: number) => void>;
   readonly close: () => void;
 }
 
 /** Returns the `Poll` of one group. */
-export function pollPool(reserve: Reserve, sleep: Sleep, now: WatchOptions["now"]): Poll {
+export function pollPool(reserve: Reserve, sleep: Sleep, now: () => number = systemClock.now): Poll {
   const folders = new Map<string, Folder>();
   const withoutConnection = new Set<object>();
+
+  /**
+   * At a restore, Consul ends its blocking queries with their old answers. Another one with that index would then wait
+   * in vain, so an early answer without a change is checked by a plain read.
+   */
+  const block = async (read: Watched<unknown>, options: ReadOptions): Promise<Read<unknown>> => {
+    const start = now();
+    const answer = await read(options);
+    const isEarly = now() - start >= HELD_MS && now() - start < WAIT_MS * 0.89;
+    return isEarly && answer.index === options.index ? read({ signal: options.signal }) : answer;
+  };
 
   const openFolder = (target: Target, path: string): Folder | undefined => {
     const release = reserve(FOLDER_CONNECTIONS_MAX);
@@ -41,13 +55,15 @@ export function pollPool(reserve: Reserve, sleep: Sleep, now: WatchOptions["now"
       over.abort();
       release();
     };
-    const folder: Folder = { ...wakeup(), users: 0, close };
+    const folder: Folder = { ...wakeup(), users: new Set(), close };
     const note = (index?: unknown): void => {
       folder.index = index;
       folder.notify();
     };
     // As an option, the index would ask Proconsul to hold back an unchanged list.
-    void run(({ index, ...options }) => target.ask(path, options, { keys: true, separator: "/", index }), {
+    const list: Watched<unknown> = ({ index, ...options }) =>
+      target.ask(path, options, { keys: true, separator: "/", index });
+    void run((options) => block(list, options), {
       signal: over.signal,
       sleep,
       now,
@@ -55,7 +71,10 @@ export function pollPool(reserve: Reserve, sleep: Sleep, now: WatchOptions["now"
       intervalMs: REREAD_MIN_MS,
       retryMs: backoffMs,
       onAnswer: ({ index }) => note(index),
-      onError: () => note(),
+      onError(error, pauseMs) {
+        if ((error as ClientError).status === 0) for (const user of folder.users) user(error, pauseMs);
+        note();
+      },
     });
     folders.set(path, folder);
     return folder;
@@ -70,16 +89,20 @@ export function pollPool(reserve: Reserve, sleep: Sleep, now: WatchOptions["now"
     let folder: Folder | undefined;
     let seen: unknown;
 
+    const onOutage = (error: unknown, pauseMs: number): void => {
+      seen = undefined;
+      options.onError?.(error, pauseMs);
+    };
     const leaveFolder = (): void => {
       withoutConnection.delete(signal);
-      if (folder && !--folder.users) folder.close();
+      if (folder?.users.delete(onOutage) && !folder.users.size) folder.close();
       folder = seen = undefined;
     };
     const untilDue = async (): Promise<void> => {
       withoutConnection.add(signal);
       if (!folder && folderPath) {
         folder = folders.get(folderPath) ?? openFolder(target, folderPath);
-        if (folder) folder.users++;
+        folder?.users.add(onOutage);
       }
       await sleep(Math.max(REREAD_MIN_MS, withoutConnection.size * REREAD_EACH_MS), signal);
       if (!folder?.index) await sleep(REREAD_MS - REREAD_MIN_MS, signal);
@@ -91,7 +114,7 @@ export function pollPool(reserve: Reserve, sleep: Sleep, now: WatchOptions["now"
       release ??= reserve(most);
       if (release) leaveFolder();
       else await untilDue();
-      return target.read(release ? given : { signal });
+      return release ? block(target.read, given) : target.read({ signal });
     }, options).finally(() => {
       release?.();
       leaveFolder();

@@ -86,7 +86,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
     void openPending();
   };
 
-  const failed = (error: unknown, { named, members }: Stream, wasOpen: boolean): void => {
+  const failed = (error: unknown, { named, members, loading }: Stream): void => {
     const { status = 0 } = Object(error) as Partial<ClientError>;
     const isBadRequest = status >= 400 && status < 500 && status !== 404 && status !== 429;
     // The URL may be too long, or name too many watches for an older agent, or name a bad one.
@@ -95,8 +95,8 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
     else {
       most = STREAM_WATCHES_MAX;
       const isNoStream = status === 200 || status === 404;
-      // A proxy may buffer the stream.
-      const isSilent = !wasOpen && error instanceof TimeoutError;
+      // A proxy may buffer the stream, or hold back the end of what it has got.
+      const isSilent = loading.size > 0 && error instanceof TimeoutError;
       if (isBadRequest || isNoStream || isSilent || (status && ++errorReplies >= REFUSALS_MAX)) {
         hasStreams = false;
         pending.forEach(refuse);
@@ -131,17 +131,21 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
       streams.add(stream);
       stream.over.signal.addEventListener("abort", release);
       for (const member of named) pending.delete(member);
-      void runStream(stream, sleep, (member) => {
-        if (!isOpen) failures = errorReplies = retries = 0;
+      const onMessage = (member?: Member): void => {
+        if (!isOpen) failures = errorReplies = 0;
         isOpen = true;
         if (member) refuse(member);
+        else if (!stream.loading.size) retries = 0;
         resolve();
-      }).catch((error: unknown) => {
+      };
+      const onEnd = (error?: unknown): void => {
         resolve();
         if (!streams.has(stream)) return;
         dissolve(stream);
-        failed(error, stream, isOpen);
-      });
+        if (error) failed(error, stream);
+        void openPending();
+      };
+      runStream(stream, sleep, onMessage).then(onEnd, onEnd);
     });
 
   /** Opens one stream at a time, so the watches that come meanwhile share the next. */

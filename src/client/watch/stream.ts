@@ -30,7 +30,7 @@ export interface Stream {
 }
 
 /**
- * Opens the stream, and hands its messages to its members.
+ * Opens the stream, and hands its messages to its members. Resolves if it should be opened again at once.
  * @param onMessage gets the member, if the message refuses one
  * @throws why it has ended
  */
@@ -38,10 +38,9 @@ export async function runStream(
   { named, members, loading, over }: Stream,
   sleep: Sleep,
   onMessage: (refused?: Member) => void,
-): Promise<never> {
-  let limitMs = FIRST_MS;
+): Promise<void> {
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>): Promise<T> =>
-    within(sleep, limitMs, over.signal, task);
+    within(sleep, loading.size ? FIRST_MS : SILENT_MS, over.signal, task);
   const places = placesByName(named);
   const { headers, body } = await inTime((signal) => request(named, [...places.keys()], signal));
   const reader = body?.getReader();
@@ -57,10 +56,11 @@ export async function runStream(
       throw new ClientError(200, "the reply is not a stream");
     for await (const message of messagesOf(() => inTime(() => reader.read()))) {
       over.signal.throwIfAborted();
-      limitMs = SILENT_MS;
       const { Event, Of = "", ID = "", LastContact } = message;
       const place = named.length === 1 && Event ? 0 : (places.get(Of) ?? -1);
       const member = named[place];
+      // The token may have been replaced. If it has not, the next stream refuses this watch from the start.
+      if (message.Status === 403 && members.has(member!) && !loading.has(member!)) return;
       // Before 0.4.0, a watch that fails from the start may end the stream for all.
       const isRefused = Event === "failed" || (Event === "end" && !!Of && loading.has(member!));
       onMessage(isRefused && members.has(member!) ? member : undefined);

@@ -1,9 +1,11 @@
 // Watches share connections, with and without streams.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createClient as createAdminClient } from "../../../src/client/admin.ts";
 import { createClient, type KvReplica, text } from "../../../src/client/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { never, FakeAgent } from "../fake-agent.ts";
+import { FakeClock, whilst } from "../fake-clock.ts";
 import { asConsul, names, world } from "./world.ts";
 
 const allHave = (replicas: KvReplica<string | null>[], expected: string | null) => () =>
@@ -117,6 +119,69 @@ for (const intercept of [undefined, asConsul])
     await w.until(allHave(replicas, null), 5_000);
     await w.until(() => w.open.size === (intercept ? 20 : 1), 3_000);
   });
+
+test("watches poll if a proxy passes on only a part of their stream", async (t) => {
+  const w = await world(t);
+  const part = new TextEncoder().encode('data: {"Event":"state","Of":"kv/flags/0","Part":0}\n\n');
+  const headers = { "Content-Type": "text/event-stream" };
+  w.intercept = (url) =>
+    asConsul(url) && new Response(new ReadableStream({ start: (body) => body.enqueue(part) }), { headers });
+  const replicas = names(3).map(w.follow);
+  await w.put(names(3), "on");
+  await w.until(allHave(replicas, "on"), 4_500);
+});
+
+test("keys without a connection of their own are stale as soon as the agent is lost", async (t) => {
+  const w = await world(t);
+  w.intercept = asConsul;
+  const replicas = names(40).map(w.follow);
+  await w.pass(3_000);
+  w.isLosing = true;
+  for (const link of w.open) link.cut();
+  await w.until(() => replicas.every((each) => each.lookup().stale));
+  w.isLosing = false;
+  await w.until(allHave(replicas, null), 12_000);
+});
+
+test("a blocking query that a restore ends with its old answer is followed by a plain read", async () => {
+  const clock = new FakeClock();
+  const agent = new FakeAgent(async ({ url, signal }) => {
+    const [index, value] = clock.now() < 5_000 ? ["90", "old"] : ["7", "restored"];
+    if (url.searchParams.has("index")) await clock.sleep(value === "old" ? 5_000 : 60_000, signal!);
+    return asConsul(url) ?? { body: [{ Key: "a", Value: btoa(value) }], headers: { "X-Consul-Index": index } };
+  });
+  await using client = createClient({ fetch: agent.fetch, clock });
+  const changes = client.kv.follow("a", text).changes();
+  await changes.next();
+  const { value } = await whilst(clock, 500, changes.next());
+  assert.deepEqual([value?.value, clock.now() < 30_000], ["restored", true]);
+});
+
+test("a stream, a held lock and a waiting lock outlast their token", async (t) => {
+  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root", agent: "root" } };
+  const w = await world(t, { settings: { acl } });
+  const root = createAdminClient({ ...w.options, token: "root" });
+  const issue = () => w.whilst(root.acl.token.create({ Policies: [{ Name: "global-management" }] }));
+  let token = await issue();
+  await using client = createClient({ ...w.options, token: async () => token.SecretID });
+  const replicas = names(30).map((key) => client.kv.follow(key, text));
+  const held = await w.whilst(client.lock("lock"), 5_000);
+  const waiting = client.lock("lock");
+  for (const value of ["a", "b"]) {
+    await w.pass(1_000);
+    const old = token;
+    token = await issue();
+    await w.whilst(root.acl.token.delete(old.AccessorID));
+    await w.whilst(root.kv.put("flags/0", value));
+    await w.until(allHave(replicas.slice(0, 1), value));
+  }
+  assert.deepEqual(
+    [held.lost.aborted, w.requests.some(({ pathname }) => pathname === "/v1/kv/flags/1")],
+    [false, false],
+  );
+  await w.whilst(held.release());
+  await w.whilst((await w.whilst(waiting)).release());
+});
 
 test("watches that poll return to a stream when the agent offers one", async (t) => {
   const w = await world(t);
