@@ -19,8 +19,8 @@ const MAPS = /^GET (agent\/(services|checks)|catalog\/services|acl\/templated-po
 const STOCK = /^(\d+ )?(Forbidden|Unauthorized|RBAC|Method Not|$)/i;
 
 const hasField = (value: unknown, name: RegExp): boolean => Object.keys(value ?? 0).some((key) => name.test(key));
-/** The API's fields begin with a capital. Some gateways' errors do too. */
-const isRecord = (value: unknown): boolean => hasField(value, /^(?!Message$)[A-Z]/);
+/** The API's fields begin with a capital, but for one. Some gateways' errors do too. */
+const isRecord = (value: unknown): boolean => hasField(value, /^(?!Message$)[A-Z]|^xDS$/);
 const isList = (value: unknown): boolean =>
   Array.isArray(value) && value.every((row) => typeof row === "string" || isRecord(row));
 
@@ -58,8 +58,11 @@ export function strangerTest(): StrangerTest {
     const showsHeaders = hadPolicy || !!header("Date");
     // Old versions of Consul send at least this.
     const isBare = showsHeaders && !/Accept-Encoding/i.test(header("Vary"));
-    if (text === undefined)
-      return /html/.test(header("Content-Type")) || (isBare && /^GET (snapshot|agent\/monitor)/.test(route));
+    if (text === undefined) {
+      if (/html/.test(header("Content-Type"))) return true;
+      // An agent's log comes without its usual headers, but it has no end.
+      return isBare && (route === "GET snapshot" || (route === "GET agent/monitor" && !!header("Content-Length")));
+    }
     if (status === 404 && !route.startsWith("GET agent/health")) {
       const isVital = /^\w+ (kv|session|health)/.test(route);
       // A mock may use words of its own, except where a mistake would erase a replica or end a lock.

@@ -144,6 +144,7 @@ export class Transport {
   /** The datacenters that have answered. */
   readonly #reached = new Set<string>();
   readonly #isStranger = strangerTest();
+  #hadHeaders = false;
   readonly #defaults: TransportOptions<TokenSource> & { clock?: { sleep?: Sleep }; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}) {
@@ -196,8 +197,11 @@ export class Transport {
   }
 
   /** Like `send`, but also reads the body, within the limit on silence, and makes sure that it is an agent's. */
-  ask(request: ClientRequest): Promise<Reply> {
-    return this.#exchange(request, true);
+  async ask(request: ClientRequest): Promise<Reply> {
+    if (this.send === OWN_SEND) return this.#exchange(request, true);
+    // A program that has replaced `send` expects to see every request there.
+    const response = await this.send(request);
+    return { response, text: await response.text() };
   }
 
   /** Returns the limit on silence for these options, and what times it. @throws ClientError if it is invalid */
@@ -219,7 +223,10 @@ export class Transport {
       : await this.#fetch(request, base + target, isWhole ? undefined : isExpected);
     const { response, text = "" } = reply;
     const { status } = response;
-    const isStranger = !carried && this.#isStranger(route, response, reply.text?.trim());
+    let isStranger = !carried && this.#isStranger(route, response, reply.text?.trim());
+    if (response.headers?.has("X-Consul-Index")) this.#hadHeaders = true;
+    else if (isStranger && status === 404 && !text && route.startsWith("GET kv/"))
+      isStranger = !(await this.#hidesHeaders(options));
     let error: ClientError | undefined;
     // Under an address with a wrong path, an agent would seem to have no keys.
     if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
@@ -236,6 +243,17 @@ export class Transport {
     if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
     if (reply.text === undefined) response.body?.cancel?.().catch(() => {});
     throw isStranger ? Object.assign(error, { isStranger }) : error;
+  }
+
+  /**
+   * Whether the agent answers through a proxy that removes its headers. A missing key then looks like the proxy's own
+   * 404, so this asks for something that is never a 404 and always has an index: the sessions of an unknown node.
+   */
+  async #hidesHeaders({ datacenter, token, signal, silenceMs, background }: RideOptions): Promise<boolean> {
+    if (this.#hadHeaders) return false;
+    const options: RideOptions = { datacenter, token, signal, silenceMs, background, consistency: "stale" };
+    const answer = await this.read("session/node/-", options).catch(() => signal?.throwIfAborted());
+    return !!answer && !this.#hadHeaders;
   }
 
   /** @throws TypeError without the token's text, which the runtime's own error would show */
@@ -303,6 +321,9 @@ export class Transport {
       });
   }
 }
+
+// The function lets bundlers drop the class if it is unused.
+const OWN_SEND: unknown = /* @__PURE__ */ (() => Reflect.get(Transport.prototype, "send"))();
 
 /** How the runtimes word a failure that comes before the first byte of a request. */
 const UNSENT = /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;

@@ -173,10 +173,12 @@ test("no method takes an agent for a stranger, even if its headers are hidden", 
       silenceMs: Infinity,
       async fetch(url, init) {
         const response = await agent.fetch(url, init);
-        return hides ? new Response(response.body, { status: response.status }) : response;
+        // A listener adds the date.
+        const headers = hides ? {} : { ...Object.fromEntries(response.headers), Date: new Date().toUTCString() };
+        return new Response(response.body, { status: response.status, headers });
       },
     });
-    for (const method of [...PLAIN.keys(), "snapshot.save"])
+    for (const method of [...PLAIN.keys(), "snapshot.save", "agent.monitor"])
       await call(client, method, {}).catch((error) =>
         assert.ok(error.status && !error.isStranger, `${method}: ${error}`),
       );

@@ -4,7 +4,7 @@ const PAGE = "<!doctype html><title>Sign in</title>";
 
 /** A reply as it comes from a server. */
 export const served = (status: number, body = "", headers: Record<string, string> = {}): Response =>
-  new Response(body, { status, headers: { Date: DATE, ...headers } });
+  new Response(body, { status, headers: { Date: DATE, "Content-Length": `${body.length}`, ...headers } });
 
 const html = { "Content-Type": "text/html", Vary: "Accept-Encoding" };
 const json = { "Content-Type": "application/json" };

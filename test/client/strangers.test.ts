@@ -103,3 +103,36 @@ test("Consul's recorded answers pass without their headers", () => {
   assert.ok(count > 500, `${count} answers`);
   assert.deepEqual(refused, []);
 });
+
+test("behind a proxy that removes the agent's headers, a missing key is null only while the agent answers", async () => {
+  await using agent = await startTestAgent();
+  let isAway = false;
+  const { kv } = createClient({
+    async fetch(url, init) {
+      const response = await agent.fetch(url, init);
+      return isAway ? served(404) : served(response.status, await response.text());
+    },
+  });
+  assert.deepEqual([(await kv.get("a")).value, (await kv.list("a")).value], [null, []]);
+  isAway = true;
+  await assert.rejects(kv.get("a"), { isStranger: true });
+});
+
+test("a proxy that has lost only the route for keys does not make them null", async () => {
+  await using agent = await startTestAgent();
+  const { kv } = createClient({
+    fetch: async (url, init) => (url.includes("/kv/") ? served(404) : agent.fetch(url, init)),
+  });
+  await assert.rejects(kv.get("a"), { isStranger: true });
+});
+
+test("a program that wraps the transport's send sees every request, as in 0.3.0", async () => {
+  await using agent = await startTestAgent();
+  const { kv, status, transport } = createClient({ fetch: agent.fetch });
+  const send = transport.send.bind(transport);
+  const paths: string[] = [];
+  transport.send = (request) => (paths.push(request.path), send(request));
+  assert.deepEqual([(await kv.get("a")).value, await kv.put("a", "1")], [null, true]);
+  await status.leader();
+  assert.deepEqual(paths, ["kv/a", "kv/a", "status/leader"]);
+});
