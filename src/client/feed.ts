@@ -27,7 +27,7 @@ export type ReadyOptions = LookupOptions & { isUrgent?: boolean };
 export type ChangesOptions = { signal?: AbortSignal; isPassive?: boolean };
 
 /** What a feed knew when its client was closed. */
-export interface Legacy<W> extends Answers<W>, Pick<Lookup<W>, "index" | "source" | "error"> {
+export interface FeedState<W> extends Answers<W>, Pick<Lookup<W>, "index" | "source" | "error"> {
   confirmedAt: number;
   answeredAt: number;
 }
@@ -39,7 +39,7 @@ export interface Feed<W> extends Rider {
   isWatching(): boolean;
   /** Keeps its watch running, as a read does. */
   use(): void;
-  legacy(): Legacy<W>;
+  state(): FeedState<W>;
   /**
    * Returns a new replica, and a function that reads it without starting a refresh. Replicas with the same `codec`
    * share the decoded value. `empty` is the value before the first answer. Closing it drops the shared value of `key`.
@@ -82,7 +82,9 @@ export interface FeedContext<W> {
   /** Its slot in the storage. */
   readonly kept?: Kept;
   readonly hiding?: Hiding<W>;
-  readonly legacy?: Legacy<W>;
+  readonly initial?: FeedState<W>;
+  /** See `Reads`. */
+  readonly progress: () => number;
   /** Called once. */
   readonly onClose: () => void;
   /** Refreshes this feed, along with others that have been looked up since `sinceMs`. */

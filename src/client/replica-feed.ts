@@ -5,7 +5,7 @@
 // `freshMs` is served as is. Up to `youngMs`, it is served while a refresh runs. After that, the caller waits for the
 // refresh, and gets the old value only if the refresh fails. `shared-read.ts` says how requests share a refresh.
 import type { Uint64 } from "../types/records.ts";
-import { asyncDispose, backoffMs, isEdgeRuntime, within } from "./clock.ts";
+import { asyncDispose, backoffMs, isEdgeRuntime, type Sleep, within } from "./clock.ts";
 import type { ChangesOptions, Feed, FeedContext, ReadyOptions } from "./feed.ts";
 import { stringifyJson } from "./json.ts";
 import { isRefusal } from "./outage.ts";
@@ -15,6 +15,7 @@ import {
   FIRST_MS,
   IDLE_MS,
   KEEP_MS,
+  LOOKUP_MS,
   REFUSALS_MAX,
   REFUSED_AGAIN_MS,
   SILENCE_MS,
@@ -36,31 +37,32 @@ type Vetted<W> = Read<W> & { isWithheld?: boolean };
 /** Starts a feed. */
 export function openFeed<W>(
   target: Target<W>,
-  { freshMs = 5_000, youngMs = 60_000, timeoutMs = 5_000 }: ReplicaOptions,
-  { clock, watching, kept, hiding, legacy, onClose, together }: FeedContext<W>,
+  { freshMs = 5_000, youngMs = 60_000, timeoutMs: givenMs }: ReplicaOptions,
+  { clock, watching, kept, hiding, initial, progress, onClose, together }: FeedContext<W>,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;
+  const timeoutMs = givenMs ?? LOOKUP_MS;
   const reading = sharedRead(now, timeoutMs);
   const { wait: change, notify: changed } = wakeup();
   const values = new WeakMap<object, unknown>();
-  const answers: Answers<W> = { latest: legacy?.latest, good: legacy?.good };
+  const answers: Answers<W> = { latest: initial?.latest, good: initial?.good };
   /** The first decoder. It sees every answer, also those that nobody looks up. */
   let check: (() => unknown) | undefined;
   let holders = 0;
   let isClosed = false;
-  let index: Uint64 = legacy?.index ?? 0;
-  let source: Lookup<unknown>["source"] = legacy?.source ?? "none";
+  let index: Uint64 = initial?.index ?? 0;
+  let source: Lookup<unknown>["source"] = initial?.source ?? "none";
   /** Set while ACLs hide rows. */
   let hidden: Error | undefined;
   let isWithheld = false;
   let filtered: boolean | Promise<boolean> = false;
   let filteredAt = -Infinity;
   /** When the value was last known to be current, and when an answer last was. They differ while it is withheld. */
-  let confirmedAt = legacy?.confirmedAt ?? -Infinity;
-  let answeredAt = legacy?.answeredAt ?? -Infinity;
+  let confirmedAt = initial?.confirmedAt ?? -Infinity;
+  let answeredAt = initial?.answeredAt ?? -Infinity;
   /** How old the value was after the last attempt to refresh it. */
   let lagMs = 0;
-  let error: unknown = legacy?.error ?? null;
+  let error: unknown = initial?.error ?? null;
   let failures = 0;
   /** How many reads have begun, which of them gave the value, and how many have ended. */
   let begun = 0;
@@ -95,6 +97,14 @@ export function openFeed<W>(
   const isOld = (): boolean => !isClosed && !isPausing() && isDue(Math.max(freshMs, youngMs));
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> =>
     within(sleep, timeoutMs, signal, task);
+  /** A first read may stand behind hundreds of others. The default timeout starts again while those get answers. */
+  const readTimer: Sleep = async (ms, signal) => {
+    for (let leftMs = SILENCE_MS; leftMs > 0; leftMs -= ms) {
+      const before = progress();
+      await sleep(ms, signal);
+      if (givenMs !== undefined || answers.latest || signal?.aborted || progress() === before) return;
+    }
+  };
 
   /** Saves the answer to storage. If a write is in progress, the latest answer is written after it. */
   const keep = (): void => {
@@ -171,7 +181,7 @@ export function openFeed<W>(
       if (wasDropped) lagMs = age();
       const turn = ++begun;
       try {
-        const answer = await inTime((inner) => read({ signal: inner, via }), signal);
+        const answer = await within(readTimer, timeoutMs, signal, (inner) => read({ signal: inner, via }));
         if (turn < taken) return;
         taken = turn;
         // Another request's storage write may have been dropped along with that request, so write again.
@@ -212,7 +222,7 @@ export function openFeed<W>(
     },
     // A lost request is soon sent again, and a slow agent gets more time after a few attempts.
     silenceMs: () => Math.max(timeoutMs, Math.min(FIRST_MS * 1.25 ** failures, SILENCE_MS)),
-    upkeep: () => (isOld() ? refresh({}) : undefined),
+    refreshIfOld: () => (isOld() ? refresh({}) : undefined),
   };
   const watch = watching && feedWatch(watching, { ...target, read, vet }, watcher);
   const use = (): void => {
@@ -230,13 +240,14 @@ export function openFeed<W>(
   };
   /** Waits for the watch, and cuts its long pauses short. @throws TimeoutError, or the signal's reason */
   const hurry = (mustWait: () => boolean, signal?: AbortSignal): Promise<void> =>
-    inTime(async (inner) => {
+    within(readTimer, timeoutMs, signal, async (inner) => {
       while (mustWait() && !inner.aborted) {
+        watch?.use();
         // The first pauses are short, and a stream that is refused must get as far as long polling.
         if (failures >= REFUSALS_MAX && isAway() && isPausing() && now() - endedAt >= ASK_AGAIN_MS) restart();
         await within(sleep, ASK_AGAIN_MS, inner, change).catch(() => {});
       }
-    }, signal);
+    });
 
   const renew: Feed<W>["renew"] = async (options, ageMs) => {
     const { signal } = options;
@@ -337,6 +348,7 @@ export function openFeed<W>(
           if (signal?.aborted) return;
           if (!isPassive) {
             use();
+            watch?.keepPlace();
             await (isWatching() ? caughtUp(signal) : ready({ signal }).catch(() => {}));
           }
           if (answers.latest !== shown) {
@@ -360,7 +372,7 @@ export function openFeed<W>(
     background: !!watch,
     isWatching,
     use,
-    legacy() {
+    state() {
       // A watch that works would have brought any change.
       const isCurrent = isWatching() && !error && catchUpBy === undefined;
       return { ...answers, index, source, error, confirmedAt, answeredAt: isCurrent ? now() : answeredAt };

@@ -3,7 +3,7 @@ import type { WatchOptions, WatchSource } from "./blocking-watch.ts";
 import { longPolls } from "./blocking-watch.ts";
 import type { Clock } from "./clock.ts";
 import { isEdgeRuntime, onAbort } from "./clock.ts";
-import type { Feed, Hiding, Legacy } from "./feed.ts";
+import type { Feed, Hiding, FeedState } from "./feed.ts";
 import { batches } from "./refresh-together.ts";
 import { openFeed } from "./replica-feed.ts";
 import { FEEDS_MAX, OTHER_WATCHES_MAX, WATCHES_MAX } from "./retries-and-timeouts.ts";
@@ -12,7 +12,7 @@ import type { ClientStorage } from "./replica-storage.ts";
 import { kept } from "./replica-storage.ts";
 import type { Query, Read, ReadOptions, Transport } from "./transport.ts";
 import { keepAlive, unrefFetch, unrefSleep } from "./unref.ts";
-import { type ReadQueue, readQueue, reserver } from "./watch/connections.ts";
+import { connections } from "./watch/connections.ts";
 import { lifetimes } from "./watch/lifetimes.ts";
 import { sharedSource } from "./watch/shared-source.ts";
 import { watchTarget } from "./watch/target.ts";
@@ -44,12 +44,11 @@ export function sharedFeeds(
   const { storage, watchSource } = given;
   const background = { fetch: unrefFetch, sleep: given.clock?.sleep ?? unrefSleep };
   const unrefClock = { ...clock, sleep: background.sleep };
-  // Watches on another clock may never become idle, and must not use up the connections of the process.
-  const reserve = reserver(given.clock || isEdgeRuntime() ? {} : globalThis, transport.identity({}).base);
+  const share = connections(transport.identity({}).base, clock.now, given.clock);
   const isOwnSource = !watchSource || watchSource === longPolls;
   const watching = {
-    source: isOwnSource ? sharedSource(reserve, !watchSource) : watchSource,
-    lifetimes: lifetimes(unrefClock, isOwnSource ? WATCHES_MAX : OTHER_WATCHES_MAX),
+    source: isOwnSource ? sharedSource(share.reserve, !watchSource) : watchSource,
+    lifetimes: lifetimes(unrefClock, isOwnSource ? WATCHES_MAX : OTHER_WATCHES_MAX, share.areWanted),
     clock: unrefClock,
   };
   const together = batches(transport, clock.now);
@@ -57,33 +56,27 @@ export function sharedFeeds(
   const feeds = new Map<string, Feed<unknown>>();
   /** Feeds share a request only if they have one asker, and none would keep the others waiting. */
   const groups = new WeakMap<object, string>();
-  const queues = new Map<string | undefined, ReadQueue>();
   const keyWatches = new Set<AbortController>();
   /** Set once the client is closed. */
-  let legacies: Map<string, Legacy<unknown>> | undefined;
-
-  /** A silent datacenter must not hold up the reads of another, nor a Worker's request those of the next. */
-  const queueOf = (datacenter?: string): ReadQueue | undefined => {
-    if (!queues.has(datacenter) && !isEdgeRuntime() && queues.size < FEEDS_MAX) queues.set(datacenter, readQueue());
-    return queues.get(datacenter);
-  };
+  let finalStates: Map<string, FeedState<unknown>> | undefined;
 
   const start = (id: string, ...[path, query, options, missing, hiding]: Parameters<FeedOf>): Feed<unknown> => {
     const { datacenter, token, consistency = "stale", filter, near, nodeMeta } = options;
-    const isLongRunning = options.background ?? !isEdgeRuntime();
-    const mayWatch = isLongRunning && !legacies;
+    const mayWatch = (options.background ?? !isEdgeRuntime()) && !finalStates;
     const { token: ownToken, ...place } = transport.identity(options);
     const group = JSON.stringify([place, ownToken, consistency, options.timeoutMs]);
     const question = JSON.stringify([place, path, query, filter, near, nodeMeta]);
     const reload = (): Promise<unknown> => feed.reload();
     const reads = { ...options, consistency, reload, background: mayWatch ? background : undefined };
-    const target = watchTarget(transport, path, query, reads, missing, isLongRunning ? queueOf(datacenter) : undefined);
+    const { queue, progress } = share.readsOf(place.datacenter);
+    const target = watchTarget(transport, path, query, reads, missing, queue);
     const feed = openFeed({ ...target, isPinned: options.background }, options, {
       clock,
       hiding,
+      progress,
       watching: mayWatch ? watching : undefined,
       kept: storage && kept(storage, question, () => transport.token(options)),
-      legacy: legacies?.get(id),
+      initial: finalStates?.get(id),
       onClose: () => void (feeds.get(id) === feed && feeds.delete(id)),
       together(sinceMs, signal): Promise<unknown> {
         const others = [...feeds.values()].filter((each) => groups.get(each) === group);
@@ -109,7 +102,8 @@ export function sharedFeeds(
     async *watchKey(path, options) {
       const over = new AbortController();
       const { signal } = over;
-      const target = watchTarget(transport, path, {}, { background }, [], queueOf());
+      const { queue } = share.readsOf(transport.identity({}).datacenter);
+      const target = watchTarget(transport, path, {}, { background }, [], queue);
       // A shared stream cannot follow one watch's timing.
       const group = options.retryMs || options.sleep ? undefined : target.group;
       const { sleep = background.sleep, now = clock.now } = options;
@@ -133,8 +127,8 @@ export function sharedFeeds(
       }
     },
     close(closing) {
-      legacies ??= new Map();
-      for (const [id, feed] of feeds) legacies.set(id, feed.legacy());
+      finalStates ??= new Map();
+      for (const [id, feed] of feeds) finalStates.set(id, feed.state());
       watching.lifetimes.close();
       for (const each of keyWatches) each.abort();
       const open = [...feeds.values()];

@@ -2,8 +2,8 @@
 import type { Watched, WatchOptions } from "./blocking-watch.ts";
 import type { Clock } from "./clock.ts";
 import { isEdgeRuntime } from "./clock.ts";
-import { IDLE_MAX_MS, IDLE_MS, INTERVAL_MS, WAIT_GRACE_MS, WAIT_MS } from "./retries-and-timeouts.ts";
-import type { Lifetimes, Running, Upkeep } from "./watch/lifetimes.ts";
+import { CROWDED_IDLE_MS, IDLE_MAX_MS, IDLE_MS, INTERVAL_MS, WAIT_GRACE_MS, WAIT_MS } from "./retries-and-timeouts.ts";
+import type { Lifetimes, Running, Refresh } from "./watch/lifetimes.ts";
 import type { Source } from "./watch/shared-source.ts";
 import type { Target } from "./watch/target.ts";
 
@@ -24,7 +24,7 @@ export interface Watcher<W> extends Required<Pick<WatchOptions, "onAnswer" | "re
   onGap(lostMs: number): void;
   /** The limit on silence for a read that does not block. */
   silenceMs(): number;
-  readonly upkeep: Upkeep;
+  readonly refreshIfOld: Refresh;
 }
 
 /** Controls a feed's watch. */
@@ -34,9 +34,11 @@ export interface FeedWatch {
    * Notes a use, and starts the watch if the client has room for it.
    * @param handle is given by a reader who cannot wait for a refresh
    */
-  use(handle?: Upkeep): void;
+  use(handle?: Refresh): void;
+  /** From now on, it does not end early for the sake of others. */
+  keepPlace(): void;
   /** Once the watch has ended, the feed is refreshed for as long as a replica refers to this. */
-  handle(): Upkeep;
+  handle(): Refresh;
   hasHandle(): boolean;
   /** Connects again. */
   restart(): void;
@@ -51,8 +53,9 @@ export function feedWatch<W>({ source, lifetimes, clock }: Watching, target: Tar
   let isClosed = false;
   let usedAt = now();
   let idleMs = IDLE_MS;
+  let mayGiveWay = true;
   /** A handler may make a replica, look it up and drop it. So after a lookup, the feed keeps the handle itself. */
-  const handles: { weak?: WeakRef<Upkeep>; strong?: Upkeep } = {};
+  const handles: { weak?: WeakRef<Refresh>; strong?: Refresh } = {};
 
   const read: Watched<W> = (options) => {
     const wait = `${Math.round(WAIT_MS * (0.9 + 0.2 * random()))}ms`;
@@ -84,11 +87,13 @@ export function feedWatch<W>({ source, lifetimes, clock }: Watching, target: Tar
   };
 
   const running: Running = {
-    isIdle: () => !isPinned && now() - usedAt >= idleMs,
+    isIdle: (isCrowded) => !isPinned && now() - usedAt >= (isCrowded && mayGiveWay ? CROWDED_IDLE_MS : idleMs),
     stop() {
+      // If it starts again, it has a reader who comes back.
+      mayGiveWay = false;
       over?.abort();
       over = watched.rows = undefined;
-      if (handles.weak) lifetimes[isClosed ? "forget" : "keepUp"](handles.weak);
+      if (handles.weak) lifetimes[isClosed ? "forget" : "keepFresh"](handles.weak);
       lifetimes.remove(running);
     },
     thaw(lostMs) {
@@ -111,10 +116,11 @@ export function feedWatch<W>({ source, lifetimes, clock }: Watching, target: Tar
       if (handles.weak) lifetimes.forget(handles.weak);
       running.thaw(0);
     },
+    keepPlace: () => void (mayGiveWay = false),
     handle() {
       let handle = handles.weak?.deref();
       if (!handle) {
-        handle = () => feed.upkeep();
+        handle = () => feed.refreshIfOld();
         // Older Workers have no `WeakRef`.
         if (!isPinned) handles.weak = new WeakRef(handle);
       }

@@ -12,7 +12,7 @@ export interface ReplicaOptions {
    * refresh. Default: 60 s.
    */
   youngMs?: number;
-  /** How long a lookup waits for a server. Default: 5 s. */
+  /** How long a lookup waits for a server. Default: 5 s, and up to 20 s for a first read in a queue that moves. */
   timeoutMs?: number;
   /** The default `waitUntil` of the object that this call returns. It does not keep the replica from being shared. */
   waitUntil?(promise: Promise<unknown>): void;

@@ -12,6 +12,8 @@ export const ROTATIONS_MAX = 8;
 /** An upload gets the time that it takes at this speed on top. */
 export const UPLOAD_BYTES_PER_MS = 4;
 
+/** By default, a replica waits this long for a server. */
+export const LOOKUP_MS = 5_000;
 /** How long a replica's blocking query waits, give or take 10%. */
 export const WAIT_MS = 60_000;
 /** A grace period for its reply, after the wait and the 1/16 jitter that Consul adds. */
@@ -42,7 +44,9 @@ export const WATCHES_MAX = 1_024;
 export const OTHER_WATCHES_MAX = 150;
 /** A watch ends when nobody has used it for this long. */
 export const IDLE_MS = 60_000;
-/** That time grows up to this, for a feed that is looked up less often. */
+/** While others need its place, a watch ends after this time instead, unless it has had to start again before. */
+export const CROWDED_IDLE_MS = 5_000;
+/** The idle time grows up to this, for a feed that is looked up less often. */
 export const IDLE_MAX_MS = 3_600_000;
 /** How often a client looks for idle watches. */
 export const TICK_MS = 5_000;
@@ -95,8 +99,10 @@ export const CONNECTIONS_MAX = 40;
 export const FOLDER_CONNECTIONS_MAX = 32;
 /** The same for a key's. */
 export const KEY_CONNECTIONS_MAX = 24;
-/** A client's watches send this many plain reads at a time to one datacenter. */
-export const READS_MAX = 6;
+/** All replicas of a process send this many plain reads at a time to one datacenter. */
+export const READS_MAX = 32;
+/** One client's watches send this many of them. */
+export const WATCH_READS_MAX = 6;
 /** A watch without a connection reads this often. */
 export const REREAD_MS = 5_000;
 /** If its folder keeps changing, it reads this often. This must exceed `HELD_MS`. */

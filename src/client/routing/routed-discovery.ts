@@ -10,6 +10,7 @@ import type { Pool } from "../instance-pool.ts";
 import type { Lookup, LookupOptions } from "../replica.ts";
 import type { FeedOf } from "../replica-registry.ts";
 import { segment } from "../transport.ts";
+import { CROWDED_IDLE_MS } from "../retries-and-timeouts.ts";
 import { send } from "./call.ts";
 import type { ChainReply } from "./chain-transport.ts";
 import { CHAINS } from "./chain-transport.ts";
@@ -80,7 +81,7 @@ function routedDiscovery(
     if (isReleased) return;
     isReleased = true;
     forget?.();
-    for (const listener of router.listeners) listener();
+    router.change.notify();
     if (!--router.holders) await router.close();
   };
   const ready = async (given?: LookupOptions): Promise<Instances> => {
@@ -115,11 +116,6 @@ function routedDiscovery(
     async *changes({ signal } = {}) {
       let shown: readonly Instance[] | undefined;
       const isOver = (): boolean => isReleased || router.isClosed || !!signal?.aborted;
-      const change = (inner: AbortSignal): Promise<void> =>
-        new Promise((resolve) => {
-          router.listeners.add(resolve);
-          inner.addEventListener("abort", () => router.listeners.delete(resolve));
-        });
       while (!isOver()) {
         await ready({ signal }).catch(() => {});
         if (isOver()) return;
@@ -128,10 +124,8 @@ function routedDiscovery(
           shown = current.value;
           yield current;
         } else {
-          // A target without a watch does not announce its changes.
-          const over = new AbortController();
-          await within(clock.sleep, freshMs, signal, () => change(over.signal)).catch(() => {});
-          over.abort();
+          // A target without a watch does not announce its changes, and those with one must stay in use.
+          await within(clock.sleep, Math.min(freshMs, CROWDED_IDLE_MS / 2), signal, router.change.wait).catch(() => {});
         }
       }
     },

@@ -10,6 +10,7 @@ import type { Lookup, LookupOptions, Replica } from "../replica.ts";
 import type { ChangesOptions, Feed, ReadyOptions } from "../feed.ts";
 import type { FeedOf } from "../replica-registry.ts";
 import { RENEW_MS, TICK_MS } from "../retries-and-timeouts.ts";
+import { type Wakeup, wakeup } from "../wakeup.ts";
 import type { ChainReply } from "./chain-transport.ts";
 import type { Plan, Route, Split } from "./plan.ts";
 import { planOf } from "./plan.ts";
@@ -31,8 +32,8 @@ export class Router {
   readonly name: string;
   readonly chain: Replica<Plan | null>;
   readonly peek: () => Lookup<Plan | null>;
-  /** Called at each change that a watch brings. */
-  readonly listeners: Set<() => void> = new Set();
+  /** Notified at each change that a watch brings. */
+  readonly change: Wakeup = wakeup();
   readonly targets: Map<string, Target> = new Map();
   /** The number of open `Discovery` objects. */
   holders = 0;
@@ -198,7 +199,7 @@ export class Router {
   /** Stops the watches. What is in memory stays usable. */
   async close(): Promise<void> {
     this.isClosed = true;
-    this.#changed();
+    this.change.notify();
     await Promise.all([this.chain.close(), ...[...this.targets.values()].map(({ replica }) => replica.close())]);
   }
 
@@ -206,12 +207,8 @@ export class Router {
     for await (const _ of replica.changes({ isPassive: true } as ChangesOptions)) {
       const plan = replica === this.chain && this.plan();
       if (plan) for (const target of targetsOf(plan).slice(0, WATCHED_AHEAD_MAX)) this.target(target);
-      this.#changed();
+      this.change.notify();
     }
-  }
-
-  #changed(): void {
-    for (const listener of this.listeners) listener();
   }
 
   #warnOfSkipping(given: ChainTarget, cause: unknown): void {

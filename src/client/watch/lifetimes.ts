@@ -6,7 +6,8 @@ import { FROZEN_MS, TICK_MS, WATCHES_MAX } from "../retries-and-timeouts.ts";
 
 /** A running watch. */
 export interface Running {
-  isIdle(): boolean;
+  /** @param isCrowded whether other watches need its place or its connection */
+  isIdle(isCrowded: boolean): boolean;
   /** It must call `remove`. */
   stop(): void;
   /** @param lostMs how much of the freeze the monotonic clock has missed */
@@ -14,7 +15,7 @@ export interface Running {
 }
 
 /** Refreshes a replica if it has no watch and is old. Never rejects. */
-export type Upkeep = () => Promise<unknown> | undefined;
+export type Refresh = () => Promise<unknown> | undefined;
 
 /** The lifetimes of one client's watches. */
 export interface Lifetimes {
@@ -23,8 +24,8 @@ export interface Lifetimes {
   remove(watch: Running): void;
   count(): number;
   /** Calls it now and then, for as long as something else refers to it. */
-  keepUp(upkeep: WeakRef<Upkeep>): void;
-  forget(upkeep: WeakRef<Upkeep>): void;
+  keepFresh(refresh: WeakRef<Refresh>): void;
+  forget(refresh: WeakRef<Refresh>): void;
   /** Thaws all watches if the timer is late. After a freeze, a request may come before the timer does. */
   noticeFreeze(): void;
   /** Stops all watches, and lets no more start. */
@@ -32,14 +33,15 @@ export interface Lifetimes {
 }
 
 /** The clock's `sleep` must keep no process alive. @param most limits the watches that are not pinned */
-export function lifetimes({ now, wall, sleep }: Clock, most: number): Lifetimes {
+export function lifetimes({ now, wall, sleep }: Clock, most: number, areConnectionsWanted: () => boolean): Lifetimes {
   const running = new Set<Running>();
-  const upkeeps = new Set<WeakRef<Upkeep>>();
+  const refreshes = new Set<WeakRef<Refresh>>();
   let timer: AbortController | undefined;
   let awakeAt = 0;
   let awakeWall = 0;
   let isRefreshing = false;
   let isClosed = false;
+  let wasFull = false;
 
   const noticeFreeze = (): void => {
     const passedMs = now() - awakeAt;
@@ -51,9 +53,9 @@ export function lifetimes({ now, wall, sleep }: Clock, most: number): Lifetimes 
   };
 
   /** One refresh at a time needs one connection. Each takes others along in its batch. */
-  const refresh = async (signal: AbortSignal): Promise<void> => {
+  const refreshAll = async (signal: AbortSignal): Promise<void> => {
     isRefreshing = true;
-    for (const each of upkeeps) {
+    for (const each of refreshes) {
       if (!each.deref()) forget(each);
       const refreshing = each.deref()?.();
       // The process may end during this pause.
@@ -69,26 +71,30 @@ export function lifetimes({ now, wall, sleep }: Clock, most: number): Lifetimes 
       await sleep(TICK_MS, signal);
       if (signal.aborted) return;
       noticeFreeze();
+      const isCrowded = wasFull || areConnectionsWanted();
+      wasFull = false;
       // A loop variable would keep its last watch from being collected while this function sleeps.
-      running.forEach((watch) => watch.isIdle() && watch.stop());
-      if (!isRefreshing) void refresh(signal);
+      running.forEach((watch) => watch.isIdle(isCrowded) && watch.stop());
+      if (!isRefreshing) void refreshAll(signal);
     }
   };
 
   const adjustTimer = (): void => {
-    if (running.size + upkeeps.size === 0) {
+    if (running.size + refreshes.size === 0) {
       timer?.abort();
       timer = undefined;
     } else if (!timer) void tick((timer = new AbortController()));
   };
-  const forget = (upkeep: WeakRef<Upkeep>): void => {
-    upkeeps.delete(upkeep);
+  const forget = (refresh: WeakRef<Refresh>): void => {
+    refreshes.delete(refresh);
     adjustTimer();
   };
 
   return {
     add(watch, isPinned) {
-      if (isClosed || (running.size >= most && !isPinned)) return false;
+      const isFull = running.size >= most && !isPinned;
+      wasFull ||= isFull;
+      if (isClosed || isFull) return false;
       running.add(watch);
       adjustTimer();
       return true;
@@ -98,10 +104,10 @@ export function lifetimes({ now, wall, sleep }: Clock, most: number): Lifetimes 
       adjustTimer();
     },
     count: () => running.size,
-    keepUp(upkeep) {
-      if (!isClosed) upkeeps.add(upkeep);
+    keepFresh(refresh) {
+      if (!isClosed) refreshes.add(refresh);
       // The oldest gives way, and refreshes only when it is read.
-      if (upkeeps.size > WATCHES_MAX) upkeeps.delete(upkeeps.values().next().value!);
+      if (refreshes.size > WATCHES_MAX) refreshes.delete(refreshes.values().next().value!);
       adjustTimer();
     },
     forget,
@@ -109,7 +115,7 @@ export function lifetimes({ now, wall, sleep }: Clock, most: number): Lifetimes 
     close() {
       isClosed = true;
       for (const watch of running) watch.stop();
-      upkeeps.forEach(forget);
+      refreshes.forEach(forget);
     },
   };
 }

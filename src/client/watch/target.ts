@@ -28,8 +28,8 @@ export function watchTarget<T>(
   path: string,
   query: Query,
   reads: RideOptions,
-  missing?: T,
-  queue?: ReadQueue,
+  missing: T | undefined,
+  queue: ReadQueue,
 ): Target<T> {
   const { datacenter, token, consistency, background, reload, filter, nodeMeta, near } = reads;
   const asker = { datacenter, token, consistency, background };
@@ -38,7 +38,7 @@ export function watchTarget<T>(
     transport.send({ method: "GET", path: at, query: given, options: { ...options, silenceMs: Infinity } });
   const get = <R>(at: string, options: RideOptions, given?: Query, absent?: R): Promise<Read<R>> => {
     const read = (): Promise<Read<R>> => transport.read(at, options, given, absent);
-    return queue && !options.via && !options.index && !given?.["index"] ? queue(read) : read();
+    return options.via || options.index || given?.["index"] ? read() : queue(read, !!background);
   };
   return {
     path,

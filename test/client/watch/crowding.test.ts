@@ -1,0 +1,76 @@
+// Many reads, keys or clients in one process neither use up an agent's connections nor keep a reader waiting.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type ClientFetch, createClient, text } from "../../../src/client/index.ts";
+import { asConsul, names, world } from "./world.ts";
+
+for (const way of ["without watches", "after close()", "at the edge", "with a client each"])
+  test(`250 first reads ${way} stay far below an agent's limit on connections`, async (t) => {
+    const w = await world(t);
+    await w.put(names(250), "on");
+    if (way === "at the edge") Object.assign(globalThis, { EdgeRuntime: "test" });
+    const clients = Array.from({ length: way === "with a client each" ? 250 : 1 }, () => createClient(w.options));
+    try {
+      if (way === "after close()") await clients[0]!.close();
+      const options = way === "without watches" ? { background: false } : {};
+      const reads = names(250).map((key, at) => clients[at % clients.length]!.kv.follow(key, text, options).ready());
+      assert.ok((await w.whilst(Promise.all(reads))).every(({ value }) => value === "on"));
+      assert.ok(w.peak <= (clients.length > 1 ? 72 : 32), `${w.peak} connections`);
+    } finally {
+      Reflect.deleteProperty(globalThis, "EdgeRuntime");
+      await Promise.all(clients.map((each) => each.close()));
+    }
+  });
+
+for (const background of [undefined, false])
+  test(`first reads outlast the default timeout in a queue that moves (background: ${background})`, async (t) => {
+    const w = await world(t);
+    w.intercept = asConsul;
+    const fetch: ClientFetch = (url, init) => w.clock.sleep(1_000).then(() => w.options.fetch(url, init));
+    await using client = createClient({ ...w.options, fetch });
+    const reads = names(background === false ? 250 : 50).map((key) =>
+      client.kv.follow(key, text, { background }).ready(),
+    );
+    const impatient = client.kv.follow("last", text, { background, timeoutMs: 5_000 }).ready();
+    await w.whilst(Promise.all([...reads, assert.rejects(impatient, { name: "TimeoutError" })]), 15_000);
+  });
+
+test("first reads in a queue that does not move time out as usual", async (t) => {
+  const w = await world(t);
+  w.isLosing = true;
+  const reads = names(50).map((key) => w.client.kv.follow(key, text, { background: false }).ready());
+  await w.whilst(Promise.all(reads.map((read) => assert.rejects(read, { name: "TimeoutError" }))), 5_500);
+});
+
+test("the clients that hot reloads leave behind give their connections to the new one", async (t) => {
+  const w = await world(t);
+  w.intercept = asConsul;
+  const changes = w.follow("awaited").changes();
+  await w.whilst(changes.next());
+  const next = changes.next();
+  let { client } = w;
+  const read = () => Promise.all(names(20, "flag").map((key) => client.kv.follow(key, text).ready()));
+  for (let reload = 0; reload < 10; reload++) {
+    const own = (client = createClient(w.options));
+    t.after(() => own.close());
+    await w.whilst(read());
+  }
+  await w.pass(21_000);
+  const { length } = w.requests;
+  await w.pass(6_000);
+  assert.deepEqual([w.open.size, w.requests.length], [21, length]);
+  await w.put(["awaited", "flag19"], "on");
+  await w.until(() => client.kv.follow("flag19", text).lookup().value === "on");
+  assert.equal((await w.whilst(next)).value?.value, "on");
+});
+
+test("keys that were read once give their watches to a key that is in use", async (t) => {
+  const w = await world(t);
+  names(1_024).forEach(w.follow);
+  await w.whilst(w.follow("further").ready());
+  await w.pass(6_000);
+  await w.whilst(w.follow("further").ready());
+  await w.put("further", "on");
+  await w.until(() => w.follow("further").lookup().value === "on");
+  assert.equal(w.open.size, 1);
+});
