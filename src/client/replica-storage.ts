@@ -26,17 +26,16 @@ export interface Kept {
   readonly write: (answer: KeptAnswer) => Promise<void>;
 }
 
-/** Returns the storage slot for `question`. The token in force is hashed into the slot's name. */
-export function kept(storage: ClientStorage, question: string, token: () => Promise<string | undefined>): Kept {
-  const name = async (): Promise<string> => `proconsul-${hash(`${question}\n${(await token()) ?? ""}`)}`;
+/** Returns the storage slot for `question`. The token (`secret`) is hashed into the slot's name. */
+export function kept(storage: ClientStorage, question: string, secret: string): Kept {
+  const name = `proconsul-${hash(`${question}\n${secret}`)}`;
   return {
     async read() {
-      const bytes = await storage.get(await name());
+      const bytes = await storage.get(name);
       const answer = bytes && (parseJson(new TextDecoder().decode(bytes)) as KeptAnswer & { of: string });
       return answer?.of === question ? answer : null;
     },
-    write: async (answer) =>
-      storage.set(await name(), new TextEncoder().encode(stringifyJson({ of: question, ...answer }))),
+    write: (answer) => storage.set(name, new TextEncoder().encode(stringifyJson({ of: question, ...answer }))),
   };
 }
 

@@ -62,6 +62,7 @@ export function compactReply(c: Context, isWatch: (path: string) => boolean): Re
   const uncount = countWatches(
     agent,
     shared.remoteAddress,
+    shared.headers.get("x-consul-token"),
     members.map(({ target }) => target),
   );
   let forget: (() => void) | undefined = undefined;

@@ -1,4 +1,5 @@
 // Bounds the memory of compact streams: how many watches an agent holds, and how much one stream holds for its reader.
+import { ANONYMOUS_SECRET_ID } from "../acl/builtin.ts";
 import { type Answer, asReplaced } from "../rpc/answer.ts";
 import { answerWeight, BYTES_AN_ANSWER, copyBytes } from "../rpc/answer-weight.ts";
 import type { QueryRequest } from "../rpc/request.ts";
@@ -22,7 +23,12 @@ const counts = new WeakMap<object, { all: number; readonly byAddress: Map<string
  * Counts a stream's watches until the returned function is called.
  * @throws OperationalError `rate-limited`
  */
-export function countWatches({ timers }: HandlerAgent, address: string, targets: readonly string[]): () => void {
+export function countWatches(
+  { timers, config: { acl } }: HandlerAgent,
+  from: string,
+  token: string | null | undefined,
+  targets: readonly string[],
+): () => void {
   const { memory, cacheBytes = Infinity } = timers;
   // Watches may take twice what the caches do. A machine allows for forwarded ones, which are twice as large.
   const bytes = memory === undefined ? cacheBytes : 2 * memory.cacheBytes;
@@ -30,9 +36,12 @@ export function countWatches({ timers }: HandlerAgent, address: string, targets:
   const weight = targets.reduce((sum, target) => sum + (target.startsWith("/v1/watch/kv/") ? 1 : LIST_WEIGHT), 0);
   const held = counts.get(timers) ?? { all: 0, byAddress: new Map<string, number>() };
   counts.set(timers, held);
+  // Callers without a token share one allowance, so that they cannot crowd out the others.
+  const isAnonymous = acl.enabled && acl.defaultPolicy === "deny" && (!token || token === ANONYMOUS_SECRET_ID);
+  const address = isAnonymous ? ANONYMOUS_SECRET_ID : from;
   const own = (): number => held.byAddress.get(address) ?? 0;
-  const ownMax = Math.min(WATCHES_MAX / 2, Math.floor(max * (3 / 4)));
-  if (own() + weight > ownMax) throw tooMany("Your address", ownMax);
+  const ownMax = Math.min(WATCHES_MAX / 2, Math.floor(max * (isAnonymous ? 1 / 2 : 3 / 4)));
+  if (own() + weight > ownMax) throw tooMany(isAnonymous ? "All callers without a token" : "Your address", ownMax);
   if (held.all + weight > max) throw tooMany("This agent", max);
   const add = (more: number): void => {
     held.all += more;

@@ -157,6 +157,18 @@ agentTest("one address and all addresses can hold only so many watches, until th
   assert.equal((await fill("10.0.0.3", keyNames(256, "../health/service/s"))).length, 12);
 });
 
+const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
+
+agentTest(
+  "callers without a token leave room for the others, from any address",
+  { settings: { acl } },
+  async (agent) => {
+    let count = 0;
+    while (count < 200 && (await ask(agent, keyNames(256), "", `10.0.0.${count}`)).status !== 429) count++;
+    assert.deepEqual([count, (await ask(agent, keyNames(256), "&token=root", "10.0.0.1")).status], [64, 200]);
+  },
+);
+
 agentTest("a stream leaves no query and no timer, whenever its client leaves", {}, async (agent) => {
   await agent.fetch("GET", compactPath(["kv/a"], "&once"));
   await agent.settle();
