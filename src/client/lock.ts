@@ -190,8 +190,7 @@ async function waitFor<E>(
   const endsAt = now() + tryForMs;
   const left = (mostMs: number): number => Math.min(mostMs, Math.max(1, Math.ceil(endsAt - now())));
   // A short time means "do not wait for the holder". Its one attempt must also succeed over a slow link.
-  const graceMs = tryForMs < LAST_TRY_MS ? 2 * LAST_TRY_MS : LAST_TRY_MS;
-  const limit = (waitMs = 0): number => Math.max(left(longest(waitMs)), longest(waitMs, graceMs));
+  const limit = (waitMs = 0): number => Math.max(left(longest(waitMs)), longest(waitMs, LAST_TRY_MS));
   let session: HeldSession | undefined;
   let key: string | undefined;
   let index: Uint64 | undefined;
@@ -252,7 +251,7 @@ async function waitFor<E>(
       const leaving = giveUp(session);
       // A caller with a time limit does not wait for a silent agent twice. The cleaning up then goes on by itself.
       if (mayHold || !isSilent)
-        await within(sleep, tryForMs < Infinity ? graceMs : Infinity, null, () => leaving).catch(() => {});
+        await within(sleep, tryForMs < Infinity ? LAST_TRY_MS : Infinity, null, () => leaving).catch(() => {});
     }
   }
 }

@@ -222,6 +222,7 @@ export function openFeed<W>(
     },
     // A lost request is soon sent again, and a slow agent gets more time after a few attempts.
     silenceMs: () => Math.max(timeoutMs, Math.min(FIRST_MS * 1.25 ** failures, SILENCE_MS)),
+    close: () => void close(),
     refreshIfOld: () => (isOld() ? refresh({}) : undefined),
   };
   const watch = watching && feedWatch(watching, { ...target, read, vet }, watcher);

@@ -2,7 +2,7 @@
 import type { WatchOptions, WatchSource } from "./blocking-watch.ts";
 import { longPolls } from "./blocking-watch.ts";
 import type { Clock } from "./clock.ts";
-import { isEdgeRuntime, onAbort } from "./clock.ts";
+import { isEdgeRuntime, onAbort, systemClock } from "./clock.ts";
 import type { Feed, Hiding, FeedState } from "./feed.ts";
 import { batches } from "./refresh-together.ts";
 import { openFeed } from "./replica-feed.ts";
@@ -10,12 +10,15 @@ import { FEEDS_MAX, OTHER_WATCHES_MAX, WATCHES_MAX } from "./retries-and-timeout
 import type { ReplicaOptions } from "./replica.ts";
 import type { ClientStorage } from "./replica-storage.ts";
 import { kept } from "./replica-storage.ts";
-import type { Query, Read, ReadOptions, Transport } from "./transport.ts";
+import type { Query, Read, ReadOptions, TokenSource, Transport } from "./transport.ts";
 import { keepAlive, unrefFetch, unrefSleep } from "./unref.ts";
 import { connections } from "./watch/connections.ts";
 import { lifetimes } from "./watch/lifetimes.ts";
 import { sharedSource } from "./watch/shared-source.ts";
 import { watchTarget } from "./watch/target.ts";
+
+/** Stands for a token function in the names of stored answers, so that they outlast each token. */
+const ROTATING = "\nrotating";
 
 /** Returns the feed of a GET, and starts it if there is none. */
 export type FeedOf = <W>(
@@ -39,10 +42,10 @@ export interface Feeds {
 export function sharedFeeds(
   transport: Transport,
   clock: Clock,
-  given: { storage?: ClientStorage; watchSource?: WatchSource; clock?: Partial<Clock> },
+  given: { storage?: ClientStorage; watchSource?: WatchSource; clock?: Partial<Clock>; token?: TokenSource },
 ): Feeds {
   const { storage, watchSource } = given;
-  const background = { fetch: unrefFetch, sleep: given.clock?.sleep ?? unrefSleep };
+  const background = { fetch: unrefFetch, sleep: clock.sleep === systemClock.sleep ? unrefSleep : clock.sleep };
   const unrefClock = { ...clock, sleep: background.sleep };
   const share = connections(transport.identity({}).base, clock.now, given.clock);
   const isOwnSource = !watchSource || watchSource === longPolls;
@@ -75,7 +78,7 @@ export function sharedFeeds(
       hiding,
       progress,
       watching: mayWatch ? watching : undefined,
-      kept: storage && kept(storage, question, () => transport.token(options)),
+      kept: storage && kept(storage, question, ownToken ?? (typeof given.token === "function" ? ROTATING : "")),
       initial: finalStates?.get(id),
       onClose: () => void (feeds.get(id) === feed && feeds.delete(id)),
       together(sinceMs, signal): Promise<unknown> {
@@ -129,10 +132,12 @@ export function sharedFeeds(
     close(closing) {
       finalStates ??= new Map();
       for (const [id, feed] of feeds) finalStates.set(id, feed.state());
-      watching.lifetimes.close();
       for (const each of keyWatches) each.abort();
       const open = [...feeds.values()];
-      return Promise.all([...open.map((feed) => closing?.(feed)), ...open.map((feed) => feed.close())]);
+      const closed = [...open.map((feed) => closing?.(feed)), ...open.map((feed) => feed.close())];
+      // A feed that was forgotten while it was idle may have a watch again.
+      watching.lifetimes.close();
+      return Promise.all(closed);
     },
   };
 }

@@ -25,6 +25,7 @@ export interface Watcher<W> extends Required<Pick<WatchOptions, "onAnswer" | "re
   /** The limit on silence for a read that does not block. */
   silenceMs(): number;
   readonly refreshIfOld: Refresh;
+  readonly close: () => void;
 }
 
 /** Controls a feed's watch. */
@@ -87,7 +88,8 @@ export function feedWatch<W>({ source, lifetimes, clock }: Watching, target: Tar
   };
 
   const running: Running = {
-    isIdle: (isCrowded) => !isPinned && now() - usedAt >= (isCrowded && mayGiveWay ? CROWDED_IDLE_MS : idleMs),
+    isIdle: (isCrowded) =>
+      !isPinned && now() - usedAt >= (isCrowded && mayGiveWay && !handles.strong ? CROWDED_IDLE_MS : idleMs),
     stop() {
       // If it starts again, it has a reader who comes back.
       mayGiveWay = false;
@@ -96,6 +98,7 @@ export function feedWatch<W>({ source, lifetimes, clock }: Watching, target: Tar
       if (handles.weak) lifetimes[isClosed ? "forget" : "keepFresh"](handles.weak);
       lifetimes.remove(running);
     },
+    close: feed.close,
     thaw(lostMs) {
       feed.onGap(lostMs);
       // Its connection may be dead by now.

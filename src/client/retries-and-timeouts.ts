@@ -44,8 +44,10 @@ export const WATCHES_MAX = 1_024;
 export const OTHER_WATCHES_MAX = 150;
 /** A watch ends when nobody has used it for this long. */
 export const IDLE_MS = 60_000;
-/** While others need its place, a watch ends after this time instead, unless it has had to start again before. */
+/** While others need its place, a watch ends after this time instead. */
 export const CROWDED_IDLE_MS = 5_000;
+/** A program may keep a few clients. With this many newer ones, a client has probably been replaced. */
+export const NEWER_CLIENTS_MIN = 4;
 /** The idle time grows up to this, for a feed that is looked up less often. */
 export const IDLE_MAX_MS = 3_600_000;
 /** How often a client looks for idle watches. */
@@ -95,12 +97,14 @@ export const MERGE_FACTOR = 4;
 
 /** All watches of a process hold at most this many connections to one agent. */
 export const CONNECTIONS_MAX = 40;
+/** The blocking queries of watches with `background: true` may go up to this many. */
+export const PINNED_CONNECTIONS_MAX = 150;
 /** A folder's blocking query gets one only while fewer than this are open, which leaves some for services. */
 export const FOLDER_CONNECTIONS_MAX = 32;
 /** The same for a key's. */
 export const KEY_CONNECTIONS_MAX = 24;
 /** All replicas of a process send this many plain reads at a time to one datacenter. */
-export const READS_MAX = 32;
+export const READS_MAX = 16;
 /** One client's watches send this many of them. */
 export const WATCH_READS_MAX = 6;
 /** A watch without a connection reads this often. */
@@ -157,8 +161,8 @@ export const LOCK_DELAY_MAX_MS = 60_000;
 export const MONITOR_WAIT_MS = 120_000;
 /** How long a blocking read waits for a lock. */
 export const LOCK_WAIT_MS = 15_000;
-/** A request for a lock gets this long although `tryForMs` is over, and twice as long if that was shorter than this. */
-export const LAST_TRY_MS = 1_000;
+/** A request for a lock gets this long although `tryForMs` is over. */
+export const LAST_TRY_MS = 2_000;
 /** Servers add a new agent's node to the catalog within this time. After it, they are those of another datacenter. */
 export const NODE_KNOWN_MS = 120_000;
 /** The pause when a lock delay keeps us from taking a free key. */

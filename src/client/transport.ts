@@ -2,7 +2,7 @@
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
-import type { Sleep } from "./clock.ts";
+import type { Clock, Sleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import { ROTATIONS_MAX, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { heldMs, Silence, takesLong } from "./silence.ts";
@@ -145,7 +145,7 @@ export class Transport {
   readonly #reached = new Set<string>();
   readonly #isStranger = strangerTest();
   #hadHeaders = false;
-  readonly #defaults: TransportOptions<TokenSource> & { clock?: { sleep?: Sleep }; Headers?: typeof Headers };
+  readonly #defaults: TransportOptions<TokenSource> & { clock?: Partial<Clock>; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}) {
     const address = options.address || "http://127.0.0.1:8500";
@@ -207,7 +207,9 @@ export class Transport {
   /** Returns the limit on silence for these options, and what times it. @throws ClientError if it is invalid */
   limit({ silenceMs = this.#defaults.silenceMs ?? SILENCE_MS, background }: RideOptions): [number, Sleep | undefined] {
     if (!(silenceMs > 0)) throw new ClientError(0, "", "silenceMs must be above 0, or Infinity for no limit");
-    return [+silenceMs, background?.sleep ?? this.#defaults.clock?.sleep];
+    // A `sleep` without a `now` is a test's way to skip pauses, and would end every request at once.
+    const { now, sleep } = { ...this.#defaults.clock };
+    return [+silenceMs, background?.sleep ?? (now && sleep)];
   }
 
   async #exchange(request: ClientRequest, isWhole: boolean): Promise<Reply> {

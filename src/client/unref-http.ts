@@ -14,7 +14,7 @@ interface Runtime {
     getBuiltinModule(name: "http" | "https"): { get(url: URL, options: object): ClientRequest };
     getBuiltinModule(name: "stream"): { Duplex: { fromWeb(pair: object): object } };
     readonly versions: { undici?: string; bun?: string };
-    readonly env: object;
+    readonly env: Record<string, string | undefined>;
   };
   Deno?: {
     readonly permissions: { querySync?(right: { name: string }): { state: string; partial?: boolean } };
@@ -33,19 +33,31 @@ export function needsNodeHttp(url: string): boolean {
   const isSecure = /^https/i.test(url);
   if (globalThis.fetch !== firstFetch || firstFetch.name !== "fetch") return false;
   // Before Bun 1.4, `node:http` is built on `fetch`.
-  if (bun) return !/^1\.[0-3]\./.test(bun);
-  if (Deno) {
-    // Only a lasting request is worth a handshake of its own.
-    if (!isSecure || !/\/v1\/watch|[?&]index=/.test(url)) return !isSecure;
-    // `connectTls` knows no proxies, and looking for one must not prompt for a permission.
-    const { state, partial } = Deno.permissions.querySync?.({ name: "env" }) ?? {};
-    return (
-      state === "granted" && !partial && !Object.keys(process.env).some((name) => /^(https|all)_proxy$/i.test(name))
-    );
-  }
+  if (bun) return !/^1\.[0-3]\./.test(bun) && isDirect(new URL(url));
+  // Only a lasting request is worth a handshake of its own.
+  if (Deno) return (!isSecure || /\/v1\/watch|[?&]index=/.test(url)) && isDirect(new URL(url));
   // From version 8, undici prefers HTTP/2.
-  const dispatcher = runtime[Symbol.for("undici.globalDispatcher.2")];
-  return isSecure && parseInt(undici) >= 8 && (!dispatcher || dispatcher.constructor.name === "Agent");
+  return isSecure && parseInt(undici) >= 8 && isPlain(runtime[Symbol.for("undici.globalDispatcher.2")]);
+}
+
+/** False if the `fetch` of Bun or Deno may use a proxy for this URL. */
+function isDirect({ protocol, hostname, host }: URL): boolean {
+  const { process, Deno } = runtime;
+  // Looking for a proxy must not prompt for a permission.
+  const { state, partial } = Deno?.permissions.querySync?.({ name: "env" }) ?? {};
+  if (Deno && (state !== "granted" || partial)) return /^(localhost|127\.[\d.]+|\[::1])$/.test(hostname);
+  const setting = (name: string): string => process.env[name] || process.env[name.toUpperCase()] || "";
+  if (!setting(`${protocol.slice(0, -1)}_proxy`) && !setting("all_proxy")) return true;
+  return setting("no_proxy")
+    .split(/\s*,\s*/)
+    .some((each) => ["*", hostname, host].includes(each));
+}
+
+/** False for a dispatcher with a proxy, a mock, or its own certificates. */
+function isPlain(dispatcher: object | undefined): boolean {
+  if (!dispatcher) return true;
+  const options = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "options");
+  return dispatcher.constructor.name === "Agent" && !!options && !Reflect.get(dispatcher, options).connect;
 }
 
 /** Deno's `node:https` accepts forged certificates (`deno-chain.ts`). Its own TLS checks them as `fetch` does. */

@@ -33,7 +33,7 @@ for (const [kind, requests] of [
   test(`${kind}: tryForMs is on time against a silent agent`, async () => {
     for (const [tryForMs, endsAt] of [
       [0, 2_000],
-      [1_000, 1_000],
+      [1_000, 2_000],
       [3_000, 3_000],
       [14_000, 14_000],
     ]) {
@@ -57,8 +57,8 @@ for (const [kind, requests] of [
     }
   });
 
-  test(`${kind}: a tiny tryForMs makes one whole attempt over a slow link`, async () => {
-    for (const tryForMs of [0, 1]) {
+  test(`${kind}: any tryForMs makes one whole attempt over a slow link`, async () => {
+    for (const tryForMs of [0, 1, 1_000, 5_000]) {
       const it = world(() => 1_500);
       assert.ok(await whilst(it.clock, 500, it[kind]({ tryForMs, sessionTtlMs: 60_000 })));
       assert.equal(await whilst(it.clock, 500, it[kind]({ tryForMs })), null);
@@ -70,7 +70,7 @@ test("tryForMs ends a wait for the holder if the agent falls silent", async () =
   const it = world((request) => (request > 1 ? Infinity : 0));
   await createClient({ fetch: it.store.agent.fetch, clock: it.clock }).lock("k");
   await assert.rejects(whilst(it.clock, 500, it.lock({ tryForMs: 3_000 })), TimeoutError);
-  assert.equal(it.clock.now(), 4_500);
+  assert.equal(it.clock.now(), 5_500);
 });
 
 test("close ends every wait and its session, but no lock that is held", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClientOptions, ClientStorage, DiscoverOptions } from "../../src/client/index.ts";
+import type { ClientStorage, DiscoverOptions } from "../../src/client/index.ts";
 import { ClientError, createClient, json, TimeoutError } from "../../src/client/index.ts";
 import { FakeClock, settle, until } from "./fake-clock.ts";
 import { FakeConsul } from "./fake-consul.ts";
@@ -14,7 +14,7 @@ interface World {
   web(options?: DiscoverOptions): ReturnType<ReturnType<typeof createClient>["discover"]>;
 }
 /** A client and one instance of `web`. The default mode is `background`. */
-function world(options: ClientOptions = {}, clock = new FakeClock()): World {
+function world(options: Parameters<typeof createClient>[0] = {}, clock = new FakeClock()): World {
   const consul = new FakeConsul(clock);
   consul.instances = [{ id: "a" }];
   const client = createClient({ fetch: consul.fetch, clock, ...options });
@@ -390,6 +390,16 @@ test("client cache: stored answers are not shared between tokens or agent addres
     await assert.rejects(second.web({ background: false }).ready(), ClientError);
     await second.client.close();
   }
+});
+
+test("client cache: stored answers outlast the tokens of a token function", async () => {
+  const storage = new MemoryStorage();
+  const first = world({ storage, token: () => "first" });
+  await first.web().ready();
+  await first.client.close();
+  const second = world({ storage, token: () => Promise.reject(new Error("the login is down too")) });
+  assert.equal((await second.web({ background: false }).ready()).source, "storage");
+  await second.client.close();
 });
 
 test("client cache: lookups work even if the storage fails, hangs or is corrupt", async () => {

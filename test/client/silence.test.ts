@@ -152,3 +152,8 @@ test("nothing is sent if the token function fails or is late", async () => {
   await settle();
   assert.deepEqual(agent.lines, []);
 });
+
+test("a clock that only skips pauses does not end requests", async () => {
+  const fetch = () => new Promise<Response>((resolve) => setTimeout(() => resolve(Response.json(true))));
+  assert.equal(await createClient({ fetch, clock: { sleep: async () => {} } }).kv.put("a", "1"), true);
+});

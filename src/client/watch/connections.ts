@@ -1,6 +1,6 @@
 // Limits the connections of a whole process to an agent, which allows 200 from one machine.
 import { isEdgeRuntime } from "../clock.ts";
-import { FEEDS_MAX, IDLE_MS, READS_MAX, WATCH_READS_MAX } from "../retries-and-timeouts.ts";
+import { FEEDS_MAX, IDLE_MS, NEWER_CLIENTS_MIN, READS_MAX, WATCH_READS_MAX } from "../retries-and-timeouts.ts";
 
 /** Counts a lasting connection, unless `most` are open. Returns the function to call, once, when it has ended. */
 export type Reserve = (most: number) => (() => void) | undefined;
@@ -11,7 +11,7 @@ export type ReadQueue = <T>(read: () => Promise<T>, isOfWatch?: boolean) => Prom
 /** One client's share of the connections. */
 export interface Connections {
   readonly reserve: Reserve;
-  /** Whether connections have run short lately, and a newer client has watches. */
+  /** Whether connections have run short lately, and several newer clients have had watches. */
   readonly areWanted: () => boolean;
   /** Each datacenter has its own, so that a silent one does not hold up the others. */
   readsOf(datacenter?: string): Reads;
@@ -78,7 +78,7 @@ export function connections(address: string, now: () => number, clock?: object):
       shared.open++;
       return () => shared.open--;
     },
-    areWanted: () => now() - shared.refusedAt < IDLE_MS && rank < shared.clients,
+    areWanted: () => now() - shared.refusedAt < IDLE_MS && shared.clients - rank >= NEWER_CLIENTS_MIN,
     readsOf: (datacenter) => cached(ownReads, datacenter, () => newReads(datacenter)),
   };
 }

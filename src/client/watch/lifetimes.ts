@@ -10,6 +10,8 @@ export interface Running {
   isIdle(isCrowded: boolean): boolean;
   /** It must call `remove`. */
   stop(): void;
+  /** Closes its feed too. */
+  close(): void;
   /** @param lostMs how much of the freeze the monotonic clock has missed */
   thaw(lostMs: number): void;
 }
@@ -28,7 +30,7 @@ export interface Lifetimes {
   forget(refresh: WeakRef<Refresh>): void;
   /** Thaws all watches if the timer is late. After a freeze, a request may come before the timer does. */
   noticeFreeze(): void;
-  /** Stops all watches, and lets no more start. */
+  /** Closes all watches, and lets no more start. */
   close(): void;
 }
 
@@ -114,7 +116,7 @@ export function lifetimes({ now, wall, sleep }: Clock, most: number, areConnecti
     noticeFreeze,
     close() {
       isClosed = true;
-      for (const watch of running) watch.stop();
+      for (const watch of running) watch.close();
       refreshes.forEach(forget);
     },
   };

@@ -2,12 +2,13 @@
 // others repeat a plain read: a key when the index of its folder has moved, and anything else at intervals.
 import { watch, type Watched, type WatchOptions } from "../blocking-watch.ts";
 import type { Sleep } from "../clock.ts";
-import { backoffMs, systemClock, within } from "../clock.ts";
+import { backoffMs, isEdgeRuntime, systemClock, within } from "../clock.ts";
 import {
   CONNECTIONS_MAX,
   FOLDER_CONNECTIONS_MAX,
   HELD_MS,
   KEY_CONNECTIONS_MAX,
+  PINNED_CONNECTIONS_MAX,
   REREAD_EACH_MS,
   REREAD_MIN_MS,
   REREAD_MS,
@@ -84,7 +85,7 @@ export function pollPool(reserve: Reserve, sleep: Sleep, now: () => number = sys
     const { signal } = options;
     // The top folder is the whole store, which is too much to list at each change.
     const folderPath = /^kv\/.+\//.exec(target.path)?.[0];
-    const most = target.isPinned ? Infinity : target.path.startsWith("kv/") ? KEY_CONNECTIONS_MAX : CONNECTIONS_MAX;
+    const most = limitFor(target);
     let release: (() => void) | undefined;
     let folder: Folder | undefined;
     let seen: unknown;
@@ -120,6 +121,12 @@ export function pollPool(reserve: Reserve, sleep: Sleep, now: () => number = sys
       leaveFolder();
     });
   };
+}
+
+function limitFor({ isPinned, path }: Target): number {
+  // At the edge, a request may end without releasing its connections, so the count is too high.
+  if (isPinned) return isEdgeRuntime() ? Infinity : PINNED_CONNECTIONS_MAX;
+  return path.startsWith("kv/") ? KEY_CONNECTIONS_MAX : CONNECTIONS_MAX;
 }
 
 async function run(read: Watched<unknown>, options: WatchOptions): Promise<void> {

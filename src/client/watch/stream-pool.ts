@@ -31,6 +31,8 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
   const refused = new Set<Member>();
   /** How many watches the agent and its proxies take in one stream. */
   let most = STREAM_WATCHES_MAX;
+  /** Whether a refusal was about the size. Otherwise `most` only holds until the pending watches are placed. */
+  let wasTooLarge = false;
   let hasStreams = true;
   let isOpening = false;
   let failures = 0;
@@ -88,7 +90,8 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
 
   const failed = (error: unknown, { named, members, loading }: Stream): void => {
     const { status = 0 } = Object(error) as Partial<ClientError>;
-    const isBadRequest = status >= 400 && status < 500 && status !== 404 && status !== 429;
+    const isBadRequest = status >= 400 && status < 500 && ![404, 408, 429].includes(status);
+    wasTooLarge ||= status === 414 || status === 431 || (status === 400 && named.length > PLAIN_WATCHES_MAX);
     // The URL may be too long, or name too many watches for an older agent, or name a bad one.
     if (isBadRequest && named.length > 1) most = 2 ** Math.ceil(Math.log2(named.length) - 1);
     else if (isBadRequest && most > 1) members.forEach(refuse);
@@ -161,6 +164,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
       if (release) await open(named, release);
       else named.forEach(refuse);
     }
+    if (!wasTooLarge && !pending.size) most = STREAM_WATCHES_MAX;
     isOpening = false;
   };
 

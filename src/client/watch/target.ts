@@ -11,7 +11,7 @@ export interface Target<T = unknown> extends WatchTarget<T> {
   readonly name: string;
   /** Equal for targets with the same datacenter, token and consistency. Absent if it must not share a connection. */
   readonly group?: string;
-  /** The program has asked for this watch, so it gets a connection even beyond the limit. */
+  /** The program has asked for this watch, so it gets a connection even beyond the usual limit. */
   readonly isPinned?: boolean;
   readonly reload?: RideOptions["reload"];
   /** Set by its first watch, so that a later one resumes. */

@@ -15,7 +15,7 @@ for (const way of ["without watches", "after close()", "at the edge", "with a cl
       const options = way === "without watches" ? { background: false } : {};
       const reads = names(250).map((key, at) => clients[at % clients.length]!.kv.follow(key, text, options).ready());
       assert.ok((await w.whilst(Promise.all(reads))).every(({ value }) => value === "on"));
-      assert.ok(w.peak <= (clients.length > 1 ? 72 : 32), `${w.peak} connections`);
+      assert.ok(w.peak <= (clients.length > 1 ? 56 : 16), `${w.peak} connections`);
     } finally {
       Reflect.deleteProperty(globalThis, "EdgeRuntime");
       await Promise.all(clients.map((each) => each.close()));
@@ -28,7 +28,7 @@ for (const background of [undefined, false])
     w.intercept = asConsul;
     const fetch: ClientFetch = (url, init) => w.clock.sleep(1_000).then(() => w.options.fetch(url, init));
     await using client = createClient({ ...w.options, fetch });
-    const reads = names(background === false ? 250 : 50).map((key) =>
+    const reads = names(background === false ? 130 : 50).map((key) =>
       client.kv.follow(key, text, { background }).ready(),
     );
     const impatient = client.kv.follow("last", text, { background, timeoutMs: 5_000 }).ready();
@@ -49,7 +49,7 @@ test("the clients that hot reloads leave behind give their connections to the ne
   await w.whilst(changes.next());
   const next = changes.next();
   let { client } = w;
-  const read = () => Promise.all(names(20, "flag").map((key) => client.kv.follow(key, text).ready()));
+  const read = () => Promise.all(names(20).map((key) => client.kv.follow(key, text).ready()));
   for (let reload = 0; reload < 10; reload++) {
     const own = (client = createClient(w.options));
     t.after(() => own.close());
@@ -58,9 +58,9 @@ test("the clients that hot reloads leave behind give their connections to the ne
   await w.pass(21_000);
   const { length } = w.requests;
   await w.pass(6_000);
-  assert.deepEqual([w.open.size, w.requests.length], [21, length]);
-  await w.put(["awaited", "flag19"], "on");
-  await w.until(() => client.kv.follow("flag19", text).lookup().value === "on");
+  assert.deepEqual([w.open.size <= 28, w.requests.length], [true, length]);
+  await w.put(["awaited", "flags/19"], "on");
+  await w.until(() => client.kv.follow("flags/19", text).lookup().value === "on");
   assert.equal((await w.whilst(next)).value?.value, "on");
 });
 
@@ -73,4 +73,39 @@ test("keys that were read once give their watches to a key that is in use", asyn
   await w.put("further", "on");
   await w.until(() => w.follow("further").lookup().value === "on");
   assert.equal(w.open.size, 1);
+});
+
+test("a program's second client takes no watch from its first", async (t) => {
+  const w = await world(t);
+  w.intercept = asConsul;
+  const [first] = names(30).map(w.follow);
+  await w.pass(1_000);
+  await using second = createClient(w.options);
+  second.kv.follow("other", text);
+  await w.pass(12_000);
+  await w.put("flags/0", "on");
+  await w.pass(10);
+  assert.equal(first!.lookup().value, "on");
+});
+
+test("without streams, pinned watches stay below an agent's limit too", async (t) => {
+  const w = await world(t);
+  w.intercept = asConsul;
+  const replicas = names(210).map((key) => w.client.kv.follow(key, text, { background: true }));
+  await w.pass(1_000);
+  await w.put("flags/209", "on");
+  await w.until(() => replicas[209]!.lookup().value === "on", 6_000);
+  assert.ok(w.peak <= 156, `${w.peak} connections`);
+});
+
+test("close() ends the loop of a replica that the client forgot while it was idle", async (t) => {
+  const w = await world(t);
+  const held = w.follow("held");
+  await w.pass(66_000);
+  for (const key of names(1_001)) w.client.kv.follow(key, text, { background: false });
+  const changes = held.changes();
+  await w.whilst(changes.next());
+  const next = changes.next();
+  await w.client.close();
+  assert.equal((await w.whilst(next)).done, true);
 });

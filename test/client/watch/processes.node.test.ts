@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { createClient, text } from "../../../src/client/index.ts";
@@ -82,6 +84,23 @@ describe("a process with watches", () => {
       await program.ends();
     });
   }
+
+  for (const runtime of ["bun", "deno"] as const)
+    test(`goes through the proxy that fetch uses on ${runtime}`, async (t) => {
+      const proxy = createServer((_, response) => {
+        response.setHeader("X-Consul-Index", "1").end(JSON.stringify([{ Key: "a", Value: btoa("proxied") }]));
+      }).listen(0, "127.0.0.1");
+      t.after(() => proxy.close());
+      await once(proxy, "listening");
+      const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+      const program = run(
+        t,
+        ["env", `http_proxy=${url}`, `HTTP_PROXY=${url}`, "no_proxy=", "NO_PROXY=", ...runtimeCommand(runtime)],
+        `console.log((await consul.kv.follow("a", text, pinned).ready()).value);
+        await consul.close();`,
+      );
+      await program.says("proxied");
+    });
 
   test("stops refreshing the replicas of a client that a hot reload has dropped", async (t) => {
     const program = run(

@@ -44,6 +44,14 @@ test("a stream is halved until a proxy takes its URL", async (t) => {
   );
 });
 
+test("a passing refusal does not stop later watches from sharing", async (t) => {
+  const w = await world(t);
+  w.intercept = () => (w.requests.length === 1 ? new Response("<html>", { status: 401 }) : undefined);
+  await w.until(allHave(names(2).map(w.follow), null));
+  await w.until(allHave(names(100).map(w.follow), null));
+  assert.equal(w.open.size, 1);
+});
+
 test("equal watches, a key that ends in a slash and a bad filter do not disturb the others", async (t) => {
   const w = await world(t);
   const keys = ["a/", "a/b c+%&?#é"];
