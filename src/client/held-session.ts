@@ -2,7 +2,7 @@
 import type { Clock } from "./clock.ts";
 import { onAbort, within } from "./clock.ts";
 import { abortedBecause, isRefusal } from "./outage.ts";
-import { ANSWER_MS, LAST_TRY_MS, RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
+import { ANSWER_MS, LAST_REPLY_MS, RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { SessionArea } from "./session.ts";
 import type { ClientError } from "./transport.ts";
 import type { SessionRequest } from "./types.ts";
@@ -35,7 +35,7 @@ async function create(
   const creating = within(sleep, 2 * ANSWER_MS, over.signal, (signal) => sessions.create(request, { signal }));
   creating.then(end, end);
   // A process that shuts down must not wait long for a silent agent.
-  onAbort(stop, () => void sleep(LAST_TRY_MS, over.signal).then(end), over.signal);
+  onAbort(stop, () => void sleep(LAST_REPLY_MS, over.signal).then(end), over.signal);
   try {
     return await within(sleep, limitMs, stop, () => creating);
   } catch (error) {

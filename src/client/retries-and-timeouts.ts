@@ -163,6 +163,8 @@ export const MONITOR_WAIT_MS = 120_000;
 export const LOCK_WAIT_MS = 15_000;
 /** A request for a lock gets this long although `tryForMs` is over. */
 export const LAST_TRY_MS = 2_000;
+/** After a stop, a request for a session runs on for this long, so that the session can be destroyed. */
+export const LAST_REPLY_MS = 1_000;
 /** Servers add a new agent's node to the catalog within this time. After it, they are those of another datacenter. */
 export const NODE_KNOWN_MS = 120_000;
 /** The pause when a lock delay keeps us from taking a free key. */

@@ -148,6 +148,8 @@ test("the client caps its watches and replicas, and evicted replicas still work"
   user(0);
   assert.deepEqual([streams, reads], [150, 3]);
   value = "new";
+  // Unused watches would give way.
+  for (const replica of replicas.slice(0, 150)) replica.lookup();
   await clock.advance(6_000);
   assert.equal((await replicas[151]?.ready())?.value, "new");
   await replicas[1]?.close();

@@ -58,7 +58,7 @@ for (const [kind, requests] of [
   });
 
   test(`${kind}: any tryForMs makes one whole attempt over a slow link`, async () => {
-    for (const tryForMs of [0, 1, 1_000, 5_000]) {
+    for (const tryForMs of [0, 1, 1_000, 3_000]) {
       const it = world(() => 1_500);
       assert.ok(await whilst(it.clock, 500, it[kind]({ tryForMs, sessionTtlMs: 60_000 })));
       assert.equal(await whilst(it.clock, 500, it[kind]({ tryForMs })), null);

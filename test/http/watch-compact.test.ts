@@ -157,8 +157,6 @@ agentTest("one address and all addresses can hold only so many watches, until th
   assert.equal((await fill("10.0.0.3", keyNames(256, "../health/service/s"))).length, 12);
 });
 
-const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
-
 agentTest(
   "callers without a token leave room for the others, from any address",
   { settings: { acl } },
