@@ -22,6 +22,8 @@ export interface Guarded<A, R, S> {
   readonly usesPatterns?: true;
   /** The field of the result that can be a long list, unless the result itself is the list. */
   readonly list?: string;
+  /** True if it looks up a single row. Many such queries can then be answered in one turn without a cache. */
+  readsOneRow?(args: A): boolean;
   /** The permissions that the asker must have, all of them. See also `noToken` and `anyToken`. */
   needs(args: A, subject: S): readonly Need[];
   /** The part of a result that the asker may see. Returns `value` itself if nothing is hidden. */

@@ -55,6 +55,7 @@ export const kvSince: QueryEndpoint<SinceArgs, KVSince> = {
     },
   },
   lazy: lazyState,
+  readsOneRow: ({ recurse }) => !recurse,
   // Not cached: the answer includes the store's overall progress, which would go stale.
   key: () => null,
 };

@@ -167,6 +167,25 @@ agentTest(
   },
 );
 
+agentTest(
+  "the watches of keys that change together share turns, each of which costs a Worker a frame",
+  {},
+  async (agent) => {
+    const stream = await open(agent, keyNames(64));
+    await stream.take(64);
+    await agent.settle();
+    const { timers } = agent.agent;
+    const after = timers.after.bind(timers);
+    let turns = 0;
+    timers.after = (ms, ...rest) => ((turns += ms === 0 ? 1 : 0), after(ms, ...rest));
+    const writes = keyNames(64).map((name) => ({ KV: { Verb: "set", Key: name.slice("kv/".length), Value: "" } }));
+    await agent.fetch("PUT", "/v1/txn", JSON.stringify(writes));
+    await agent.advance(100);
+    assert.equal((await stream.take(64)).length, 64);
+    assert.ok(turns < 10, `${turns} turns`);
+  },
+);
+
 agentTest("a stream leaves no query and no timer, whenever its client leaves", {}, async (agent) => {
   await agent.fetch("GET", compactPath(["kv/a"], "&once"));
   await agent.settle();

@@ -5,13 +5,14 @@
 import type { Timer, Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
 import { type Job, WorkQueue } from "../../host/work-queue.ts";
-import { weightOfRows } from "../../rpc/answer-weight.ts";
+import { answerWeight, weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Answer, asReplaced, decidingIndex, type SharedRead } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import type { Gate, QueryRunner } from "../../rpc/acl-gate.ts";
 import { failsIfGone, onGoneOf, type QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
+import { listIn } from "../../util/list-in-answer.ts";
 import type { Random } from "../../util/random.ts";
 import { checkFence } from "../source-of-truth-fence.ts";
 import { Neighbours } from "./wake-empty-prefix.ts";
@@ -29,6 +30,8 @@ const FOREIGN_INDEX_WAIT_MS = 1000;
  * counts as several (see `answerWeight`), because its bytes must be written to every client's connection.
  */
 const ANSWERS_A_TURN = 256;
+/** An uncached row counts as this many cached answers of its size. */
+const UNCACHED_FACTOR = 4;
 /** A turn also ends after this time. */
 const ANSWERING_MS = 10;
 
@@ -158,6 +161,12 @@ function computed<A, R>(
   return request.read.onGone === undefined ? failsIfGone(done, owner.onGone) : done;
 }
 
+/** An uncached answer is read and encoded for each client separately. Unless it is one row, it takes a whole turn. */
+function uncachedCost<A, R>({ endpoint, args }: QueryRequest<A, R>, { read, work }: SharedRead<R>): number {
+  if (work !== undefined || endpoint.readsOneRow?.(args) !== true) return ANSWERS_A_TURN;
+  return UNCACHED_FACTOR * answerWeight(listIn(read.value, endpoint.list) ?? read.value);
+}
+
 interface WaitingRoom {
   readonly runner: QueryRunner;
   readonly consulRunner: QueryRunner;
@@ -239,8 +248,7 @@ class BlockedQuery<A, R> implements Waiting {
     const isNews = decidingIndex(shared.read, kind) > index || shared.fingerprint !== this.#fingerprint;
     if (isNews) this.#answer(shared, false);
     else this.wait(shared);
-    // An uncached answer is read and encoded for each client separately, which can use up the whole turn's budget.
-    if (!shared.fresh) return ANSWERS_A_TURN;
+    if (!shared.fresh) return uncachedCost(this.#request, shared);
     return isNews ? Math.max(1, Math.floor(shared.weight ?? 1)) : 1;
   }
 
