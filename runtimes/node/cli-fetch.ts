@@ -6,6 +6,7 @@
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../src/cli/io.ts";
+import { UNREF } from "../../src/client/unref-key.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
@@ -73,10 +74,12 @@ async function openSecure(options: TransportOptions): Promise<Open> {
   return (url, settings, answered) => request(url, { ...settings, ...tls }, answered);
 }
 
-function send(open: Open, url: URL, settings: RequestOptions, { body, signal }: RequestInit): Promise<IncomingMessage> {
+function send(open: Open, url: URL, settings: RequestOptions, init: RequestInit): Promise<IncomingMessage> {
+  const { body, signal } = init;
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = open(url, settings, resolve);
+    if (UNREF in init) request.once("socket", (socket) => socket.unref());
     request.once("error", (error) => reject(Object.assign(error, { unixSocket: settings.socketPath })));
     // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
     if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));

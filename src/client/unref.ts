@@ -4,6 +4,7 @@ import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep } from "./clock.ts";
 import { callFetch } from "./transport.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
+import { UNREF } from "./unref-key.ts";
 
 interface Socket {
   readonly alpnProtocol?: string;
@@ -44,5 +45,7 @@ export const unrefFetch: typeof callFetch = async (fetch, url, init) => {
     if (request.path.endsWith(pathname + search) && socket.alpnProtocol !== "h2") socket.unref?.();
   };
   channels.subscribe(SENT, onSent);
-  return callFetch(fetch, url, init).finally(() => channels.unsubscribe(SENT, onSent));
+  return callFetch(fetch, url, Object.assign(init, { [UNREF]: true })).finally(() =>
+    channels.unsubscribe(SENT, onSent),
+  );
 };

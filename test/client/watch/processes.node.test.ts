@@ -14,6 +14,7 @@ import { releasedTool } from "../../system/upgrades/released.ts";
 import { names } from "./world.ts";
 
 const CLIENT = new URL("../../../src/client/routing/index.ts", import.meta.url);
+const CLI_IO = new URL("../../../runtimes/node/cli-io.ts", import.meta.url);
 
 describe("a process with watches", () => {
   let agent: AgentProcess;
@@ -52,9 +53,12 @@ describe("a process with watches", () => {
         runtimeCommand(runtime),
         `createClient({ address: "127.0.0.1:0" }).kv.follow("a", text, pinned);
         await consul.kv.get("a");
-        for (const client of [createClient({ address, watchSource: longPolls }), consul]) {
+        const loaded = await (await import("${CLI_IO.href}")).loadClientOptions({ address });
+        const options = [{ address }, loaded].flatMap((each) => [{ ...each, watchSource: longPolls }, each]);
+        for (const client of options.map((each) => createClient(each))) {
           await client.discover("web", pinned).ready();
           await client.kv.followTree("a/", text, pinned).ready();
+          await client.kv.get("a", { index: 1e9, wait: "100ms" });
         }
         await consul.kv.entry("a", text).watch().next();
         await consul.kv.get("a", { index: 1e9, wait: "300ms" });
