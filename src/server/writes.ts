@@ -11,7 +11,7 @@ import { notLeader, READ_ONLY } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import type { CatalogDeregister } from "../state/catalog.ts";
 import { checkCommand } from "../state/command-form.ts";
-import type { Author, CommandResult } from "../state/command.ts";
+import type { Author, Command, CommandResult } from "../state/command.ts";
 import { FENCED } from "../state/source-of-truth-fence.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
@@ -135,7 +135,10 @@ export class Writes {
         this.#propose(command, by, startedMs, sample),
       );
     if (!changesAccess(command.type)) return this.#propose(command, by, startedMs, sample);
-    return this.#host.accessHold.admit(() => this.#propose(command, by, startedMs, sample));
+    const { accessHold } = this.#host;
+    // The leader's own writes give a reason.
+    const preparing = typeof by === "string" ? null : accessHold.prepare(command as Command);
+    return andThen(preparing, () => accessHold.admit(() => this.#propose(command, by, startedMs, sample)));
   }
 
   #propose(

@@ -2,13 +2,16 @@
 // separate the two.
 
 import { integer, list, text } from "../util/shape-check.ts";
+import { RECORDS_LEVEL } from "../version.ts";
 import type { CommandDescriptor } from "./command-descriptor.ts";
 import type { Transaction } from "./command-in-progress.ts";
+import { fold } from "./row-key.ts";
 import { type AlertMessage, alertMessages, messageForm, type QueuedMessage } from "./tables/alert-messages.ts";
 import { alertForm, alertKey, type StoredAlert } from "./tables/alerts.ts";
 
 /** A receiver's queue holds this many messages. */
 const QUEUE_MAX = 1000;
+const RETIREMENTS_MAX = 256;
 
 /** New states of alerts, and their messages. An alert that has no receivers left is deleted. */
 export interface AlertRecord {
@@ -51,6 +54,26 @@ export const alertRecordCommand: CommandDescriptor<AlertRecord, number> = {
       dropped += excess;
     }
     return dropped;
+  },
+};
+
+/** Records that a service is to have no instances. A full table drops its oldest row. */
+export const alertRetireCommand: CommandDescriptor<{ type: "alert.retire"; service: string; nowMs: number }, true> = {
+  type: "alert.retire",
+  level: RECORDS_LEVEL,
+  ignoresFreeze: true,
+  metric: ["alert", "retire"],
+  fields: { service: text, nowMs: integer },
+  apply(tx, { service, nowMs }) {
+    const { retirements } = tx.tables;
+    const key = fold(service);
+    const before = retirements.records.get(key) ?? null;
+    if (before === null && retirements.records.size >= RETIREMENTS_MAX) {
+      const oldest = retirements.all().reduce((one, other) => (other.Time < one.Time ? other : one));
+      tx.write({ table: "retirements", key: fold(oldest.Service), before: oldest, after: null });
+    }
+    tx.write({ table: "retirements", key, before, after: { Service: service, Time: nowMs } });
+    return true;
   },
 };
 

@@ -1,12 +1,13 @@
 // The list of commands. See "How to add a command" in DESIGN.md.
 
 export * from "./acl/commands.ts";
-export { alertRecordCommand, alertSentCommand } from "./alert.ts";
+export { alertRecordCommand, alertRetireCommand, alertSentCommand } from "./alert.ts";
 export { autopilotSetCommand } from "./autopilot.ts";
 export { caSetCommand } from "./ca.ts";
 export { deregisterCommand, registerCommand } from "./catalog.ts";
 export { configDeleteCommand, configSetCommand } from "./config-entry.ts";
 export { coordinateCommand } from "./coordinate.ts";
+export { factsSetCommand } from "./datacenter-facts.ts";
 export { federationSetCommand, replicateCommand } from "./federation.ts";
 export { migrationCopyCommand, migrationSetCommand } from "./source-of-truth-fence.ts";
 export { invitationCreateCommand, invitationDeleteCommand, invitationUseCommand } from "./invitation.ts";
@@ -24,5 +25,6 @@ export { queryDeleteCommand, querySetCommand } from "./prepared-query.ts";
 export { sessionCreateCommand, sessionDestroyCommand } from "./session.ts";
 export { timelineStartCommand } from "./backup-timeline.ts";
 export { txnCommand } from "./txn.ts";
+export { countAbsenceCommand } from "./token-purpose.ts";
 export { levelSetCommand, tombstoneReapCommand } from "./upkeep-commands.ts";
 export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";

@@ -12,10 +12,11 @@ import type {
   Session,
 } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
-import { readableLevel } from "../version.ts";
+import { readableLevel, RECORDS_LEVEL } from "../version.ts";
 import { alertsRestored } from "./alert.ts";
 import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
+import { convertToLevel4 } from "./before-level-4.ts";
 import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
 import { growthOf, type Written } from "./command-growth.ts";
@@ -204,6 +205,7 @@ export class StateStore extends AclReads {
       tx.write({ table: "migration", key: "", before: this.migration, after: migration });
     timelineRestored(tx, timeline);
     alertsRestored(tx, lasting.alerts, lasting.alertMessages);
+    if (level >= RECORDS_LEVEL) convertToLevel4(tx);
     this.#settle(tx);
   }
 

@@ -1,7 +1,8 @@
 // The commands by which the leader looks after the store itself.
 
 import { integer, optional } from "../util/shape-check.ts";
-import { readableLevel } from "../version.ts";
+import { readableLevel, RECORDS_LEVEL } from "../version.ts";
+import { convertToLevel4 } from "./before-level-4.ts";
 import type { CommandDescriptor } from "./command-descriptor.ts";
 
 interface TombstoneReap {
@@ -31,9 +32,11 @@ export const levelSetCommand: CommandDescriptor<{ type: "level.set"; level: numb
   ignoresFreeze: true,
   metric: ["level", "set"],
   fields: { level: integer },
-  apply({ tables }, { level }) {
+  apply(tx, { level }) {
+    const { tables } = tx;
     if (level <= tables.level) return false;
     tables.level = readableLevel(level, "an entry of the log");
+    if (level >= RECORDS_LEVEL) convertToLevel4(tx);
     return true;
   },
 };

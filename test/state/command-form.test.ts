@@ -16,6 +16,7 @@ import { ALERT_COMMANDS } from "./alert-fixtures.ts";
 import { CA_SET } from "./ca-fixtures.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
 import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
+import { BEFORE_LEVEL_4_COMMANDS, LEVEL_4_COMMANDS } from "./level-4-fixtures.ts";
 
 const LINK = "dc2\u0000two/\u0000two/";
 const primary = { Datacenter: "dc2", Epoch: 3, From: "dc1", Family: "dc1" };
@@ -114,6 +115,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "timeline.start": { type: "timeline.start", id: "0123456789ab" },
   ...INVITATION_COMMANDS,
   ...ALERT_COMMANDS,
+  ...LEVEL_4_COMMANDS,
   "level.set": { type: "level.set", level: 2 },
 };
 
@@ -140,6 +142,7 @@ const AFTER: readonly Command[] = [
 ];
 
 function commandsBefore({ type }: Command): readonly Command[] {
+  if (type in LEVEL_4_COMMANDS) return BEFORE_LEVEL_4_COMMANDS;
   if (type === "ca.set") return [VALID["level.set"]];
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];
   if (type === "virtual-ip.assign") return [...BEFORE, VALID["level.set"], VALID["virtual-ip.start"]];
@@ -195,7 +198,7 @@ function* damaged(value: unknown, path: string[] = []): Generator<[path: string,
 
 for (const [type, valid] of Object.entries(VALID))
   test(`a damaged ${type} log command is either applied or refused with the field's name`, () => {
-    checkCommand(valid, 3);
+    checkCommand(valid, LEVELS.max);
     const result = apply(valid);
     assert.ok(result.ok && result.value !== false, JSON.stringify(result));
     if (type === "txn") assert.equal((result.value as TxnOutcome).Errors, null);
@@ -204,7 +207,7 @@ for (const [type, valid] of Object.entries(VALID))
       // Encode and decode it, as if it came from another agent.
       const command = decode(encode(value)) as Command;
       try {
-        checkCommand(command, 3);
+        checkCommand(command, LEVELS.max);
       } catch (error) {
         assert.ok(error instanceof OperationalError && error.code === "invalid-request", String(error));
         assert.ok(error.message.includes(`field ${path}`), `${path}: ${error.message}`);

@@ -26,6 +26,7 @@ import { ALERT_COMMANDS } from "./alert-fixtures.ts";
 import { CA_SET } from "./ca-fixtures.ts";
 import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
 import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
+import { BEFORE_LEVEL_4_COMMANDS, LEVEL_4_COMMANDS } from "./level-4-fixtures.ts";
 
 const rule = { From: "dc2", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" } as const;
 const LEVEL_1: Command[] = [
@@ -72,6 +73,8 @@ const COMMANDS: Command[] = [
   INVITATION_COMMANDS["invitation.create"],
   INVITATION_COMMANDS["invitation.use"],
   ALERT_COMMANDS["alert.record"],
+  ...BEFORE_LEVEL_4_COMMANDS,
+  ...Object.values(LEVEL_4_COMMANDS),
 ];
 
 const log = new Log();

@@ -97,11 +97,16 @@ export class GroupForming implements ServerPart {
     if (this.#options.server.alone) await this.#level.heard(new Map());
   }
 
+  /** Lets the level rise as soon as all servers support it, and does not wait for that. */
+  wantLevel(level: number): Promise<void> {
+    this.#level.want(level);
+    return this.raiseLevelIfAlone();
+  }
+
   /** Raises the group's level, as the leader. @throws OperationalError if a server is too old or does not answer. */
   async reachLevel(level: number, feature: string): Promise<void> {
     const { server } = this.#options;
-    this.#level.want(level);
-    await this.raiseLevelIfAlone();
+    await this.wantLevel(level);
     for (let round = 0; server.state.level < level; round++) {
       if (round === LEVEL_ROUNDS_MAX)
         throw new OperationalError(

@@ -12,7 +12,6 @@ import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
 import { discardStagedSnapshots } from "../../server/snapshots/staged-snapshot.ts";
 import type { AccessReport, Restored, RestoreOptions } from "../../types/restore-access.ts";
-import type { AccessRequest } from "../../state/acl/access-after-restore.ts";
 import { AccessRewrite, previewAccess } from "../../server/acl/rewrite-restored-access.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { Chunks } from "../../util/chunks.ts";
@@ -70,7 +69,7 @@ export class ServerRole implements Role {
     | ((snapshot: Uint8Array, origin: Origin, options?: RestoreOptions) => Promise<Restored> | null)
     | null = null;
   /** Set by a feature in a datacenter from `init`, whose restores keep its access. */
-  isFromInit: AccessRequest["isFromInit"] = null;
+  isFromInit = false;
   readonly #agent: ServingAgent;
   readonly #logger: Logger;
   readonly #reconciler: MemberReconciler;
@@ -102,7 +101,7 @@ export class ServerRole implements Role {
       remote: () => agent.route,
       // If all servers change their addresses, no leader exists to update the group's configuration.
       address: (id) => this.forming.directory.addressOf(id),
-      replicationToken: () => agent.tokens.replication,
+      replicationToken: () => this.replicationToken,
       member: (id) => this.#serverMember(id),
     }));
     const forming = (this.forming = new GroupForming({
@@ -235,9 +234,21 @@ export class ServerRole implements Role {
     const { server, isFromInit } = this;
     const { config, tokens } = this.#agent;
     if (mode === undefined && !(config.acl.enabled && server.state.aclResetIndex() > 0)) return undefined;
-    const ownSecrets = [tokens.agent, tokens.dns, tokens.replication];
+    const ownSecrets = [tokens.agent, tokens.dns, this.replicationToken];
     const request = { mode, undoes, owner, ownSecrets, isPrimary: server.federation.isPrimary, isFromInit };
     return new AccessRewrite(server, request, server.store.stored?.canStage === true);
+  }
+
+  /** The accessors of the tokens that `init` and invitations gave to machines and datacenters. */
+  tokensOfInit(): Set<string> {
+    const all = this.isFromInit ? this.server.state.purposedTokens() : [];
+    return new Set(all.flatMap(({ Purpose, AccessorID }) => (Purpose === "lock-out" ? [] : AccessorID)));
+  }
+
+  /** The token with which this server reads from other datacenters. A primary sends only a configured one. */
+  get replicationToken(): string {
+    const { federation } = this.server;
+    return this.#agent.tokens.replication || (federation.isPrimary ? "" : federation.storedToken());
   }
 
   /** Called on the leader when a frozen store takes writes again. */

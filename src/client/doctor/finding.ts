@@ -45,7 +45,7 @@ export function configFile(kind: "agent" | "dns", { ConfigDir, DataDir }: AgentF
   return writeSecret(`acl { tokens { ${kind} = "<SecretID>" } }`, file, DataDir);
 }
 
-/** The command that makes such a token. Lock-outs and restores know the tokens of `init` by their description. */
+/** The command that makes such a token. Its first description tells the servers which machine it belongs to. */
 export function createToken(kind: "agent" | "dns", { Node, Datacenter, Managed }: AgentFacts): string {
   const grant =
     kind === "dns" ? "-templated-policy=builtin/dns" : `-node-identity=${forShell(`${Node}:${Datacenter}`)}`;

@@ -48,9 +48,9 @@ class AclRows {
     default: false,
     shown: "ACLTokens.EnablePersistence",
   });
-  /** Copies global tokens to this secondary datacenter, and allows local tokens. */
+  /** Copies global tokens to this secondary datacenter, and allows local tokens. Default: on for servers from `init`. */
   enableTokenReplication: Row<boolean> = bool("acl.enable_token_replication", {
-    default: false,
+    unset: (reader) => reader.bool("server") && reader.bool("tls.managed"),
     shown: "ACLTokenReplication",
   });
   tokens: Block<TokenRows> = block(new TokenRows());

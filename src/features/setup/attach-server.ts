@@ -8,7 +8,8 @@ import { callIn } from "./join-and-renew-calls.ts";
 import { inviters } from "./endpoints.ts";
 import { FILES, readOwn } from "./init-files.ts";
 import { endingTokens } from "./end-removed-nodes-tokens.ts";
-import { isFromInit } from "./machine-tokens.ts";
+import { beforeEdit, reachingLevel4 } from "./reach-level-4.ts";
+import { storedReplicationToken } from "./replication-token.ts";
 import { founding } from "./first-server-bootstrap.ts";
 import { ServerInviter } from "./issue-invitations.ts";
 import { Reception } from "./answer-join-and-renew.ts";
@@ -38,9 +39,13 @@ export async function attachServer(agent: Agent): Promise<Part> {
     if (catchUp !== null) return reception.answerCatchUp(catchUp, from);
     return call === null ? (other?.(bytes, from) ?? null) : reception.answer(call, from);
   });
-  agent.serverRole.isFromInit = isFromInit;
+  agent.serverRole.isFromInit = true;
+  server.accessHold.prepare = (command) => beforeEdit(agent, command);
+  server.federation.storedToken = () => storedReplicationToken(server.state, agent.datacenter);
   server.add(endingTokens(agent));
-  if ((await platform.blobs.read(FILES.mayFound)) !== null) server.add(await founding(agent));
+  const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
+  if (isNew) server.add(await founding(agent));
+  server.add(reachingLevel4(agent, isNew));
   recoveryIssuers.set(agent, async () =>
     (await import("./rebuild/issue-recovery-file.ts")).recoveryIssuer(agent, signer),
   );

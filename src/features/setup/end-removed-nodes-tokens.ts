@@ -1,49 +1,49 @@
 // Ends the tokens of machines that are gone. A laptop that sleeps is removed from the catalog too, so they get a grace.
 // It is counted in days on which a leader ran, because the whole datacenter may be off for a year, and clocks jump.
-// The count stands in each token's description: operators see it there, and it outlasts every leader.
 import { tokenHash } from "../../acl/hash.ts";
 import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { ServerPart } from "../../server/server-part.ts";
+import { ABSENCE, describedPurpose } from "../../state/before-level-4.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
-import { machineOf } from "./machine-tokens.ts";
+import { RECORDS_LEVEL } from "../../version.ts";
+import { machineTokens } from "./machine-tokens.ts";
 
 /** Three times the life of a certificate, which a client agent may renew after its expiry. */
 export const GRACE_DAYS = 90;
 /** A new leader also waits this long, so that agents that start with it can register first. */
 export const COUNT_EVERY_MS = 3_600_000;
 
-const COUNT = /; node gone: day (\d+) of \d+ on (\S+)$/;
-
 /** The writes that bring the counts up to date. Without `today`, it only clears those of machines that are back. */
 export function countAbsences(state: StateStore, datacenter: string, today: string | null): Command[] {
-  const byHolder = new Map<string, { node: string; tokens: AclToken[] }>();
-  for (const token of state.aclTokens().value) {
-    const node = machineOf(token, datacenter);
-    if (node === null) continue;
-    const holder = `${node} ${token.NodeIdentities === undefined}`;
-    byHolder.set(holder, { node, tokens: [...(byHolder.get(holder)?.tokens ?? []), token] });
-  }
-  return [...byHolder.values()].flatMap(({ node, tokens }) =>
-    tokens.flatMap((token): Command[] => {
-      // Another machine has joined under that name. A restore can mislead the index, and a wrong clock the time.
-      const isReplaced = tokens.some(
-        (other) => other.CreateIndex > token.CreateIndex && other.CreateTime > token.CreateTime,
-      );
-      const [count = "", days = "0", countedOn] = COUNT.exec(token.Description) ?? [];
-      if (!isReplaced && state.nodeNamed(node) !== null) return count === "" ? [] : [described(token, "")];
-      if (today === null || today === countedOn) return [];
-      if (Number(days) >= GRACE_DAYS) return [{ type: "acl.token-delete", id: token.AccessorID }];
-      return [described(token, `; node gone: day ${Number(days) + 1} of ${GRACE_DAYS} on ${today}`)];
-    }),
-  );
+  const all = machineTokens(state, datacenter).filter(({ IsExempt }) => !IsExempt);
+  const byHolder = new Map<string, AclToken[]>();
+  for (const { Purpose, Node, token } of all)
+    byHolder.set(`${Purpose} ${Node}`, [...(byHolder.get(`${Purpose} ${Node}`) ?? []), token]);
+  return all.flatMap(({ Purpose, Node, AbsentDays, CountedOn, token }): Command[] => {
+    // Another machine has joined under that name. A restore can mislead the index, and a wrong clock the time.
+    const isReplaced = byHolder
+      .get(`${Purpose} ${Node}`)!
+      .some((other) => other.CreateIndex > token.CreateIndex && other.CreateTime > token.CreateTime);
+    if (!isReplaced && state.nodeNamed(Node) !== null) return CountedOn === "" ? [] : counted(state, token, 0, "");
+    if (today === null || today === CountedOn) return [];
+    if (AbsentDays >= GRACE_DAYS) return [{ type: "acl.token-delete", id: token.AccessorID }];
+    return counted(state, token, AbsentDays + 1, today);
+  });
 }
 
-function described({ CreateIndex: _created, ModifyIndex: _modified, ...old }: AclToken, count: string): Command {
-  const token = { ...old, Description: old.Description.replace(COUNT, "") + count };
-  return { type: "acl.token-set", token: { ...token, Hash: tokenHash(token) }, isNew: false };
+/** The description shows the count, unless an operator has written it. */
+function counted(state: StateStore, stored: AclToken, days: number, countedOn: string): Command[] {
+  const { CreateIndex: _created, ModifyIndex: _modified, ...old } = stored;
+  const shown = days === 0 ? "" : `; node gone: day ${days} of ${GRACE_DAYS} on ${countedOn}`;
+  const token = { ...old, Description: old.Description.replace(ABSENCE, "") + shown };
+  const commands: Command[] = [];
+  if (describedPurpose(old) !== null)
+    commands.push({ type: "acl.token-set", token: { ...token, Hash: tokenHash(token) }, isNew: false });
+  if (state.level >= RECORDS_LEVEL) commands.push({ type: "setup.count-absence", id: old.AccessorID, days, countedOn });
+  return commands;
 }
 
 /** The part that counts while its server leads. */

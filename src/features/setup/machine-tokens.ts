@@ -2,7 +2,9 @@
 import { GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { tokenHash } from "../../acl/hash.ts";
 import { POLICY_TEMPLATES } from "../../acl/templates.ts";
-import type { AclNodeIdentity, AclToken } from "../../types/acl.ts";
+import { fold } from "../../state/row-key.ts";
+import type { StateStore } from "../../state/store.ts";
+import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
@@ -16,7 +18,7 @@ export interface TokenHolder {
   readonly origin: string;
 }
 
-/** A new token of one kind. */
+/** A new token of one kind. The store takes its purpose from this first description. */
 export function newToken(
   kind: keyof JoinTokens,
   { node, datacenter, origin }: TokenHolder,
@@ -45,35 +47,22 @@ export function newToken(
   return { AccessorID: uuid(host.random(16)), SecretID, ...fields, CreateTime: host.wall(), Hash: tokenHash(fields) };
 }
 
-/** What tells a machine's token from others. Stored tokens and those of the HTTP API both have it. */
-type Described = Pick<AclToken, "Description" | "Local"> & {
-  readonly NodeIdentities?: readonly AclNodeIdentity[] | null | undefined;
-};
+/** The agent and DNS tokens that `init` or invitations made for the machines of this datacenter. */
+export const machineTokens = (state: StateStore, datacenter: string): ReturnType<StateStore["purposedTokens"]> =>
+  state
+    .purposedTokens()
+    .filter(
+      ({ Purpose, Datacenter }) => (Purpose === "agent" || Purpose === "dns") && [datacenter, ""].includes(Datacenter),
+    );
 
-const DESCRIBED = /^(Agent|DNS) token of node "([^"\\]+)", from (?:init|invitation [\da-f-]{36})(?:; node gone: .*)?$/;
+/** Those of one machine. */
+export const machineTokensOf = (state: StateStore, node: string, datacenter: string): AclToken[] =>
+  machineTokens(state, datacenter).flatMap(({ Node, token }) => (Node === fold(node) ? [token] : []));
 
-/**
- * The node, in lower case, for which `init` or an invitation made a token, or null. Only the description says so: an
- * operator who changes it takes the token over.
- */
-export function machineOf({ Description, Local, NodeIdentities }: Described, datacenter: string): string | null {
-  const [, kind, name] = (Local && DESCRIBED.exec(Description)) || [];
-  if (name === undefined) return null;
-  const node = name.toLowerCase();
-  const isOwn = (each: AclNodeIdentity): boolean =>
-    each.NodeName.toLowerCase() === node && each.Datacenter === datacenter;
-  return kind === "DNS" || NodeIdentities?.some(isOwn) === true ? node : null;
-}
+/** The accessors of the tokens with which datacenters copy the primary's ACLs. */
+export const replicationTokens = (state: StateStore): string[] =>
+  state.purposedTokens().flatMap(({ Purpose, AccessorID }) => (Purpose === "replication" ? [AccessorID] : []));
 
-/** True for a token of any kind that `init` or an invitation made, in any datacenter. */
-export const isFromInit = ({ Description }: Described): boolean =>
-  DESCRIBED.test(Description) || /^Replication token of datacenter "[^"]+", from invitation /.test(Description);
-
-/** Picks the agent and DNS tokens that `init` or invitations made for a node, from the tokens of its datacenter. */
-export function machineTokensOf<T extends Described>(tokens: readonly T[], node: string, datacenter: string): T[] {
-  return tokens.filter((token) => machineOf(token, datacenter) === node.toLowerCase());
-}
-
-/** True for the token with which another datacenter copies this one's ACLs, if an invitation made it. */
-export const isReplicationToken = ({ Description }: Described): boolean =>
-  Description.startsWith("Replication token of datacenter ");
+/** Those with which a stolen server could still get in. Other datacenters need them, so a lock-out leaves them. */
+export const openTokens = (state: StateStore): AclToken[] =>
+  state.purposedTokens().flatMap(({ IsCompromised, token }) => (IsCompromised ? [token] : []));

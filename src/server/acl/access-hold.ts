@@ -1,14 +1,17 @@
 // Makes changes to access wait while a restore carries the present tokens over. Otherwise a token that is deleted in
 // that moment would return.
-import type { CommandResult } from "../../state/command.ts";
+import type { Command, CommandResult } from "../../state/command.ts";
 
 type Outcome = CommandResult | Promise<CommandResult>;
 
 /** True for the commands that write one of `ACCESS_TABLES`. */
-export const changesAccess = (type: string): boolean => type.startsWith("acl.") || type.startsWith("invitation.");
+export const changesAccess = (type: string): boolean =>
+  type.startsWith("acl.") || type.startsWith("invitation.") || type.startsWith("setup.");
 
 /** The hold of one server. */
 export class AccessHold {
+  /** Set by a feature. Returns what an operator's change must wait for, or null. */
+  prepare: (command: Command) => Promise<void> | null = () => null;
   readonly #proposed = new Set<Promise<unknown>>();
   #held: Promise<void> | null = null;
   #release = (): void => {};

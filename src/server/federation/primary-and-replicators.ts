@@ -57,6 +57,8 @@ export interface FederationHost extends LinkHost {
 
 /** One server's view of the other datacenters, and its replicators while it is leader. */
 export class Federation implements FederationView {
+  /** Set by a feature. Finds a replication token in the store, for a secondary that has none configured. */
+  storedToken: () => string = () => "";
   readonly #host: FederationHost;
   readonly #links = new Map<string, Link>();
   #kvReplication: readonly KVRuleInput[];
@@ -129,7 +131,7 @@ export class Federation implements FederationView {
       ...(acl.enabled && {
         acl: {
           replicatesTokens: acl.enableTokenReplication,
-          hasReplicationToken: replicationToken() !== "",
+          hasReplicationToken: (replicationToken() || this.storedToken()) !== "",
           hasAllTokens: server.state.aclResetIndex() > 0,
         },
       }),

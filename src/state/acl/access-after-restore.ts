@@ -6,16 +6,19 @@ import { policyHash, roleHash } from "../../acl/hash.ts";
 import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
 import { quote } from "../../util/quote.ts";
+import { derivedPurposes, haveOneOrigin, showsImport } from "../before-level-4.ts";
 import { sameData } from "../deep-equal.ts";
 import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
 import type { StateStore } from "../store.ts";
+import type { TokenPurpose } from "../tables/token-purposes.ts";
 
 const GRANTING = ["aclPolicies", "aclRoles", "aclAuthMethods", "aclBindingRules", "aclTokens"] as const;
+const OTHERS = ["aclBootstrap", "invitations", "tokenPurposes", "datacenterFacts"] as const;
 /** The tables that decide who gets in. */
-export const ACCESS_TABLES: readonly AccessTable[] = [...GRANTING, "aclBootstrap", "invitations"];
+export const ACCESS_TABLES: readonly AccessTable[] = [...GRANTING, ...OTHERS];
 /** One of those tables. */
-export type AccessTable = (typeof GRANTING)[number] | "aclBootstrap" | "invitations";
+export type AccessTable = (typeof GRANTING | typeof OTHERS)[number];
 /** Their rows, by key. */
 export type AccessRows = { readonly [T in AccessTable]: Map<string, RowOf<T>> };
 
@@ -33,8 +36,8 @@ export interface AccessRequest {
   /** The secrets with which the leader itself works. */
   readonly ownSecrets: readonly string[];
   readonly isPrimary: boolean;
-  /** Recognises the tokens that `init` and invitations make. Null if `init` did not set this datacenter up. */
-  readonly isFromInit: ((token: AclToken) => boolean) | null;
+  /** Whether `init` set this datacenter up. */
+  readonly isFromInit: boolean;
 }
 
 /** Empty tables, or a copy of a store's. */
@@ -46,7 +49,7 @@ export function accessRows(state?: StateStore, tables: readonly AccessTable[] = 
 
 /** True if the snapshot's tokens replace the datacenter's, provided that it has any. */
 export const replaces = ({ mode, isFromInit }: AccessRequest): boolean =>
-  mode === undefined ? isFromInit === null : mode === "replace";
+  mode === undefined ? !isFromInit : mode === "replace";
 
 /** The tokens that outlast `replace`: the one that restores, and those with which agents work. By key. */
 export function lastingTokens(state: StateStore, { owner, ownSecrets }: AccessRequest): Set<string> {
@@ -101,7 +104,13 @@ export function accessAfterRestore(
   const theirAnonymous = theirs.aclTokens.get(ANONYMOUS_ACCESSOR_ID);
   const isSame = theirAnonymous === undefined || sameData(linksOf(theirAnonymous), linksOf(anonymous));
   const isTaken = rows.aclTokens.get(ANONYMOUS_ACCESSOR_ID) === theirAnonymous;
-  markBootstrap(state, rows, theirs, request.isFromInit !== null && (Mode === "replace" || added > 0));
+  const isImport = request.isFromInit && (Mode === "replace" || added > 0);
+  const facts = state.datacenterFacts;
+  markBootstrap(state, rows, theirs, isImport && facts === null);
+  if (facts !== null) {
+    rows.datacenterFacts.set("", { ...facts, HasImported: facts.HasImported || isImport });
+    carryPurposes(state, rows, theirs);
+  }
   return {
     rows,
     report: {
@@ -135,11 +144,16 @@ function modeOf(request: AccessRequest, hasTokens: boolean, isFirst: boolean): A
  */
 function isFirstImport(state: StateStore, theirs: AccessRows, { isPrimary }: AccessRequest): boolean {
   const mark = accessRows(state, ["aclBootstrap"]).aclBootstrap.get("");
-  if (mark?.CreateIndex !== mark?.ModifyIndex) return false;
+  if (state.datacenterFacts?.HasImported || showsImport(mark)) return false;
   const own = [...theirs.aclTokens.values()].filter((token) => isNamed(token) && (isPrimary || token.Local));
   if (own.some(({ AccessorID }) => state.aclToken(AccessorID).value !== null)) return false;
-  const foundedMs = state.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime;
-  if (theirs.aclTokens.get(ANONYMOUS_ACCESSOR_ID)?.CreateTime !== foundedMs) return true;
+  const ourId = state.datacenterFacts?.ID;
+  const theirId = theirs.datacenterFacts.get("")?.ID;
+  if (ourId && ourId === theirId) return false;
+  // A secondary's snapshot holds copies of global tokens that its primary may have deleted since.
+  if (!haveOneOrigin(state.aclToken(ANONYMOUS_ACCESSOR_ID).value, theirs.aclTokens.get(ANONYMOUS_ACCESSOR_ID)))
+    return true;
+  if (ourId && theirId) return !isPrimary;
   // A secondary that was built again has the primary's anonymous token, like the one before it.
   const isOtherLog =
     theirs.aclBootstrap.get("")?.CreateIndex !== mark?.CreateIndex ||
@@ -147,7 +161,24 @@ function isFirstImport(state: StateStore, theirs: AccessRows, { isPrimary }: Acc
   return !isPrimary && isOtherLog;
 }
 
-/** A bootstrap is never forgotten. A changed ModifyIndex tells `isFirstImport` of this import. */
+/** The purposes of a snapshot's tokens, at any level. */
+const purposesIn = ({ datacenterFacts, tokenPurposes, aclTokens, invitations }: AccessRows): TokenPurpose[] =>
+  datacenterFacts.size > 0
+    ? [...tokenPurposes.values()]
+    : derivedPurposes([...aclTokens.values()], [...invitations.values()]);
+
+/** Each token keeps the purpose that it has here. One that comes from the snapshot brings its own. */
+function carryPurposes(state: StateStore, rows: AccessRows, theirs: AccessRows): void {
+  const ours = accessRows(state, ["tokenPurposes"]).tokenPurposes;
+  const brought = new Map(purposesIn(theirs).map((row) => [fold(row.AccessorID), row]));
+  rows.tokenPurposes.clear();
+  for (const [key, { SecretID }] of rows.aclTokens) {
+    const row = (state.aclToken(key).value?.SecretID === SecretID ? ours : brought).get(key);
+    if (row !== undefined) rows.tokenPurposes.set(key, row);
+  }
+}
+
+/** A bootstrap is never forgotten. Below level 4, a changed ModifyIndex tells `isFirstImport` of this import. */
 function markBootstrap(state: StateStore, rows: AccessRows, theirs: AccessRows, isImport: boolean): void {
   const ours = accessRows(state, ["aclBootstrap"]).aclBootstrap.get("");
   const mark = rows.aclBootstrap.get("") ?? ours ?? (rows.aclTokens.size > 1 ? theirs.aclBootstrap.get("") : undefined);
@@ -223,7 +254,7 @@ function merge(
 
   // Only a datacenter that denied by default has given its anonymous token no more than strangers may have.
   const [ours, anonymous] = [rows, theirs].map(({ aclTokens }) => aclTokens.get(ANONYMOUS_ACCESSOR_ID));
-  const wasSecure = isFromInit !== null && [...theirs.aclTokens.values()].some(isFromInit);
+  const wasSecure = isFromInit && purposesIn(theirs).some(({ Purpose }) => Purpose === "agent" || Purpose === "dns");
   if (isFirst && isPrimary && wasSecure && anonymous !== undefined && ours?.CreateIndex === ours?.ModifyIndex)
     rows.aclTokens.set(ANONYMOUS_ACCESSOR_ID, anonymous);
 }
@@ -240,7 +271,7 @@ function takeBack(rows: AccessRows, earlier: AccessRows, index: number, owner: A
   const anonymous = earlier.aclTokens.get(ANONYMOUS_ACCESSOR_ID);
   const present = rows.aclTokens.get(ANONYMOUS_ACCESSOR_ID);
   // Only another datacenter's is taken back. Rights that were taken from this one's own stay away.
-  const isForeign = present !== undefined && present.CreateTime !== anonymous?.CreateTime;
+  const isForeign = present !== undefined && !haveOneOrigin(present, anonymous);
   if (anonymous !== undefined && isForeign && present.ModifyIndex <= index)
     rows.aclTokens.set(ANONYMOUS_ACCESSOR_ID, anonymous);
 }

@@ -12,6 +12,7 @@ import { aclBindingRuleForm } from "../tables/acl-binding-rules.ts";
 import { aclPolicyForm } from "../tables/acl-policies.ts";
 import { aclRoleForm } from "../tables/acl-roles.ts";
 import { aclTokenForm } from "../tables/acl-tokens.ts";
+import { tokenCreated } from "../token-purpose.ts";
 import type { AclChanges } from "./ranges.ts";
 import { dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";
 import { bootstrapRefusal, isStorableSecret, markBootstrapped, tokenSet } from "./tokens.ts";
@@ -259,6 +260,7 @@ export const aclCopyCommand: Acl<{ type: "acl.replicate"; epoch: number; changes
       // Two tokens cannot share a secret. On a clash, the primary's token wins.
       const holder = aclTokens.withSecret(token.SecretID);
       if (holder !== null && holder.AccessorID !== token.AccessorID) dropAclRow(tx, "aclTokens", holder.AccessorID);
+      if (aclTokens.get(token.AccessorID)?.SecretID !== token.SecretID) tokenCreated(tx, token, true);
       putAclRow(tx, "aclTokens", token.AccessorID, token);
     }
     return "";

@@ -6,6 +6,7 @@ import type { Refusal } from "../command-descriptor.ts";
 import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
 import type { Transaction } from "../command-in-progress.ts";
+import { setPurpose } from "../token-purpose.ts";
 
 type AclTable = "aclTokens" | "aclPolicies" | "aclRoles" | "aclAuthMethods" | "aclBindingRules";
 
@@ -22,6 +23,7 @@ export function dropAclRow(tx: Transaction, table: AclTable, id: string): string
   const before = tx.tables[table].get(id);
   if (before === null) return null;
   tx.write({ table, key: fold(id), before, after: null } as Change);
+  if (table === "aclTokens") setPurpose(tx, id, null);
   return id;
 }
 

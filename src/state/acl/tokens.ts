@@ -5,6 +5,7 @@ import type { Unindexed } from "../../types/records.ts";
 import { type Refusal, refuse } from "../command-descriptor.ts";
 import { notPrimary } from "../primary.ts";
 import type { Transaction } from "../command-in-progress.ts";
+import { tokenCreated } from "../token-purpose.ts";
 import { putAclRow } from "./rows.ts";
 
 /** What an asker without acl:write sees in place of a secret. */
@@ -16,6 +17,7 @@ export const isStorableSecret = (secret: string): boolean => secret !== "" && se
 /** Creates or updates a token. Returns its accessor. */
 export function tokenSet(tx: Transaction, token: Unindexed<AclToken>, isNew: boolean): string | Refusal {
   const refusal = (token.Local ? null : notPrimary(tx)) ?? (isNew ? checkNew(tx, token) : checkUpdate(tx, token));
+  if (refusal === null && isNew) tokenCreated(tx, token, false);
   return refusal ?? putAclRow(tx, "aclTokens", token.AccessorID, token);
 }
 

@@ -3,6 +3,7 @@
 
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { Invitation } from "../../types/invitation.ts";
+import { RECORDS_LEVEL } from "../../version.ts";
 import { aclPartTopic } from "../acl/grant-form.ts";
 import {
   aclDigest,
@@ -12,13 +13,16 @@ import {
   type GlobalAclRow,
   REPLICATED_ACL_TABLES,
 } from "../acl/ranges.ts";
+import { derivedPurposes } from "../before-level-4.ts";
 import type { Read } from "../read-results.ts";
 import { ACL_AUTH_METHODS_TOPIC, aclAuthMethodTopic } from "../tables/acl-auth-methods.ts";
 import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-binding-rules.ts";
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../tables/acl-policies.ts";
 import { ACL_ROLES_TOPIC, aclRoleTopic } from "../tables/acl-roles.ts";
 import { ACL_GLOBAL_TOKENS_TOPIC, ACL_TOKENS_TOPIC, aclTokenTopic } from "../tables/acl-tokens.ts";
+import type { DatacenterFacts } from "../tables/datacenter-facts.ts";
 import { INVITATIONS_TOPIC } from "../tables/invitations.ts";
+import type { TokenPurpose } from "../tables/token-purposes.ts";
 import { FederationReads } from "./federation.ts";
 
 /** The ACL reads of `StateStore`. */
@@ -81,6 +85,25 @@ export class AclReads extends FederationReads {
       .flatMap((whole) => aclPages(whole, this.aclRange(whole)))
       .map(({ rows, ...range }) => ({ ...range, digest: aclDigest(rows) }));
     return this.read(digests, ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC, ...(withTokens ? [ACL_GLOBAL_TOKENS_TOPIC] : []));
+  }
+
+  /** The tokens of `init`, invitations and lock-outs. */
+  purposedTokens(): (TokenPurpose & { token: AclToken })[] {
+    const { tables } = this;
+    const rows =
+      tables.level >= RECORDS_LEVEL
+        ? tables.tokenPurposes.all()
+        : derivedPurposes(tables.aclTokens.all(), tables.invitations.all());
+    return rows.flatMap((row) => {
+      // A migration deletes tokens without their rows.
+      const token = tables.aclTokens.get(row.AccessorID);
+      return token === null ? [] : [{ ...row, token }];
+    });
+  }
+
+  /** Null below level 4. */
+  get datacenterFacts(): DatacenterFacts | null {
+    return this.tables.datacenterFacts.record;
   }
 
   invitations(): Read<readonly Invitation[]> {

@@ -1,7 +1,7 @@
 // The table of open alerts. See features/alerts/DESIGN.md.
 
 import type { AlertKind, AlertSeverity } from "../../types/alerts.ts";
-import { type Fields, type Form, integer, list, record, text } from "../../util/shape-check.ts";
+import { type Fields, type Form, integer, list, optional, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
@@ -39,6 +39,8 @@ export interface StoredAlert extends AlertFacts {
   Headline: string;
   /** The node and the ID of some of a service's failing instances. They tell a recovery from a removal. */
   Instances: readonly (readonly string[])[];
+  /** From level 4: when the service lost its last instance, in epoch milliseconds. */
+  GoneMs?: number;
   Told: readonly Told[];
 }
 
@@ -58,6 +60,7 @@ export const alertForm: Form<StoredAlert> = record<StoredAlert>({
   ...FACTS,
   Headline: text,
   Instances: list(list(text)),
+  GoneMs: optional(integer),
   Told: list(record<Told>({ Receiver: text, Severity: text, Message: text, Attempts: integer, Error: text })),
 });
 

@@ -27,3 +27,6 @@ export { timeline } from "./timeline.ts";
 export { invitations } from "./invitations.ts";
 export { alerts } from "./alerts.ts";
 export { alertMessages } from "./alert-messages.ts";
+export { tokenPurposes } from "./token-purposes.ts";
+export { datacenterFacts } from "./datacenter-facts.ts";
+export { retirements } from "./retirements.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { machineTokensOf, newToken } from "../../../src/features/setup/machine-tokens.ts";
+import { Log } from "../../state/fixtures.ts";
 
 const host = { random: (length) => crypto.getRandomValues(new Uint8Array(length)), wall: () => 1 };
 const INVITED = "invitation 0b0e5c1c-6f3a-4d0e-9a57-3c1f6f0f2a11";
@@ -21,5 +22,11 @@ test("a node's tokens are those that init and invitations made for it", () => {
     { ...made("agent", "web-1"), Description: "kept by hand" },
     { ...made("dns", "web-1"), Local: false },
   ];
-  assert.deepEqual(machineTokensOf([...others, ...own], "WEB-1", "dc1"), own);
+  const accessors = (tokens) => new Set(tokens.map(({ AccessorID }) => AccessorID));
+  for (const level of [3, 4]) {
+    const log = new Log();
+    log.value({ type: "level.set", level });
+    for (const token of [...others, ...own]) log.value({ type: "acl.token-set", token, isNew: true });
+    assert.deepEqual(accessors(machineTokensOf(log.store, "WEB-1", "dc1")), accessors(own));
+  }
 });

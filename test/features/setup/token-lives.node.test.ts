@@ -42,10 +42,12 @@ test("the tokens of a removed or replaced node end after the grace, and those of
   await dc.pass(1, 400 * DAY_MS);
   await dc.pass(2, 1000);
   const described = async (node: string): Promise<string> =>
-    machineTokensOf(await dc.ok("GET acl/tokens"), node, "dc1")[0]!.Description;
+    machineTokensOf(dc.agent.agent.server.state, node, "dc1")[0]!.Description;
   assert.match(await described("gone"), /; node gone: day 1 of 90 on 2031-02-06$/);
   // Running an hour on each of these days would take too long.
   const { server } = dc.agent.agent;
+  for (const { AccessorID } of machineTokensOf(server.state, "gone", "dc1"))
+    await dc.ok(`PUT acl/token/${AccessorID}`, { Local: true, Description: "an edit changes nothing" });
   for (let day = 2; day < GRACE_DAYS; day++)
     for (const command of countAbsences(server.state, "dc1", `day-${day}`)) await server.write(command);
   await dc.pass(1);

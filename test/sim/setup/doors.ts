@@ -3,7 +3,6 @@ import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-record
 import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
 import { managementToken } from "../../../src/acl/new-token.ts";
 import { stateToRestore } from "../../../src/features/backup/archive/state-for-restore.ts";
-import { isFromInit } from "../../../src/features/setup/machine-tokens.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import type { AclToken } from "../../../src/types/acl.ts";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -134,7 +133,8 @@ export class Doors extends Clients {
         this.#deleted.add(token.SecretID);
         this.#needed.delete(token.SecretID);
         if (token.SecretID === FIRST_TOKEN) world.fire("first-token-deleted");
-      } else if (token.SecretID === MANAGEMENT_TOKEN || isFromInit(token)) this.#needed.add(token.SecretID);
+      } else if (token.SecretID === MANAGEMENT_TOKEN || /, from (init|invitation)/.test(token.Description))
+        this.#needed.add(token.SecretID);
     }
     const has = (secret: string): boolean => state.aclTokenBySecret(secret).value !== null;
     const [back, lost] = [[...this.#deleted].find(has), [...this.#needed].find((secret) => !has(secret))];

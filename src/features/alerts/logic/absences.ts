@@ -1,14 +1,16 @@
 // Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
 // from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
-import type { AlertRecord } from "../../../state/alert.ts";
+import { goneMsIn, RETIRED, retiredBy } from "../../../state/before-level-4.ts";
 import type { Change } from "../../../state/change.ts";
+import type { Command } from "../../../state/command.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { StoredTable } from "../../../state/stored-tables.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
+import { RECORDS_LEVEL } from "../../../version.ts";
 import { type Finding, plain, wantedBy } from "./finding.ts";
 import { SUBJECTS_MAX } from "./machine.ts";
 import { nameMatcher } from "./name-patterns.ts";
@@ -20,7 +22,6 @@ const SHORT_LIFE_MS = 600_000;
 const RESTART_MS = 60_000;
 /** `DeregisterCriticalServiceAfter` waits for at least a minute. */
 const FAILED_MS = 50_000;
-const RETIRED = "retired ";
 
 /** The life of one service. Times are epoch milliseconds, and 0 stands for none or unknown. */
 interface Life {
@@ -47,8 +48,9 @@ const isMaintenance = ({ CheckID }: HealthCheck): boolean => CheckID.startsWith(
 const isNamed = ({ services }: ReceiverConfig, name: string): boolean =>
   services.some((each) => fold(each) === fold(name));
 
-/** When the service of this alert lost its last instance, or 0. Earlier versions read that as an unknown instance. */
-export const goneMsOf = ({ Instances }: Pick<StoredAlert, "Instances">): number => Number(Instances[0]?.[2] ?? 0);
+/** When the service of this alert lost its last instance, or 0. */
+export const goneMsOf = ({ Instances, GoneMs }: Pick<StoredAlert, "Instances" | "GoneMs">): number =>
+  GoneMs ?? goneMsIn(Instances);
 
 /** When the alert ends for the receivers that do not name its service exactly. Infinity if there are none. */
 export function lapsesAtMs(alert: StoredAlert, receivers: readonly ReceiverConfig[]): number {
@@ -57,8 +59,9 @@ export function lapsesAtMs(alert: StoredAlert, receivers: readonly ReceiverConfi
   return goneMsOf(alert) > 0 && receivers.some(lapses) ? goneMsOf(alert) + DAY_MS : Infinity;
 }
 
-/** Tells every server that a service is retired, with a row that is written and deleted in one entry. */
-export function retirementOf(service: string, ID: string, wallMs: number): AlertRecord {
+/** Tells every server that a service is retired. Below level 4, that takes a row which is written and deleted. */
+export function retirementOf(service: string, ID: string, wallMs: number, level: number): Command {
+  if (level >= RECORDS_LEVEL) return { type: "alert.retire", service, nowMs: Math.floor(wallMs) };
   const Summary = plain(`${service} was retired.`);
   const facts = { ID, Kind: "datacenter", Name: RETIRED + service, Severity: "warning", Summary } as const;
   const row = {
@@ -93,8 +96,10 @@ export class Absences {
     let ends: Map<string, Life["end"]> | undefined;
     this.#addFailures(state, changes, atMs);
     for (const change of changes) {
-      if (change.table === "alerts" && change.after?.Kind === "datacenter" && change.after.Name.startsWith(RETIRED)) {
-        this.#put({ ...this.#of(change.after.Name.slice(RETIRED.length)), retiredMs: atMs });
+      const retired =
+        change.table === "retirements" ? change.after?.Service : change.table === "alerts" && retiredBy(change.after);
+      if (retired) {
+        this.#put({ ...this.#of(retired), retiredMs: atMs });
         matters = true;
       }
       if (change.table !== "service-names" || (change.before === null) === (change.after === null)) continue;
@@ -134,7 +139,7 @@ export class Absences {
     const matchers = new Map(receivers.map((each) => [each, nameMatcher(each.services)]));
     const open = new Map<string, StoredAlert>();
     for (const alert of state.alerts())
-      if (alert.Kind === "service" && alert.Instances.length > 0) open.set(fold(alert.Name), alert);
+      if (alert.Kind === "service" && (alert.Instances.length > 0 || alert.GoneMs)) open.set(fold(alert.Name), alert);
     const found = new Map<string, Finding>();
     for (const key of new Set([...open.keys(), ...this.#lives.keys()])) {
       const alert = open.get(key);
@@ -153,8 +158,9 @@ export class Absences {
       const Headline = plain(`${Name} has no instance left.`);
       const word = /^\w[\w.-]*$/.test(Name) ? Name : `-- '${Name.replaceAll("'", "'\\''")}'`;
       const Summary = plain(`${Headline} If that is on purpose, run: proconsul alerts retire ${word}`);
-      const Instances = [["", "", String(goneMs)]];
-      found.set(`service/${key}`, { Kind: "service", Name, Summary, Headline, Instances, wanted, causes: ["outage"] });
+      const gone =
+        state.level >= RECORDS_LEVEL ? { Instances: [], GoneMs: goneMs } : { Instances: [["", "", String(goneMs)]] };
+      found.set(`service/${key}`, { Kind: "service", Name, Summary, Headline, ...gone, wanted, causes: ["outage"] });
     }
     return found;
   }

@@ -5,7 +5,7 @@ import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
 
 /** A problem, before it has lasted long enough for an alert. */
-export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" | "Headline" | "Instances"> {
+export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" | "Headline" | "Instances" | "GoneMs"> {
   /** Its severity for each receiver that wants it. */
   readonly wanted: ReadonlyMap<string, AlertSeverity>;
   /** Absent for the datacenter's own trouble. */

@@ -190,7 +190,8 @@ export class AlertMachine {
       if (was !== is) clocks.push(`${is > was ? "up" : "down"} ${receiver} ${was}`);
     }
     if (clocks.length > 0 || finding === null || alert === null) return clocks;
-    return finding.Summary === alert.Summary && String(finding.Instances) === String(alert.Instances) ? [] : [REWRITE];
+    const isSame = finding.GoneMs === alert.GoneMs && String(finding.Instances) === String(alert.Instances);
+    return isSame && finding.Summary === alert.Summary ? [] : [REWRITE];
   }
 
   #waitMs(clock: string): number {

@@ -45,7 +45,7 @@ export const beganMs = ({ finding, waitedMs }: Decision, wallMs: number): number
 function decided(decision: Decision, recording: Recording, messages: AlertMessage[]): StoredAlert {
   const { alert, finding, tell, waitedMs } = decision;
   const { state, receivers, wallMs } = recording;
-  const { Kind, Name, Summary, Headline, Instances } = (finding ?? alert)!;
+  const { Kind, Name, Summary, Headline, Instances, GoneMs } = (finding ?? alert)!;
   const ID = alert?.ID ?? recording.newId();
   const Since = alert?.Since ?? beganMs(decision, wallMs);
   const Change = recording.changes.get(decision) ?? "";
@@ -99,6 +99,7 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
     Headline,
     Since,
     Instances,
+    ...(GoneMs !== undefined && { GoneMs }),
     Told,
     Output,
     Change: Change || (alert?.Change ?? ""),
@@ -136,7 +137,8 @@ function endingOfRoutes({ state, hasRoutes }: Recording, name: string, after: st
 }
 
 /** A problem also ends when what failed is removed, or goes into maintenance. Neither may look like a recovery. */
-function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, recording: Recording): Ending {
+function endingOf(alert: StoredAlert, after: string, recording: Recording): Ending {
+  const { Kind, Name, Instances } = alert;
   const { state, ownEnding } = recording;
   if (Kind === "datacenter") return ownEnding(Name, after);
   const gone: Ending = ["gone", `${Name} did not recover. It was removed from the catalog ${after}.`];
@@ -149,13 +151,13 @@ function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, recordi
   }
   const size = state.countInstances(Name, false);
   if (size === 0 && recording.isRetired(Name)) return ["gone", `${Name} was retired, so this alert is closed.`];
-  if (isAboutRoutes({ Kind, Instances })) return endingOfRoutes(recording, Name, after);
+  if (isAboutRoutes(alert)) return endingOfRoutes(recording, Name, after);
   if (size === 0) return gone;
   const left = Instances.filter(([node, id]) => fold(state.instance(node!, id!)?.Service ?? "") === fold(Name));
   const what = `The failing ${Instances.length === 1 ? `instance of ${Name} was` : `instances of ${Name} were`}`;
   if (left.length === 0 && state.healthService(Name).value.every(({ Checks }) => Checks.some(isMaintenance)))
     return ["maintenance", `${Name} was put into maintenance ${silenced}`];
-  if (goneMsOf({ Instances }) > 0) return ["recovered", `${Name} has recovered ${after}.`];
+  if (goneMsOf(alert) > 0) return ["recovered", `${Name} has recovered ${after}.`];
   // Callers are served again, as after a rollback.
   if (left.length === 0)
     return [

@@ -16,8 +16,12 @@ import { servicesIn } from "../../mesh/config-entry/chain-reach.ts";
 import { type Found, plain } from "./finding.ts";
 
 /** An alert about a service always has failing instances, unless only its routes fail. */
-export const isAboutRoutes = ({ Kind, Instances }: Pick<StoredAlert, "Kind" | "Instances">): boolean =>
-  Kind === "service" && Instances.length === 0;
+export const isAboutRoutes = ({
+  Kind,
+  Instances,
+  GoneMs,
+}: Pick<StoredAlert, "Kind" | "Instances" | "GoneMs">): boolean =>
+  Kind === "service" && Instances.length === 0 && GoneMs === undefined;
 
 /** What the routes of a store add to its findings. */
 export interface RouteFindings {

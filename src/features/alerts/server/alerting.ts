@@ -172,7 +172,7 @@ export class Alerting implements ServerPart {
     const wasMissed =
       this.#host.absences.remembers(service) ||
       server.state.alerts().some((alert) => alertKey(alert) === alertKey({ Kind: "service", Name: service }));
-    await server.write(retirementOf(service, uuid(platform.random(16)), platform.wall()), "alerts");
+    await server.write(retirementOf(service, uuid(platform.random(16)), platform.wall(), server.state.level), "alerts");
     const Instances = server.state.countInstances(service, false);
     return { Service: service, Instances, Known: wasMissed || Instances > 0 };
   }

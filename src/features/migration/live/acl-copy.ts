@@ -102,8 +102,8 @@ export class AclCopy {
     const { consul, agent } = this.#task;
     const reply = await consul.send({ method: "GET", target: `/v1/acl/${list}?consistent` });
     // Consul does not know the tokens of machines from `init`.
-    const isOwn = (one: Listed): boolean =>
-      table === "aclTokens" && agent.serverRole.isFromInit?.(one as AclToken) === true;
+    const own = table === "aclTokens" ? agent.serverRole.tokensOfInit() : null;
+    const isOwn = (one: Listed): boolean => own?.has((one as AclToken).AccessorID) === true;
     const known = new Map(ours(agent.server.state).flatMap((one) => (isOwn(one) ? [] : [[idOf(one), one] as const])));
     if ([...known.values()].some(({ ModifyIndex }) => ModifyIndex > indexOf(reply)))
       throw refusal(`Consul's index of ${list} went back`);

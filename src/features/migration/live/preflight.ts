@@ -97,11 +97,12 @@ function unmoved(rows: Rows): UnmovedMachine[] {
 export async function planCopy(task: Task, { rows, index }: Survey): Promise<CopyPlan> {
   const ours = await rowsOf(task.agent.server.state, task.pause);
   const { serverRole, server } = task.agent;
+  const own = serverRole.tokensOfInit();
   // Without these, anybody could bootstrap after the switch, and the machines from `init` could not work.
   const stays = ([table, key, row]: CopiedRow): boolean => {
     if (row !== null || table !== "aclTokens") return row === null && table === "aclBootstrap";
     const token = server.state.aclToken(key).value;
-    return token !== null && serverRole.isFromInit?.(token) === true;
+    return token !== null && own.has(token.AccessorID);
   };
   const writes = (await difference(ours, imported(rows), task.pause)).filter((write) => !stays(write));
   const { CopiedAtMs, ConsulIndex } = task.record;

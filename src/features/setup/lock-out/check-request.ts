@@ -6,7 +6,7 @@ import type { LockOutRequest } from "../../../types/lock-out.ts";
 import { isUuid } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import { machineTokensOf } from "../machine-tokens.ts";
-import { newTokenDescription, servicesOf } from "./evict.ts";
+import { servicesOf } from "./evict.ts";
 import { conflict, isAmong, PHASE, type Rotation } from "./rotation.ts";
 
 /** What to do. */
@@ -17,8 +17,11 @@ export interface Plan {
 }
 
 /** True if the request's new token was made by an earlier run. */
-export const hasNewToken = ({ server }: Agent, { Node, NewToken }: LockOutRequest): boolean =>
-  server.state.aclTokenBySecret(NewToken).value?.Description === newTokenDescription(Node);
+export const hasNewToken = ({ server }: Agent, { Node, NewToken }: LockOutRequest): boolean => {
+  const accessor = server.state.aclTokenBySecret(NewToken).value?.AccessorID;
+  const row = server.state.purposedTokens().find(({ AccessorID }) => AccessorID === accessor);
+  return row?.Purpose === "lock-out" && isAmong([row.Node], Node);
+};
 
 /** @throws OperationalError that says what to do instead. */
 export function planOf(agent: Agent, request: LockOutRequest, last: Rotation | null): Plan {
@@ -87,7 +90,7 @@ function adviceFor({ wan, server }: Agent, node: string, replacesAuthority: bool
 }
 
 const hasTokens = ({ server, datacenter }: Agent, node: string): boolean =>
-  machineTokensOf(server.state.aclTokens().value, node, datacenter).length > 0;
+  machineTokensOf(server.state, node, datacenter).length > 0;
 
 /** What a machine is, or was. Null if nothing tells. */
 function roleOf(agent: Agent, node: string, last: Rotation | null): "server" | "client" | null {

@@ -12,8 +12,7 @@ import { OperationalError } from "../../../types/error.ts";
 import type { NodeService } from "../../../types/records.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { invitationDelete } from "../endpoints.ts";
-import { isReplicationToken, machineTokensOf } from "../machine-tokens.ts";
-import { NEW_TOKEN } from "./open-tokens.ts";
+import { machineTokensOf, replicationTokens } from "../machine-tokens.ts";
 import { isAmong } from "./rotation.ts";
 
 const PAUSE_MS = 250;
@@ -33,21 +32,24 @@ export interface Loot {
 export const servicesOf = ({ server: { state } }: Agent, node: string): readonly NodeService[] | null =>
   state.nodeNamed(node) && (state.nodeServices(node).value?.Services ?? null);
 
-/** The description of the token that replaces all management tokens. */
-export const newTokenDescription = (node: string): string => `${NEW_TOKEN}${node} was locked out`;
-
-/** @param newToken the secret of the token that stays after a stolen server, or "" if no server was stolen */
+/**
+ * @param newToken the secret of the token that stays after a stolen server, or "" if no server was stolen
+ * @param reported the replication tokens that other datacenters know
+ */
 export async function lootOf(
   agent: Agent,
   nodes: readonly string[],
   newToken: string,
   isNewAuthority: boolean,
+  reported: readonly string[] = [],
 ): Promise<Loot> {
   const { server, datacenter, platform } = agent;
   const all = server.state.aclTokens().value;
+  const spared = new Set([...replicationTokens(server.state), ...reported]);
+  const isReplicationToken = ({ AccessorID }: AclToken): boolean => spared.has(AccessorID);
   const isOnlyFor = ({ NodeIdentities: own = [] }: AclToken): boolean =>
     own.length > 0 && own.every(({ NodeName, Datacenter }) => Datacenter === datacenter && isAmong(nodes, NodeName));
-  const own = [...nodes.flatMap((node) => machineTokensOf(all, node, datacenter)), ...all.filter(isOnlyFor)];
+  const own = [...nodes.flatMap((node) => machineTokensOf(server.state, node, datacenter)), ...all.filter(isOnlyFor)];
   const powerful =
     newToken === ""
       ? []
@@ -119,7 +121,8 @@ export function createNewToken(agent: Agent, node: string, SecretID: string, ask
   const draft = {
     AccessorID: "",
     SecretID,
-    Description: newTokenDescription(node),
+    // Every datacenter takes the token's purpose from this.
+    Description: `Management token, made when ${node} was locked out`,
     Local: false,
     AuthMethod: "",
     ExpirationTime: null,

@@ -11,9 +11,9 @@ import { record, text } from "../../../util/shape-check.ts";
 import { loadPki } from "../../ca/pki/index.ts";
 import type { SignedCertificate } from "../agent-ca.ts";
 import { FILES, parseOwn, readOwn } from "../init-files.ts";
+import { openTokens } from "../machine-tokens.ts";
 import { askProgress, askRotation, type Claim, machineKeyDigest } from "./catch-up-calls.ts";
 import { type Follower, followers, type Notice } from "./endpoints.ts";
-import { openTokens } from "./open-tokens.ts";
 import {
   hasDropped,
   identityOf,
@@ -130,7 +130,7 @@ export class RotationKeeper implements Part, Follower {
       Nodes: nodes,
       ReplacesAuthority: retiring.length > 0,
       OutdatedFile: platform.tls?.hasRetiredRoot?.() === true ? reloaded.tls.internalRpc.caFile : "",
-      OpenTokens: openTokens(role.server?.state.aclTokens().value ?? []).length,
+      OpenTokens: role.server ? openTokens(role.server.state).length : 0,
     };
   }
 

@@ -12,10 +12,10 @@ import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/l
 import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
+import { openTokens } from "../machine-tokens.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
 import { createNewToken, destroy, expel, type Loot, lootOf, persist, servicesOf, takeLead } from "./evict.ts";
 import { LOCK_OUT_NEEDS, rotationStep, rotationSurvey, type Tally } from "./endpoints.ts";
-import { openTokens } from "./open-tokens.ts";
 import { conflict, identityOf, isAmong, PHASE, type Rotation, withRoster } from "./rotation.ts";
 import { secretOf, type Signer } from "./signer.ts";
 import { refuseWithoutQuorum } from "./step.ts";
@@ -72,7 +72,8 @@ class LockOut {
       return this.#report(nodes, DryRun ? survey.tallies : await this.#step(resumed), [], []);
     const services = nodes.flatMap((node) => servicesOf(agent, node) ?? []);
     const Services = [...new Set(services.map(({ Service }) => Service))];
-    const loot = (): Promise<Loot> => lootOf(agent, nodes, NewToken, ReplaceAuthority);
+    const reported = survey.tallies.flatMap(({ replicationTokens = [] }) => replicationTokens);
+    const loot = (): Promise<Loot> => lootOf(agent, nodes, NewToken, ReplaceAuthority, reported);
     if (DryRun) return this.#report(nodes, survey.tallies, [await loot()], Services);
 
     await takeLead(agent, nodes, this.#asker);
@@ -188,7 +189,7 @@ class LockOut {
     const missed = tallies.flatMap((each) => each.missed);
     const tokens = new Map(loots.flatMap((each) => each.tokens).map((token) => [token.AccessorID, named(token)]));
     // Those of earlier lock-outs too, until they are replaced.
-    const left = [...loots.flatMap((each) => each.open), ...openTokens(this.#agent.server.state.aclTokens().value)];
+    const left = [...loots.flatMap((each) => each.open), ...openTokens(this.#agent.server.state)];
     const open = new Map(left.map((token) => [token.AccessorID, token]));
     return {
       Nodes,

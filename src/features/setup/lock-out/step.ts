@@ -12,6 +12,7 @@ import { OperationalError } from "../../../types/error.ts";
 import type { MissedAgent } from "../../../types/lock-out.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { list, record, text } from "../../../util/shape-check.ts";
+import { replicationTokens } from "../machine-tokens.ts";
 import { rotationNotice, type Tally } from "./endpoints.ts";
 import { destroy, lootOf } from "./evict.ts";
 import type { RotationKeeper } from "./keeper.ts";
@@ -40,7 +41,12 @@ export function survey(agent: Agent, keeper: RotationKeeper, excluded: Excluded)
   if (excludedForm(excluded) !== null) throw malformedCall();
   const members = membersOf(agent, excluded);
   const missed = members.flatMap((member) => absence(agent, member) ?? []);
-  return { updated: members.length - missed.length, missed, progress: keeper.progress };
+  return {
+    updated: members.length - missed.length,
+    missed,
+    progress: keeper.progress,
+    replicationTokens: replicationTokens(agent.server.state),
+  };
 }
 
 /** See `rotationStep`. @throws OperationalError if too few servers follow, or another rotation has started. */

@@ -14,7 +14,7 @@ const PORTS_MAX = 16;
 const WAN_SERVERS_MAX = 16;
 
 function recoveryOf(agent: Agent, signer: Signer): Recovery {
-  const { config, platform, server, encryption, lan, wan, tokens, datacenter } = agent;
+  const { config, platform, server, encryption, lan, wan, serverRole, datacenter } = agent;
   const { backup } = config;
   const { isPrimary, primary } = server.federation;
   const ports = [lan.pool.self, ...lan.pool.members].map(({ address }) => Number(splitHostPort(address).port));
@@ -45,7 +45,7 @@ function recoveryOf(agent: Agent, signer: Signer): Recovery {
     },
     gossipPorts: [...new Set(ports)].slice(0, PORTS_MAX),
     joinWan: others.slice(0, WAN_SERVERS_MAX).map(({ address }) => address),
-    replicationToken: isPrimary ? "" : tokens.replication,
+    replicationToken: isPrimary ? "" : serverRole.replicationToken,
   };
 }
 

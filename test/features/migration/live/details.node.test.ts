@@ -1,7 +1,7 @@
 // What a migration carries over, notices and refuses, apart from its phases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isFromInit, newToken } from "../../../../src/features/setup/machine-tokens.ts";
+import { newToken } from "../../../../src/features/setup/machine-tokens.ts";
 import { TABLE_BY_NAME } from "../../../../src/state/schema.ts";
 import { packEntry } from "../../../../src/features/migration/consul/config-entries.ts";
 import { TYPE } from "../../../../src/features/migration/consul/state-bin-layout.ts";
@@ -49,7 +49,7 @@ test("token changes apply immediately during a live migration, and a slow snapsh
 test("a live migration keeps the tokens of machines from init, and the record of the bootstrap", async (t) => {
   const w = await World.start(t, { acl: true });
   const { server, serverRole, platform } = w.leader.running!.agent;
-  serverRole.isFromInit = isFromInit;
+  serverRole.isFromInit = true;
   const machine = newToken("agent", { node: "n", datacenter: "dc1", origin: "init" }, platform);
   const other = { ...newToken("dns", { node: "n", datacenter: "dc1", origin: "init" }, platform), Description: "" };
   // The store takes no writes of its own any more, so they come in by a first copy, and then Consul loses them.

@@ -1,0 +1,45 @@
+// The table that says what the tokens of `init`, invitations and lock-outs are for. A row lives as long as its token,
+// and no update of the token touches it.
+
+import { flag, integer, record, text } from "../../util/shape-check.ts";
+import { fold } from "../row-key.ts";
+import { RowTable } from "../row-table.ts";
+import type { TableDescriptor } from "../table-descriptor.ts";
+
+/** What one token is for. */
+export interface TokenPurpose {
+  AccessorID: string;
+  /** `lock-out` is the management token that replaced those which a stolen server knew. */
+  Purpose: "agent" | "dns" | "replication" | "lock-out";
+  /** The machine that holds it, or the stolen server. It is in lower case, or "". */
+  Node: string;
+  /** The datacenter of that agent, or the one that replicates. Otherwise "". */
+  Datacenter: string;
+  /** The number of days for which the machine has been gone, and the last of them. */
+  AbsentDays: number;
+  CountedOn: string;
+  /** It does not expire, because an operator took it over before level 4. */
+  IsExempt: boolean;
+  /** A stolen server knew this replication token. */
+  IsCompromised: boolean;
+}
+
+/** The descriptor of the `tokenPurposes` table. */
+export const tokenPurposes: TableDescriptor<TokenPurpose, RowTable<TokenPurpose>> = {
+  level: 4,
+  position: 27,
+  label: "TokenPurpose",
+  form: record<TokenPurpose>({
+    AccessorID: text,
+    Purpose: text,
+    Node: text,
+    Datacenter: text,
+    AbsentDays: integer,
+    CountedOn: text,
+    IsExempt: flag,
+    IsCompromised: flag,
+  }),
+  key: (row) => fold(row.AccessorID),
+  create: () => new RowTable(),
+  topics: () => ["token-purposes"],
+};

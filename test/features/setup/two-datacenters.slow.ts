@@ -1,0 +1,180 @@
+// Two datacenters from `init`, with three servers and a client agent each, whichever servers lead.
+// Runner: 1 core
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { pace } from "../../support/eventually.ts";
+import { runtimeCommand } from "../../system/conformance/agent-process.ts";
+import { releasedTool } from "../../system/upgrades/released.ts";
+import { Machine } from "./machines.ts";
+
+const SETTINGS = { ports: { grpc_tls: -1 }, autopilot: { server_stabilization_time: "1s" } };
+const WRITE_PAUSE_MS = 100;
+
+// Each running agent has one.
+process.setMaxListeners(50);
+
+/** In each list, the client agent is last. @param command another version of the tool */
+async function startPair(t: TestContext, command: string[] | null) {
+  const add = async (name: string, invitation?: string): Promise<Machine> => {
+    const machine = await Machine.create(t, name);
+    machine.command = command;
+    const { code, err } = await machine.init(invitation);
+    assert.equal(code, 0, err);
+    writeFileSync(join(machine.configDir, "more.json"), JSON.stringify(SETTINGS));
+    machine.start();
+    return machine;
+  };
+  const a1 = await add("a1");
+  const admin = { token: a1.token };
+  /** Repeats a request until it succeeds. */
+  const ask = async (machine: Machine, line: string, body?: object) => {
+    const [method, path] = line.split(" ") as [string, string];
+    let reply!: Awaited<ReturnType<Machine["api"]>>;
+    await machine.until(line, async () => (reply = await machine.api(method, path, admin.token, body)).status === 200);
+    return reply.json;
+  };
+  const whole = (machine: Machine) =>
+    machine.until(
+      "three healthy voters",
+      async () => (await ask(machine, "GET operator/autopilot/health")).FailureTolerance === 1,
+    );
+  const grow = async (first: Machine): Promise<Machine[]> => {
+    await first.untilNodes(admin.token, [first.name]);
+    const forServers = await first.invite(admin.token, "-server", "-uses=2");
+    const invitations = [forServers, forServers, await first.invite(admin.token)];
+    const all = [first, ...(await Promise.all(invitations.map((each, at) => add(`${first.name[0]}${at + 2}`, each))))];
+    await first.untilNodes(
+      admin.token,
+      all.map(({ name }) => name),
+    );
+    await whole(first);
+    return all;
+  };
+  const dc1 = await grow(a1);
+  const dc2 = await grow(await add("b1", await a1.invite(admin.token, "-server", "-datacenter=dc2")));
+  return {
+    admin,
+    dc1,
+    dc2,
+    ask,
+    whole,
+    levelOf: async (server: Machine) => Number((await ask(server, "GET agent/self")).Stats.consul.level),
+    letLead: (server: Machine) =>
+      server.until(`${server.name} leads`, async () => {
+        const { Servers } = await ask(server, "GET operator/raft/configuration");
+        const { ID, Leader } = Servers.find(({ Node }) => Node === server.name);
+        if (!Leader) await server.api("POST", `operator/raft/transfer-leader?id=${ID}`, admin.token);
+        return Leader;
+      }),
+    /** A token is created and deleted at one agent, and the other follows. So does a config entry. */
+    async replicates(from: Machine, to: Machine): Promise<void> {
+      const { AccessorID, SecretID } = await ask(from, "PUT acl/token", {});
+      const gives = (status: number) => async () => (await to.api("GET", "acl/token/self", SecretID)).status === status;
+      await to.until("the token arrives", gives(200));
+      await ask(from, `DELETE acl/token/${AccessorID}`);
+      await to.until("the token ends", gives(403));
+      await ask(from, "PUT config", { Kind: "service-defaults", Name: AccessorID });
+      await ask(to, `GET config/service-defaults/${AccessorID}`);
+    },
+  };
+}
+
+async function upgradeUnderWrites({ admin, dc1, dc2, ask, whole, levelOf }: Awaited<ReturnType<typeof startPair>>) {
+  for (const machines of [dc2, dc1]) {
+    const client = machines[3]!;
+    const acknowledged: string[] = [];
+    const over = new AbortController();
+    const writing = (async () => {
+      for (let at = 0; !over.signal.aborted; at++, await pace(WRITE_PAUSE_MS)) {
+        const reply = await client.api("PUT", `kv/w/${at}`, admin.token, {}).catch(() => null);
+        if (reply?.status === 200) acknowledged.push(`w/${at}`);
+      }
+    })();
+    try {
+      for (const machine of machines) {
+        await machine.stop();
+        machine.command = null;
+        machine.start();
+        await whole(machine);
+        const { length } = acknowledged;
+        await client.until("more writes", () => acknowledged.length > length + 3);
+      }
+    } finally {
+      over.abort();
+      await writing;
+    }
+    const keys = new Set(await ask(client, "GET kv/w/?keys"));
+    assert.deepEqual(
+      acknowledged.filter((key) => !keys.has(key)),
+      [],
+    );
+  }
+  assert.equal(await levelOf(dc1[0]!), 3, "the primary can still be downgraded");
+}
+
+for (const isUpgraded of [false, true])
+  test(`two secured datacenters${isUpgraded ? " that 0.3.0 made" : ""}`, async (t) => {
+    const pair = await startPair(t, isUpgraded ? [...runtimeCommand("node"), releasedTool("0.3.0")] : null);
+    const { admin, ask, letLead, levelOf, replicates } = pair;
+    const [a1, a2, a3, a4] = pair.dc1 as [Machine, Machine, Machine, Machine];
+    const [b1, b2, b3, b4] = pair.dc2 as [Machine, Machine, Machine, Machine];
+    const cli = (machine: Machine, line: string) =>
+      machine.run(line.split(" "), { env: { CONSUL_HTTP_TOKEN: admin.token } });
+    if (isUpgraded) await upgradeUnderWrites(pair);
+    await b1.until("the secondary is at level 4", async () => (await levelOf(b1)) === 4);
+
+    await t.test("every server replicates, also after all descriptions were edited", async () => {
+      for (const server of [a1, b1])
+        for (const token of await ask(server, "GET acl/tokens"))
+          await ask(server, `PUT acl/token/${token.AccessorID}`, { ...token, Description: "mine" });
+      for (const leader of [b3, a2, b2]) {
+        await letLead(leader);
+        await replicates(a4, b4);
+      }
+      assert.equal(await levelOf(a2), 4);
+    });
+
+    await t.test("a lock-out ends a machine's relabelled tokens", async () => {
+      const { tokens } = JSON.parse(readFileSync(join(a4.dataDir, "init-settings.json"), "utf8")).acl;
+      // The invitation must not be what remembers them.
+      for (const { ID } of await ask(a2, "GET operator/invitations")) await ask(a2, `DELETE operator/invitation/${ID}`);
+      const { code, out, err } = await cli(a2, "lock-out a4");
+      assert.equal(code, 0, out + err);
+      for (const secret of [tokens.agent, tokens.dns])
+        assert.equal((await a2.api("GET", "acl/token/self", secret)).status, 403);
+      await a4.kill();
+    });
+
+    await t.test("after a stolen server, the old management token ends in both datacenters", async () => {
+      const old = admin.token;
+      const { code, out, err } = await cli(a2, "authority replace -stolen=a3 -new-token-file=new.token");
+      assert.deepEqual([code, /can get in again.*\n.*mine/.test(out)], [2, true], out + err);
+      await a3.kill();
+      admin.token = readFileSync(join(a2.dir, "new.token"), "utf8").trim();
+      await b4.until("it ends", async () => (await b4.api("GET", "acl/token/self", old)).status === 403);
+      await replicates(a1, b4);
+    });
+
+    await t.test("the primary moves and moves back, without an edit or a restart", async () => {
+      for (const [name, from, to] of [
+        ["dc2", b4, a1],
+        ["dc1", a1, b4],
+      ] as const) {
+        await from.until(
+          `a move to ${name}`,
+          async () => (await cli(from, `operator primary move ${name}`)).code === 0,
+        );
+        await replicates(from, to);
+      }
+    });
+
+    await t.test("a lost primary returns, and follows the new one", async () => {
+      await Promise.all([a1.kill(), a2.kill()]);
+      const { code, err } = await cli(b2, "operator primary move -force dc2");
+      assert.equal(code, 0, err);
+      for (const server of [a1, a2]) server.start();
+      await replicates(b4, a1);
+    });
+  });
