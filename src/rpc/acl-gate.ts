@@ -42,6 +42,8 @@ const FILTERED_COPIES_MAX = 16;
 
 /** The authorization of one agent. */
 export class Gate {
+  /** Set by a feature. Gives the token that goes to another datacenter in place of a local one. */
+  standInFor: (local: Asker, datacenter: string) => Asker = () => "";
   readonly #resolver: RightsResolver | null;
   readonly #views = new WeakMap<SharedRead<unknown>, Views>();
 

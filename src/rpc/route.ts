@@ -422,8 +422,8 @@ export class Route {
         "refused",
         `the request for datacenter '${datacenter}' was forwarded too often: a loop`,
       );
-    // As in Consul, a local token stays here, and the request goes on as an anonymous one.
-    const asker = gate.isLocal(request.asker) ? "" : request.asker;
+    // As in Consul, a local token stays here, and the request usually goes on as an anonymous one.
+    const asker = gate.isLocal(request.asker) ? gate.standInFor(request.asker, datacenter) : request.asker;
     if (asker !== request.asker && ABOUT_ITS_TOKEN.test(request.endpoint.name)) throw aclNotFound();
     const send = (peer: Peer): Promise<T> =>
       call({ client, peer, leaderOnly: false, holdMs }, { ...request, asker, hops: hops + 1 });

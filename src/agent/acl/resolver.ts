@@ -168,6 +168,7 @@ export class TokenResolver implements RightsResolver {
       return store.untilCaughtUp()?.then(() => (store.isCaughtUp && this.load(asker, use)) || undefined) ?? null;
     const initializing = store.isInitialized ? null : store.untilInitialized();
     if (initializing !== null) return initializing.then(() => this.load(asker, use) ?? undefined);
+    this.#server?.federation.tokenMissed();
     return use === "linearizable" && store.isInitialized ? null : store.untilCurrent();
   }
 

@@ -102,6 +102,16 @@ export interface LostDatacenter {
   Members: string[];
 }
 
+/** Another datacenter, from which the leader fails to read. */
+export interface BrokenLink {
+  Source: string;
+  /** What is not copied: `acl`, `config-entries` or `kv`. */
+  Kinds: string[];
+  /** When it last worked. Null if it has not under this leader. */
+  WorkedMs: number | null;
+  Error: string;
+}
+
 /** The last lock-out that an agent knows of. */
 export interface LockOutFacts {
   Finished: boolean;
@@ -160,6 +170,8 @@ export interface AgentFacts {
   LostAddress?: LostAddress;
   /** Only from a server, and absent if there is none. At most 16. */
   LostDatacenters?: LostDatacenter[];
+  /** Absent if there is none. At most 16. A text says why the leader could not be asked. */
+  BrokenLinks?: BrokenLink[] | string;
   /** The agent's address, if it is new and no leader has heard of it. Of client agents, only those from `init` know. */
   MovedTo?: string;
   /** False on a server that has not caught up since its start, and has no `initial_management`. */

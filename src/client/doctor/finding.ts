@@ -40,7 +40,7 @@ export const writeSecret = (text: string, file: string, dataDir: string): string
   `(umask 077; echo ${forShell(text)} > ${file}${dataDir && ` && chown --reference=${forShell(dataDir)} ${file}`})`;
 
 /** The command that puts one of the agent's tokens in its configuration. The file's name sorts last, so it counts. */
-export function configFile(kind: "agent" | "dns", { ConfigDir, DataDir }: AgentFacts): string {
+export function configFile(kind: "agent" | "dns" | "replication", { ConfigDir, DataDir }: AgentFacts): string {
   const file = `${ConfigDir ? forShell(ConfigDir) : "<config directory>"}/zz-${kind}-token.hcl`;
   return writeSecret(`acl { tokens { ${kind} = "<SecretID>" } }`, file, DataDir);
 }

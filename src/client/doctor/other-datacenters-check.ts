@@ -1,14 +1,40 @@
 // The check of the links to other datacenters.
-import { type Facts, type LostDatacenter, Unknown } from "./facts.ts";
-import { type Finding, forShell, type Verdict } from "./finding.ts";
+import { type AgentFacts, type BrokenLink, type Facts, type LostDatacenter, Unknown } from "./facts.ts";
+import { configFile, type Finding, forShell, type Verdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
+import { isTokenRefused, linkProblem, linkRemedy } from "./link-words.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
 
-/** Null unless one is lost. Also null on a server that is cut off or renamed, because that is then the cause. */
+/** Null unless one fails. Also null on a server that is cut off or renamed, because that is then the cause. */
 export function otherDatacenters(facts: Facts): Verdict | null {
   const { agent } = facts;
   if (agent instanceof Unknown || isLeaderless(facts) || renamedDatacenter(agent) !== null) return null;
-  return agent.LostDatacenters?.map(findingOf) ?? null;
+  const { LostDatacenters: lost = [], BrokenLinks: broken = [] } = agent;
+  if (typeof broken === "string") return [...lost.map(findingOf), new Unknown(broken)];
+  const findings = lost.map((each): Finding => {
+    const finding = findingOf(each);
+    const link = broken.find(({ Source }) => Source === each.Name);
+    return link === undefined ? finding : { ...finding, Problem: `${finding.Problem} ${since(link)}` };
+  });
+  for (const link of broken) if (!lost.some(({ Name }) => Name === link.Source)) findings.push(ofLink(link, agent));
+  return findings.length === 0 ? null : findings;
+}
+
+const since = ({ WorkedMs }: BrokenLink): string =>
+  WorkedMs === null
+    ? "The link has not worked under this leader."
+    : `The link last worked at ${new Date(WorkedMs).toISOString()}.`;
+
+function ofLink(link: BrokenLink, agent: AgentFacts): Finding {
+  const description = forShell(`Replication token of datacenter "${agent.Datacenter}"`);
+  const create = `proconsul acl token create -policy-name=global-management -description=${description}`;
+  const install = agent.Server && !agent.OnWorkers ? [configFile("replication", agent), "proconsul reload"] : [];
+  return {
+    Severity: link.Kinds.includes("acl") ? "critical" : "warning",
+    Problem: `${linkProblem(link)} ${since(link)}${link.Error && ` Its error: ${link.Error}`}`,
+    Remedy: linkRemedy(link),
+    Commands: isTokenRefused(link) ? [create, ...install] : [],
+  };
 }
 
 function findingOf({ Name, Primary, ByGateway, Members }: LostDatacenter): Finding {

@@ -48,7 +48,7 @@ class AclRows {
     default: false,
     shown: "ACLTokens.EnablePersistence",
   });
-  /** Copies global tokens to this secondary datacenter, and allows local tokens. Default: on for servers from `init`. */
+  /** Copies global tokens to this secondary datacenter, and allows local tokens. Default: on after `init`. */
   enableTokenReplication: Row<boolean> = bool("acl.enable_token_replication", {
     unset: (reader) => reader.bool("server") && reader.bool("tls.managed"),
     shown: "ACLTokenReplication",

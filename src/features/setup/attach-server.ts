@@ -11,6 +11,7 @@ import { endingTokens } from "./end-removed-nodes-tokens.ts";
 import { beforeEdit, reachingLevel4 } from "./reach-level-4.ts";
 import { storedReplicationToken } from "./replication-token.ts";
 import { founding } from "./first-server-bootstrap.ts";
+import { GlobalDnsToken } from "./global-dns-token.ts";
 import { ServerInviter } from "./issue-invitations.ts";
 import { Reception } from "./answer-join-and-renew.ts";
 import { catchUpIn } from "./lock-out/catch-up-calls.ts";
@@ -42,6 +43,9 @@ export async function attachServer(agent: Agent): Promise<Part> {
   agent.serverRole.isFromInit = true;
   server.accessHold.prepare = (command) => beforeEdit(agent, command);
   server.federation.storedToken = () => storedReplicationToken(server.state, agent.datacenter);
+  const dnsToken = new GlobalDnsToken(agent);
+  agent.gate.standInFor = (...asked) => dnsToken.standInFor(...asked);
+  server.add(dnsToken);
   server.add(endingTokens(agent));
   const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
   if (isNew) server.add(await founding(agent));

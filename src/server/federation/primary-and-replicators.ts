@@ -36,7 +36,9 @@ const FORGET_EVERY_MS = 3_600_000;
 /** The delay before storing the rules again. The disk or the write queue may have been full. */
 const RETRY_MS = 10_000;
 /** The poll interval of resting links, where one end sleeps when idle. */
-const REST_MS = 5 * 60_000;
+export const REST_MS: number = 5 * 60_000;
+/** Strangers can send unknown tokens, so those cause at most one poll in this time. */
+const MISSED_TOKEN_MS = 10_000;
 const NEXT = "next";
 
 /** What `Federation` needs from the server. */
@@ -143,6 +145,12 @@ export class Federation implements FederationView {
     const { status } = this;
     this.#hurryResting();
     return status;
+  }
+
+  /** A token is unknown here. If the link to the primary rests, the token may be new there. */
+  tokenMissed(): void {
+    for (const link of this.#links.values())
+      if (link.name.kind === "acl" && link.rests && !link.isFailing && link.behindMs >= MISSED_TOKEN_MS) link.hurry();
   }
 
   get links(): Iterable<Link> {

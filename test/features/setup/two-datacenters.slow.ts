@@ -1,10 +1,13 @@
 // Two datacenters from `init`, with three servers and a client agent each, whichever servers lead.
 // Runner: 1 core
 import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import { Resolver } from "node:dns/promises";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { pace } from "../../support/eventually.ts";
+import { WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../../system/conformance/agent-process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { Machine } from "./machines.ts";
@@ -15,14 +18,23 @@ const WRITE_PAUSE_MS = 100;
 // Each running agent has one.
 process.setMaxListeners(50);
 
+/** Waits until the machine's DNS gives this address. */
+function resolves(machine: Machine, name: string, address: string): Promise<void> {
+  const resolver = new Resolver();
+  resolver.setServers([`${machine.host}:${machine.ports.dns}`]);
+  return machine.until(name, async () => String(await resolver.resolve4(name).catch(() => "")) === address);
+}
+
 /** In each list, the client agent is last. @param command another version of the tool */
 async function startPair(t: TestContext, command: string[] | null) {
+  const hook = await WebhookReceiver.start(t);
+  const alerts = { after: "0s", clear_after: "0s", receivers: [hook.settings({})] };
   const add = async (name: string, invitation?: string): Promise<Machine> => {
     const machine = await Machine.create(t, name);
     machine.command = command;
     const { code, err } = await machine.init(invitation);
     assert.equal(code, 0, err);
-    writeFileSync(join(machine.configDir, "more.json"), JSON.stringify(SETTINGS));
+    writeFileSync(join(machine.configDir, "more.json"), JSON.stringify({ ...SETTINGS, alerts }));
     machine.start();
     return machine;
   };
@@ -56,6 +68,7 @@ async function startPair(t: TestContext, command: string[] | null) {
   const dc2 = await grow(await add("b1", await a1.invite(admin.token, "-server", "-datacenter=dc2")));
   return {
     admin,
+    hook,
     dc1,
     dc2,
     ask,
@@ -136,14 +149,25 @@ for (const isUpgraded of [false, true])
       assert.equal(await levelOf(a2), 4);
     });
 
+    await t.test("DNS and a query that fails over reach the other datacenter", async () => {
+      await ask(b4, "PUT agent/service/register", { Name: "db", Address: "10.2.0.1" });
+      await ask(a4, "POST query", { Name: "db", Service: { Service: "db", Failover: { Datacenters: ["dc2"] } } });
+      for (const name of ["db.service.dc2.consul", "db.query.consul"]) await resolves(a4, name, "10.2.0.1");
+      await resolves(b4, "a1.node.dc1.consul", a1.host);
+    });
+
     await t.test("a lock-out ends a machine's relabelled tokens", async () => {
       const { tokens } = JSON.parse(readFileSync(join(a4.dataDir, "init-settings.json"), "utf8")).acl;
+      for (const path of ["acl/token/self", "acl/tokens", "kv/a"])
+        assert.equal((await a4.api("GET", `${path}?dc=dc2`, tokens.dns)).status, 403, path);
+      assert.deepEqual((await a4.api("GET", "catalog/nodes?dc=dc2", tokens.agent)).json, []);
       // The invitation must not be what remembers them.
       for (const { ID } of await ask(a2, "GET operator/invitations")) await ask(a2, `DELETE operator/invitation/${ID}`);
       const { code, out, err } = await cli(a2, "lock-out a4");
       assert.equal(code, 0, out + err);
       for (const secret of [tokens.agent, tokens.dns])
         assert.equal((await a2.api("GET", "acl/token/self", secret)).status, 403);
+      assert.equal((await a2.api("GET", "catalog/nodes?dc=dc2", tokens.dns)).status, 403);
       await a4.kill();
     });
 
@@ -155,6 +179,33 @@ for (const isUpgraded of [false, true])
       admin.token = readFileSync(join(a2.dir, "new.token"), "utf8").trim();
       await b4.until("it ends", async () => (await b4.api("GET", "acl/token/self", old)).status === 403);
       await replicates(a1, b4);
+      await resolves(a1, "db.service.dc2.consul", "10.2.0.1");
+    });
+
+    await t.test("doctor and an alert report a deleted replication token, and the remedy works", async () => {
+      const { replication } = JSON.parse(readFileSync(join(b1.dataDir, "init-settings.json"), "utf8")).acl.tokens;
+      const { length } = pair.hook.arrivals;
+      const told = (text: RegExp) =>
+        b1.until(`${text}`, () => pair.hook.arrivals.slice(length).some(({ body }) => text.test(body)));
+      const found = async (machine: Machine) =>
+        JSON.parse((await cli(machine, "doctor -format=json")).out).Findings.find(
+          ({ Check }) => Check === "other-datacenters",
+        );
+      await ask(a1, `DELETE acl/token/${(await a1.api("GET", "acl/token/self", replication)).json.AccessorID}`);
+      await told(/ACLs.* from dc1 fails.*refuses the replication token/);
+      assert.match((await found(b4)).Problem, /ACLs.* from dc1 fails.*last worked at 20/);
+      const Description = /-description='(.*)'/.exec((await found(b1)).Commands[0])![1];
+      const { SecretID } = await ask(a1, "PUT acl/token", { Description, Policies: [{ Name: "global-management" }] });
+      const steps = await Promise.all(
+        [b1, b2, b3].map(async (server) => [server, (await found(server)).Commands[1]] as const),
+      );
+      for (const [server, command] of steps) {
+        execSync(command.replace("<SecretID>", SecretID));
+        assert.equal((await cli(server, "reload")).code, 0);
+      }
+      await replicates(a1, b4);
+      await told(/No link to another datacenter fails/);
+      assert.equal(await found(b4), undefined);
     });
 
     await t.test("the primary moves and moves back, without an edit or a restart", async () => {

@@ -98,6 +98,17 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
       assert.deepEqual(await statuses("dc1"), [403, 200, 200]);
     });
 
+  test("Worker: a secondary takes a new token long before its next regular poll", async (t) => {
+    const CONFIG = 'primary_datacenter = "dc1" acl { enabled = true enable_token_replication = true }';
+    const acl = await start(t, { DATACENTERS: "dc1,dc2", CONFIG });
+    await acl.manage("/v1/kv/a?dc=dc2", 1);
+    for (const _round of ["first", "after a sleep"]) {
+      const { secret } = await acl.token(readKeys("a"));
+      await eventuallyWorks("it is taken", async () => (await acl.status(secret, "/v1/kv/a?dc=dc2")) === 200);
+      await sleep(acl);
+    }
+  });
+
   for (const [own, other] of [
     [ACL_ON, ""],
     ["", ACL_ON],

@@ -102,7 +102,7 @@ export const SETUP_BUGS: readonly Bug[] = [
     "import-not-remembered",
     "another datacenter's tokens come in with every restore, also after they were deleted",
     "src/state/acl/access-after-restore.ts",
-    "if (mark?.CreateIndex !== mark?.ModifyIndex) return false;",
+    "if (state.datacenterFacts?.HasImported || showsImport(mark)) return false;",
     "",
   ),
   door(

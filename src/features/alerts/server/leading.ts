@@ -1,7 +1,10 @@
 // Alerts on the leader: it follows the catalog and the datacenter, and keeps the alerts in the replicated store.
+import { linkProblem, linkRemedy } from "../../../client/doctor/link-words.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
 import { StoredTimes } from "../../../host/stored-times.ts";
 import type { Timer } from "../../../host/timers.ts";
+import { brokenLinks } from "../../../server/federation/broken-links.ts";
+import { REST_MS } from "../../../server/federation/primary-and-replicators.ts";
 import type { Change } from "../../../state/change.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { continuousBackups } from "../../backup/status.ts";
@@ -221,8 +224,22 @@ export class Leading {
     const isBehind = continuousBackups.get(agent)?.isBehind;
     this.#servers.poll(this.#hadThree(), (name, text) => this.#report(name, text));
     this.#reportRefusals();
+    this.#reportLinks();
     if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");
     this.#timers.poll = agent.timers.after(isBehind === null ? LOOK_MS : POLL_MS, () => this.#poll());
+  }
+
+  #reportLinks(): void {
+    const { server, platform } = this.#host.agent;
+    const links = Array.from(server.federation.links, ({ status }) => status);
+    const broken = brokenLinks(links, platform.wall());
+    // After an election or a sleep, a link that has not failed yet has not worked either.
+    const isWell = links.every(
+      ({ state, lastSuccessMs, lagMs }) =>
+        state !== "failing" && (lastSuccessMs !== null || (lagMs ?? Infinity) < REST_MS),
+    );
+    if (broken.length > 0 || isWell)
+      this.#report("replication", broken.map((link) => `${linkProblem(link)} ${linkRemedy(link)}`).join(" "));
   }
 
   readonly #reportRefusals = (): void => {

@@ -195,6 +195,7 @@ export function ownEnding({ server, config }: Agent, name: string, after: string
     "client-agent": "No running client agent reports trouble any more",
     leader: `The server ${config.nodeName} has found a leader again`,
     registrations: "The catalog shows every failing check again",
+    replication: "No link to another datacenter fails any more",
     storage: `The trouble with the storage of ${config.nodeName} is over`,
   };
   return ["recovered", `${sentences[name]}, ${after}.`];

@@ -17,6 +17,7 @@ import { aclNotFound } from "../../../acl/permission-denied.ts";
 import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
 import { addressFacts } from "./address-facts.ts";
+import { askBrokenLinks } from "./ask-broken-links.ts";
 import { lostDatacenters } from "./lost-datacenters.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
 import { reachOf } from "./probe-servers.ts";
@@ -106,7 +107,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses] = await Promise.all([
+    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
       agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
@@ -115,6 +116,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       host?.usage?.(config.dataDir),
       reachOf(agent),
       addressFacts(agent),
+      askBrokenLinks(agent, asker),
     ]);
     const SetUpFor = await firstDatacenter(agent);
     const { caFile } = config.tls.internalRpc;
@@ -150,6 +152,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       ...(Reach && { Reach }),
       ...addresses,
       ...(LostDatacenters.length > 0 && { LostDatacenters }),
+      ...(BrokenLinks && { BrokenLinks }),
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
       ...(config.server && agent.serverRole.forming.directory.hasLostLog && { LostLog: true }),
       KeepsTokens: config.acl.enableTokenPersistence,

@@ -12,6 +12,7 @@ import { OperationalError } from "../../../types/error.ts";
 import type { NodeService } from "../../../types/records.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { invitationDelete } from "../endpoints.ts";
+import { GLOBAL_DNS_ACCESSOR } from "../global-dns-token.ts";
 import { machineTokensOf, replicationTokens } from "../machine-tokens.ts";
 import { isAmong } from "./rotation.ts";
 
@@ -50,6 +51,8 @@ export async function lootOf(
   const isOnlyFor = ({ NodeIdentities: own = [] }: AclToken): boolean =>
     own.length > 0 && own.every(({ NodeName, Datacenter }) => Datacenter === datacenter && isAmong(nodes, NodeName));
   const own = [...nodes.flatMap((node) => machineTokensOf(server.state, node, datacenter)), ...all.filter(isOnlyFor)];
+  // A stolen server knows this one too. The primary then makes another.
+  if (newToken !== "") own.push(...all.filter(({ AccessorID }) => AccessorID === GLOBAL_DNS_ACCESSOR));
   const powerful =
     newToken === ""
       ? []
