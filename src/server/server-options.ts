@@ -53,7 +53,7 @@ export interface ServerOptions extends ServerSettings {
   /** Authorizes requests. */
   gate: Gate;
   /** The token with which this server reads from other datacenters. */
-  replicationToken(): Asker;
+  replicationToken(to?: string): Asker;
   /** The member of the LAN pool that has a server's id, or null. */
   member(id: string): ServerMember | null;
   /** Where the server's metrics go. */

@@ -18,17 +18,29 @@ export function setPurpose(tx: Transaction, accessor: string, after: TokenPurpos
   if (before !== null || after !== null) tx.write({ table: "tokenPurposes", key, before, after });
 }
 
+/** Whether a stolen server was locked out after this token was created. */
+export const isBeforeLockOut = (
+  { CreateTime }: Unindexed<AclToken>,
+  rows: readonly TokenPurpose[],
+  tokenOf: (accessor: string) => AclToken | null,
+): boolean =>
+  rows.some(
+    ({ Purpose, AccessorID }) => Purpose === "lock-out" && CreateTime <= (tokenOf(AccessorID)?.CreateTime ?? -Infinity),
+  );
+
 /** Records what a new token is for. @param isCopy whether it comes from the primary */
 export function tokenCreated(tx: Transaction, token: Unindexed<AclToken>, isCopy: boolean): void {
   if (tx.tables.level < RECORDS_LEVEL) return;
   const { tokenPurposes, aclTokens } = tx.tables;
   const purpose = describedPurpose(token);
+  // A secondary copies tokens in any order, so there only their times tell which came first.
+  if (isCopy && purpose?.Purpose === "replication")
+    purpose.IsCompromised = isBeforeLockOut(token, tokenPurposes.all(), (id) => aclTokens.get(id));
   setPurpose(tx, token.AccessorID, purpose);
   if (purpose?.Purpose !== "lock-out") return;
   for (const row of tokenPurposes.all()) {
     if (row.Purpose !== "replication" || row.IsCompromised) continue;
     const other = aclTokens.get(row.AccessorID);
-    // A secondary copies tokens in any order, so there only their times tell which came first.
     const isOlder = other !== null && (!isCopy || other.CreateTime <= token.CreateTime);
     if (isOlder) setPurpose(tx, row.AccessorID, { ...row, IsCompromised: true });
   }

@@ -95,6 +95,16 @@ test("a restore brings the purposes of the tokens that it adds, and keeps the da
     }
 });
 
+test("a replication token that a stolen server knew is marked, also if it returns or is copied late", () => {
+  const [old, lockOut] = [TOKENS[2]!, TOKENS[3]!];
+  const ours = at(4, [lockOut]);
+  const request = { owner: "", ownSecrets: [], isPrimary: true, isFromInit: true, mode: "merge" } as const;
+  const { rows } = accessAfterRestore(ours.store, accessRows(at(4, [old]).store), request);
+  assert.equal(rows.tokenPurposes.get(old.AccessorID)?.IsCompromised, true);
+  ours.value({ type: "acl.replicate", epoch: 0, changes: { table: "aclTokens", rows: [old], deleted: [] } });
+  assert.deepEqual(purposes(ours), PURPOSES.slice(2, 4));
+});
+
 test("only the latest 256 retirements are kept", () => {
   const log = at(4, []);
   for (let nowMs = 0; nowMs < 300; nowMs++) log.value({ type: "alert.retire", service: `s${nowMs}`, nowMs });

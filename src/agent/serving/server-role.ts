@@ -101,7 +101,7 @@ export class ServerRole implements Role {
       remote: () => agent.route,
       // If all servers change their addresses, no leader exists to update the group's configuration.
       address: (id) => this.forming.directory.addressOf(id),
-      replicationToken: () => this.replicationToken,
+      replicationToken: (to) => this.replicationToken(to),
       member: (id) => this.#serverMember(id),
     }));
     const forming = (this.forming = new GroupForming({
@@ -234,7 +234,7 @@ export class ServerRole implements Role {
     const { server, isFromInit } = this;
     const { config, tokens } = this.#agent;
     if (mode === undefined && !(config.acl.enabled && server.state.aclResetIndex() > 0)) return undefined;
-    const ownSecrets = [tokens.agent, tokens.dns, this.replicationToken];
+    const ownSecrets = [tokens.agent, tokens.dns, this.replicationToken()];
     const request = { mode, undoes, owner, ownSecrets, isPrimary: server.federation.isPrimary, isFromInit };
     return new AccessRewrite(server, request, server.store.stored?.canStage === true);
   }
@@ -245,10 +245,10 @@ export class ServerRole implements Role {
     return new Set(all.flatMap(({ Purpose, AccessorID }) => (Purpose === "lock-out" ? [] : AccessorID)));
   }
 
-  /** The token with which this server reads from other datacenters. A primary sends only a configured one. */
-  get replicationToken(): string {
+  /** The token with which this server reads from a datacenter. A primary sends only a configured one. */
+  replicationToken(to: string = this.server.federation.primary.Datacenter): string {
     const { federation } = this.server;
-    return this.#agent.tokens.replication || (federation.isPrimary ? "" : federation.storedToken());
+    return this.#agent.tokens.replication || (federation.isPrimary ? "" : federation.storedToken(to));
   }
 
   /** Called on the leader when a frozen store takes writes again. */

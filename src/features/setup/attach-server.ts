@@ -42,7 +42,7 @@ export async function attachServer(agent: Agent): Promise<Part> {
   });
   agent.serverRole.isFromInit = true;
   server.accessHold.prepare = (command) => beforeEdit(agent, command);
-  server.federation.storedToken = () => storedReplicationToken(server.state, agent.datacenter);
+  server.federation.storedToken = storedReplicationToken(agent);
   const dnsToken = new GlobalDnsToken(agent);
   agent.gate.standInFor = (...asked) => dnsToken.standInFor(...asked);
   server.add(dnsToken);

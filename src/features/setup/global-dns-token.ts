@@ -7,6 +7,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { describedPurpose } from "../../state/before-level-4.ts";
 import type { Change } from "../../state/change.ts";
+import type { AclToken } from "../../types/acl.ts";
 import { uuid } from "../../util/bytes.ts";
 import { RECORDS_LEVEL } from "../../version.ts";
 
@@ -16,10 +17,17 @@ const TEMPLATE = "builtin/dns";
 /** One look serves many changes of tokens. */
 const LOOK_MS = 1000;
 
+/** False once an operator has narrowed the token, or linked a policy that may deny something. */
+const isOnlyForDns = ({ TemplatedPolicies = [], Policies = [], Roles = [] }: AclToken): boolean =>
+  Policies.length + Roles.length === 0 &&
+  TemplatedPolicies.some(({ TemplateName, Datacenters }) => TemplateName === TEMPLATE && !Datacenters?.length);
+
 /** Sends that token, and on the primary's leader creates it once a datacenter has been invited. */
 export class GlobalDnsToken implements ServerPart {
   readonly #agent: Agent;
   #known: { dns: Set<string>; invited: Set<string> } | null = null;
+  /** Its successor gets its links, which an operator may have narrowed. */
+  #deleted: AclToken | null = null;
   #timer: Timer | null = null;
 
   constructor(agent: Agent) {
@@ -36,10 +44,7 @@ export class GlobalDnsToken implements ServerPart {
     const token = server.state.aclTokenBySecret(secret).value;
     if (token === null || !dns.has(token.AccessorID) || (token.ExpirationTime ?? Infinity) <= platform.wall())
       return "";
-    const hasRights = token.TemplatedPolicies?.some(
-      ({ TemplateName, Datacenters }) => TemplateName === TEMPLATE && !Datacenters?.length,
-    );
-    return hasRights ? (server.state.aclToken(GLOBAL_DNS_ACCESSOR).value?.SecretID ?? "") : "";
+    return isOnlyForDns(token) ? (server.state.aclToken(GLOBAL_DNS_ACCESSOR).value?.SecretID ?? "") : "";
   }
 
   led(): void {
@@ -58,13 +63,17 @@ export class GlobalDnsToken implements ServerPart {
   changed(changes: readonly Change[]): void {
     const { level } = this.#agent.server.state;
     const matters = (change: Change): boolean => {
-      if (change.table !== "aclTokens") return change.table === "tokenPurposes" || change.table === "federation";
+      if (change.table !== "aclTokens") return ["tokenPurposes", "federation", "migration"].includes(change.table);
       return (
         change.key === GLOBAL_DNS_ACCESSOR ||
         (level < RECORDS_LEVEL && describedPurpose((change.after ?? change.before)!) !== null)
       );
     };
-    if (changes.some(matters)) this.replaced();
+    if (!changes.some(matters)) return;
+    for (const change of changes)
+      if (change.table === "aclTokens" && change.key === GLOBAL_DNS_ACCESSOR)
+        this.#deleted = change.after ? null : change.before;
+    this.replaced();
   }
 
   get #purposes(): { dns: Set<string>; invited: Set<string> } {
@@ -88,9 +97,15 @@ export class GlobalDnsToken implements ServerPart {
     if (!federation.isPrimary || state.isFrozen || state.aclToken(GLOBAL_DNS_ACCESSOR).value !== null) return;
     if (this.#purposes.invited.size === 0) return;
     const { TemplateID, TemplateName } = POLICY_TEMPLATES.get(TEMPLATE)!;
+    const links: Pick<AclToken, "Policies" | "Roles" | "TemplatedPolicies"> = this.#deleted ?? {
+      TemplatedPolicies: [{ TemplateID, TemplateName }],
+    };
+    const { Policies, Roles, TemplatedPolicies } = links;
     const fields = {
       Description: "Servers send this token to other datacenters in place of a machine's DNS token",
-      TemplatedPolicies: [{ TemplateID, TemplateName }],
+      ...(Policies && { Policies }),
+      ...(Roles && { Roles }),
+      ...(TemplatedPolicies && { TemplatedPolicies }),
       Local: false,
     };
     const ids = { AccessorID: GLOBAL_DNS_ACCESSOR, SecretID: uuid(platform.random(16)) };

@@ -11,7 +11,7 @@ import { RECORDS_LEVEL } from "../../version.ts";
 /** Raises the level before an operator's command that would change a fact. Null if the command need not wait. */
 export function beforeEdit({ server, serverRole }: Agent, command: Command): Promise<void> | null {
   if (server.state.level >= RECORDS_LEVEL || !editsFact(server.state, command)) return null;
-  return serverRole.forming.reachLevel(RECORDS_LEVEL, "Lock-outs know this token by its description, so an edit");
+  return serverRole.forming.reachLevel(RECORDS_LEVEL, "This edit raises the level as soon as it can. It");
 }
 
 function editsFact(state: StateStore, command: Command): boolean {
@@ -39,7 +39,8 @@ export function reachingLevel4({ server, serverRole, timers, platform, log }: Ag
     led: stepSoon,
     restoreDone: stepSoon,
     changed(changes) {
-      if (changes.some(({ table }) => table === "federation" || table === "datacenterFacts")) stepSoon();
+      if (changes.some(({ table }) => table === "federation" || table === "migration" || table === "datacenterFacts"))
+        stepSoon();
     },
   };
 }

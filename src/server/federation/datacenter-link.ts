@@ -24,7 +24,8 @@ export interface LinkHost {
   readonly timers: Timers;
   readonly random: Random;
   remote(): Remote;
-  replicationToken(): Asker;
+  /** @param to by default the primary */
+  replicationToken(to?: string): Asker;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
@@ -186,7 +187,7 @@ export class DatacenterLink<B> implements Link {
 
 /** The origin of the requests with which a server replicates from a datacenter. */
 export const replicationOrigin = (host: LinkHost, datacenter: string): Origin => ({
-  asker: host.replicationToken(),
+  asker: host.replicationToken(datacenter),
   datacenter,
 });
 

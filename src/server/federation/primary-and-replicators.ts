@@ -60,7 +60,7 @@ export interface FederationHost extends LinkHost {
 /** One server's view of the other datacenters, and its replicators while it is leader. */
 export class Federation implements FederationView {
   /** Set by a feature. Finds a replication token in the store, for a secondary that has none configured. */
-  storedToken: () => string = () => "";
+  storedToken: (to: string) => string = () => "";
   readonly #host: FederationHost;
   readonly #links = new Map<string, Link>();
   #kvReplication: readonly KVRuleInput[];
@@ -133,7 +133,7 @@ export class Federation implements FederationView {
       ...(acl.enabled && {
         acl: {
           replicatesTokens: acl.enableTokenReplication,
-          hasReplicationToken: (replicationToken() || this.storedToken()) !== "",
+          hasReplicationToken: (replicationToken() || this.storedToken(this.primary.Datacenter)) !== "",
           hasAllTokens: server.state.aclResetIndex() > 0,
         },
       }),

@@ -6,12 +6,13 @@ import { policyHash, roleHash } from "../../acl/hash.ts";
 import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
 import { quote } from "../../util/quote.ts";
-import { derivedPurposes, haveOneOrigin, showsImport } from "../before-level-4.ts";
+import { derivedPurposes, describedMark, haveOneOrigin, showsImport } from "../before-level-4.ts";
 import { sameData } from "../deep-equal.ts";
 import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
 import type { StateStore } from "../store.ts";
 import type { TokenPurpose } from "../tables/token-purposes.ts";
+import { isBeforeLockOut } from "../token-purpose.ts";
 
 const GRANTING = ["aclPolicies", "aclRoles", "aclAuthMethods", "aclBindingRules", "aclTokens"] as const;
 const OTHERS = ["aclBootstrap", "invitations", "tokenPurposes", "datacenterFacts"] as const;
@@ -74,13 +75,14 @@ export interface PassedTokens {
   readonly lasting: ReadonlySet<string>;
 }
 
-/** The rows that the restored store gets in place of `theirs`, which are the snapshot's. */
+/** The rows that the restored store gets in place of the snapshot's. */
 export function accessAfterRestore(
   state: StateStore,
-  theirs: AccessRows,
+  snapshot: AccessRows,
   request: AccessRequest,
   passed: PassedTokens | null = null,
 ): { rows: AccessRows; report: AccessReport } {
+  const theirs = state.datacenterFacts === null ? snapshot : withoutMarks(snapshot);
   const tokens = [...theirs.aclTokens.values()].filter(isNamed);
   const [passedKnown, passedUnknown] = [passed?.known ?? 0, passed?.unknown ?? 0];
   const isFirst = isFirstImport(state, theirs, request);
@@ -105,11 +107,12 @@ export function accessAfterRestore(
   const isSame = theirAnonymous === undefined || sameData(linksOf(theirAnonymous), linksOf(anonymous));
   const isTaken = rows.aclTokens.get(ANONYMOUS_ACCESSOR_ID) === theirAnonymous;
   const isImport = request.isFromInit && (Mode === "replace" || added > 0);
-  const facts = state.datacenterFacts;
+  // A Worker rewrites a snapshot before it raises its own level.
+  const facts = state.datacenterFacts ?? (passed && theirs.datacenterFacts.get("")) ?? null;
   markBootstrap(state, rows, theirs, isImport && facts === null);
   if (facts !== null) {
     rows.datacenterFacts.set("", { ...facts, HasImported: facts.HasImported || isImport });
-    carryPurposes(state, rows, theirs);
+    carryPurposes(state, rows, theirs, passed !== null);
   }
   return {
     rows,
@@ -168,15 +171,29 @@ const purposesIn = ({ datacenterFacts, tokenPurposes, aclTokens, invitations }: 
     : derivedPurposes([...aclTokens.values()], [...invitations.values()]);
 
 /** Each token keeps the purpose that it has here. One that comes from the snapshot brings its own. */
-function carryPurposes(state: StateStore, rows: AccessRows, theirs: AccessRows): void {
+function carryPurposes(state: StateStore, rows: AccessRows, theirs: AccessRows, hasPassed: boolean): void {
   const ours = accessRows(state, ["tokenPurposes"]).tokenPurposes;
   const brought = new Map(purposesIn(theirs).map((row) => [fold(row.AccessorID), row]));
   rows.tokenPurposes.clear();
-  for (const [key, { SecretID }] of rows.aclTokens) {
-    const row = (state.aclToken(key).value?.SecretID === SecretID ? ours : brought).get(key);
-    if (row !== undefined) rows.tokenPurposes.set(key, row);
+  for (const [key, token] of rows.aclTokens) {
+    const isOurs = state.aclToken(key).value?.SecretID === token.SecretID;
+    const row = (isOurs ? ours : brought).get(key);
+    if (row === undefined) continue;
+    const wasStolen =
+      !isOurs &&
+      row.Purpose === "replication" &&
+      isBeforeLockOut(token, [...ours.values()], (id) => state.aclToken(id).value);
+    rows.tokenPurposes.set(key, wasStolen ? { ...row, IsCompromised: true } : row);
   }
+  // These belong to tokens that have passed already.
+  if (hasPassed) for (const [key, row] of brought) if (!theirs.aclTokens.has(key)) rows.tokenPurposes.set(key, row);
 }
+
+/** At level 4, the token that noted a saved recovery file is not missed. */
+const withoutMarks = (rows: AccessRows): AccessRows =>
+  rows.datacenterFacts.size > 0
+    ? rows
+    : { ...rows, aclTokens: new Map([...rows.aclTokens].filter(([, token]) => describedMark(token) === null)) };
 
 /** A bootstrap is never forgotten. Below level 4, a changed ModifyIndex tells `isFirstImport` of this import. */
 function markBootstrap(state: StateStore, rows: AccessRows, theirs: AccessRows, isImport: boolean): void {

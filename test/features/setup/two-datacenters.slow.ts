@@ -228,4 +228,12 @@ for (const isUpgraded of [false, true])
       for (const server of [a1, a2]) server.start();
       await replicates(b4, a1);
     });
+
+    await t.test("a server without a configured token moves on to the next one when its own is deleted", async () => {
+      const old = (await ask(b4, "GET acl/tokens")).find(({ Description }) => Description.startsWith("Replication"));
+      const next = await ask(b4, `PUT acl/token/${old.AccessorID}/clone`, { Description: old.Description });
+      await ask(a1, `GET acl/token/${next.AccessorID}`);
+      await ask(b4, `DELETE acl/token/${old.AccessorID}`);
+      await replicates(b4, a1);
+    });
   });

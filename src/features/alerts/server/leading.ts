@@ -68,7 +68,8 @@ export class Leading {
 
   changed(changes: readonly Change[]): void {
     const isOwn = changes[0]?.table.startsWith("alert") === true;
-    if (isOwn) this.dispatcher.changed(changes);
+    // The conversion to level 4 ends with alerts.
+    if (isOwn || changes.at(-1)?.table === "alerts") this.dispatcher.changed(changes);
     // An alert that closes makes room for another.
     if (isOwn ? this.#isFull : this.#findings.note(changes) || this.#steers(changes) || this.#comesOrGoes(changes))
       this.look();

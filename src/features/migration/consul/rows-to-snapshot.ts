@@ -62,7 +62,16 @@ const CONSUL_TABLES = new Map<TableName, readonly string[]>([
 ]);
 
 /** Our tables that hold no user data, and so are dropped without a report. */
-const BOOKKEEPING: ReadonlySet<string> = new Set(["links", "stamps", "timeline", "virtualIpRange", "migration"]);
+const BOOKKEEPING: ReadonlySet<string> = new Set([
+  "links",
+  "stamps",
+  "timeline",
+  "virtualIpRange",
+  "migration",
+  "tokenPurposes",
+  "datacenterFacts",
+  "retirements",
+]);
 
 /** Fields that an older Consul ignores, with the minor version that introduced them. */
 const FIELD_SINCE = Object.entries({

@@ -45,7 +45,7 @@ function recoveryOf(agent: Agent, signer: Signer): Recovery {
     },
     gossipPorts: [...new Set(ports)].slice(0, PORTS_MAX),
     joinWan: others.slice(0, WAN_SERVERS_MAX).map(({ address }) => address),
-    replicationToken: isPrimary ? "" : serverRole.replicationToken,
+    replicationToken: isPrimary ? "" : serverRole.replicationToken(),
   };
 }
 
