@@ -59,6 +59,7 @@ const ROUTES: readonly GatewayRoute[] = [
   [/^operator\.autopilot-(?:set|allow)$/, "operator/autopilot/configuration"],
   [/^operator\.(raft|autopilot)-(.*)/, "operator/$1/$2"],
   [/^federation\.(seize|step-down)$/, "operator/primary"],
+  [/^primary\.follow.*/, "operator/primary/follow"],
   [/^keyring\.lan-pool$/, "operator/keyring"],
   [/^snapshot\..*/, "snapshot"],
   [/^event\.fire$/, "event/fire/*"],

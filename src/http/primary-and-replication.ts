@@ -1,7 +1,13 @@
 // /v1/operator/replication and /v1/operator/primary, which Consul does not have. The first is modelled on
 // /v1/acl/replication: https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication.
 import { newestPrimary, type PrimaryPlan, type SeenDatacenter } from "../agent/actions/primary-move.ts";
-import { primaryMove, primaryPlan, primarySurvey } from "../agent/actions/primary.ts";
+import {
+  primaryFollow,
+  primaryFollowPreview,
+  primaryMove,
+  primaryPlan,
+  primarySurvey,
+} from "../agent/actions/primary.ts";
 import type { FederationStatus, LinkStatus } from "../endpoint/federation-view.ts";
 import { federationStatus } from "../endpoint/federation.ts";
 import { OperationalError } from "../types/error.ts";
@@ -30,6 +36,20 @@ export const federationRoutes: readonly RouteRow[] = [
     params: ["to", "force"],
     summary: "Makes another datacenter the primary; not in Consul",
     handle: putPrimary,
+  },
+  {
+    method: "GET",
+    path: "/v1/operator/primary/follow",
+    params: [],
+    summary: "Lists the records that a new secondary would lose to its primary; not in Consul",
+    handle: async (c) => c.reply(await c.act(primaryFollowPreview, null)),
+  },
+  {
+    method: "PUT",
+    path: "/v1/operator/primary/follow",
+    params: ["digest"],
+    summary: "Accepts the loss of the records that were listed with this ?digest; not in Consul",
+    handle: async (c) => c.reply(await c.act(primaryFollow, c.query.get("digest") ?? "")),
   },
 ];
 

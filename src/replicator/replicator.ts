@@ -16,8 +16,8 @@ export type ReplicatorInput<R> =
       caughtUpAt?: number | null;
     }
   | { type: "stop" }
-  /** Query now instead of waiting. */
-  | { type: "hurry" }
+  /** Query now instead of waiting. If the source `hasChanged`, a query in progress is not enough. */
+  | { type: "hurry"; hasChanged?: boolean }
   | { type: "timeout" }
   | { type: "answer"; call: number; answer: R }
   | { type: "written"; call: number }
@@ -91,6 +91,7 @@ export class Replicator<Q, R, B> {
   #index = 0;
   #batches = 0;
   #late = 0;
+  #mustAskAgain = false;
 
   constructor(kind: Kind<Q, R, B>, timings: ReplicatorTimings, random: Random) {
     this.#kind = kind;
@@ -136,6 +137,7 @@ export class Replicator<Q, R, B> {
         this.#forget();
         return [];
       case "hurry":
+        this.#mustAskAgain ||= input.hasChanged === true && this.#state !== "waiting";
         return this.#state === "waiting" ? this.#ask(now) : [];
       case "timeout":
         if (this.#deadline === null || now < this.#deadline) return [];
@@ -211,6 +213,10 @@ export class Replicator<Q, R, B> {
     if (plan.next === "ask") return [...effects, ...this.#ask(now)];
     this.#isCaughtUp = true;
     this.#caughtUpAt = now;
+    if (this.#mustAskAgain) {
+      this.#mustAskAgain = false;
+      return [...effects, ...this.#ask(now)];
+    }
     if (this.#timings.rests === true) {
       this.#wait(null);
       return effects;

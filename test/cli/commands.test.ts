@@ -447,11 +447,11 @@ c1    127.0.0.1:8301  failed  build=1.2.3:abc,dc=dc1,role=node,vsn=2
     "Protocol": {
         "Default": 2,
         "Min": 2,
-        "Max": 4
+        "Max": 3
     },
     "Level": {
         "Min": 1,
-        "Max": 3
+        "Max": 4
     }
 }
 `,

@@ -16,6 +16,7 @@ import { queryFailover } from "../serving/failover-call.ts";
 import { autopilotAllow } from "./autopilot-level.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
+import { primaryFollow, primaryFollowPreview } from "./primary.ts";
 import { nodeMaintenance } from "./remote-maintenance.ts";
 import { rightsCheck, rightsExplain, tokenRules } from "./token-permissions.ts";
 import { snapshotUpload } from "./snapshot-upload.ts";
@@ -28,6 +29,8 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   keyringInAllPools,
   keyringInLanPool,
   nodeMaintenance,
+  primaryFollow,
+  primaryFollowPreview,
   queryFailover,
   rightsCheck,
   rightsExplain,

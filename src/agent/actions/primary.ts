@@ -1,6 +1,7 @@
 // Actions that show and move the primary datacenter. The agent that was asked coordinates, with the asker's token.
 import { toRead, toWrite } from "../../acl/rights.ts";
 import type { Origin } from "../../rpc/request.ts";
+import type { JoinPreview } from "../../types/join-preview.ts";
 import type { Agent } from "../agent.ts";
 import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "./action.ts";
 import {
@@ -37,4 +38,28 @@ export const primaryMove: AgentAction<{ to: string; force: boolean }, PrimaryMov
   name: "primary.move",
   needs: () => [toWrite("operator")],
   run: (agent, { to, force }, request) => movePrimary(mover(agent, request), to, force),
+};
+
+/** Says what this secondary would lose by copying its primary for the first time. */
+export const primaryFollowPreview: AgentAction<null, JoinPreview> = {
+  kind: "action",
+  at: "leader",
+  isWrite: false,
+  name: "primary.follow-preview",
+  needs: () => [toWrite("acl")],
+  run: ({ server: { federation } }) => federation.joinGuard.preview(federation.primary.Datacenter),
+};
+
+/** Accepts that loss. It takes the preview's digest. */
+export const primaryFollow: AgentAction<string, JoinPreview> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "primary.follow",
+  needs: () => [toWrite("acl")],
+  async run({ server: { federation } }, digest) {
+    const preview = await federation.joinGuard.confirm(federation.primary.Datacenter, digest);
+    federation.look(true);
+    return preview;
+  },
 };

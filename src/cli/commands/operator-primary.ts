@@ -5,6 +5,7 @@ import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
+import { follow } from "./operator-primary-follow.ts";
 
 const status: Command = {
   name: "operator primary status",
@@ -132,4 +133,4 @@ function linkRow(link: ReplicationLinkStatus): string[] {
 }
 
 /** The `operator primary` and `operator replication` commands. */
-export const operatorPrimary: readonly Command[] = [move, status, replication];
+export const operatorPrimary: readonly Command[] = [follow, move, status, replication];

@@ -1,4 +1,5 @@
 // Puts a broken link to another datacenter in words. `doctor` and alerts share them.
+import { FOLLOW_COMMAND } from "../../types/join-preview.ts";
 import type { BrokenLink } from "./facts.ts";
 
 const COPIED: Readonly<Record<string, string>> = { acl: "ACLs", "config-entries": "config entries", kv: "keys" };
@@ -14,8 +15,13 @@ export function linkProblem({ Source, Kinds }: BrokenLink): string {
   return `The replication of ${Kinds.map((kind) => COPIED[kind] ?? kind).join(" and ")} from ${Source} fails${effect}.`;
 }
 
+/** Whether the link waits for an operator to accept a loss. */
+const awaitsOperator = ({ Error }: BrokenLink): boolean => Error.includes(FOLLOW_COMMAND);
+
 /** What to do about it. */
-export const linkRemedy = (link: BrokenLink): string =>
-  isTokenRefused(link)
+export function linkRemedy(link: BrokenLink): string {
+  if (awaitsOperator(link)) return `Run "${FOLLOW_COMMAND}" here. It shows what would be lost, and saves a copy.`;
+  return isTokenRefused(link)
     ? `${link.Source} refuses the replication token. Create another there, and put it in acl.tokens.replication on every server here.`
-    : `Run doctor in ${link.Source}, and check the network. For a gateway, check its address and token in remote_datacenters.`;
+    : `Run doctor on a server here and in ${link.Source}, and check the network. For a gateway, check its address and token in remote_datacenters.`;
+}

@@ -1,18 +1,11 @@
 // Runs ACL replication on the leader of a secondary: continuously, and once more before it takes over as the primary.
 import { type AclBatch, AclKind } from "../../replicator/acl.ts";
-import type { Command } from "../../state/command.ts";
-import type { StateStore } from "../../state/store.ts";
 import type { Primary } from "../../types/records.ts";
-import { askSource, type LinkHost, type LinkOptions } from "./datacenter-link.ts";
-
-/** What ACL replication needs from the server. */
-interface AclLinkHost extends LinkHost {
-  readonly server: { readonly state: StateStore; write(command: Command, reason?: string): Promise<unknown> };
-}
+import { askSource, type LinkOptions, type StoringHost } from "./datacenter-link.ts";
 
 /** The options of the link that follows a primary. */
 export function aclLinkOptions(
-  { server }: AclLinkHost,
+  { server }: StoringHost,
   { Datacenter: source, Epoch: epoch }: Primary,
   withTokens: boolean,
 ): Pick<LinkOptions<AclBatch>, "name" | "write"> & { kind: AclKind } {
@@ -27,7 +20,7 @@ export function aclLinkOptions(
 /**
  * Copies the final ACL records of a primary that has stepped down. Tokens are copied even if their replication is off.
  */
-export async function copyAcls(host: AclLinkHost, from: Primary): Promise<void> {
+export async function copyAcls(host: StoringHost, from: Primary): Promise<void> {
   const { kind, write } = aclLinkOptions(host, from, true);
   for (let next = "ask"; next === "ask";) {
     const answer = await askSource(host, kind.question(), { consistency: "consistent", index: 0, waitMs: 0 });

@@ -11,6 +11,8 @@ import { Replicator, type ReplicatorEffect, type ReplicatorInput } from "../../r
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, type Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
+import type { Command } from "../../state/command.ts";
+import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Random } from "../../util/random.ts";
 import { messageOf } from "../../util/error-reason.ts";
@@ -28,6 +30,15 @@ export interface LinkHost {
   replicationToken(to?: string): Asker;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
+
+/** What the links that write records need too. */
+export interface StoringHost extends LinkHost {
+  readonly datacenter: string;
+  readonly server: { readonly state: StateStore; write(command: Command, reason?: string): Promise<unknown> };
+}
+
+/** The options that say when a link polls. */
+export type Pace = Pick<LinkOptions<never>, "rests" | "caughtUp">;
 
 /** The settings of one link. */
 export interface LinkOptions<B> {
@@ -54,7 +65,7 @@ export interface Link {
   readonly index: number;
   readonly isFailing: boolean;
   readonly rests: boolean;
-  hurry(): void;
+  hurry(hasChanged?: boolean): void;
   stop(): void;
 }
 
@@ -88,8 +99,8 @@ export class DatacenterLink<B> implements Link {
   }
 
   /** Queries now instead of waiting, for example because the source may be back. */
-  hurry(): void {
-    this.#machine.dispatch({ type: "hurry" });
+  hurry(hasChanged: boolean = false): void {
+    this.#machine.dispatch({ type: "hurry", hasChanged });
   }
 
   stop(): void {

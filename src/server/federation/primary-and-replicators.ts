@@ -6,29 +6,29 @@
 import type { AclConfig } from "../../config/config-types.ts";
 import { configEntryList } from "../../endpoint/config-entries.ts";
 import type { FederationStatus, FederationView, LinkStatus } from "../../endpoint/federation-view.ts";
-import { federationGet, federationIdentify, type ForPrimary, type Forwarded } from "../../endpoint/federation.ts";
+import { federationGet, type ForPrimary, type Forwarded } from "../../endpoint/federation.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer } from "../../host/timers.ts";
 import { ConfigEntriesKind, entriesBatch, type EntriesBatch } from "../../replicator/config-entries.ts";
-import { KVKind } from "../../replicator/kv.ts";
 import { type PrimaryBatch, PrimaryKind } from "../../replicator/primary.ts";
 import { newRequest } from "../../rpc/request.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command, CommandValue } from "../../state/command.ts";
 import { sameData } from "../../state/deep-equal.ts";
-import type { KVReplicated } from "../../state/kv-replication-apply.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { ConfigEntry, KVRule, KVRuleInput, Primary } from "../../types/records.ts";
+import type { ConfigEntry, KVRuleInput, Primary } from "../../types/records.ts";
 import { aclLinkOptions, copyAcls } from "./acl-link.ts";
 import {
   askSource,
   DatacenterLink,
   type Link,
   type LinkHost,
-  type LinkOptions,
+  type Pace,
   replicationOrigin,
 } from "./datacenter-link.ts";
+import { JoinGuard } from "./join-guard.ts";
+import { kvLink } from "./kv-link.ts";
 
 /** How long the stamp of a deleted key is retained, and how often to check for expired stamps. */
 const REMEMBERED_MS = 7 * 24 * 3_600_000;
@@ -61,6 +61,7 @@ export interface FederationHost extends LinkHost {
 export class Federation implements FederationView {
   /** Set by a feature. Finds a replication token in the store, for a secondary that has none configured. */
   storedToken: (to: string) => string = () => "";
+  readonly joinGuard: JoinGuard;
   readonly #host: FederationHost;
   readonly #links = new Map<string, Link>();
   #kvReplication: readonly KVRuleInput[];
@@ -78,6 +79,7 @@ export class Federation implements FederationView {
 
   constructor(host: FederationHost) {
     this.#host = host;
+    this.joinGuard = new JoinGuard(host, host.acl);
     this.#times = StoredTimes.of(host.platform, "replication");
     this.#kvReplication = host.kvReplication;
   }
@@ -151,6 +153,11 @@ export class Federation implements FederationView {
   tokenMissed(): void {
     for (const link of this.#links.values())
       if (link.name.kind === "acl" && link.rests && !link.isFailing && link.behindMs >= MISSED_TOKEN_MS) link.hurry();
+  }
+
+  /** Another datacenter has changed, or its link has. So the resting links to it poll now. */
+  poll(source: string): void {
+    for (const link of this.#links.values()) if (link.rests && link.name.source === source) link.hurry(true);
   }
 
   get links(): Iterable<Link> {
@@ -313,7 +320,7 @@ export class Federation implements FederationView {
   }
 
   /** The polling options of a link, which depend on whether it rests. */
-  #pace(source: string, name: string): Pick<LinkOptions<never>, "rests" | "caughtUp"> {
+  #pace(source: string, name: string): Pace {
     const times = this.#times;
     const rests = this.#rests(source);
     if (times === null || !rests) return { rests };
@@ -350,25 +357,38 @@ export class Federation implements FederationView {
             name,
             kind,
             ...pace,
-            prepare: this.#confirming(primary),
+            prepare: this.#preparing(primary),
             write: (batch: EntriesBatch) => this.#write(batch, primary, null),
           }),
       );
       if (host.acl.enabled) {
-        const key = `acl ${source} ${primary.Epoch}`;
+        const key = aclLinkKey(primary);
         const options = {
           ...aclLinkOptions(host, primary, host.acl.enableTokenReplication),
           ...this.#pace(source, key),
         };
         wanted.set(
           `${key} ${pace.rests}`,
-          () => new DatacenterLink(host, { ...options, prepare: this.#confirming(primary) }),
+          () => new DatacenterLink(host, { ...options, prepare: this.#preparing(primary) }),
         );
       }
     }
     for (const rule of this.#host.server.state.federation().value?.Rules ?? [])
-      wanted.set(`kv ${JSON.stringify(rule)} ${this.#rests(rule.From)}`, () => this.#kvLink(rule));
+      wanted.set(`kv ${JSON.stringify(rule)} ${this.#rests(rule.From)}`, () =>
+        kvLink(host, rule, this.#pace(rule.From, `kv ${JSON.stringify(rule)}`)),
+      );
     return wanted;
+  }
+
+  /** Returns what must hold before anything is copied from the primary. */
+  #preparing(primary: Primary): (isFailing: boolean) => Promise<void> {
+    const confirm = this.#confirming(primary);
+    // A Worker would otherwise compare the two datacenters after every sleep.
+    const hasCopied = (this.#times?.get(aclLinkKey(primary)) ?? null) !== null;
+    return async (isFailing) => {
+      await confirm(isFailing);
+      if (!hasCopied) await this.joinGuard.check(primary.Datacenter);
+    };
   }
 
   /**
@@ -387,42 +407,6 @@ export class Federation implements FederationView {
       isConfirmed = Epoch === 0 || (told !== null && told.Datacenter === source && told.Epoch >= Epoch);
       if (!isConfirmed) throw new OperationalError("not-primary", `${source} has not taken over as the primary yet`);
     };
-  }
-
-  #kvLink(rule: KVRule): Link {
-    const host = this.#host;
-    const { datacenter, server } = host;
-    const rests = this.#rests(rule.From);
-    const kind = new KVKind({ datacenter, rests, state: () => server.state }, rule);
-    const { From: source, Prefix: prefix, ToPrefix: toPrefix, Mode: mode } = rule;
-    /** True once we know that the source's store has a history id. */
-    let isNamed = false;
-    return new DatacenterLink(host, {
-      name: { kind: "kv", source, prefix, toPrefix, mode },
-      kind,
-      ...this.#pace(source, `kv ${JSON.stringify(rule)}`),
-      prepare: async (isFailing) => {
-        if (isNamed && !isFailing) return;
-        await host.remote().command(newRequest(federationIdentify, null, replicationOrigin(host, source)));
-        isNamed = true;
-      },
-      write: async (batch) => {
-        const result = await server.write(batch, `replicated from ${source}`);
-        if (result === false) throw new OperationalError("conflict", "the link's position changed during the write");
-        const { Conflicts: conflicts, ConflictKeys: keys } = result as KVReplicated;
-        if (conflicts > 0)
-          host.log("warn", "keys were written in two datacenters at once: keeping the newest version of each", {
-            source,
-            prefix,
-            conflicts,
-            keys,
-          });
-      },
-      counts: () => {
-        const stored = kind.stored;
-        return { written: stored?.Written ?? 0, deleted: stored?.Deleted ?? 0, conflicts: stored?.Conflicts ?? 0 };
-      },
-    });
   }
 
   get #entries(): readonly ConfigEntry[] {
@@ -486,6 +470,8 @@ export class Federation implements FederationView {
     await this.#write({ commands: [], replaced: [] }, known, primary);
   }
 }
+
+const aclLinkKey = ({ Datacenter, Epoch }: Primary): string => `acl ${Datacenter} ${Epoch}`;
 
 const KINDS: readonly LinkStatus["kind"][] = ["primary", "acl", "config-entries", "kv"];
 

@@ -1,0 +1,58 @@
+// Holds back replication in a secondary that has ACLs of its own, until an operator has seen what it would delete.
+// The confirmation is not stored. After the first copy, the two have records in common, and that says the same.
+import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
+import type { AclConfig } from "../../config/config-types.ts";
+import { OperationalError } from "../../types/error.ts";
+import { FOLLOW_COMMAND, type JoinPreview } from "../../types/join-preview.ts";
+import type { StoringHost } from "./datacenter-link.ts";
+import { lossOfJoin, NO_LOSS } from "./join-loss.ts";
+
+type Settings = Pick<AclConfig, "enabled" | "enableTokenReplication">;
+
+/** The guard of one server. */
+export class JoinGuard {
+  readonly #host: StoringHost;
+  readonly #acl: Settings;
+  #isOpen = false;
+
+  constructor(host: StoringHost, acl: Settings) {
+    this.#host = host;
+    this.#acl = acl;
+  }
+
+  /** @throws OperationalError if the primary cannot be read. */
+  async preview(primary: string): Promise<JoinPreview> {
+    const { datacenter, server } = this.#host;
+    const { enabled, enableTokenReplication } = this.#acl;
+    // A datacenter that has ever been a primary has the anonymous token.
+    const mayLose =
+      !this.#isOpen && enabled && primary !== datacenter && server.state.aclToken(ANONYMOUS_ACCESSOR_ID).value !== null;
+    const loss = mayLose ? await lossOfJoin(this.#host, primary, enableTokenReplication) : NO_LOSS;
+    return { Datacenter: datacenter, PrimaryDatacenter: primary, ...loss };
+  }
+
+  /** @throws OperationalError unless copying may start. */
+  async check(primary: string): Promise<void> {
+    const { Datacenter, LostCount } = await this.preview(primary);
+    this.#isOpen ||= LostCount === 0;
+    if (!this.#isOpen)
+      throw new OperationalError(
+        "conflict",
+        `run "${FOLLOW_COMMAND}": ${Datacenter} has ACLs of its own, and a copy of ${primary} would delete or replace ${LostCount} of its records`,
+      );
+  }
+
+  /** Lets copying start. @throws OperationalError if `digest` is not that of the present preview. */
+  async confirm(primary: string, digest: string): Promise<JoinPreview> {
+    const preview = await this.preview(primary);
+    if (preview.LostCount === 0) return preview;
+    if (preview.Digest !== digest)
+      throw new OperationalError("conflict", "Other records would be lost than the preview showed: look at it again");
+    this.#isOpen = true;
+    this.#host.log("warn", "an operator has agreed to lose records to the primary", {
+      primary,
+      records: preview.LostCount,
+    });
+    return preview;
+  }
+}
