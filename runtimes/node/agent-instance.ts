@@ -185,7 +185,7 @@ export class AgentInstance {
     if (this.#options.isAlone !== true)
       await this.#listenToPeers(async (path, body, from) => (await started).peer(path, body, from), config);
     if (config.server && config.ports.gateway > 0) {
-      const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection() };
+      const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection(true) };
       await this.#open(
         "ports.gateway, -bind",
         listenGateway(async () => (await started).gateway, at),
@@ -329,8 +329,8 @@ export class AgentInstance {
   }
 
   /** The options that protect one port for calls between agents. */
-  #protection(): Pick<CallListenerOptions, "room" | "security"> {
-    return { room: this.#room, security: this.#tls?.callSecurity() };
+  #protection(isGateway = false): Pick<CallListenerOptions, "room" | "security"> {
+    return { room: this.#room, security: this.#tls?.callSecurity(isGateway) };
   }
 
   async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {

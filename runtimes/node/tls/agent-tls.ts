@@ -1,5 +1,6 @@
 // An agent's TLS on Node, Bun and Deno: connects the certificate holder to listeners, outgoing calls and checks. This
 // folder is loaded only if the configuration uses TLS.
+import { atGateway } from "./revocations.ts";
 import type { Socket } from "node:net";
 import { checkServerIdentity, type ConnectionOptions, type TLSSocket } from "node:tls";
 import type { CheckTls } from "../../../src/check/spec.ts";
@@ -52,7 +53,7 @@ export class NodeTls extends Certificates implements AgentTls {
   }
 
   /** Secures one server, gossip or gateway port. Undefined if only clients use TLS. */
-  callSecurity(): CallSecurity | undefined {
+  callSecurity(isGateway: boolean = false): CallSecurity | undefined {
     if (this.peers === null) return undefined;
     const credentials = new WeakMap<Socket, () => PeerCredential>();
     return {
@@ -68,7 +69,9 @@ export class NodeTls extends Certificates implements AgentTls {
           // A lock-out also reaches connections that are open.
           credentials.set(
             socket,
-            this.derive(({ trust }) => credentialFrom(certificate, { ...state, trust })),
+            this.derive(({ trust }) =>
+              credentialFrom(certificate, { ...state, trust: isGateway ? atGateway(certificate, trust) : trust }),
+            ),
           );
           return null;
         },

@@ -24,6 +24,20 @@ export function trustedRoots(configured: readonly X509Certificate[], trust: Revo
   return [...configured.filter((root) => !isRetired(root, trust)), ...added];
 }
 
+/** Servers sign no certificate for longer. */
+const ISSUED_MS_MAX = 31 * 24 * 3_600_000;
+
+/**
+ * What applies at the gateway. A proxy there has a certificate that was signed by hand, and the gateway's token.
+ * A stolen client agent has neither, so only a new authority ends such a certificate.
+ */
+export function atGateway(certificate: X509Certificate | string, trust: Revocations): Revocations {
+  if (typeof certificate === "string") return trust;
+  return Date.parse(certificate.validTo) - Date.parse(certificate.validFrom) > ISSUED_MS_MAX
+    ? { ...trust, generation: 0 }
+    : trust;
+}
+
 /** Why a certificate that was verified counts no longer, or null. */
 export function whyRevoked(
   certificate: X509Certificate,
