@@ -40,6 +40,8 @@ export interface Environment extends Bindings {
   readonly PROCONSUL_TOKEN?: string;
   /** With ACLs on, admits leaves and other datacenters. It is not an ACL token. */
   readonly PROCONSUL_GATEWAY_TOKEN?: string;
+  /** Joins the datacenter to the machines that have invited it. */
+  readonly PROCONSUL_INVITATION?: string;
   /** Admits only calls to witnesses. */
   readonly PROCONSUL_WITNESS_TOKEN?: string;
 }

@@ -1,5 +1,6 @@
 // An agent's calls to and from other agents: sealed on its own ports, and protected by a token at gateways.
 import type { AgentConfig } from "../config/config-types.ts";
+import type { Peers } from "../platform.ts";
 import { CallDrain } from "../rpc/drain-forwarded.ts";
 import { serveAction } from "../rpc/serve-forwarded.ts";
 import { SNAPSHOT_PART_PATH } from "../rpc/forward-request.ts";
@@ -46,6 +47,8 @@ export class PeerNetwork implements Part {
   readonly outcomes: RequestOutcomes;
   /** By path, the handlers of calls from agents that have no gossip key yet. Null leaves a call to the sealed way. */
   readonly unsealed: Map<string, (bytes: Uint8Array, from: string) => Promise<Uint8Array> | null> = new Map();
+  /** Set by a feature. Returns its own transport for an address in another datacenter, or null. */
+  transportTo: (address: string, datacenter: string) => Peers | null = () => null;
   readonly #memberDoor: PeerDoor;
   #config: AgentConfig;
 
@@ -66,13 +69,24 @@ export class PeerNetwork implements Part {
       datacenter: config.datacenter,
       address: config.server ? serverAddress(config) : "",
     };
-    const peers = gatewayPeers({
+    const usual = gatewayPeers({
       others,
       platform,
       timers,
       config,
       remoteDatacenters: () => this.#config.remoteDatacenters,
     });
+    const peers: Peers = {
+      call: (address, path, body, timeoutMs, sending, datacenter) =>
+        ((datacenter && this.transportTo(address, datacenter)) || usual).call(
+          address,
+          path,
+          body,
+          timeoutMs,
+          sending,
+          datacenter,
+        ),
+    };
     this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
     this.outcomes = new RequestOutcomes(() => platform.now());
     this.drain = new CallDrain(timers);

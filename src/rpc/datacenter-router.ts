@@ -15,6 +15,8 @@ import { type Delivery, retry, type RetryLink, unlessLost } from "./retry-loop.t
 export interface KnownDatacenter {
   readonly name: string;
   readonly servers: readonly KnownServer[];
+  /** What to do if it cannot be reached, in place of the usual advice. */
+  readonly advice?: string;
 }
 
 /** The dependencies of `DatacenterRouter`. */
@@ -184,7 +186,8 @@ export class DatacenterRouter implements Topology {
   }
 
   #advice(datacenter: string): string {
-    const servers = this.#options.others().find(({ name }) => name === datacenter)?.servers ?? [];
+    const { servers = [], advice } = this.#options.others().find(({ name }) => name === datacenter) ?? {};
+    if (advice !== undefined) return advice;
     // A gateway has no server id.
     return servers.some(({ peer }) => peer.id !== "")
       ? "Check that the server ports of its servers can be reached from the servers here; `members -wan` shows what is known of them"

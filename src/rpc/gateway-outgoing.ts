@@ -164,7 +164,7 @@ function refusal(address: string, status: number): OperationalError {
 }
 
 /** Joins the messages and codes of an error and its causes, where runtimes put the details. */
-function wordsOf(error: unknown): string {
+export function wordsOf(error: unknown): string {
   const words = new Set<string>();
   let inner = error;
   while (inner instanceof Error) {

@@ -12,7 +12,7 @@ import type { Transaction } from "./command-in-progress.ts";
 import { fold } from "./row-key.ts";
 import { alertKey, type StoredAlert } from "./tables/alerts.ts";
 import type { SavedMark } from "./tables/datacenter-facts.ts";
-import type { TokenPurpose } from "./tables/token-purposes.ts";
+import { BLANK_PURPOSE, type TokenPurpose } from "./tables/token-purposes.ts";
 
 const MACHINE = /^(Agent|DNS) token of node "([^"\\]+)", from (?:init|invitation [\da-f-]{36})(?:; node gone: .*)?$/;
 const REPLICATION = /^Replication token of datacenter "?([^",\s]*)/;
@@ -23,12 +23,10 @@ export const ABSENCE: RegExp = /; node gone: day (\d{1,9}) of \d+ on (\S+)$/;
 /** Starts the name of the alert that stands for a retirement. */
 export const RETIRED = "retired ";
 
-const BLANK = { Node: "", Datacenter: "", AbsentDays: 0, CountedOn: "", IsExempt: false, IsCompromised: false };
-
 /** What a token's description says that it is for, or null. */
 export function describedPurpose(token: Unindexed<AclToken>): TokenPurpose | null {
   const { AccessorID, Description, Local, NodeIdentities } = token;
-  const blank = { AccessorID, ...BLANK };
+  const blank = { AccessorID, ...BLANK_PURPOSE };
   const Datacenter = REPLICATION.exec(Description)?.[1];
   if (Datacenter !== undefined) return { ...blank, Purpose: "replication", Datacenter };
   const stolen = LOCK_OUT.exec(Description)?.[1];
@@ -42,9 +40,29 @@ export function describedPurpose(token: Unindexed<AclToken>): TokenPurpose | nul
   return identity === undefined ? null : { ...machine, Purpose: "agent", Datacenter: identity.Datacenter };
 }
 
+/** A machine's two tokens were made within this time. */
+const TWINS_MS = 100;
+
+/** Recognises a machine's DNS token by its agent token. One log entry created both, except on the first server. */
+function relabelledDnsTokens(tokens: readonly AclToken[]): Map<string, TokenPurpose> {
+  const ofAgents = tokens.filter(({ Local, NodeIdentities }) => Local && NodeIdentities?.length === 1);
+  const byIndex = new Map(ofAgents.map((token) => [token.CreateIndex, token]));
+  const founders = ofAgents.filter(({ Description }) => Description.includes('", from init'));
+  const found = new Map<string, TokenPurpose>();
+  for (const { AccessorID, Local, TemplatedPolicies, CreateIndex, CreateTime } of tokens) {
+    if (!Local || !TemplatedPolicies?.some(({ TemplateName }) => TemplateName === "builtin/dns")) continue;
+    const twin = [byIndex.get(CreateIndex), ...founders].find(
+      (each) => each && each.AccessorID !== AccessorID && Math.abs(each.CreateTime - CreateTime) <= TWINS_MS,
+    );
+    const node = twin?.NodeIdentities?.[0]?.NodeName;
+    if (node) found.set(AccessorID, { AccessorID, ...BLANK_PURPOSE, Purpose: "dns", Node: fold(node), IsExempt: true });
+  }
+  return found;
+}
+
 /** The purposes of a store's tokens. An invitation still knows its tokens after their descriptions were edited. */
 export function derivedPurposes(tokens: readonly AclToken[], invitations: readonly Invitation[]): TokenPurpose[] {
-  const invited = new Map<string, TokenPurpose>();
+  const invited = relabelledDnsTokens(tokens);
   for (const { Datacenter, UsedBy } of invitations)
     for (const { Node, Tokens } of UsedBy)
       for (const [at, AccessorID] of Tokens.entries()) {
@@ -52,7 +70,7 @@ export function derivedPurposes(tokens: readonly AclToken[], invitations: readon
           Datacenter === ""
             ? ({ Purpose: at === 0 ? "agent" : "dns", Node: fold(Node), IsExempt: true } as const)
             : ({ Purpose: "replication", Datacenter } as const);
-        invited.set(AccessorID, { AccessorID, ...BLANK, ...own });
+        invited.set(AccessorID, { AccessorID, ...BLANK_PURPOSE, ...own });
       }
   const found = tokens.flatMap((token) => {
     const row = describedPurpose(token) ?? invited.get(token.AccessorID);

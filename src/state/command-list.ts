@@ -25,6 +25,7 @@ export { queryDeleteCommand, querySetCommand } from "./prepared-query.ts";
 export { sessionCreateCommand, sessionDestroyCommand } from "./session.ts";
 export { timelineStartCommand } from "./backup-timeline.ts";
 export { txnCommand } from "./txn.ts";
+export { inviteWorkerCommand, noteReplicationTokenCommand } from "./replication-token.ts";
 export { countAbsenceCommand } from "./token-purpose.ts";
 export { levelSetCommand, tombstoneReapCommand } from "./upkeep-commands.ts";
 export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";

@@ -43,4 +43,6 @@ export interface ShownInvitation extends InvitationTerms {
   CreateTime: string;
   ExpirationTime: string;
   UsedBy: { Node: string; Time: string; Tokens: readonly string[] }[];
+  /** The address of an invited Worker. Its invitation does not expire, and counts no uses. */
+  Worker?: string;
 }

@@ -4,6 +4,7 @@ import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { quote } from "../../../src/util/quote.ts";
+import { invitationOf } from "../own-invitation.ts";
 import { WAIT_MAX_MS } from "../wait-limit.ts";
 import { objectAddress } from "./datacenter-calls.ts";
 import { fetchRefusal } from "../unreachable-addresses.ts";
@@ -23,19 +24,30 @@ export function configOf(environment: Environment, datacenter: string): AgentCon
   const { PROCONSUL_TOKEN: secret = "" } = environment;
   if (secret === ANONYMOUS_SECRET_ID || secret === HIDDEN_SECRET)
     throw new OperationalError("invalid-request", "PROCONSUL_TOKEN is a word that ACLs reserve: set another secret");
+  // Deny by default, because a Worker is public. Persist tokens, because an object loses its memory when it sleeps.
+  const acl = { default_policy: "deny", enable_token_persistence: true };
+  const invitation = invitationOf(environment, true);
+  if (invitation !== null) {
+    // Here the secret is a local token, so it never leaves the Worker.
+    const agent = secret || invitation.token;
+    const defaults = { acl: { ...acl, tokens: { agent, config_file_service_registration: agent } } };
+    return build(environment, datacenter, defaults, {
+      primary_datacenter: invitation.primary,
+      acl: { enable_token_replication: true, tokens: { replication: invitation.token } },
+    });
+  }
   // The agent uses the secret for its own work, but must not send it to a datacenter outside the Worker.
   const own = datacentersOf(environment).includes(config.primaryDatacenter || datacenter) ? secret : "";
   const replication = hasExternalDatacenters(config) ? "" : own;
   const tokens = { initial_management: own, agent: own, config_file_service_registration: own, replication };
-  // Deny by default, because a Worker is public. Persist tokens, because an object loses its memory when it sleeps.
-  return build(environment, datacenter, { acl: { default_policy: "deny", enable_token_persistence: true, tokens } });
+  return build(environment, datacenter, { acl: { ...acl, tokens } });
 }
 
 /** True if the agent can forward requests to a datacenter outside this Worker. */
 export const hasExternalDatacenters = ({ remoteDatacenters }: AgentConfig): boolean =>
   remoteDatacenters.some(({ name, address }) => address !== objectAddress(name));
 
-function build(environment: Environment, datacenter: string, defaults: object): AgentConfig {
+function build(environment: Environment, datacenter: string, defaults: object, invited: object = {}): AgentConfig {
   const { CONFIG = "", CORS_ORIGIN: origin } = environment;
   const own = {
     ...defaults,
@@ -67,7 +79,7 @@ function build(environment: Environment, datacenter: string, defaults: object): 
     http_config: { response_headers: origin === undefined ? {} : { "Access-Control-Allow-Origin": origin } },
   };
   // CONFIG cannot override these: the object is named after its datacenter, and the Worker checks the secret.
-  const fixed = { datacenter, server: true, bootstrap: true, gateway_token: "" };
+  const fixed = { ...invited, datacenter, server: true, bootstrap: true, gateway_token: "" };
   const result = buildConfig({
     sources: [
       { name: "the Worker", format: "json", text: JSON.stringify(own) },

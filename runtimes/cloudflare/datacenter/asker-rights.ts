@@ -7,6 +7,7 @@ import type { Agent } from "../../../src/agent/agent.ts";
 import type { Lease } from "../object-protocol.ts";
 import { REPLICA_PATH } from "../replica/replica-protocol.ts";
 import { hasExternalDatacenters } from "./agent-settings.ts";
+import { tunnelsOf } from "./tunnel-sockets.ts";
 
 /** These paths need no token: a client that logs in has none yet, and a replica sends a token with each query. */
 export const TOKENLESS_PATHS: readonly string[] = ["/v1/acl/login", REPLICA_PATH];
@@ -50,7 +51,7 @@ export async function whileRightsLast<T>(
  * runs it. Without this check, anyone could use the public Worker to reach a connected datacenter that has ACLs off.
  */
 export async function lacksRequiredToken(agent: Agent, token: string): Promise<boolean> {
-  if (!agent.gate.isOn || !hasExternalDatacenters(agent.config)) return false;
+  if (!agent.gate.isOn || !(hasExternalDatacenters(agent.config) || tunnelsOf.has(agent))) return false;
   const known = token === "" ? null : (await rightsOf(agent, token))?.token;
   return !known || known.accessorId === ANONYMOUS_ACCESSOR_ID;
 }

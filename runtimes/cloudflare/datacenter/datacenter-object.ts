@@ -4,6 +4,7 @@
 import { features } from "../../../src/features/all.ts";
 import type { ContinuousBackup } from "../../../src/features/backup/server/continuous-backup.ts";
 import { continuousBackups } from "../../../src/features/backup/status.ts";
+import { TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
 import { WebRequest } from "../../../src/http/web-request.ts";
@@ -16,6 +17,7 @@ import { startedByAlarm, startRefusal } from "../failed-start.ts";
 import { memoryOf } from "../memory.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
 import type { AlarmInfo, ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
+import { invitationOf } from "../own-invitation.ts";
 import { ObjectPlatform } from "../platform.ts";
 import { DatacenterQuotas, MESSAGE_REQUESTS } from "../quota/datacenter-quotas.ts";
 import { isStayAwake } from "../quota/guarded-storage.ts";
@@ -33,12 +35,14 @@ import { PURPOSES } from "./socket-kinds.ts";
 import { addressOf } from "./socket-request.ts";
 import { ObjectSockets, type SocketPurpose } from "./sockets.ts";
 import { TokenDns } from "./dns-per-token.ts";
+import { answerTunnelRequest } from "./tunnel-sockets.ts";
 
 /** The timer stays armed this long after the last request, since work may continue after the reply. */
 const IDLE_MS = 1000;
 /** Time limit for one alarm. Cloudflare kills the handler after 15 minutes. */
 const ALARM_MS_MAX = 5 * 60_000;
-const TOKEN_REQUIRED = "ACL not found: this Worker has remote_datacenters, so every request needs a valid token\n";
+const TOKEN_REQUIRED =
+  "ACL not found: this Worker has remote_datacenters or an invitation, so every request needs a valid token\n";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
@@ -167,6 +171,9 @@ export class DatacenterObject {
         return new Response(TOKEN_REQUIRED, { status: 403 });
       if (pathname === DNS_PATH && token !== "") return acl.dns.answer(request, token, from);
     }
+    const refusal =
+      pathname === TUNNEL_PATH ? await answerTunnelRequest(request, this.#environment, acl !== null) : null;
+    if (refusal !== null) return refusal;
     const opened = await this.#sockets.open(request, pathname, running);
     if (opened !== null) return opened;
     if (isCallPath(pathname)) return serveCall(running.gateway, request, pathname, from);
@@ -221,7 +228,14 @@ export class DatacenterObject {
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
     const config = { ...settings, nodeId };
     const stopped = (): void => this.#quotas.abort();
-    running = withTextHeaders(await startAgent({ config, platform, stopped }, { pools: null, features, isLean: true }));
+    const token = invitationOf(this.#environment, settings.acl.enabled)?.token;
+    const own =
+      token === undefined
+        ? []
+        : [(await import("./tunnels.ts")).tunnelling({ sockets: this.#sockets, calls: platform.calls, token })];
+    running = withTextHeaders(
+      await startAgent({ config, platform, stopped }, { pools: null, features: [...features, ...own], isLean: true }),
+    );
     this.#platform = platform;
     this.#quotas.isStarted = true;
     this.#backup = continuousBackups.get(running.agent) ?? null;

@@ -2,13 +2,19 @@
 // with the previous secret can be found after a rotation, or after a restore has brought that token back.
 // The services and checks that were registered with the secret follow it to the next one.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
+import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import { ACL_LEVEL } from "../../../src/acl/rights.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
-import { managementToken } from "../../../src/acl/new-token.ts";
+import { hashedToken, managementToken } from "../../../src/acl/new-token.ts";
 import type { StoredTable } from "../../../src/platform.ts";
 import type { Server } from "../../../src/server/server.ts";
+import type { AclChanges } from "../../../src/state/acl/ranges.ts";
+import type { Command } from "../../../src/state/command.ts";
+import type { AclToken } from "../../../src/types/acl.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import type { Unindexed } from "../../../src/types/records.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
+import { invitationOf } from "../own-invitation.ts";
 import { datacentersOf, type Environment } from "../worker-variables.ts";
 
 /** In the reserved range, so that no client can create a token with it. */
@@ -26,6 +32,8 @@ export class ManagementToken {
   #hasFollowed = false;
   readonly #secret: string;
   readonly #datacenters: readonly string[];
+  /** The token is then local. So it outlasts replication, and works while the machines are away. */
+  readonly #isInvited: boolean;
   #writing: Promise<void> | null = null;
 
   constructor(agent: Agent, environment: Environment) {
@@ -34,6 +42,7 @@ export class ManagementToken {
     this.#secrets = agent.platform.tables!.table("worker-secrets");
     this.#secret = environment.PROCONSUL_TOKEN ?? "";
     this.#datacenters = datacentersOf(environment);
+    this.#isInvited = invitationOf(environment, true) !== null;
   }
 
   /**
@@ -49,8 +58,12 @@ export class ManagementToken {
   get #isCurrent(): boolean {
     const { state, federation } = this.#server;
     if (state.level < ACL_LEVEL) return false;
-    const stored = state.aclToken(ACCESSOR_ID).value?.SecretID ?? "";
-    if (stored === this.#secret) return true;
+    const { SecretID: stored = "", Local = this.#isInvited } = state.aclToken(ACCESSOR_ID).value ?? {};
+    if (stored === this.#secret && Local === this.#isInvited) return true;
+    // A secret that is also a token of the machines stays theirs.
+    if (this.#isInvited) return stored === "" && state.aclTokenBySecret(this.#secret).value !== null;
+    // The invitation was removed after the primary had moved. An earlier secret must still end.
+    if (Local) return !federation.isPrimary && stored === this.#secret;
     // A secondary updates its copy of the token only if it has one and the primary is in this Worker.
     return !federation.isPrimary && (stored === "" || !this.#datacenters.includes(federation.primary.Datacenter));
   }
@@ -72,7 +85,10 @@ export class ManagementToken {
   #noteSecret(): string[] {
     const { state, federation } = this.#server;
     // The secret is no token under a primary outside this Worker.
-    if (this.#secret === "" || !(federation.isPrimary || this.#datacenters.includes(federation.primary.Datacenter)))
+    if (
+      this.#secret === "" ||
+      !(this.#isInvited || federation.isPrimary || this.#datacenters.includes(federation.primary.Datacenter))
+    )
       return [];
     const row = this.#secrets.get("");
     // Earlier versions keep no row.
@@ -93,6 +109,8 @@ export class ManagementToken {
     const CreateTime = Date.now();
     const fields = { AccessorID: ACCESSOR_ID, SecretID, Description: "Initial Management Token", CreateTime };
     const management = SecretID === "" ? null : managementToken(fields);
+    if (this.#isInvited || (!federation.isPrimary && state.aclToken(ACCESSOR_ID).value?.Local))
+      return this.#replaceLocal(management);
     if (!federation.isPrimary) {
       // Write the copy directly, because replication between objects would take minutes.
       const changes = { table: "aclTokens" as const, deleted: [ACCESSOR_ID], rows: management ? [management] : [] };
@@ -107,5 +125,33 @@ export class ManagementToken {
     writes.push(server.write({ type: "acl.initialize", policies: builtinPolicies(), anonymous, management }));
     // All writes start in one turn of the event loop, so that no request finds the token missing.
     await Promise.all(writes);
+  }
+
+  async #replaceLocal(management: Unindexed<AclToken> | null): Promise<void> {
+    const server = this.#server;
+    const { state, federation } = server;
+    const copy = (changes: AclChanges): Command => ({
+      type: "acl.replicate",
+      epoch: federation.primary.Epoch,
+      changes,
+    });
+    const commands: Command[] = [];
+    // Until the first copy brings these, the token would have no rights.
+    if (state.aclToken(ANONYMOUS_ACCESSOR_ID).value === null)
+      commands.push(
+        copy({ table: "aclPolicies", rows: builtinPolicies(), deleted: [] }),
+        copy({ table: "aclTokens", rows: [anonymousToken(Date.now())], deleted: [] }),
+      );
+    const old = state.aclToken(ACCESSOR_ID).value;
+    if (old !== null)
+      commands.push(
+        old.Local || federation.isPrimary
+          ? { type: "acl.token-delete", id: ACCESSOR_ID }
+          : copy({ table: "aclTokens", rows: [], deleted: [ACCESSOR_ID] }),
+      );
+    const holder = state.aclTokenBySecret(this.#secret).value?.AccessorID ?? ACCESSOR_ID;
+    if (management !== null && holder === ACCESSOR_ID)
+      commands.push({ type: "acl.token-set", token: hashedToken({ ...management, Local: true }), isNew: true });
+    await Promise.all(commands.map((command) => server.write(command)));
   }
 }

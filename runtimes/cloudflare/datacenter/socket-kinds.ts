@@ -4,6 +4,7 @@ import { leaves } from "./leaf-sockets.ts";
 import { pollSockets } from "./blocking-query-sockets.ts";
 import { replicaSockets } from "./replica-sockets.ts";
 import type { SocketPurpose } from "./sockets.ts";
+import { tunnelSockets } from "./tunnel-sockets.ts";
 import { watchSockets } from "./watch-sockets.ts";
 
 /** The handlers for all kinds of socket. The first that serves a request gets it. */
@@ -13,4 +14,5 @@ export const PURPOSES: readonly SocketPurpose[] = [
   pollSockets,
   replicaSockets,
   leaves,
+  tunnelSockets,
 ];

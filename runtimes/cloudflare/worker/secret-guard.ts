@@ -3,6 +3,7 @@
 // needs no secret, but it refuses cross-origin requests from pages in a local browser.
 // With ACLs on, the agent decides API requests, and only calls between agents still need a secret.
 import { equal, utf8 } from "../../../src/util/bytes.ts";
+import { invitedKey } from "../own-invitation.ts";
 import type { Environment } from "../worker-variables.ts";
 import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
 import { DNS_PATH, isCallPath, OBJECT_PREFIX } from "../object-protocol.ts";
@@ -31,6 +32,7 @@ export async function refusalOf(
   }
   const { pathname } = url;
   const secrets = [secret];
+  if (isCallPath(pathname) && !pathname.startsWith(WITNESS_PREFIX)) secrets.push(invitedKey(environment, hasAcls, url));
   if (pathname.startsWith(WITNESS_PREFIX)) secrets.push(environment.PROCONSUL_WITNESS_TOKEN ?? "");
   else if (hasAcls && isCallPath(pathname)) secrets.push(environment.PROCONSUL_GATEWAY_TOKEN ?? "");
   else if (hasAcls && !pathname.startsWith(OBJECT_PREFIX)) return tokenRefusal(request, url);
@@ -67,7 +69,7 @@ function tokenOf(request: Request): string | null {
 }
 
 /** Compares in a time that does not depend on how much of the secret matches. */
-async function isSame(given: string, secret: string): Promise<boolean> {
+export async function isSame(given: string, secret: string): Promise<boolean> {
   const [a, b] = await Promise.all([given, secret].map((text) => crypto.subtle.digest("SHA-256", utf8(text))));
   return equal(new Uint8Array(a as ArrayBuffer), new Uint8Array(b as ArrayBuffer));
 }

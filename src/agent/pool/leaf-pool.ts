@@ -11,8 +11,15 @@ import type { UserMap } from "../../types/records.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { Random, seedOf } from "../../util/random.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
-import { LeafLink } from "./leaf-link.ts";
-import { type AnchorMessage, CLOSED, LEAF_PATH, type LeafMessage } from "./leaf-messages.ts";
+import {
+  type AnchorMessage,
+  CLOSED,
+  decodeAnchorMessage,
+  encodeMessage,
+  LEAF_PATH,
+  type LeafMessage,
+} from "./leaf-messages.ts";
+import { PingedSocket } from "./pinged-socket.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
 import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
@@ -53,7 +60,7 @@ export class LeafPool implements LanPool {
   readonly #members = new Map<string, MemberView>();
   readonly #waiters = new Map<number, Waiter>();
   #self: MemberView;
-  #link: LeafLink | null = null;
+  #link: PingedSocket<AnchorMessage> | null = null;
   /** Receives the result of the pending join: "" if admitted, otherwise the error. */
   #entering: ((why: string) => void) | null = null;
   /** Called when the anchor acknowledges the leave. */
@@ -140,7 +147,7 @@ export class LeafPool implements LanPool {
           this.#options.timers.cancel(timer);
           resolve();
         };
-        link.send({ type: "leave" });
+        link.send(encodeMessage({ type: "leave" }));
       });
     }
     this.#self = { ...this.#self, status: "left" };
@@ -190,21 +197,22 @@ export class LeafPool implements LanPool {
         resolve(why);
       };
       const url = `${anchor.replace(/^http/, "ws")}${LEAF_PATH}?dc=${encodeURIComponent(datacenter)}`;
-      this.#link = new LeafLink({
+      this.#link = new PingedSocket({
         open,
         url,
-        token,
+        headers: token === "" ? {} : { Authorization: `Bearer ${token}` },
         timers,
-        hello: () => this.#hello(),
+        opened: () => this.#link?.send(this.#hello()),
+        decode: decodeAnchorMessage,
         message: (message) => this.#heard(message),
         closed: (code, why) => this.#closed(code, why),
       });
     });
   }
 
-  #hello(): LeafMessage {
+  #hello(): string {
     const { name, tags, versions } = this.#self;
-    return { type: "hello", name, tags, versions };
+    return encodeMessage({ type: "hello", name, tags, versions });
   }
 
   #closed(code: number, why: string): void {
@@ -309,7 +317,7 @@ export class LeafPool implements LanPool {
         reject(new OperationalError("timeout", `${anchor}: no answer in time`));
       });
       this.#waiters.set(ref, { resolve, reject, timer });
-      link.send(message(ref));
+      link.send(encodeMessage(message(ref)));
     });
   }
 }

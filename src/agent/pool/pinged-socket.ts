@@ -1,25 +1,19 @@
-// A leaf's WebSocket to its anchor. The anchor's platform answers pings without waking the anchor. A broken connection
-// may not report an error, so the socket is closed if nothing has arrived since the last ping.
+// A WebSocket to a datacenter that sleeps. Its platform answers pings without waking it. A broken connection may not
+// report an error, so the socket is closed if nothing has arrived since the last ping.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform, Socket } from "../../platform.ts";
-import {
-  type AnchorMessage,
-  decodeAnchorMessage,
-  encodeMessage,
-  type LeafMessage,
-  PING_TEXT,
-  PONG_TEXT,
-} from "./leaf-messages.ts";
+import { PING_TEXT, PONG_TEXT } from "./leaf-messages.ts";
 
-/** Options for `LeafLink`. */
-export interface LeafLinkOptions {
+/** Options for `PingedSocket`. */
+export interface PingedSocketOptions<M> {
   readonly open: NonNullable<Platform["webSocket"]>;
   readonly url: string;
-  readonly token: string;
+  readonly headers: Readonly<Record<string, string>>;
   readonly timers: Timers;
-  /** Returns the first message to send. */
-  readonly hello: () => LeafMessage;
-  message(message: AnchorMessage): void;
+  opened?(): void;
+  /** Returns null for a malformed message. */
+  decode(text: string): M | null;
+  message(message: M): void;
   /** Called once. No callback follows it. */
   closed(code: number, why: string): void;
 }
@@ -31,26 +25,26 @@ const GOING_AWAY = 1001;
 const PROTOCOL_ERROR = 1002;
 
 /** Connects on construction, and stays open until `close` or the `closed` callback. */
-export class LeafLink {
-  readonly #options: LeafLinkOptions;
+export class PingedSocket<M> {
+  readonly #options: PingedSocketOptions<M>;
   readonly #socket: Socket;
   #timer: Timer | null = null;
   #isHeard = false;
   #isClosed = false;
 
-  constructor(options: LeafLinkOptions) {
+  constructor(options: PingedSocketOptions<M>) {
     this.#options = options;
-    const { open, url, token } = options;
-    this.#socket = open(url, token === "" ? {} : { Authorization: `Bearer ${token}` }, {
-      opened: () => this.send(options.hello()),
+    const { open, url, headers } = options;
+    this.#socket = open(url, headers, {
+      opened: () => options.opened?.(),
       message: (text) => this.#heard(text),
       closed: (code, reason) => this.#lost(code, reason === "" ? "the connection was lost" : reason),
     });
     this.#watch();
   }
 
-  send(message: LeafMessage): void {
-    if (!this.#isClosed) this.#socket.send(encodeMessage(message));
+  send(text: string): void {
+    if (!this.#isClosed) this.#socket.send(text);
   }
 
   /** Closes the socket without calling `closed`. */
@@ -62,10 +56,10 @@ export class LeafLink {
     if (this.#isClosed) return;
     this.#isHeard = true;
     if (text === PONG_TEXT) return;
-    const message = decodeAnchorMessage(text);
+    const message = this.#options.decode(text);
     if (message !== null) return this.#options.message(message);
     this.#end(PROTOCOL_ERROR, "not understood");
-    this.#options.closed(PROTOCOL_ERROR, "the anchor's message is malformed or from an incompatible version");
+    this.#options.closed(PROTOCOL_ERROR, "the Worker's message is malformed or from an incompatible version");
   }
 
   #watch(): void {

@@ -62,6 +62,8 @@ const GATEWAY_NODE = "gateway";
 /** One server's connection to other datacenters. */
 export class Wan {
   readonly router: DatacenterRouter;
+  /** Set by a feature, which calls `changed` too. The datacenters that it reaches in its own way. They may sleep. */
+  more: () => readonly KnownDatacenter[] = () => [];
   readonly #options: WanOptions;
   /** Null if the WAN pool is disabled. */
   readonly #pool: GossipPool | null;
@@ -83,10 +85,7 @@ export class Wan {
       random,
       logger: logs.logger("agent.server"),
       now: () => platform.now(),
-      changed: () => {
-        this.router.changed();
-        options.changed();
-      },
+      changed: () => this.changed(),
     });
     this.router = new DatacenterRouter({
       datacenter: config.datacenter,
@@ -97,6 +96,12 @@ export class Wan {
       asked: (datacenter, isAnswered) => this.#counters(datacenter)[isAnswered ? "answered" : "failed"].add(1),
       others: () => this.others(),
     });
+  }
+
+  /** Called when the known datacenters or their servers have changed. */
+  changed(): void {
+    this.router.changed();
+    this.#options.changed();
   }
 
   /** Returns a datacenter's counters. Called only for known datacenters, so the map stays small. */
@@ -119,7 +124,7 @@ export class Wan {
   }
 
   #makePool(ways: PoolConstructors): GossipPool {
-    const { config, platform, peers, timers, logs, meter, changed, stop, failed } = this.#options;
+    const { config, platform, peers, timers, logs, meter, stop, failed } = this.#options;
     return ways.gossip({
       ...poolSettings(config, "wan"),
       platform,
@@ -129,10 +134,7 @@ export class Wan {
       meter,
       module: "agent.server.serf",
       listener: {
-        member: () => {
-          this.router.changed();
-          changed();
-        },
+        member: () => this.changed(),
         userEvent: () => {},
         nameLost: stop,
         joinExhausted: stop,
@@ -256,10 +258,14 @@ export class Wan {
 
   /** Reports whether this agent hibernates when idle, or the given datacenter is configured to. */
   sleeps(datacenter: string): boolean {
-    return this.#options.platform.alarmAt !== undefined || this.#gateways.sleeps(datacenter);
+    return (
+      this.#options.platform.alarmAt !== undefined ||
+      this.#gateways.sleeps(datacenter) ||
+      this.more().some(({ name }) => name === datacenter)
+    );
   }
 
-  /** Lists the other datacenters, from the pool and the gateways. */
+  /** Lists the other datacenters, from the pool, the gateways and `more`. */
   others(): KnownDatacenter[] {
     const pool = this.#pool;
     const own = pool?.coordinate ?? null;
@@ -280,7 +286,7 @@ export class Wan {
       });
       others.set(datacenter, known);
     }
-    return [...others.values()];
+    return [...others.values(), ...this.more().filter(({ name }) => !others.has(name))];
   }
 
   #floodIn(ms: number): void {

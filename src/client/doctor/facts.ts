@@ -100,6 +100,8 @@ export interface LostDatacenter {
   ByGateway: boolean;
   /** Its failed servers in the WAN pool. At most 16. */
   Members: string[];
+  /** What to do, if an invitation links a Worker to it or if it is that Worker. */
+  Advice?: string;
 }
 
 /** Another datacenter, from which the leader fails to read. */

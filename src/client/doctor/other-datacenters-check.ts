@@ -37,7 +37,7 @@ function ofLink(link: BrokenLink, agent: AgentFacts): Finding {
   };
 }
 
-function findingOf({ Name, Primary, ByGateway, Members }: LostDatacenter): Finding {
+function findingOf({ Name, Primary, ByGateway, Members, Advice }: LostDatacenter): Finding {
   const finding: Finding = {
     Severity: Primary ? "critical" : "warning",
     Problem: Primary
@@ -48,6 +48,7 @@ function findingOf({ Name, Primary, ByGateway, Members }: LostDatacenter): Findi
       : "Run doctor there. If it is well, as after a rebuild at new addresses, join it again. Use a token from before the loss, or join from its side.",
     Commands: ByGateway ? [] : ["proconsul join -wan <address of its server>"],
   };
+  if (Advice !== undefined) return { ...finding, Remedy: `${Advice}.`, Commands: [] };
   if (Primary || Members.length === 0) return finding;
   const Commands = Members.map((name) => `proconsul force-leave -prune -wan ${forShell(name)}`);
   return { ...finding, Otherwise: { Remedy: "If it is gone for good, remove its servers.", Commands } };

@@ -3,7 +3,14 @@ import type { Api } from "../../http/feature.ts";
 import { quotaRoutes, quotaUsage } from "./doctor/quotas.ts";
 import { doctorRoutes, serverClock } from "./doctor/routes.ts";
 import { serverSettings } from "./doctor/server-settings.ts";
-import { invitationCreate, invitationDelete, invitationList, invitationUse } from "./endpoints.ts";
+import {
+  invitationCreate,
+  invitationCreateForWorker,
+  invitationDelete,
+  invitationList,
+  invitationUse,
+  replicationTokenShare,
+} from "./endpoints.ts";
 import { rotationNotice, rotationStep, rotationSurvey } from "./lock-out/endpoints.ts";
 import { lockOutRoutes } from "./lock-out/routes.ts";
 import { recoveryEndpoints, recoveryRoutes } from "./rebuild/routes.ts";
@@ -14,9 +21,11 @@ export const setupApi: Api = {
   routes: [...invitationRoutes, ...lockOutRoutes, ...recoveryRoutes, ...doctorRoutes, ...quotaRoutes],
   endpoints: [
     invitationCreate,
+    invitationCreateForWorker,
     invitationDelete,
     invitationList,
     invitationUse,
+    replicationTokenShare,
     serverClock,
     serverSettings,
     quotaUsage,

@@ -8,6 +8,7 @@ import { callIn } from "./join-and-renew-calls.ts";
 import { inviters } from "./endpoints.ts";
 import { FILES, readOwn } from "./init-files.ts";
 import { endingTokens } from "./end-removed-nodes-tokens.ts";
+import { learningReplicationTokens } from "./learn-replication-tokens.ts";
 import { beforeEdit, reachingLevel4 } from "./reach-level-4.ts";
 import { storedReplicationToken } from "./replication-token.ts";
 import { founding } from "./first-server-bootstrap.ts";
@@ -19,6 +20,7 @@ import { rotators } from "./lock-out/endpoints.ts";
 import { Signer } from "./lock-out/signer.ts";
 import { step, survey } from "./lock-out/step.ts";
 import { recoveryIssuers } from "./rebuild/routes.ts";
+import { InvitedWorkers } from "./worker/invited-workers.ts";
 
 /** @throws OperationalError if the authority's file is missing or damaged. */
 export async function attachServer(agent: Agent): Promise<Part> {
@@ -46,6 +48,8 @@ export async function attachServer(agent: Agent): Promise<Part> {
   const dnsToken = new GlobalDnsToken(agent);
   agent.gate.standInFor = (...asked) => dnsToken.standInFor(...asked);
   server.add(dnsToken);
+  server.add(learningReplicationTokens(agent));
+  server.add(new InvitedWorkers(agent));
   server.add(endingTokens(agent));
   const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
   if (isNew) server.add(await founding(agent));

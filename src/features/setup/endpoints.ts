@@ -5,14 +5,24 @@ import { type CommandEndpoint, everything, keyOf, noToken, type QueryEndpoint } 
 import { refused, valueOf } from "../../server/consensus/proposal-errors.ts";
 import { noInvitation } from "../../state/invitation.ts";
 import { fold } from "../../state/row-key.ts";
-import { type ErrorCode, OperationalError } from "../../types/error.ts";
+import { type ErrorCode, invalid, OperationalError } from "../../types/error.ts";
 import type { Invitation, InvitationTerms } from "../../types/invitation.ts";
 import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
+import { workerTokens } from "./machine-tokens.ts";
 
 /** What `invite create` asks for. */
 export interface InvitationRequest extends InvitationTerms {
   ttlMs: number;
 }
+
+/** What `invite create -worker` asks for. */
+export interface WorkerRequest {
+  readonly Datacenter: string;
+  readonly Address: string;
+}
+
+/** A stored invitation, or that of the Worker at this address. The ID of a Worker's is the accessor of its token. */
+export type ListedInvitation = Invitation & { readonly Worker?: string };
 
 /** What the leader grants to a machine. */
 export interface Admitted extends Pick<InvitationTerms, "Server" | "Datacenter"> {
@@ -22,6 +32,7 @@ export interface Admitted extends Pick<InvitationTerms, "Server" | "Datacenter">
 /** The leader's side of invitations. */
 export interface Inviter {
   create(request: InvitationRequest, accessor: string): Promise<{ invitation: Invitation; text: string }>;
+  createForWorker(request: WorkerRequest): Promise<{ ID: string; Invitation: string }>;
   use(join: Omit<Join, "wallMs">): Promise<Admitted>;
 }
 
@@ -48,6 +59,29 @@ export const invitationCreate: AgentAction<InvitationRequest, { invitation: Invi
     inviterOf(agent, "conflict").create(request, agent.gate.peek(asker)?.accessorId ?? ""),
 };
 
+/** It grants everything too. */
+export const invitationCreateForWorker: AgentAction<WorkerRequest, { ID: string; Invitation: string }> = {
+  ...ON_LEADER,
+  name: "invitation.create-for-worker",
+  needs: () => [toWrite("acl")],
+  run: (agent, request) => inviterOf(agent, "conflict").createForWorker(request),
+};
+
+/** A server asks with its configured replication token, so that the other servers can use that too. */
+export const replicationTokenShare: AgentAction<null, void> = {
+  ...ON_LEADER,
+  name: "setup.share-replication-token",
+  isClosedAtGateway: true,
+  needs: () => [toWrite("acl")],
+  async run({ server, datacenter }, _args, { asker }) {
+    const id = server.state.aclTokenBySecret(asker).value?.AccessorID ?? "";
+    await server.write(
+      { type: "setup.note-replication-token", id, datacenter, address: "" },
+      "replication token configured",
+    );
+  },
+};
+
 /** The invitation's secret stands in for a token. */
 export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
   ...ON_LEADER,
@@ -58,14 +92,19 @@ export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
 };
 
 /** All invitations, without the hashes of their secrets. */
-export const invitationList: QueryEndpoint<null, readonly Invitation[]> = {
+export const invitationList: QueryEndpoint<null, readonly ListedInvitation[]> = {
   kind: "query",
   name: "invitation.list",
   needs: () => [toRead("acl")],
   visible: everything,
   run(state) {
     const read = state.invitations();
-    return { ...read, value: read.value.map((each) => ({ ...each, SecretHash: "" })) };
+    const ofWorkers = workerTokens(state).map(({ AccessorID: ID, Datacenter, WorkerAddress: Worker, token }) => {
+      const { CreateTime, CreateIndex, ModifyIndex } = token;
+      const unused = { Server: false, Node: "", Uses: 1, UsedBy: [], CreatedBy: "", ExpirationTime: 0 };
+      return { ...unused, ID, Datacenter, Worker, CreateTime, CreateIndex, ModifyIndex };
+    });
+    return { ...read, value: [...read.value, ...ofWorkers].map((each) => ({ ...each, SecretHash: "" })) };
   },
   key: () => keyOf("invitation.list"),
 };
@@ -75,7 +114,18 @@ export const invitationDelete: CommandEndpoint<string, true> = {
   kind: "command",
   name: "invitation.delete",
   needs: () => [toWrite("acl")],
-  prepare({ state }, id) {
+  prepare({ state, federation, datacenter }, id) {
+    if (workerTokens(state).some(({ AccessorID }) => AccessorID === fold(String(id)))) {
+      if (federation.primary.Datacenter !== datacenter)
+        throw invalid(`Only the primary can remove a Worker: add -datacenter=${federation.primary.Datacenter}`);
+      return {
+        command: { type: "acl.token-delete", id },
+        reply(result) {
+          valueOf(result);
+          return true;
+        },
+      };
+    }
     // Below level 3 there is none, and the command would be refused for its level.
     if (!state.invitations().value.some(({ ID }) => ID === fold(String(id)))) throw refused(noInvitation(String(id)));
     return { command: { type: "invitation.delete", id }, reply: (result) => valueOf(result) as true };

@@ -12,6 +12,7 @@ const loadClient = lazy(() => import("./client-certificate.ts"));
 export const setup: Feature = {
   gatewayRoutes: [
     [/^invitation\.create$/, "operator/invitation"],
+    [/^invitation\.create-for-worker$/, "operator/invitations/worker"],
     [/^invitation\.list$/, "operator/invitations"],
     [/^invitation\.delete$/, "operator/invitation/*"],
     [/^operator\.quotas$/, "operator/quotas"],

@@ -4,6 +4,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { invalid } from "../../types/error.ts";
 import { decodeBase64, decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
 import { concat, equal, hex, text, utf8 } from "../../util/bytes.ts";
+import { WORKER_PREFIX } from "./worker/invitation.ts";
 
 /** What an invitation says. */
 export interface InvitationText {
@@ -78,6 +79,8 @@ export function parseInvitation(given: string): InvitationText {
   const { word } = unwrapped(given);
   const hasAuthority = word.startsWith(WITH_AUTHORITY);
   const isKnown = hasAuthority || word.startsWith(PREFIX);
+  if (word.startsWith(WORKER_PREFIX))
+    throw invalid("This invitation is for a Worker: make it that Worker's secret PROCONSUL_INVITATION");
   if (/^pci\d+_/.test(word) && !isKnown)
     throw invalid("This invitation comes from a newer version: upgrade this program");
   if (!isKnown)

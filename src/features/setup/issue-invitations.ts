@@ -15,10 +15,11 @@ import { loadPki, type Subject } from "../ca/pki/index.ts";
 import { checkHolder } from "../ca/signing-request.ts";
 import type { AgentAuthority } from "./agent-ca.ts";
 import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
-import type { Admitted, InvitationRequest, Inviter } from "./endpoints.ts";
+import type { Admitted, InvitationRequest, Inviter, WorkerRequest } from "./endpoints.ts";
 import { freeName } from "./free-name.ts";
 import { digestOf, formatInvitation, SECRET_BYTES } from "./invitation-text.ts";
 import { newToken } from "./machine-tokens.ts";
+import { inviteWorker } from "./worker/invite-worker.ts";
 
 const INVITATION_LEVEL = 3;
 const DAY_MS = 24 * 3_600_000;
@@ -35,6 +36,7 @@ const requestForm = record<InvitationRequest>({
   Uses: integer,
   ttlMs: integer,
 });
+const workerForm = record<WorkerRequest>({ Datacenter: text, Address: text });
 
 /** Parses a signing request and checks its signature. @throws OperationalError */
 export async function subjectOf(csr: unknown): Promise<Subject> {
@@ -109,14 +111,26 @@ export class ServerInviter implements Inviter {
     if (Uses > 1 && (Node !== "" || Datacenter !== ""))
       throw invalid("An invitation for one node or a new datacenter has one use");
     if (Datacenter === "") return;
-    const { isPrimary, primary } = this.#agent.server.federation;
-    if (!Server || !/^[a-z\d_-]{1,64}$/.test(Datacenter))
-      throw invalid("A datacenter's name has up to 64 lower-case letters, digits, dashes and underscores");
-    if (!isPrimary) throw invalid(`Only the primary, ${quote(primary.Datacenter)}, can invite a new datacenter`);
+    if (!Server) throw malformedCall();
+    this.#checkNewDatacenter(Datacenter);
     if (this.#agent.datacenters().includes(Datacenter))
       throw invalid(
         `The datacenter ${quote(Datacenter)} exists. To add a server to it, create the invitation at one of its agents`,
       );
+  }
+
+  #checkNewDatacenter(name: string): void {
+    const { isPrimary, primary } = this.#agent.server.federation;
+    if (!/^[a-z\d_-]{1,64}$/.test(name))
+      throw invalid("A datacenter's name has up to 64 lower-case letters, digits, dashes and underscores");
+    if (!isPrimary) throw invalid(`Only the primary, ${quote(primary.Datacenter)}, can invite a new datacenter`);
+  }
+
+  createForWorker(request: WorkerRequest): Promise<{ ID: string; Invitation: string }> {
+    if (workerForm(request) !== null) throw malformedCall();
+    this.#checkNewDatacenter(request.Datacenter);
+    this.#signer.refuseWhileClosed("conflict");
+    return inviteWorker(this.#agent, request);
   }
 
   async use(join: Omit<Join, "wallMs">): Promise<Admitted> {

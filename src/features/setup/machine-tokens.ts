@@ -66,3 +66,10 @@ export const replicationTokens = (state: StateStore): string[] =>
 /** Those with which a stolen server could still get in. Other datacenters need them, so a lock-out leaves them. */
 export const openTokens = (state: StateStore): AclToken[] =>
   state.purposedTokens().flatMap(({ IsCompromised, token }) => (IsCompromised ? [token] : []));
+
+/** The replication tokens of invited Workers, with the oldest first. */
+export const workerTokens = (state: StateStore): ReturnType<StateStore["purposedTokens"]> =>
+  state
+    .purposedTokens()
+    .filter(({ WorkerAddress }) => WorkerAddress !== "")
+    .sort((a, b) => a.token.CreateTime - b.token.CreateTime);

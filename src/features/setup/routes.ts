@@ -3,18 +3,25 @@ import type { Context } from "../../http/handler-context.ts";
 import { jsonEncoding } from "../../http/json-encoding.ts";
 import type { Reply } from "../../http/reply.ts";
 import { PRESENT_PARAMS, type RouteRow } from "../../http/route-table.ts";
-import type { Invitation, ShownInvitation } from "../../types/invitation.ts";
+import type { ShownInvitation } from "../../types/invitation.ts";
 import { bool, duration, int, object, string } from "../../util/decode-json.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { invitationCreate, invitationDelete, invitationList } from "./endpoints.ts";
+import {
+  invitationCreate,
+  invitationCreateForWorker,
+  invitationDelete,
+  invitationList,
+  type ListedInvitation,
+} from "./endpoints.ts";
 
 const TTL_DEFAULT_MS = 3_600_000;
 
 const body = object({ Server: bool, Datacenter: string, Node: string, Uses: int, TTL: duration });
+const workerBody = object({ Datacenter: string, Address: string });
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
-const shown = ({ ID, Server, Datacenter, Node, Uses, CreatedBy, ...rest }: Invitation): ShownInvitation => ({
+const shown = ({ ID, Server, Datacenter, Node, Uses, CreatedBy, ...rest }: ListedInvitation): ShownInvitation => ({
   ID,
   Server,
   Datacenter,
@@ -24,9 +31,10 @@ const shown = ({ ID, Server, Datacenter, Node, Uses, CreatedBy, ...rest }: Invit
   CreateTime: timeOf(rest.CreateTime),
   ExpirationTime: timeOf(rest.ExpirationTime),
   UsedBy: rest.UsedBy.map((use) => ({ Node: use.Node, Time: timeOf(use.Time), Tokens: use.Tokens })),
+  ...(rest.Worker && { Worker: rest.Worker }),
 });
 
-const listed = jsonEncoding<readonly Invitation[]>("invitations", (all, pretty) =>
+const listed = jsonEncoding<readonly ListedInvitation[]>("invitations", (all, pretty) =>
   stringifyJson(all.toSorted((a, b) => a.CreateIndex - b.CreateIndex).map(shown), pretty),
 );
 
@@ -46,6 +54,13 @@ export const invitationRoutes: readonly RouteRow[] = [
     params: [],
     summary: "Creates an invitation for new machines; not in Consul",
     handle: create,
+  },
+  {
+    method: "PUT",
+    path: "/v1/operator/invitations/worker",
+    params: [],
+    summary: "Invites a datacenter on Cloudflare Workers; not in Consul",
+    handle: async (c) => c.reply(await c.act(invitationCreateForWorker, await c.optionalJson(workerBody))),
   },
   {
     method: "GET",

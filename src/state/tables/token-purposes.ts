@@ -5,6 +5,7 @@ import { flag, integer, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
+import { INVITATIONS_TOPIC } from "./invitations.ts";
 
 /** What one token is for. */
 export interface TokenPurpose {
@@ -15,6 +16,8 @@ export interface TokenPurpose {
   Node: string;
   /** The datacenter of that agent, or the one that replicates. Otherwise "". */
   Datacenter: string;
+  /** The address of the Worker that was invited with this replication token. Otherwise "". */
+  WorkerAddress: string;
   /** The number of days for which the machine has been gone, and the last of them. */
   AbsentDays: number;
   CountedOn: string;
@@ -23,6 +26,17 @@ export interface TokenPurpose {
   /** A stolen server knew this replication token. */
   IsCompromised: boolean;
 }
+
+/** The fields that most purposes leave empty. */
+export const BLANK_PURPOSE: Omit<TokenPurpose, "AccessorID" | "Purpose"> = {
+  Node: "",
+  Datacenter: "",
+  WorkerAddress: "",
+  AbsentDays: 0,
+  CountedOn: "",
+  IsExempt: false,
+  IsCompromised: false,
+};
 
 /** The descriptor of the `tokenPurposes` table. */
 export const tokenPurposes: TableDescriptor<TokenPurpose, RowTable<TokenPurpose>> = {
@@ -34,6 +48,7 @@ export const tokenPurposes: TableDescriptor<TokenPurpose, RowTable<TokenPurpose>
     Purpose: text,
     Node: text,
     Datacenter: text,
+    WorkerAddress: text,
     AbsentDays: integer,
     CountedOn: text,
     IsExempt: flag,
@@ -41,5 +56,6 @@ export const tokenPurposes: TableDescriptor<TokenPurpose, RowTable<TokenPurpose>
   }),
   key: (row) => fold(row.AccessorID),
   create: () => new RowTable(),
-  topics: () => ["token-purposes"],
+  // Workers are listed among the invitations.
+  topics: () => [INVITATIONS_TOPIC],
 };

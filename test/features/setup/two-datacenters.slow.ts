@@ -1,5 +1,6 @@
-// Two datacenters from `init`, with three servers and a client agent each, whichever servers lead.
+// Two datacenters from `init`, with three servers and a client agent each, and a Worker, whichever servers lead.
 // Runner: 1 core
+import { startEdge } from "./edge.ts";
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { Resolver } from "node:dns/promises";
@@ -11,6 +12,8 @@ import { WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../../system/conformance/agent-process.ts";
 import { releasedTool } from "../../system/upgrades/released.ts";
 import { Machine } from "./machines.ts";
+
+type Side = Pick<Machine, "api" | "until">;
 
 const SETTINGS = { ports: { grpc_tls: -1 }, autopilot: { server_stabilization_time: "1s" } };
 const WRITE_PAUSE_MS = 100;
@@ -41,7 +44,7 @@ async function startPair(t: TestContext, command: string[] | null) {
   const a1 = await add("a1");
   const admin = { token: a1.token };
   /** Repeats a request until it succeeds. */
-  const ask = async (machine: Machine, line: string, body?: object) => {
+  const ask = async (machine: Side, line: string, body?: object) => {
     const [method, path] = line.split(" ") as [string, string];
     let reply!: Awaited<ReturnType<Machine["api"]>>;
     await machine.until(line, async () => (reply = await machine.api(method, path, admin.token, body)).status === 200);
@@ -82,7 +85,7 @@ async function startPair(t: TestContext, command: string[] | null) {
         return Leader;
       }),
     /** A token is created and deleted at one agent, and the other follows. So does a config entry. */
-    async replicates(from: Machine, to: Machine): Promise<void> {
+    async replicates(from: Machine, to: Side): Promise<void> {
       const { AccessorID, SecretID } = await ask(from, "PUT acl/token", {});
       const gives = (status: number) => async () => (await to.api("GET", "acl/token/self", SecretID)).status === status;
       await to.until("the token arrives", gives(200));
@@ -135,7 +138,15 @@ for (const isUpgraded of [false, true])
     const [b1, b2, b3, b4] = pair.dc2 as [Machine, Machine, Machine, Machine];
     const cli = (machine: Machine, line: string) =>
       machine.run(line.split(" "), { env: { CONSUL_HTTP_TOKEN: admin.token } });
-    if (isUpgraded) await upgradeUnderWrites(pair);
+    if (isUpgraded) {
+      // The conversion must recognise these without their descriptions.
+      for (const token of await ask(a1, "GET acl/tokens"))
+        if (/^(?:DNS|Replication) /.test(token.Description))
+          await ask(a1, `PUT acl/token/${token.AccessorID}`, { ...token, Description: "old" });
+      for (const { ID, Datacenter } of await ask(a1, "GET operator/invitations"))
+        if (Datacenter === "") await ask(a1, `DELETE operator/invitation/${ID}`);
+      await upgradeUnderWrites(pair);
+    }
     await b1.until("the secondary is at level 4", async () => (await levelOf(b1)) === 4);
 
     await t.test("every server replicates, also after all descriptions were edited", async () => {
@@ -156,29 +167,50 @@ for (const isUpgraded of [false, true])
       await resolves(b4, "a1.node.dc1.consul", a1.host);
     });
 
+    const edge = await startEdge(t);
+    const inviteEdge = async () =>
+      edge.deploy({
+        PROCONSUL_INVITATION: await a2.invite(admin.token, "-datacenter=edge", `-worker=${edge.address}`),
+      });
+    await t.test("an invited Worker is joined to both", async () => {
+      await inviteEdge();
+      await replicates(b4, edge);
+      assert.equal((await ask(edge, "GET health/service/db?dc=dc2")).length, 1);
+      for (const client of [a4, b4]) await resolves(client, "edge-object.node.edge.consul", "127.0.0.1");
+    });
+
     await t.test("a lock-out ends a machine's relabelled tokens", async () => {
       const { tokens } = JSON.parse(readFileSync(join(a4.dataDir, "init-settings.json"), "utf8")).acl;
       for (const path of ["acl/token/self", "acl/tokens", "kv/a"])
         assert.equal((await a4.api("GET", `${path}?dc=dc2`, tokens.dns)).status, 403, path);
       assert.deepEqual((await a4.api("GET", "catalog/nodes?dc=dc2", tokens.agent)).json, []);
       // The invitation must not be what remembers them.
-      for (const { ID } of await ask(a2, "GET operator/invitations")) await ask(a2, `DELETE operator/invitation/${ID}`);
+      for (const { ID, Worker } of await ask(a2, "GET operator/invitations"))
+        if (!Worker) await ask(a2, `DELETE operator/invitation/${ID}`);
       const { code, out, err } = await cli(a2, "lock-out a4");
       assert.equal(code, 0, out + err);
       for (const secret of [tokens.agent, tokens.dns])
         assert.equal((await a2.api("GET", "acl/token/self", secret)).status, 403);
       assert.equal((await a2.api("GET", "catalog/nodes?dc=dc2", tokens.dns)).status, 403);
       await a4.kill();
+      await replicates(a2, edge);
     });
 
     await t.test("after a stolen server, the old management token ends in both datacenters", async () => {
       const old = admin.token;
       const { code, out, err } = await cli(a2, "authority replace -stolen=a3 -new-token-file=new.token");
-      assert.deepEqual([code, /can get in again.*\n.*mine/.test(out)], [2, true], out + err);
+      assert.deepEqual([code, /can get in again.*(?:\n .*)*mine/.test(out)], [2, true], out + err);
       await a3.kill();
       admin.token = readFileSync(join(a2.dir, "new.token"), "utf8").trim();
       await b4.until("it ends", async () => (await b4.api("GET", "acl/token/self", old)).status === 403);
       await replicates(a1, b4);
+      await inviteEdge();
+      await a1.until(
+        "the Worker's old invitation ends",
+        async () => (await ask(a1, "GET operator/invitations")).length === 1,
+      );
+      await replicates(a1, edge);
+      assert.equal((await edge.api("GET", "acl/token/self", old)).status, 403);
       await resolves(a1, "db.service.dc2.consul", "10.2.0.1");
     });
 
@@ -218,6 +250,7 @@ for (const isUpgraded of [false, true])
           async () => (await cli(from, `operator primary move ${name}`)).code === 0,
         );
         await replicates(from, to);
+        await replicates(from, edge);
       }
     });
 
@@ -225,12 +258,13 @@ for (const isUpgraded of [false, true])
       await Promise.all([a1.kill(), a2.kill()]);
       const { code, err } = await cli(b2, "operator primary move -force dc2");
       assert.equal(code, 0, err);
+      await replicates(b4, edge);
       for (const server of [a1, a2]) server.start();
       await replicates(b4, a1);
     });
 
     await t.test("a server without a configured token moves on to the next one when its own is deleted", async () => {
-      const old = (await ask(b4, "GET acl/tokens")).find(({ Description }) => Description.startsWith("Replication"));
+      const old = (await ask(b4, "GET acl/tokens")).find(({ Description }) => Description.includes('"dc2"'));
       const next = await ask(b4, `PUT acl/token/${old.AccessorID}/clone`, { Description: old.Description });
       await ask(a1, `GET acl/token/${next.AccessorID}`);
       await ask(b4, `DELETE acl/token/${old.AccessorID}`);

@@ -1,5 +1,7 @@
 // A datacenter from `init` outlives its machines, its addresses and at last all of its servers, by the steps of
-// cluster.md and rebuild.md. After each stage, every agent gives an app's key and its DNS answer.
+// cluster.md and rebuild.md. After each stage, every agent gives an app's key and its DNS answer, and a second
+// datacenter and a Worker are still joined.
+import { addDatacenters, publicAuthority } from "./other-datacenters.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { whyNoNetwork } from "../clusters/network.ts";
@@ -34,7 +36,9 @@ test(
   async (t) => {
     let hasBackupBlock = true;
     const serverHcl = (site: Site): string => (hasBackupBlock ? backupHcl(site) : "");
-    const site = await Site.create(t, { machines: FIRST, spare: 11, serverHcl });
+    const authority = publicAuthority(t);
+    const site = await Site.create(t, { machines: FIRST, spare: 15, serverHcl, environment: [authority.variable] });
+    const others = await addDatacenters(t, site, authority);
     const file = `${site.shared}/dc1.recovery`;
     const written: string[] = [];
     /** Each stage leaves a key, and finds those of all earlier ones. */
@@ -47,9 +51,14 @@ test(
         await machine.until(`${machine.name} has ${written}`, async () => {
           return (await machine.api("GET", "kv/stages/?keys", site.token)).json?.join() === written.toSorted().join();
         });
+      await others.work([...site.machines.values()].find(({ name }) => name.startsWith("c"))!);
       t.diagnostic(`${stage} after ${Math.round(process.uptime())} s`);
     };
     await survived("founded");
+    for (const server of [others.dc2[1]!, site.at("s2"), others.dc2[2]!, site.at("s3")]) {
+      await others.letLead(server);
+      await survived(`${server.name}-leads`);
+    }
     // The file of the first day must do at the end.
     await site.type(site.at("c1"), `proconsul recovery-file save ${file}`);
 

@@ -28,6 +28,8 @@ export interface Layout {
   readonly smallDisks?: boolean;
   /** Further settings of every server. */
   readonly serverHcl?: (site: Site) => string;
+  /** Further variables of every process, as `NAME=value`. */
+  readonly environment?: readonly string[];
   /** Further flags of a machine's `init`. */
   readonly initFlags?: (machine: Machine) => string;
 }
@@ -93,7 +95,7 @@ export class Site {
     const { address, enter } = this.network.places[this.#made.length]!;
     const machine = await Machine.create(this.#t, name, this.#made.length % 2 === 0 ? "bun" : "node");
     Object.assign(machine, { host: address, ports: PORTS });
-    machine.wrapper = [...this.#mounts, ...enter, "env", "-C", machine.dir];
+    machine.wrapper = [...this.#mounts, ...enter, "env", "-C", machine.dir, ...(this.#layout.environment ?? [])];
     this.#made.push(machine);
     this.machines.set(name, machine);
     mkdirSync(machine.configDir);

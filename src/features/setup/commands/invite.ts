@@ -1,5 +1,5 @@
 // `invite`: creates, lists and deletes the invitations with which machines join. Not in Consul.
-import { type Command, UsageError } from "../../../cli/command.ts";
+import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import { columns } from "../../../cli/table.ts";
@@ -23,16 +23,22 @@ client agent, and is valid for one hour. It needs acl = "write".
 An invitation for a server grants everything. It is shown only once.
 
 With -datacenter and the name of a datacenter that does not exist yet, it admits
-that datacenter's first server.`,
+that datacenter's first server. With -worker too, that datacenter is a Worker.
+Its invitation grants everything, and lasts until you delete it:
+
+    $ proconsul invite create -datacenter=edge -worker=https://edge.example.com |
+        npx wrangler secret put PROCONSUL_INVITATION`,
   http: true,
   flags: [
     { name: "server", type: "bool", usage: "Admits servers instead of client agents." },
     { name: "uses", type: "int", usage: "How many machines it admits. The default is 1." },
     { name: "ttl", type: "duration", usage: "How long it is valid. The default is 1h, and a server's limit is 24h." },
     { name: "node", type: "string", usage: "Admits only a machine with this node name." },
+    { name: "worker", type: "string", placeholder: "url", usage: "Invites the Cloudflare Worker at this address." },
   ],
   async run(call) {
     const { flags } = call;
+    if (flags.has("worker")) return inviteWorker(call);
     for (const name of ["uses", "ttl"])
       if (flags.number(name, 1) <= 0) throw new UsageError(`-${name} must be above 0`);
     const { transport } = await call.client();
@@ -58,6 +64,34 @@ that datacenter's first server.`,
   },
 };
 
+async function inviteWorker(call: Invocation): Promise<number> {
+  const { flags } = call;
+  const body = { Datacenter: flags.string("datacenter"), Address: flags.string("worker") };
+  if (body.Datacenter === "")
+    throw new UsageError("-worker needs -datacenter, with the name in the Worker's DATACENTERS");
+  const other = ["server", "uses", "ttl", "node"].find((name) => flags.has(name));
+  if (other !== undefined) throw new UsageError(`-${other} does not apply to a Worker`);
+  const { transport } = await call.client();
+  const { ID, Invitation } = await attempt("Failed to create the invitation", () =>
+    transport.write<{ ID: string; Invitation: string }>("PUT", `${PATH}s/worker`, { datacenter: "" }, {}, body),
+  );
+  call.print(Invitation);
+  call.warn(`The servers connect once this is the Worker's secret PROCONSUL_INVITATION. Its ID is ${ID}.`);
+  return 0;
+}
+
+const rowOf = (each: ShownInvitation): string[] =>
+  each.Worker === undefined
+    ? [
+        each.ID,
+        roleOf(each),
+        `${each.UsedBy.length} of ${each.Uses}`,
+        each.ExpirationTime,
+        each.CreatedBy,
+        each.UsedBy.map(({ Node }) => Node).join(", "),
+      ]
+    : [each.ID, `Worker ${each.Datacenter}`, "-", "never", "-", each.Worker];
+
 const list: Command = {
   name: "invite list",
   synopsis: "Lists the invitations, and who used them",
@@ -69,14 +103,7 @@ const list: Command = {
     const { value } = await attempt("Failed to list the invitations", () =>
       transport.read<ShownInvitation[]>(`${PATH}s`, call.reads),
     );
-    const rows = value.map((each) => [
-      each.ID,
-      roleOf(each),
-      `${each.UsedBy.length} of ${each.Uses}`,
-      each.ExpirationTime,
-      each.CreatedBy,
-      each.UsedBy.map(({ Node }) => Node).join(", "),
-    ]);
+    const rows = value.map(rowOf);
     if (isJson) call.print(JSON.stringify(value, null, 4));
     else if (rows.length === 0) call.warn("There are no invitations.");
     else call.print(columns([["ID", "For", "Used", "Expires", "Made by", "Used by"], ...rows]));
@@ -88,11 +115,11 @@ const remove: Command = {
   name: "invite delete",
   synopsis: "Deletes an invitation",
   operands: "[options] ID",
-  help: "Machines that have used it stay, and so do their tokens.",
+  help: "Machines that have used it stay, and so do their tokens. A Worker is cut off.",
   http: true,
   async run(call) {
     const id = call.operand("ID");
-    if (/^pci\d+_/.test(id)) throw new UsageError('Give the ID from "proconsul invite list", not the invitation');
+    if (/^pc[iw]\d+_/.test(id)) throw new UsageError('Give the ID from "proconsul invite list", not the invitation');
     const { transport } = await call.client();
     await attempt("Failed to delete the invitation", () => transport.write("DELETE", `${PATH}/${segment(id)}`));
     call.print(`Deleted invitation ${id}.`);

@@ -12,7 +12,7 @@ import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/l
 import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
-import { openTokens } from "../machine-tokens.ts";
+import { openTokens, workerTokens } from "../machine-tokens.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
 import { createNewToken, destroy, expel, type Loot, lootOf, persist, servicesOf, takeLead } from "./evict.ts";
 import { LOCK_OUT_NEEDS, rotationStep, rotationSurvey, type Tally } from "./endpoints.ts";
@@ -106,9 +106,11 @@ class LockOut {
     const inPool = agent.wan?.pool?.members.flatMap((each) =>
       each.status === "left" ? [] : (serverTags(each)?.datacenter ?? []),
     );
+    const workers = new Set(workerTokens(agent.server.state).map(({ Datacenter }) => Datacenter));
     for (const Datacenter of agent.datacenters().slice(1)) {
       if (!inPool?.includes(Datacenter)) {
-        this.#skipped.push({ Datacenter, Reason: "it is behind a gateway" });
+        // An invited Worker has none of these keys.
+        if (!workers.has(Datacenter)) this.#skipped.push({ Datacenter, Reason: "it is behind a gateway" });
         continue;
       }
       try {

@@ -1,0 +1,65 @@
+// Admits the sockets that servers on machines open to the Worker that they have invited. tunnels.ts uses them.
+import type { Agent } from "../../../src/agent/agent.ts";
+import { KEY_HEADER, TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
+import type { ObjectSocket } from "../object-state.ts";
+import { givenInvitation, invitationFault, invitedKey } from "../own-invitation.ts";
+import type { Environment } from "../worker-variables.ts";
+import { isSame } from "../worker/secret-guard.ts";
+import type { SocketPurpose } from "./sockets.ts";
+
+const NAME_CHARS_MAX = 256;
+
+/** A socket's attachment: the server at its other end. */
+export interface TunnelEnd {
+  readonly datacenter: string;
+  readonly id: string;
+  readonly node: string;
+  /** When the socket was opened, in epoch milliseconds. */
+  readonly sinceMs: number;
+}
+
+/** Takes the events of those sockets. */
+export interface TunnelEvents {
+  opened(socket: ObjectSocket): void;
+  message(socket: ObjectSocket, data: string | ArrayBuffer): void;
+  close(socket: ObjectSocket, why: string): void;
+}
+
+/** By agent. Only that of an invited Worker has them. */
+export const tunnelsOf: WeakMap<Agent, TunnelEvents> = new WeakMap();
+
+/** Null if the socket may open. Its other end can pose as the primary, so no other secret of the Worker will do. */
+export async function answerTunnelRequest(
+  request: Request,
+  environment: Environment,
+  hasAcls: boolean,
+): Promise<Response | null> {
+  const key = invitedKey(environment, hasAcls, new URL(request.url));
+  if (key === "" || !(await isSame(request.headers.get(KEY_HEADER) ?? "", key)))
+    return new Response("Permission denied: this Worker does not have that invitation\n", { status: 403 });
+  const fault = invitationFault(givenInvitation(environment)!, environment, hasAcls);
+  if (fault !== null) return new Response(fault, { status: 409 });
+  return request.headers.has("upgrade") ? null : new Response(null, { status: 204 });
+}
+
+/** Handles those sockets. */
+export const tunnelSockets: SocketPurpose = {
+  name: "tunnel",
+  serves: (path) => path === TUNNEL_PATH,
+  admit(request) {
+    const { searchParams } = new URL(request.url);
+    const field = (name: string): string => (searchParams.get(name) ?? "").slice(0, NAME_CHARS_MAX);
+    return {
+      attachment: {
+        datacenter: field("from"),
+        id: field("id"),
+        node: field("node"),
+        sinceMs: Date.now(),
+      } satisfies TunnelEnd,
+    };
+  },
+  opened: (socket, { running }) => tunnelsOf.get(running.agent)?.opened(socket),
+  message: (socket, data, { running }) => tunnelsOf.get(running.agent)?.message(socket, data),
+  closed: (socket, _code, _reason, { running }) =>
+    tunnelsOf.get(running.agent)?.close(socket, "the connection was lost"),
+};

@@ -1,0 +1,34 @@
+// The invitation by which this Worker belongs to datacenters on machines.
+import {
+  parseWorkerInvitation,
+  TUNNEL_PATH,
+  type WorkerInvitation,
+} from "../../src/features/setup/worker/invitation.ts";
+import { datacentersOf, type Environment } from "./worker-variables.ts";
+
+/** The secret's content, or null. */
+export const givenInvitation = ({ PROCONSUL_INVITATION = "" }: Environment): WorkerInvitation | null =>
+  parseWorkerInvitation(String(PROCONSUL_INVITATION));
+
+/** Why the Worker cannot take an invitation, or null. It then goes on alone, and tells the servers this. */
+export function invitationFault(
+  { datacenter }: WorkerInvitation,
+  environment: Environment,
+  hasAcls: boolean,
+): string | null {
+  const own = datacentersOf(environment).join();
+  if (own !== datacenter) return `its DATACENTERS is "${own}", but the invitation is for "${datacenter}" alone`;
+  return hasAcls ? null : 'its ACLs are off: add "acl { enabled = true }" to its CONFIG';
+}
+
+/** The invitation, if it is in force. */
+export function invitationOf(environment: Environment, hasAcls: boolean): WorkerInvitation | null {
+  const given = givenInvitation(environment);
+  return given !== null && invitationFault(given, environment, hasAcls) === null ? given : null;
+}
+
+/** The key that admits a server's call, or "". With a mistyped address, a stranger has got it, so it opens nothing. */
+export function invitedKey(environment: Environment, hasAcls: boolean, { hostname, pathname }: URL): string {
+  const invitation = pathname === TUNNEL_PATH ? givenInvitation(environment) : invitationOf(environment, hasAcls);
+  return invitation !== null && URL.parse(invitation.address)?.hostname === hostname ? invitation.key : "";
+}

@@ -1,0 +1,45 @@
+// A Worker for machines to invite. It keeps its address and its data through deployments.
+import type { TestContext } from "node:test";
+import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
+import { eventually, temporaryDir } from "../../support/eventually.ts";
+import { freePorts } from "../../support/ports.ts";
+import type { Answer } from "./machines.ts";
+
+export async function startEdge(t: TestContext, first: Record<string, string> = {}) {
+  const { path: dir, remove } = temporaryDir();
+  const [port] = await freePorts(1);
+  const code = await bundle(HARNESS);
+  const bindings = {
+    DATACENTERS: "edge",
+    CONFIG: "acl { enabled = true }",
+    PROCONSUL_TOKEN: "the-first-secret-0123",
+    ...first,
+  };
+  const edge = {
+    port: port!,
+    address: `http://127.0.0.1:${port}`,
+    worker: await LocalWorker.start({ code, bindings, dir, port }),
+    get secret() {
+      return bindings.PROCONSUL_TOKEN;
+    },
+    async deploy(changed: Record<string, string> = {}) {
+      await edge.worker.stop();
+      edge.worker = await LocalWorker.start({ code, bindings: Object.assign(bindings, changed), dir, port });
+    },
+    until: async (what: string, holds: () => unknown) =>
+      void (await eventually(`the Worker: ${what}`, async () => Boolean(await holds()))),
+    async api(method: string, path: string, token: string, body?: object): Promise<Answer> {
+      const reply = await edge.worker.fetch(`/v1/${path}`, {
+        method,
+        headers: { "X-Consul-Token": token },
+        body: body && JSON.stringify(body),
+      });
+      const text = await reply.text();
+      return { status: reply.status, text, json: reply.ok && text !== "" ? JSON.parse(text) : null };
+    },
+  };
+  t.after(() => edge.worker.stop().then(remove));
+  return edge;
+}
+
+export type Edge = Awaited<ReturnType<typeof startEdge>>;
