@@ -145,6 +145,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     ignore: [STRING, "The names of the Checks to override, separated by commas."],
     timeout: [DURATION_TEXT, "How long writes may be held, from 1s to 2m. Default: 15s."],
   },
+  "/v1/operator/primary/follow": { digest: [STRING, "The Digest of the preview that you accept."] },
   "/v1/operator/primary": {
     force: [FLAG, "Moves the primary despite the plan's Refusals."],
     to: [STRING, "The new primary datacenter. A move requires it."],

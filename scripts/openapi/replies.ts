@@ -11,6 +11,7 @@ import type { ServiceSummary } from "../../src/features/page/endpoints/service-s
 import type { sessionExpiry } from "../../src/features/page/endpoints/session-expiry.ts";
 import type { AclPreview, TokenListing } from "../../src/types/acl-preview.ts";
 import type { AgentFacts } from "../../src/client/doctor/facts.ts";
+import type { JoinPreview } from "../../src/types/join-preview.ts";
 import type { QuotaReport } from "../../src/types/usage.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
@@ -163,10 +164,13 @@ export interface Replies {
   "GET /v1/operator/replication": api.ReplicationStatus;
   "GET /v1/operator/primary": api.PrimaryStatus | api.PrimaryMovePlan;
   "PUT /v1/operator/primary": api.PrimaryMove;
+  "GET /v1/operator/primary/follow": JoinPreview;
+  "PUT /v1/operator/primary/follow": JoinPreview;
   "GET /v1/alerts": AlertStatus;
   "PUT /v1/alerts/retire/{service}": AlertRetirement;
   "PUT /v1/alerts/test/{receiver}": AlertTest;
   "PUT /v1/operator/invitation": ShownInvitation & Record<"Invitation", string>;
+  "PUT /v1/operator/invitations/worker": Record<"ID" | "Invitation", string>;
   "GET /v1/operator/invitations": ShownInvitation[];
   "DELETE /v1/operator/invitation/{invitation}": true;
   "PUT /v1/operator/lock-out": LockOutReport;

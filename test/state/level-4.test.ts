@@ -111,3 +111,17 @@ test("only the latest 256 retirements are kept", () => {
   const kept = new Map(log.store.rowsOf("retirements"));
   assert.deepEqual([kept.size, kept.has("s43"), kept.has("s44")], [256, false, true]);
 });
+
+test("without its invitation, a relabelled DNS token is found by the agent token that was made with it", () => {
+  const dns = { TemplatedPolicies: [{ TemplateID: "", TemplateName: "builtin/dns" }] };
+  const log = at(3, [{ ...tokenNumbered(2), ...dns }]);
+  const tokens = [
+    { ...tokenNumbered(0), NodeIdentities: [{ NodeName: "new", Datacenter: "dc1" }] },
+    { ...tokenNumbered(1), ...dns },
+  ];
+  log.value(INVITATION_COMMANDS["invitation.create"]);
+  log.value({ ...INVITATION_COMMANDS["invitation.use"], tokens });
+  log.value(INVITATION_COMMANDS["invitation.delete"]);
+  log.value({ type: "level.set", level: 4 });
+  assert.deepEqual(purposes(log), ["dns new IsExempt"]);
+});

@@ -27,6 +27,7 @@ import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { withTextHeaders } from "../text-headers.ts";
 import { configOf, sizeNote } from "./agent-settings.ts";
 import { lacksRequiredToken, TOKENLESS_PATHS } from "./asker-rights.ts";
+import { withKeptInvitation } from "./kept-invitation.ts";
 import { anchorOf } from "./leaf-sockets.ts";
 import { ManagementToken } from "./management-token.ts";
 import { serveCall } from "./datacenter-calls.ts";
@@ -215,7 +216,8 @@ export class DatacenterObject {
     });
     await platform.readAlarm();
     if (this.#ringing !== null) platform.alarmRang(this.#ringing);
-    const settings = configOf(this.#environment, datacenter);
+    const joined = withKeptInvitation(this.#environment, storage.sql, datacenter);
+    const settings = configOf(joined, datacenter);
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
     platform.memory = memoryOf(this.#environment);
@@ -228,7 +230,7 @@ export class DatacenterObject {
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
     const config = { ...settings, nodeId };
     const stopped = (): void => this.#quotas.abort();
-    const token = invitationOf(this.#environment, settings.acl.enabled)?.token;
+    const token = invitationOf(joined, settings.acl.enabled)?.token;
     const own =
       token === undefined
         ? []
@@ -241,7 +243,7 @@ export class DatacenterObject {
     this.#backup = continuousBackups.get(running.agent) ?? null;
     // Run any timer that fired while the agent was starting.
     running.wake();
-    await this.#resume(running).catch((error: unknown) => {
+    await this.#resume(running, joined).catch((error: unknown) => {
       // There must not be a second agent in this instance.
       this.#state.abort(String(error));
       throw error;
@@ -250,10 +252,10 @@ export class DatacenterObject {
   }
 
   /** Resumes the inherited sockets, after any previous secret has been revoked. */
-  async #resume(running: RunningAgent): Promise<void> {
+  async #resume(running: RunningAgent, joined: Environment): Promise<void> {
     const { agent } = running;
     if (agent.gate.isOn) {
-      this.#acl = { management: new ManagementToken(agent, this.#environment), dns: new TokenDns(agent) };
+      this.#acl = { management: new ManagementToken(agent, joined), dns: new TokenDns(agent) };
       // Replicas hold answers for the agent's default and DNS tokens.
       agent.tokens.onChange(() => resetReplicas(this.#sockets.of(replicaSockets.name)));
       await this.#acl.management.update();

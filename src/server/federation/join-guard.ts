@@ -2,8 +2,11 @@
 // The confirmation is not stored. After the first copy, the two have records in common, and that says the same.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import type { AclConfig } from "../../config/config-types.ts";
+import type { StoredTimes } from "../../host/stored-times.ts";
 import { OperationalError } from "../../types/error.ts";
 import { FOLLOW_COMMAND, type JoinPreview } from "../../types/join-preview.ts";
+import { utf8 } from "../../util/bytes.ts";
+import { crc32c } from "../../util/crc32c.ts";
 import type { StoringHost } from "./datacenter-link.ts";
 import { lossOfJoin, NO_LOSS } from "./join-loss.ts";
 
@@ -13,28 +16,45 @@ type Settings = Pick<AclConfig, "enabled" | "enableTokenReplication">;
 export class JoinGuard {
   readonly #host: StoringHost;
   readonly #acl: Settings;
+  /** A Worker would otherwise compare the two datacenters after every sleep. */
+  readonly #times: StoredTimes | null;
   #isOpen = false;
+  #hasRefused = false;
 
-  constructor(host: StoringHost, acl: Settings) {
+  constructor(host: StoringHost, acl: Settings, times: StoredTimes | null) {
+    this.#times = times;
     this.#host = host;
     this.#acl = acl;
+  }
+
+  /** Whether replication waits for an operator. */
+  get isHolding(): boolean {
+    return this.#hasRefused && !this.#isOpen;
   }
 
   /** @throws OperationalError if the primary cannot be read. */
   async preview(primary: string): Promise<JoinPreview> {
     const { datacenter, server } = this.#host;
     const { enabled, enableTokenReplication } = this.#acl;
-    // A datacenter that has ever been a primary has the anonymous token.
-    const mayLose =
-      !this.#isOpen && enabled && primary !== datacenter && server.state.aclToken(ANONYMOUS_ACCESSOR_ID).value !== null;
+    const { state } = server;
+    // A datacenter that has been a primary has the anonymous token. A Worker may get its ACLs and its primary at once.
+    const hasOwn = state.aclToken(ANONYMOUS_ACCESSOR_ID).value !== null || (state.isStored && enableTokenReplication);
+    const mayLose = enabled && hasOwn && primary !== datacenter && !this.#isOpen;
     const loss = mayLose ? await lossOfJoin(this.#host, primary, enableTokenReplication) : NO_LOSS;
     return { Datacenter: datacenter, PrimaryDatacenter: primary, ...loss };
   }
 
   /** @throws OperationalError unless copying may start. */
   async check(primary: string): Promise<void> {
+    if (this.#isOpen || !this.#acl.enabled) return;
+    // Another token may belong to another primary of the same name.
+    const joined = `joined ${primary} ${crc32c(utf8(this.#host.replicationToken(primary)))}`;
+    this.#isOpen = (this.#times?.get(joined) ?? null) !== null;
+    if (this.#isOpen) return;
     const { Datacenter, LostCount } = await this.preview(primary);
+    if (LostCount === 0 && !this.#isOpen) this.#times?.set(joined, this.#host.platform.now());
     this.#isOpen ||= LostCount === 0;
+    this.#hasRefused = LostCount > 0;
     if (!this.#isOpen)
       throw new OperationalError(
         "conflict",

@@ -22,24 +22,24 @@ const KINDS = { aclTokens: "token", aclPolicies: "policy", aclRoles: "role" } as
 /** Every datacenter has records with these IDs, so they prove nothing. */
 const isBuiltIn = (row: GlobalAclRow): boolean => aclRowKey(row).startsWith("00000000-0000-0000-0000-0000000000");
 
-/** Datacenters with a record in common were joined before, so what differs between them is ordinary lag. */
+const identityOf = (row: GlobalAclRow): string => ("SecretID" in row ? row.SecretID : `${row.ID} ${row.Hash}`);
+
+/** Finds no loss if the two are joined already. What differs between them is then ordinary lag. */
 export async function lossOfJoin(host: StoringHost, primary: string, withTokens: boolean): Promise<Loss> {
   const { state } = host.server;
   const anonymous = state.aclToken(ANONYMOUS_ACCESSOR_ID).value;
   const tables = (["aclTokens", "aclPolicies", "aclRoles"] as const).slice(withTokens ? 0 : 1);
   const isCommon = (row: GlobalAclRow): boolean => {
     const id = aclRowKey(row);
-    if (id === ANONYMOUS_ACCESSOR_ID) return haveOneOrigin(anonymous, row as AclToken);
-    if (isBuiltIn(row)) return false;
-    // Operators can give a token the same IDs in two datacenters, but not the same time.
-    if ("SecretID" in row) return state.aclToken(id).value?.CreateTime === row.CreateTime;
-    return (state.aclPolicy(id).value ?? state.aclRole(id).value) !== null;
+    // Only the anonymous token tells. Other records may be left from a join that was undone.
+    if (withTokens) return id === ANONYMOUS_ACCESSOR_ID && haveOneOrigin(anonymous, row as AclToken);
+    return !isBuiltIn(row) && (state.aclPolicy(id).value ?? state.aclRole(id).value) !== null;
   };
-  const secrets = new Set<string>();
+  const kept = new Set<string>();
   for (const table of tables)
     for await (const rows of pagesOf(host, primary, table)) {
       if (rows.some(isCommon)) return NO_LOSS;
-      for (const row of rows) if ("SecretID" in row) secrets.add(row.SecretID);
+      for (const row of rows) kept.add(identityOf(row));
     }
 
   const lost: LostRecord[] = [];
@@ -50,7 +50,7 @@ export async function lossOfJoin(host: StoringHost, primary: string, withTokens:
   };
   for (const table of tables)
     for (const row of state.aclRange({ table, from: "", to: null })) {
-      if ("SecretID" in row ? secrets.has(row.SecretID) : isBuiltIn(row)) continue;
+      if (kept.has(identityOf(row)) || (table !== "aclTokens" && isBuiltIn(row))) continue;
       lose(KINDS[table], "SecretID" in row ? `${row.AccessorID} ${row.Description}` : row.Name, row.ModifyIndex);
     }
   // Without tokens, joined datacenters may have no record in common. Their entries must not wait after every election.

@@ -79,8 +79,8 @@ export class Federation implements FederationView {
 
   constructor(host: FederationHost) {
     this.#host = host;
-    this.joinGuard = new JoinGuard(host, host.acl);
     this.#times = StoredTimes.of(host.platform, "replication");
+    this.joinGuard = new JoinGuard(host, host.acl, this.#times);
     this.#kvReplication = host.kvReplication;
   }
 
@@ -136,7 +136,7 @@ export class Federation implements FederationView {
         acl: {
           replicatesTokens: acl.enableTokenReplication,
           hasReplicationToken: (replicationToken() || this.storedToken(this.primary.Datacenter)) !== "",
-          hasAllTokens: server.state.aclResetIndex() > 0,
+          hasAllTokens: server.state.aclResetIndex() > 0 && !this.joinGuard.isHolding,
         },
       }),
     };
@@ -362,7 +362,7 @@ export class Federation implements FederationView {
           }),
       );
       if (host.acl.enabled) {
-        const key = aclLinkKey(primary);
+        const key = `acl ${source} ${primary.Epoch}`;
         const options = {
           ...aclLinkOptions(host, primary, host.acl.enableTokenReplication),
           ...this.#pace(source, key),
@@ -383,11 +383,9 @@ export class Federation implements FederationView {
   /** Returns what must hold before anything is copied from the primary. */
   #preparing(primary: Primary): (isFailing: boolean) => Promise<void> {
     const confirm = this.#confirming(primary);
-    // A Worker would otherwise compare the two datacenters after every sleep.
-    const hasCopied = (this.#times?.get(aclLinkKey(primary)) ?? null) !== null;
     return async (isFailing) => {
       await confirm(isFailing);
-      if (!hasCopied) await this.joinGuard.check(primary.Datacenter);
+      await this.joinGuard.check(primary.Datacenter);
     };
   }
 
@@ -470,8 +468,6 @@ export class Federation implements FederationView {
     await this.#write({ commands: [], replaced: [] }, known, primary);
   }
 }
-
-const aclLinkKey = ({ Datacenter, Epoch }: Primary): string => `acl ${Datacenter} ${Epoch}`;
 
 const KINDS: readonly LinkStatus["kind"][] = ["primary", "acl", "config-entries", "kv"];
 

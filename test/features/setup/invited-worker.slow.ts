@@ -145,4 +145,17 @@ test("a Worker that is in use", async (t) => {
     await ask(edge, "GET catalog/nodes?dc=dc1", { status: 500 });
     assert.deepEqual(await ask(s1, "GET catalog/datacenters"), ["dc1"]);
   });
+
+  await t.test("a damaged invitation does not make it a primary", async () => {
+    await edge.deploy({ PROCONSUL_INVITATION: "" });
+    assert.equal((await ask(edge, "GET operator/replication")).PrimaryDatacenter, "dc1");
+  });
+});
+
+test("a Worker that gets its ACLs and its invitation at once keeps its config entries", async (t) => {
+  const { edge, ask, invite, doctorSays } = await setUp(t, "node", { CONFIG: "" });
+  await ask(edge, "PUT config", { token: edge.secret, body: { Kind: "service-defaults", Name: "web" } });
+  await edge.deploy({ CONFIG: "acl { enabled = true }", PROCONSUL_INVITATION: await invite() });
+  await doctorSays(edge, /operator primary follow/);
+  await ask(edge, "GET config/service-defaults/web", { token: edge.secret });
 });

@@ -1,6 +1,8 @@
 // A stolen client agent and a stolen server, with real processes. As root, each has a network namespace of its own.
 // STOLEN_SECONDS says how long each thief keeps trying.
 // Runner: alone
+import { PING_PATH } from "../../../src/rpc/forward-request.ts";
+import { freePorts } from "../../support/ports.ts";
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
@@ -305,4 +307,38 @@ test("a lock-out reaches a second datacenter, and certificates are still renewed
   }
   const { out } = await s1.run(["doctor", "-token-file=new.token"]);
   assert.match(out, /CRITICAL certificates: A stolen server can get in again/);
+});
+
+test("after a lock-out, the gateway takes a proxy's certificate, but not the stolen one", async (t) => {
+  const [s1, thief] = [await Machine.create(t, "s1"), await Machine.create(t, "thief")];
+  const secret = "gateway-0123456789";
+  [s1.ports.gateway] = await freePorts(1);
+  mkdirSync(s1.configDir);
+  writeFileSync(
+    join(s1.configDir, "gateway.hcl"),
+    `gateway_token = "${secret}"\nports { gateway = ${s1.ports.gateway} }`,
+  );
+  await s1.setUp();
+  await s1.untilNodes(s1.token, ["s1"]);
+  await thief.setUp(await s1.invite(s1.token));
+  await s1.untilNodes(s1.token, ["s1", "thief"]);
+  const made = await s1.run([
+    "tls",
+    "cert",
+    "create",
+    "-client",
+    `-ca=${caFileOf(s1)}`,
+    `-key=${join(s1.dataDir, "agent-authority.pem")}`,
+  ]);
+  assert.equal(made.code, 0, made.err);
+  const [cert, key] = ["", "-key"].map((end) => readFileSync(join(s1.dir, `dc1-client-consul-0${end}.pem`)));
+  const stolen = JSON.parse(fileOf(thief, "agent-certificate.json"));
+  const options = { method: "POST", ca: readFileSync(caFileOf(s1)), headers: { Authorization: `Bearer ${secret}` } };
+  const status = async (port: string, pair: object) =>
+    (await overTls(s1, port, PING_PATH, { ...options, ...pair }, "x")).slice(0, 3);
+  const statuses = () =>
+    Promise.all([status("gateway", { cert, key }), status("gateway", { cert: stolen.chain, key: stolen.key })]);
+  assert.deepEqual(await statuses(), ["200", "200"]);
+  assert.equal((await s1.run(["lock-out", "thief"], { env: { CONSUL_HTTP_TOKEN: s1.token } })).code, 0);
+  assert.deepEqual([...(await statuses()), await status("server", { cert, key })], ["200", "496", "496"]);
 });

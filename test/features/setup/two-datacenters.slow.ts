@@ -204,11 +204,9 @@ for (const isUpgraded of [false, true])
       admin.token = readFileSync(join(a2.dir, "new.token"), "utf8").trim();
       await b4.until("it ends", async () => (await b4.api("GET", "acl/token/self", old)).status === 403);
       await replicates(a1, b4);
+      assert.match(out, /edge: this Worker is cut off/);
+      assert.equal((await edge.api("GET", "acl/token/self", admin.token)).status, 403);
       await inviteEdge();
-      await a1.until(
-        "the Worker's old invitation ends",
-        async () => (await ask(a1, "GET operator/invitations")).length === 1,
-      );
       await replicates(a1, edge);
       assert.equal((await edge.api("GET", "acl/token/self", old)).status, 403);
       await resolves(a1, "db.service.dc2.consul", "10.2.0.1");

@@ -13,7 +13,7 @@ import type { NodeService } from "../../../types/records.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { invitationDelete } from "../endpoints.ts";
 import { GLOBAL_DNS_ACCESSOR } from "../global-dns-token.ts";
-import { machineTokensOf, replicationTokens } from "../machine-tokens.ts";
+import { machineTokensOf, replicationTokens, workerTokens } from "../machine-tokens.ts";
 import { isAmong } from "./rotation.ts";
 
 const PAUSE_MS = 250;
@@ -47,6 +47,7 @@ export async function lootOf(
   const { server, datacenter, platform } = agent;
   const all = server.state.aclTokens().value;
   const spared = new Set([...replicationTokens(server.state), ...reported]);
+  for (const { AccessorID } of workerTokens(server.state)) spared.delete(AccessorID);
   const isReplicationToken = ({ AccessorID }: AclToken): boolean => spared.has(AccessorID);
   const isOnlyFor = ({ NodeIdentities: own = [] }: AclToken): boolean =>
     own.length > 0 && own.every(({ NodeName, Datacenter }) => Datacenter === datacenter && isAmong(nodes, NodeName));
@@ -71,6 +72,12 @@ export async function lootOf(
     invitations: invitations.map(({ ID }) => ID),
   };
 }
+
+/** A stolen server can read all tokens at an invited Worker. So that must be cut off before there is a new one. */
+export const withWorkers = ({ server }: Agent, loot: Loot): Loot => ({
+  ...loot,
+  tokens: [...loot.tokens, ...workerTokens(server.state).map(({ token }) => token)],
+});
 
 /** The tokens that can read the gossip key, or make an invitation. */
 async function revealingKeys({ resolver, timers }: Agent, tokens: readonly AclToken[]): Promise<AclToken[]> {

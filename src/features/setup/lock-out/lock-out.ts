@@ -14,7 +14,17 @@ import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { openTokens, workerTokens } from "../machine-tokens.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
-import { createNewToken, destroy, expel, type Loot, lootOf, persist, servicesOf, takeLead } from "./evict.ts";
+import {
+  createNewToken,
+  destroy,
+  expel,
+  type Loot,
+  lootOf,
+  persist,
+  servicesOf,
+  takeLead,
+  withWorkers,
+} from "./evict.ts";
 import { LOCK_OUT_NEEDS, rotationStep, rotationSurvey, type Tally } from "./endpoints.ts";
 import { conflict, identityOf, isAmong, PHASE, type Rotation, withRoster } from "./rotation.ts";
 import { secretOf, type Signer } from "./signer.ts";
@@ -24,6 +34,9 @@ const KEY_BYTES = 32;
 const LISTED_MAX = 1000;
 /** How many replaced authorities and stolen machines every agent remembers. */
 const RETIRED_MAX = 100;
+const WORKER_CUT_OFF =
+  "this Worker is cut off, and the old tokens still work there. Replace its PROCONSUL_TOKEN, delete its other local " +
+  "tokens and its auth methods, and invite it again";
 
 const named = ({ AccessorID, Description }: AclToken): NamedToken => ({ AccessorID, Description });
 
@@ -78,7 +91,8 @@ class LockOut {
 
     await takeLead(agent, nodes, this.#asker);
     // A stolen server would see a new token as long as it gets the log.
-    const first = await lootOf(agent, nodes, "", ReplaceAuthority);
+    const own = await lootOf(agent, nodes, "", ReplaceAuthority);
+    const first = NewToken === "" ? own : withWorkers(agent, own);
     await destroy(agent, first, this.#asker);
     const rotation = resumed ?? (await this.#next(nodes, survey.generation + 1));
     log.warn("locking out", { nodes: nodes.join(","), datacenter, generation: rotation.generation });
@@ -99,7 +113,7 @@ class LockOut {
   /** Finds out who takes part, before anything changes. */
   async #survey(nodes: readonly string[]): Promise<{ tallies: Tally[]; generation: number }> {
     const agent = this.#agent;
-    const { Force } = this.#request;
+    const { Force, NewToken } = this.#request;
     const excluded = { datacenter: agent.datacenter, nodes };
     const surveys = [await this.#act(rotationSurvey, excluded, "")];
     refuseWithoutQuorum(agent, excluded, surveys[0]!.missed);
@@ -111,6 +125,7 @@ class LockOut {
       if (!inPool?.includes(Datacenter)) {
         // An invited Worker has none of these keys.
         if (!workers.has(Datacenter)) this.#skipped.push({ Datacenter, Reason: "it is behind a gateway" });
+        else if (NewToken !== "") this.#skipped.push({ Datacenter, Reason: WORKER_CUT_OFF });
         continue;
       }
       try {
