@@ -119,9 +119,19 @@ export class ManagementToken {
     }
     // Also delete any other token with this secret, or the secret would stay valid after the next rotation.
     const writes: Promise<unknown>[] = [];
-    for (const { value: token } of [state.aclToken(ACCESSOR_ID), state.aclTokenBySecret(SecretID)])
-      if (token !== null) writes.push(server.write({ type: "acl.token-delete", id: token.AccessorID }));
+    const old = state.aclToken(ACCESSOR_ID).value;
+    for (const id of new Set([old?.AccessorID, state.aclTokenBySecret(SecretID).value?.AccessorID]))
+      if (id !== undefined) writes.push(server.write({ type: "acl.token-delete", id }));
     const anonymous = anonymousToken(CreateTime);
+    // A Worker that has left the machines must not give their anonymous rights to the internet.
+    if (old?.Local && federation.primary.Epoch === 0)
+      writes.push(
+        server.write({
+          type: "acl.replicate",
+          epoch: 0,
+          changes: { table: "aclTokens", rows: [anonymous], deleted: [] },
+        }),
+      );
     writes.push(server.write({ type: "acl.initialize", policies: builtinPolicies(), anonymous, management }));
     // All writes start in one turn of the event loop, so that no request finds the token missing.
     await Promise.all(writes);

@@ -49,5 +49,7 @@ export function whyRevoked(
   const named = uris.find((uri) => uri.startsWith(GENERATION_URI))?.slice(GENERATION_URI.length);
   // A server signs for itself, so only a new authority ends its certificates.
   if (Number(named ?? 0) >= generation || dnsNames.some((name) => name.startsWith("server."))) return null;
-  return authorities.some(signed) ? "its certificate is from before a lock-out" : null;
+  return authorities.some(signed)
+    ? "its certificate is from before a lock-out, or was signed by hand. A gateway takes one that lasts over 31 days"
+    : null;
 }

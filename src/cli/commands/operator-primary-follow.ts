@@ -45,6 +45,7 @@ It needs acl = "write".
     for (const { Kind, Name } of Lost) call.printRow(`  ${Kind} ${Name}`);
     if (LostCount > Lost.length) call.print(`  and ${LostCount - Lost.length} more`);
     call.print("Local tokens stay, but lose those policies and roles. The anonymous token gets the primary's rights.");
+    call.print("Register services again that were registered with one of those tokens.");
     if (flags.bool("dry-run")) return 0;
 
     const file = flags.string("save") || `${Datacenter}-before-${PrimaryDatacenter}-${Digest}.snap`;

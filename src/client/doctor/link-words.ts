@@ -23,5 +23,5 @@ export function linkRemedy(link: BrokenLink): string {
   if (awaitsOperator(link)) return `Run "${FOLLOW_COMMAND}" here. It shows what would be lost, and saves a copy.`;
   return isTokenRefused(link)
     ? `${link.Source} refuses the replication token. Create another there, and put it in acl.tokens.replication on every server here.`
-    : `Run doctor on a server here and in ${link.Source}, and check the network. For a gateway, check its address and token in remote_datacenters.`;
+    : `Run doctor on a server here and in ${link.Source}, and check the network. If remote_datacenters lists it, check its address and token there.`;
 }

@@ -47,8 +47,9 @@ export class JoinGuard {
   /** @throws OperationalError unless copying may start. */
   async check(primary: string): Promise<void> {
     if (this.#isOpen || !this.#acl.enabled) return;
-    // Another token may belong to another primary of the same name.
-    const joined = `joined ${primary} ${crc32c(utf8(this.#host.replicationToken(primary)))}`;
+    // Another token may belong to another primary of the same name. A Worker that has left has a new anonymous token.
+    const origin = this.#host.server.state.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime;
+    const joined = `joined ${primary} ${origin} ${crc32c(utf8(this.#host.replicationToken(primary)))}`;
     this.#isOpen = (this.#times?.get(joined) ?? null) !== null;
     if (this.#isOpen) return;
     const { Datacenter, LostCount } = await this.preview(primary);

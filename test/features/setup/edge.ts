@@ -22,7 +22,8 @@ export async function startEdge(t: TestContext, first: Record<string, string> = 
     get secret() {
       return bindings.PROCONSUL_TOKEN;
     },
-    async deploy(changed: Record<string, string> = {}) {
+    async deploy(changed: Record<string, string> = {}, removed = "") {
+      Reflect.deleteProperty(bindings, removed);
       await edge.worker.stop();
       edge.worker = await LocalWorker.start({ code, bindings: Object.assign(bindings, changed), dir, port });
     },

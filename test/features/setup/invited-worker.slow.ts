@@ -150,6 +150,14 @@ test("a Worker that is in use", async (t) => {
     await edge.deploy({ PROCONSUL_INVITATION: "" });
     assert.equal((await ask(edge, "GET operator/replication")).PrimaryDatacenter, "dc1");
   });
+
+  await t.test("without the secret it is a primary, and asks again before it joins again", async () => {
+    await edge.deploy({}, "PROCONSUL_INVITATION");
+    const { SecretID } = await ask(edge, "PUT acl/token", { token: edge.secret, body: {} });
+    await edge.deploy({ PROCONSUL_INVITATION: await invite() });
+    await doctorSays(edge, /operator primary follow/);
+    await ask(edge, "GET acl/token/self", { token: SecretID });
+  });
 });
 
 test("a Worker that gets its ACLs and its invitation at once keeps its config entries", async (t) => {

@@ -7,7 +7,7 @@ import type { Change } from "../../../state/change.ts";
 import { workerTokens } from "../machine-tokens.ts";
 import { Tunnel } from "./tunnel.ts";
 
-/** Each announcement wakes the Worker, so one serves all changes in this time. */
+/** Each announcement wakes the Worker, so there is at most one in this time. */
 const ANNOUNCE_MS = 1000;
 
 const isReplicated = (change: Change): boolean =>
@@ -22,6 +22,7 @@ export class InvitedWorkers implements ServerPart {
   readonly #tunnels = new Map<string, Tunnel>();
   #looking: Timer | null = null;
   #announcing: Timer | null = null;
+  #announcedAt = -Infinity;
 
   constructor(agent: Agent) {
     this.#agent = agent;
@@ -73,7 +74,8 @@ export class InvitedWorkers implements ServerPart {
   #announceSoon(): void {
     const { server, timers } = this.#agent;
     if (!server.leading || this.#tunnels.size === 0 || this.#announcing?.pending === true) return;
-    this.#announcing = timers.after(ANNOUNCE_MS, () => {
+    this.#announcing = timers.after(Math.max(0, this.#announcedAt + ANNOUNCE_MS - timers.now), () => {
+      this.#announcedAt = timers.now;
       for (const tunnel of this.#inUse.values()) tunnel.announceChange();
     });
   }
