@@ -9,8 +9,7 @@ import { WAIT_MAX_MS } from "../wait-limit.ts";
 import { objectAddress } from "./datacenter-calls.ts";
 import { fetchRefusal } from "../unreachable-addresses.ts";
 import { datacentersOf, type Environment } from "../worker-variables.ts";
-import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
-import { HIDDEN_SECRET } from "../../../src/state/acl/tokens.ts";
+import { ANONYMOUS_SECRET_ID, HIDDEN_SECRET } from "../../../src/acl/builtin.ts";
 
 /** A value and its metadata must fit in one row. */
 const VALUE_BYTES_MAX = 1_000_000;

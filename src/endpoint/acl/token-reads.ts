@@ -1,11 +1,11 @@
 // Reads of tokens: https://developer.hashicorp.com/consul/api-docs/acl/tokens
 // A request that a secondary has forwarded sees only global tokens.
+import { HIDDEN_SECRET } from "../../acl/builtin.ts";
 import { policyHash } from "../../acl/hash.ts";
 import { identityCount } from "../../acl/many-identities.ts";
 import type { Rights } from "../../acl/rights.ts";
 import { previewTemplate } from "../../acl/template-preview.ts";
 import { aclPartTopic } from "../../state/acl/grant-form.ts";
-import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
 import type { Read } from "../../state/read-results.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";

@@ -1,5 +1,6 @@
 // Auth methods, binding rules, login and logout: https://developer.hashicorp.com/consul/api-docs/acl/auth-methods
 // Each datacenter has its own methods and rules.
+import { HIDDEN_SECRET } from "../../acl/builtin.ts";
 import { validateAuthMethodName } from "../../acl/name-rules.ts";
 import { hashedToken } from "../../acl/new-token.ts";
 import { aclNotFound } from "../../acl/permission-denied.ts";
@@ -9,7 +10,6 @@ import { expiryAfter, TOKEN_TTL_MIN_MS, writtenToken } from "../../endpoint/acl/
 import { requireLocalTokens } from "../../endpoint/acl/server-view.ts";
 import { type CommandEndpoint, noToken, type PrepareContext, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
-import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
 import type { AclAuthMethod, AclBindingRule, AclBindType, AclTemplateVariables, AclToken } from "../../types/acl.ts";
 import { OperationalError, refused } from "../../types/error.ts";
 import type { Unindexed, UserMap } from "../../types/records.ts";

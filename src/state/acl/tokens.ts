@@ -1,5 +1,6 @@
 // The rules for writing tokens, which several commands share.
 
+import { HIDDEN_SECRET } from "../../acl/builtin.ts";
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { type Refusal, refuse } from "../command-descriptor.ts";
@@ -7,9 +8,6 @@ import { notPrimary } from "../primary.ts";
 import type { Transaction } from "../command-in-progress.ts";
 import { tokenCreated } from "../token-purpose.ts";
 import { putAclRow } from "./rows.ts";
-
-/** What an asker without acl:write sees in place of a secret. */
-export const HIDDEN_SECRET = "<hidden>";
 
 /** False for values that would let anybody in if they were stored as a secret (CVE-2019-8336). */
 export const isStorableSecret = (secret: string): boolean => secret !== "" && secret !== HIDDEN_SECRET;

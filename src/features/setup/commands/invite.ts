@@ -26,7 +26,7 @@ With -datacenter and the name of a datacenter that does not exist yet, it admits
 that datacenter's first server. With -worker too, that datacenter is a Worker.
 Its invitation grants everything, and lasts until you delete it:
 
-    $ proconsul invite create -datacenter=edge -worker=https://edge.example.com |
+    $ proconsul invite create -datacenter=edge -worker https://edge.example.com |
         npx wrangler secret put PROCONSUL_INVITATION`,
   http: true,
   flags: [

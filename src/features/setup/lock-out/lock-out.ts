@@ -36,7 +36,7 @@ const LISTED_MAX = 1000;
 const RETIRED_MAX = 100;
 const WORKER_CUT_OFF =
   "this Worker is cut off, and the old tokens still work there. Replace its PROCONSUL_TOKEN, delete its other local " +
-  "tokens and its auth methods, and invite it again";
+  "tokens and its auth methods, invite it again, and then look for such tokens once more";
 
 const named = ({ AccessorID, Description }: AclToken): NamedToken => ({ AccessorID, Description });
 
