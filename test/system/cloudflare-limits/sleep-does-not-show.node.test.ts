@@ -3,6 +3,7 @@
 // Runner: 1 core
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { bundle } from "../../runtimes/cloudflare/local-worker.ts";
 import { FREE_PLAN } from "./account.ts";
 import { CONFIGURED, randomScript } from "./random-script.ts";
@@ -50,18 +51,44 @@ const ALERTS_WITHIN_MS = 1000;
 const seriesOf = ({ path, body }: Transcript["deliveries"][number]): string =>
   path === "/alerts" ? `${path} ${JSON.parse(body).data.name}` : path;
 
-/** Each reply and delivery, with the times taken out of it. */
-function comparable({ replies, deliveries }: Transcript): { seen: unknown; times: number[]; withinMs: number }[] {
-  const sent = deliveries.toSorted((a, b) => seriesOf(a).localeCompare(seriesOf(b)));
-  return [
-    ...replies.map(({ asked, status, body }) => ({ what: asked, status, body: sorted(body) })),
-    ...sent.map(({ path, atMs, body }) => ({ what: path, at: new Date(atMs), body: sorted(body) })),
-  ].map((each) => {
-    const json = JSON.stringify(each);
-    const times = (json.match(TIME) ?? []).map((time) => Date.parse(time));
-    const withinMs = /\/alerts|\/history /.test(each.what) ? ALERTS_WITHIN_MS : 0;
-    return { seen: JSON.parse(json.replaceAll(TIME, "<time>")), times, withinMs };
-  });
+/** Each reply and delivery, with the times taken out of it. A missing delivery shifts only those of its own series. */
+function comparable({ replies, deliveries }: Transcript) {
+  const sent = Map.groupBy(deliveries, seriesOf);
+  const all = [
+    ...replies.map(({ asked, status, body }, at) => ({ what: `${asked} (step ${at})`, status, body: sorted(body) })),
+    ...[...sent].flatMap(([series, own]) =>
+      own.map(({ atMs, body }, at) => ({ what: `${series} (message ${at})`, at: new Date(atMs), body: sorted(body) })),
+    ),
+  ];
+  return new Map(
+    all.map((each) => {
+      const json = JSON.stringify(each);
+      const times = (json.match(TIME) ?? []).map((time) => Date.parse(time));
+      return [each.what, { seen: JSON.parse(json.replaceAll(TIME, "<time>")), times }];
+    }),
+  );
+}
+
+/** All of them, because one that looks harmless can hide a missing alert. */
+function differences(busy: Transcript, evicted: Transcript): string[] {
+  const [expected, actual] = [comparable(busy), comparable(evicted)];
+  const found: string[] = [];
+  for (const what of new Set([...expected.keys(), ...actual.keys()])) {
+    const [awake, asleep] = [expected.get(what), actual.get(what)];
+    if (!isDeepStrictEqual(awake?.seen, asleep?.seen)) {
+      found.push(`${what}\n  awake:  ${JSON.stringify(awake?.seen)}\n  asleep: ${JSON.stringify(asleep?.seen)}`);
+      continue;
+    }
+    const gaps = awake!.times.map((time, which) => Math.abs(time - asleep!.times[which]!));
+    if (Math.max(0, ...gaps) > (/\/alerts|\/history /.test(what) ? ALERTS_WITHIN_MS : 0))
+      found.push(`${what}: the times differ by ${gaps} ms`);
+  }
+  // Reaping tombstones raises the index of an answer that has not changed, unless that answer is still in the cache.
+  // The index of events is made from a random ID.
+  for (const [at, { asked, index }] of busy.replies.entries())
+    if (!asked.includes("/event/") && !(Number(evicted.replies[at]?.index) >= Number(index)))
+      found.push(`${asked} (step ${at}): the index is lower`);
+  return found;
 }
 
 async function compare(steps: Step[], hasAcls: boolean): Promise<Transcript> {
@@ -75,17 +102,8 @@ async function compare(steps: Step[], hasAcls: boolean): Promise<Transcript> {
     return runStage(code, options, "playScript", { steps, isKeptBusy });
   };
   const [busy, evicted] = await Promise.all([play(true), play(false)]);
-  const [expected, actual] = [comparable(busy), comparable(evicted)];
-  for (const [at, { seen, times, withinMs }] of expected.entries()) {
-    assert.deepEqual(actual[at]?.seen, seen);
-    const gaps = times.map((time, which) => Math.abs(time - actual[at]!.times[which]!));
-    assert.ok(Math.max(0, ...gaps) <= withinMs, `times differ by ${gaps} ms in ${JSON.stringify(seen)}`);
-  }
-  assert.equal(actual.length, expected.length);
-  // Reaping tombstones raises the index of an answer that has not changed, unless that answer is still in the cache.
-  // The index of events is made from a random ID.
-  for (const [at, { asked, index }] of busy.replies.entries())
-    assert.ok(asked.includes("/event/") || Number(evicted.replies[at]?.index) >= Number(index), asked);
+  const found = differences(busy, evicted);
+  assert.ok(found.length === 0, found.join("\n"));
   assert.equal(busy.instances, 1);
   return evicted;
 }
