@@ -127,6 +127,7 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "recovery-file.status",
     "rotation.step",
     "rotation.survey",
+    "setup.share-replication-token",
     "virtual-ip.ensure",
     "virtual-ip.get",
     "xds.report",

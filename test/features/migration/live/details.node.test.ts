@@ -51,7 +51,9 @@ test("a live migration keeps the tokens of machines from init, and the record of
   const { server, serverRole, platform } = w.leader.running!.agent;
   serverRole.isFromInit = true;
   const machine = newToken("agent", { node: "n", datacenter: "dc1", origin: "init" }, platform);
-  const other = { ...newToken("dns", { node: "n", datacenter: "dc1", origin: "init" }, platform), Description: "" };
+  // A DNS token from the same moment would count as the machine's own, whatever its description.
+  const dns = newToken("dns", { node: "n", datacenter: "dc1", origin: "init" }, platform);
+  const other = { ...dns, Description: "", CreateTime: machine.CreateTime - 60_000 };
   // The store takes no writes of its own any more, so they come in by a first copy, and then Consul loses them.
   const consul = w.consul.server;
   for (const token of [machine, other])
