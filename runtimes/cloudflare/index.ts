@@ -1,7 +1,7 @@
 // The entry point that wrangler deploys (wrangler.toml): the Worker and its lazily loaded Durable Object classes.
 import { type ExportedObject, loadedObject, type ObjectClass } from "./worker/lazy-object.ts";
 import type { Bindings } from "./worker-variables.ts";
-import { answer } from "./worker/worker.ts";
+import { answer, wakeAll } from "./worker/worker.ts";
 
 /** A datacenter: datacenter-object.ts. */
 export const DatacenterObject: ObjectClass = loadedObject(
@@ -30,8 +30,12 @@ export type ReplicaObject = ExportedObject;
 /** An instance of the class. */
 export type WitnessObject = ExportedObject;
 
-/** The Worker. */
-const worker: { fetch(request: Request, env: Bindings): Promise<Response> } = {
+/** The Worker. A Cron Trigger restarts its checks after a quota has made it lose its alarm. */
+const worker: {
+  fetch(request: Request, env: Bindings): Promise<Response>;
+  scheduled(event: unknown, env: Bindings): Promise<void>;
+} = {
   fetch: (request, env) => answer(request, env),
+  scheduled: (_event, env) => wakeAll(env),
 };
 export default worker;

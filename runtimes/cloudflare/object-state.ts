@@ -51,7 +51,7 @@ export interface ObjectSocket {
 /** An object's own state. */
 export interface ObjectState {
   readonly storage: ObjectStorage;
-  readonly id: { readonly name?: string };
+  readonly id: { readonly name?: string; readonly jurisdiction?: string | undefined };
   /** Accepts a socket in a way that lets the object sleep while it is open. */
   acceptWebSocket(socket: ObjectSocket, tags?: string[]): void;
   /** Returns the accepted sockets, optionally filtered by tag. */
@@ -81,6 +81,7 @@ export interface ObjectStub {
 /** The objects of one class, by name. */
 export interface ObjectNamespace {
   idFromName(name: string): unknown;
+  jurisdiction?(name: never): Pick<ObjectNamespace, "idFromName">;
   get(id: unknown, options?: { locationHint?: string }): ObjectStub;
 }
 

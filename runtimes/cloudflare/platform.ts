@@ -65,6 +65,8 @@ export class ObjectPlatform implements Platform {
   #at: number | null = null;
   #isAwake = true;
   #barriers = 0;
+  /** A barrier was written after the latest event began, so it covers every request in flight. */
+  #hasBarrier = false;
   /** When the alarm is set to go off, in epoch milliseconds; undefined until that is known. */
   #alarmAt: number | null | undefined;
   /** Set while the alarm's handler runs, with the time for which the alarm was set. */
@@ -182,8 +184,9 @@ export class ObjectPlatform implements Platform {
     this.#timer = undefined;
   }
 
-  /** Sets the timer again. */
+  /** An event begins. Sets the timer again. */
   resume(): void {
+    this.#hasBarrier = false;
     if (this.#isAwake) return;
     this.#isAwake = true;
     this.#arm();
@@ -194,7 +197,9 @@ export class ObjectPlatform implements Platform {
    * from memory does not prove ownership. While no instance can write, a read of the storage has to do.
    */
   barrier(): void {
+    if (this.#hasBarrier) return;
     const { sql } = this.#options.storage;
     if (!unlessOverQuota(() => writeMeta(sql, "barrier", ++this.#barriers))) readMeta(sql, "barrier");
+    this.#hasBarrier = true;
   }
 }

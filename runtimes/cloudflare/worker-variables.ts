@@ -1,6 +1,7 @@
 // Reads the Worker's variables: which datacenters exist, and where their objects run. Agent configuration is in
 // agent-settings.ts.
 import { OperationalError } from "../../src/types/error.ts";
+import { restricted } from "./jurisdiction.ts";
 import type { BoundBucket, ObjectNamespace, ObjectStub } from "./object-state.ts";
 import { type AskerPlace, nearestRegion, REGION_NAMES } from "./regions.ts";
 
@@ -20,6 +21,8 @@ export interface Environment extends Bindings {
   readonly CORS_ORIGIN?: string;
   /** Where new objects are created (`weur`, `enam`, …). Defaults to a location near the first client. */
   readonly LOCATION_HINT?: string;
+  /** Where the datacenters, their checkers and their replicas must stay, such as `eu`. It cannot be changed later. */
+  readonly PROCONSUL_JURISDICTION?: string;
   /** The megabytes that one datacenter may count on. The default is an isolate's 128. */
   readonly MEMORY_MB?: string;
   /** Objects that run checks; without them the datacenter's object runs its own. */
@@ -47,6 +50,8 @@ export interface Environment extends Bindings {
 }
 
 const OWN_PREFIX = "PROCONSUL_";
+/** The namespace of the datacenters without their jurisdiction. */
+export const unrestricted: WeakMap<Environment, ObjectNamespace> = new WeakMap();
 const environments = new WeakMap<Bindings, Environment>();
 
 /**
@@ -62,6 +67,10 @@ export function environmentOf(bindings: Bindings): Environment {
   for (const [name, value] of Object.entries(all)) if (Array.isArray(value)) all[name] = value.join();
   if (typeof all.CONFIG === "object") all.CONFIG = JSON.stringify(all.CONFIG);
   environment = all as unknown as Environment;
+  unrestricted.set(environment, environment.DATACENTER);
+  const { PROCONSUL_JURISDICTION: jurisdiction } = environment;
+  for (const name of ["DATACENTER", "CHECKER", "REPLICA"])
+    if (jurisdiction && all[name] !== undefined) all[name] = restricted(all[name] as ObjectNamespace, jurisdiction);
   environments.set(bindings, environment);
   return environment;
 }

@@ -44,6 +44,8 @@ export interface Rights {
   readonly fingerprint?: string;
   /** False once the token has expired, or once it or its rules have changed. */
   readonly isCurrent: boolean;
+  /** The keys and prefixes that have a rule. Decisions about keys change only at their borders. */
+  readonly keyRules?: readonly { readonly name: string; readonly isPrefix: boolean }[];
   allows(resource: Resource, name: string, access: Access): boolean;
   meets(need: Need): boolean;
   /** The error for a need that these rights do not meet. */

@@ -32,6 +32,7 @@ export class RuleSet {
   readonly fingerprint: string;
   /** The fingerprint covers the token's identities in all datacenters. */
   readonly coversIdentities: boolean;
+  readonly keyRules: readonly Rule[];
   readonly #indexes = new Map<Resource, RuleIndex>();
   readonly #allowsByDefault: boolean;
   readonly #checksKeyList: boolean;
@@ -41,6 +42,7 @@ export class RuleSet {
     this.#allowsByDefault = settings.defaultPolicy === "allow";
     const rules = withoutIdleLimits(mergePolicies([...policies, many?.shared ?? []]), this.#allowsByDefault);
     this.#checksKeyList = settings.enableKeyListPolicy;
+    this.keyRules = rules.filter(({ resource }) => resource === "key");
     for (const resource of RESOURCES) {
       let own = rules.filter((rule) => rule.resource === resource);
       if (own.length === 0 && followsOperator(resource)) {

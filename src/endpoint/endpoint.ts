@@ -56,6 +56,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
    * value but also depends on the extra topics.
    */
   sourceFor?(rights: Rights): QueryEndpoint<A, R>;
+  /** The prefixes under which it scans keys. On storage, it then scans only what the asker may read. */
+  keyPrefixes?(args: A): readonly string[];
   /** A token from the store whose rights apply instead of the asker's, or "". Never take it from the arguments. */
   storedToken?(args: A, state: StateStore): Asker;
   /** Runs on one consistent view. @throws OperationalError for invalid arguments. */

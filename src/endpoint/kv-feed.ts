@@ -40,6 +40,7 @@ export const kvSince: QueryEndpoint<SinceArgs, KVSince> = {
   name: "kv.since",
   list: "Changes",
   needs: ({ key, recurse }) => [recurse ? toList(key) : toRead("key", key)],
+  keyPrefixes: ({ key, recurse }) => (recurse ? [key] : []),
   visible: (since, rights) => withFields(since, { Changes: keep(since.Changes, ({ Key }) => seesKey(rights, Key)) }),
   run: (state, args) => state.kvSince(args),
   wide: {
@@ -74,6 +75,7 @@ export const kvTouched: QueryEndpoint<readonly SinceArgs[], KVTouched> = {
   kind: "query",
   name: "kv.touched",
   needs: (all, state) => checked(all).flatMap((args) => kvSince.needs(args, state)),
+  keyPrefixes: (all) => all.flatMap(kvSince.keyPrefixes!),
   visible: everything,
   run(state, all) {
     const { Identity, Index } = state.kvSinceWith({ key: "", recurse: false, index: 0 }, []).value;

@@ -35,6 +35,7 @@ export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
   kind: "query",
   name: "kv.list",
   needs: (prefix) => [toList(prefix)],
+  keyPrefixes: (prefix) => [prefix],
   visible: (entries, rights) => keep(entries, ({ Key }) => seesKey(rights, Key)),
   run: (state, prefix) => listed(state, prefix, state.kvList(prefix)),
   wide: {
@@ -54,6 +55,7 @@ export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
   kind: "query",
   name: "kv.keys",
   needs: ({ prefix }) => [toList(prefix)],
+  keyPrefixes: ({ prefix }) => [prefix],
   visible(keys, rights, { prefix, separator }, state) {
     if (seesTree(rights, prefix)) return keys;
     // A folder is listed if a key in it is readable, whatever the rules say about the folder's own name.

@@ -7,6 +7,7 @@ import { OperationalError } from "../types/error.ts";
 import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-permissions.ts";
 import type { Guarded } from "./endpoint.ts";
 import { seesKey, seesNode, seesService } from "./acl-filter.ts";
+import { reachOf } from "./reach.ts";
 
 /** How much the `get-tree` operations of one transaction may return together. */
 export type TreeLimits = readonly [keys: number, mebibytes: number];
@@ -145,9 +146,9 @@ export function withoutRefusedGets(
   rights: Rights,
   atOnce: number,
 ): TxnOutcome | null {
-  const kept = [...operations.entries()].filter(
-    ([, each]) => each.verb !== "get" || rights.meets(getNeed(each, state)),
-  );
+  const mayGet = (each: TxnOperation): boolean =>
+    (each.kind === "kv" || reachOf(rights).hasCatalog) && rights.meets(getNeed(each, state));
+  const kept = [...operations.entries()].filter(([, each]) => each.verb !== "get" || mayGet(each));
   if (kept.length === operations.length) return null;
   const { Results, Errors } = state.txnRead(
     kept.map(([, each]) => each),

@@ -1,10 +1,12 @@
 // Reads the trees of a transaction in steps, and limits their size. Only visible keys count, because a limit on the
 // others would reveal how many there are.
 import type { Rights } from "../acl/rights.ts";
+import { NarrowedMap } from "../state/narrowed-map.ts";
 import { valuesOf } from "../state/ordered-map.ts";
 import type { TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Work } from "../util/interruptible-work.ts";
+import { reachOf } from "./reach.ts";
 import { seesResult, type TreeLimits } from "./txn-permissions-and-limits.ts";
 import { seesKey, seesTree } from "./acl-filter.ts";
 import type { Shown } from "./wide-reads.ts";
@@ -27,7 +29,8 @@ export function* shownOutcome(
       continue;
     }
     const seesAll = seesTree(rights, result.prefix);
-    for (const KV of valuesOf(result.Tree, result.prefix)) {
+    const tree = seesAll ? result.Tree : new NarrowedMap(result.Tree, reachOf(rights).keys);
+    for (const KV of valuesOf(tree, result.prefix)) {
       yield 1;
       if (!seesAll && !seesKey(rights, KV.Key)) isFiltered = true;
       else if (++keys <= keysMax && (bytes += KV.Key.length + KV.Value.length) <= mebibytesMax * 2 ** 20)

@@ -5,6 +5,7 @@ import type { Work } from "../util/interruptible-work.ts";
 import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
+import { reachOf } from "./reach.ts";
 import {
   filteredFor,
   HELD_LIMITS,
@@ -127,6 +128,8 @@ export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
   name: "txn.read",
   list: "Results",
   ...txnReadGuard,
+  sourceFor: (rights) => (reachOf(rights).hasCatalog ? txnRead : txnReadOfKeys),
+  keyPrefixes: (operations) => operations.filter(isTree).map(({ key }) => key),
   run: (state, operations) => ({ value: state.txnRead(onlyReads(operations), Infinity), index: 1, topics: [] }),
   wide: {
     rows: (state, operations, max) =>
@@ -156,3 +159,13 @@ function onlyReads(operations: TxnOperation[]): TxnOperation[] {
 function* asFiltered<R>(work: Work<Shown<R>>): Work<Shown<R>> {
   return { value: (yield* work).value, isFiltered: true };
 }
+
+/** Leaves out the catalog, for an asker whose reads of it `visible` would skip anyway. */
+const txnReadOfKeys: QueryEndpoint<TxnOperation[], TxnOutcome> = {
+  ...txnRead,
+  run: (state, operations) =>
+    txnRead.run(
+      state,
+      onlyReads(operations).filter(({ kind }) => kind === "kv"),
+    ),
+};

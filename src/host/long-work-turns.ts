@@ -13,6 +13,8 @@ const ROWS_A_CLOCK_READING = 32;
 const AT_ONCE_SHARE = 1 / 16;
 /** A request that holds the thread for longer than this is reported. */
 const SLOW_MS = 100;
+/** Where memory is short, a place in `streams` stands for this much. */
+export const PLACE_KIB = 512;
 
 /** Whose work it is, and how to learn that nobody waits for it any more. */
 export interface Owner {
@@ -23,7 +25,7 @@ export interface Owner {
   onGone?: ((gone: () => void) => () => void) | undefined;
 }
 
-type TurnTimers = Pick<Timers, "after" | "now">;
+type TurnTimers = Pick<Timers, "after" | "now"> & Partial<Pick<Timers, "memory">>;
 
 const schedulers = new WeakMap<Timers, TurnScheduler>();
 
@@ -49,13 +51,9 @@ export class TurnScheduler {
   /** How many rows a request may handle without taking turns. */
   readonly rowsAtOnce: number;
   /** Reads of more than `rowsMax` rows. One that waits holds only its snapshot. */
-  readonly reads: WorkPlaces = new WorkPlaces({
-    running: [8, 4],
-    held: [1024, 512],
-    refusal: "Too many large reads are waiting at this server: try again",
-  });
-  /** Bodies that are built whole. Their rows are in memory already, so a refusal would save nothing. */
-  readonly bodies: WorkPlaces = new WorkPlaces({ running: [8, 4], held: [Infinity, Infinity], refusal: "" });
+  readonly reads: WorkPlaces;
+  /** Bodies that are built whole. On a machine their rows are in memory anyway, so a refusal would save nothing. */
+  readonly bodies: WorkPlaces;
   /** Request bodies with many values. One that waits holds only its text. */
   readonly requests: WorkPlaces = new WorkPlaces({
     running: [4, 2],
@@ -63,11 +61,7 @@ export class TurnScheduler {
     refusal: "Too many large request bodies are waiting at this agent: try again",
   });
   /** Streamed lists. They last as long as their readers like, so nothing waits for them. */
-  readonly streams: WorkPlaces = new WorkPlaces({
-    running: [Infinity, Infinity],
-    held: [256, 128],
-    refusal: "Too many long lists are being sent by this agent: try again",
-  });
+  readonly streams: WorkPlaces;
   /** Called when one request has held the thread for too long. */
   onSlow: ((name: string, tookMs: number) => void) | null = null;
   readonly #timers: TurnTimers;
@@ -80,6 +74,19 @@ export class TurnScheduler {
     this.#timers = timers;
     this.rowsMax = rowsMax;
     this.rowsAtOnce = Math.ceil(rowsMax * AT_ONCE_SHARE);
+    const isShort = timers.memory !== undefined;
+    const refusal = "Too many long lists are being sent by this agent: try again";
+    this.reads = new WorkPlaces({
+      running: isShort ? [1, 1] : [8, 4],
+      held: [1024, 512],
+      refusal: "Too many large reads are waiting at this server: try again",
+    });
+    this.bodies = new WorkPlaces({
+      running: isShort ? [2, 2] : [8, 4],
+      held: isShort ? [12, 10] : [Infinity, Infinity],
+      refusal,
+    });
+    this.streams = new WorkPlaces({ running: [Infinity, Infinity], held: isShort ? [32, 24] : [256, 128], refusal });
   }
 
   /** Does the work, starting in the next turn. If the client goes away, the work stops and nothing is settled. */

@@ -23,37 +23,41 @@ const LEFT_OUT: BatchAnswer = { Status: 413, Headers: {}, Tag: "", Body: "The an
 /**
  * @param query has each `read` as a path below `/v1/` with its query, and the client's `tag` for each in the same order
  * @param read answers a GET of a whole path and query
+ * @param isOneByOne keeps only one answer at a time in memory
  * @throws OperationalError `invalid-request` if there are no reads, or too many
  */
 export async function batchAnswers(
   query: (name: string) => readonly string[],
   read: (target: string) => Reply | Promise<Reply>,
+  isOneByOne: boolean = false,
 ): Promise<BatchAnswer[]> {
   const [reads, tags] = [query("read"), query("tag")];
   if (reads.length === 0 || reads.length > BATCH_READS_MAX)
     throw new OperationalError("invalid-request", `A batch takes 1 to ${BATCH_READS_MAX} reads, each as ?read=kv/a`);
   let roomBytes = BATCH_BYTES_MAX;
-  return Promise.all(
-    reads.map(async (path, at): Promise<BatchAnswer> => {
-      // This resolves dots, so the path that is checked is the path that is read.
-      const { pathname, search, searchParams } = new URL(`http://agent/v1/${path}`);
-      if (!READS.test(pathname) || REFUSED.some((name) => searchParams.has(name))) {
-        const Body = `A batch reads kv/, catalog/, health/ and discovery-chain/, without ${REFUSED.join(", ")}`;
-        return { Status: 400, Headers: {}, Tag: "", Body };
-      }
-      const { status: Status, headers, body } = await read(pathname + withInherited(search, searchParams, query));
-      const bytes = await bytesOf(body);
-      if (bytes === null) return LEFT_OUT;
-      const Headers = consulHeaders(headers);
-      // The index does not decide: a change of rights changes only the body, and other writes only the index.
-      const content = `-${bytes.length}-${crc32c(bytes).toString(36)}`;
-      const Tag = `${Headers["x-consul-index"] ?? 0}${content}`;
-      if (tags[at]?.endsWith(content)) return { Status, Headers, Tag };
-      if (bytes.length > roomBytes) return LEFT_OUT;
-      roomBytes -= bytes.length;
-      return { Status, Headers, Tag, Body: text(bytes) };
-    }),
-  );
+  const answer = async (path: string, at: number): Promise<BatchAnswer> => {
+    // This resolves dots, so the path that is checked is the path that is read.
+    const { pathname, search, searchParams } = new URL(`http://agent/v1/${path}`);
+    if (!READS.test(pathname) || REFUSED.some((name) => searchParams.has(name))) {
+      const Body = `A batch reads kv/, catalog/, health/ and discovery-chain/, without ${REFUSED.join(", ")}`;
+      return { Status: 400, Headers: {}, Tag: "", Body };
+    }
+    const { status: Status, headers, body } = await read(pathname + withInherited(search, searchParams, query));
+    const bytes = await bytesOf(body);
+    if (bytes === null) return LEFT_OUT;
+    const Headers = consulHeaders(headers);
+    // The index does not decide: a change of rights changes only the body, and other writes only the index.
+    const content = `-${bytes.length}-${crc32c(bytes).toString(36)}`;
+    const Tag = `${Headers["x-consul-index"] ?? 0}${content}`;
+    if (tags[at]?.endsWith(content)) return { Status, Headers, Tag };
+    if (bytes.length > roomBytes) return LEFT_OUT;
+    roomBytes -= bytes.length;
+    return { Status, Headers, Tag, Body: text(bytes) };
+  };
+  if (!isOneByOne) return Promise.all(reads.map(answer));
+  const answers: BatchAnswer[] = [];
+  for (const [at, path] of reads.entries()) answers.push(await answer(path, at));
+  return answers;
 }
 
 function withInherited(search: string, own: URLSearchParams, query: (name: string) => readonly string[]): string {

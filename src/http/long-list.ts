@@ -1,7 +1,7 @@
 // Encodes a long list in steps, so that no request holds the thread. It works with every encoding that writes the rows
 // as one JSON array, by encoding a few at a time and joining the arrays.
 import type { Timers } from "../host/timers.ts";
-import { type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
+import { PLACE_KIB, type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
 import { measuredWorth, rowsWorth, rowWorth } from "../rpc/answer-weight.ts";
 import type { Rest } from "../rpc/answer.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
@@ -96,7 +96,8 @@ export class LongList {
   /** Null unless the value has a long list, which is encoded as an array. */
   static of<R>(value: R, encoding: Encoding<R>, asked: ListRequest, rest?: Rest): LongList | null {
     const rows = listIn(value, encoding.list);
-    if (rows === null) return null;
+    // An empty first page is the whole list.
+    if (rows === null || rows.length === 0) return null;
     if (
       rest === undefined &&
       (rows.length < 2 ||
@@ -158,13 +159,22 @@ export class LongList {
     return { status, headers: [...all, "Content-Encoding", "gzip"], body: readable(gzipChunks(pieces), done) };
   }
 
+  /** Where memory is short, keys are copies from storage, and a page takes room beside its text. */
+  get #size(): number {
+    const rows = this.#rows;
+    if (this.#asked.agent.timers.memory === undefined) return Math.ceil(rows.length / ROWS_A_PLACE);
+    const isCopy = rows.some((row) => "Value" in Object(row) || "KV" in Object(row));
+    const kib = isCopy ? rowsWorth(rows, 0, Infinity).worth : rows.length / 8;
+    return Math.ceil(kib / PLACE_KIB) + (this.#rest === undefined ? 0 : 1);
+  }
+
   #place(answer: unknown): () => void {
     const { asker, agent } = this.#asked;
     this.#takenAtMs = agent.timers.now;
     try {
       return this.#turns.streams.take(answer, {
         asker,
-        size: Math.ceil(this.#rows.length / ROWS_A_PLACE),
+        size: this.#size,
         givesUp: () => {
           if (agent.timers.now - this.#takenAtMs < STALLED_MS) return false;
           this.#rows = [];

@@ -2,13 +2,16 @@
 // against the asker's rights, and afterwards filters the result. An agent that forwards a request does not add its own
 // rights to it.
 import { ALL_RIGHTS, type Asker, type Need, type Rights } from "../acl/rights.ts";
+import { seesTree } from "../endpoint/acl-filter.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
+import { isOutOfReach, reachOf } from "../endpoint/reach.ts";
 import type { Shown } from "../endpoint/wide-reads.ts";
 import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
+import { OperationalError } from "../types/error.ts";
 import { type SharedRead, unshared } from "./answer.ts";
 import { malformedCall } from "./legacy-calls.ts";
-import type { AnyRequest, QueryRequest, RpcRequest } from "./request.ts";
+import type { ActionRequest, AnyRequest, QueryRequest, RpcRequest } from "./request.ts";
 
 /**
  * The purpose of loading rights.
@@ -39,6 +42,8 @@ export interface RightsResolver {
 
 /** How many filtered copies of one answer are cached. An answer with nothing hidden needs no copy. */
 const FILTERED_COPIES_MAX = 16;
+/** The commands that look records up to find their needs. */
+const WRITES_CATALOG = /^(?:catalog\.register|intention\.set|txn\.apply)$/;
 
 /** The authorization of one agent. */
 export class Gate {
@@ -111,12 +116,27 @@ export class Gate {
    * Authorizes a query and answers it from the cache, which holds unfiltered answers.
    * @throws OperationalError `permission-denied`, or the endpoint's own.
    */
-  read<A, R>(request: QueryRequest<A, R>, state: StateStore, cache: QueryRunner): SharedRead<R> {
+  read<A, R>(request: QueryRequest<A, R>, store: StateStore, cache: QueryRunner): SharedRead<R> {
     const { endpoint, args } = request;
-    const rights = this.#rightsOf(this.effective(request, state));
+    const rights = this.#rightsOf(this.effective(request, store));
+    const isBilled = rights !== ALL_RIGHTS && store.isStored;
+    const state = isBilled && isOutOfReach(rights, endpoint.name, args) ? store.empty : store;
     const denial = rights === ALL_RIGHTS ? null : decide(request, rights, state);
     if (denial !== null)
       return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights, fingerprint: rights.fingerprint };
+    if (state !== store) {
+      const none = this.#view(request, rights, state, apart(cache, "empty"));
+      return new AskerView(none, rights, { value: none.read.value, isFiltered: true });
+    }
+    if (!isBilled || (endpoint.keyPrefixes?.(args) ?? []).every((prefix) => seesTree(rights, prefix)))
+      return this.#view(request, rights, state, cache);
+    return state.kvNarrowed(reachOf(rights).keys, () =>
+      this.#view(request, rights, state, apart(cache, `${rights.fingerprint}`)),
+    );
+  }
+
+  #view<A, R>(request: QueryRequest<A, R>, rights: Rights, state: StateStore, cache: QueryRunner): SharedRead<R> {
+    const { endpoint, args } = request;
     const wide = endpoint.wide === undefined ? null : (cache.wide?.(state, request, rights) ?? null);
     if (rights === ALL_RIGHTS) return wide ?? cache.run(state, endpoint, args);
     if (wide !== null) return new AskerView(wide, rights, null);
@@ -136,6 +156,29 @@ export class Gate {
   }
 
   /**
+   * Decides an action without the agent's services and checks, if the asker has no right to any. Otherwise null.
+   * @throws OperationalError `permission-denied`
+   */
+  beforeLoad<A, R>(request: ActionRequest<A, R>, agent: unknown): { result: R } | null {
+    const { endpoint } = request;
+    const rights = this.#rightsOf(request);
+    if (reachOf(rights).hasCatalog) return null;
+    if (endpoint.withoutCatalog !== undefined) return { result: endpoint.withoutCatalog };
+    try {
+      return decide(request, rights, agent);
+    } catch (error) {
+      if (!(error instanceof OperationalError) || error.code !== "refused") throw error;
+      // The needs depend on records that are not loaded, so they are needs of those records.
+      throw rights.refusal({
+        resource: "service",
+        name: "",
+        access: endpoint.isWrite ? "write" : "read",
+        scope: "any",
+      });
+    }
+  }
+
+  /**
    * Authorizes a command or an action, runs it and filters its result.
    * @param mayWait the request is a read that can block, so the asker's rights may change before it ends.
    * @throws OperationalError `permission-denied`, or the endpoint's own.
@@ -148,6 +191,15 @@ export class Gate {
   ): R | Promise<R> {
     const rights = this.#rightsOf(request);
     if (rights === ALL_RIGHTS) return execute(rights);
+    if (
+      (subject as Partial<StateStore>).isStored &&
+      !reachOf(rights).hasCatalog &&
+      WRITES_CATALOG.test(request.endpoint.name)
+    ) {
+      // What an empty store refuses to such an asker, every store refuses.
+      const early = decide(request, rights, (subject as StateStore).empty as S);
+      if (early !== null) return early.result;
+    }
     const denial = decide(request, rights, subject);
     if (denial !== null) return denial.result;
     const { endpoint, args, asker } = request;
@@ -229,6 +281,15 @@ export interface QueryRunner {
   /** Runs a query that has a `wide` for these rights. Null if the query is small enough for `run`. */
   wide?<A, R>(state: StateStore, request: QueryRequest<A, R>, rights: Rights): SharedRead<R> | null;
 }
+
+/** Caches the answers from a part of the store apart from the whole ones. */
+const apart = (cache: QueryRunner, part: string): QueryRunner => ({
+  ...cache,
+  run(state, endpoint, args) {
+    const key = endpoint.key(args);
+    return cache.run(state, { ...endpoint, key: () => key && `part ${part} ${key}` }, args);
+  },
+});
 
 function missingNeed<A, R, S>(
   { endpoint, args }: GuardedRequest<A, R, S>,

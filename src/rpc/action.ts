@@ -21,6 +21,8 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly readsStore?: true;
   /** Loads what `needs` and `run` use. It returns null if that is there. */
   load?(agent: S, args: A): Promise<unknown> | null;
+  /** The result for an asker without a right to any service or node. On storage, it saves the `load`. */
+  readonly withoutCatalog?: R;
   /** Other datacenters cannot call it through a gateway. */
   readonly isClosedAtGateway?: true;
   /** How long a forwarded call may take. By default as long as a command. */

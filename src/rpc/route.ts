@@ -304,8 +304,12 @@ export class Route {
     const { endpoint, args } = request;
     const { at, isWrite } = endpoint;
     const loaded = (): R | Promise<R> => gate.run(request, agent, () => endpoint.run(agent, args, request), !isWrite);
-    const run = (): R | Promise<R> => endpoint.load?.(agent, args)?.then(loaded) ?? loaded();
     const server = this.#server;
+    const run = (): R | Promise<R> => {
+      const mayLoad = endpoint.load !== undefined || endpoint.withoutCatalog !== undefined;
+      const early = mayLoad && server?.state?.isStored ? gate.beforeLoad(request, agent) : null;
+      return early === null ? (endpoint.load?.(agent, args)?.then(loaded) ?? loaded()) : early.result;
+    };
     const here = (): R | Promise<R> =>
       endpoint.readsStore && server?.reads.catchUp.isDone === false
         ? untilCaughtUp(server, request, this.#options.holdMs).then(here)

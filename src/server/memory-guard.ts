@@ -28,6 +28,8 @@ const KINDS: readonly (readonly [table: RegExp, kind: string])[] = [
 
 /** Sessions may always take this part of the limit, whatever else is held, so that locks keep working. */
 const SESSION_ROOM = 0.1;
+/** A new status is never refused. So outputs stop at this part of the limit, or the checks could not be loaded. */
+const OUTPUTS_UNTIL = 0.8;
 
 /** The guard of a server whose platform has tables and a memory budget. */
 export class MemoryGuard implements ServerPart {
@@ -56,6 +58,11 @@ export class MemoryGuard implements ServerPart {
     }
     const Parts = Array.from(parts, ([Kind, Bytes]) => ({ Kind, Bytes })).filter(({ Bytes }) => Bytes > 0);
     return { Used: this.#used, Limit: this.limitBytes, Parts: Parts.sort((a, b) => b.Bytes - a.Bytes) };
+  }
+
+  /** False once new outputs of the agent's checks must be cut. The catalog may not have its copy of each yet. */
+  get hasRoomForOutputs(): boolean {
+    return Math.max(this.#used, 2 * this.#localBytes) < this.limitBytes * OUTPUTS_UNTIL;
   }
 
   /** Notes what the agent's own services and checks take, loaded or not. */

@@ -6,6 +6,8 @@ import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
 /** After this many rows, loading the whole table is the better choice. */
 const ROWS_MAX = 1000;
+/** So it is after this many searches of one range, each of which is billed for all of its rows. */
+const SEARCHES_MAX = 8;
 
 /** The cached rows of one table. Valid until the first write, which loads the whole table. */
 export class RowCache<V extends object> {
@@ -15,6 +17,9 @@ export class RowCache<V extends object> {
   readonly #decode: StateStorage["decode"];
   /** The rows read so far, with null for a missing key. Every kind of lookup returns the same object for a row. */
   readonly #known = new Map<string, V | null>();
+  /** By the start of their range, the results of searches. Null is the name of the whole range. */
+  readonly #searches = new Map<string | null, Map<string | null, V[]>>();
+  #isSearchedOut = false;
 
   constructor({ tables, decode }: StateStorage, name: string) {
     this.#table = tables.table(name);
@@ -23,7 +28,7 @@ export class RowCache<V extends object> {
 
   /** True when the caller should load the whole table instead. */
   get isFull(): boolean {
-    return this.#known.size >= ROWS_MAX;
+    return this.#isSearchedOut || Math.max(this.#known.size, this.#searches.size) >= ROWS_MAX;
   }
 
   get(key: string): V | undefined {
@@ -39,13 +44,20 @@ export class RowCache<V extends object> {
 
   /** The rows in a key range, in order. */
   range(from: string | null, to: string | null): V[] {
-    return Array.from(this.#table.rows(from, to), ([key, bytes]) => this.#one(key, bytes));
+    return this.#search(from, null, () => this.#table.rows(from, to));
   }
 
   /** The rows in a key range that may have this lookup name. The caller must filter out false matches. */
   named(from: string | null, to: string | null, foldedName: string): V[] {
-    const rows = this.#table.weighing(from, to, nameWeight(foldedName));
-    return Array.from(rows, ([key, bytes]) => this.#one(key, bytes));
+    return this.#search(from, foldedName, () => this.#table.weighing(from, to, nameWeight(foldedName)));
+  }
+
+  #search(from: string | null, name: string | null, rows: () => Iterable<[string, Uint8Array]>): V[] {
+    const earlier = this.#searches.get(from) ?? new Map<string | null, V[]>();
+    const found = earlier.get(name) ?? Array.from(rows(), ([key, bytes]) => this.#one(key, bytes));
+    this.#searches.set(from, earlier.set(name, found));
+    this.#isSearchedOut ||= earlier.size >= SEARCHES_MAX;
+    return found;
   }
 
   /** Yields all rows in key order, then empties the cache. */

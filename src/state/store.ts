@@ -68,6 +68,7 @@ export class StateStore extends AclReads {
   /** Not replicated. The server fills it, because it needs a clock. */
   readonly statusTimes: StatusTimes;
   readonly #writes = new AppliedWrites();
+  #empty: StateStore | null = null;
 
   /**
    * @param storage holds the rows. Without it, they are held in memory.
@@ -84,6 +85,11 @@ export class StateStore extends AclReads {
     this.tables.held?.load(mark.held);
     this.appliedIndex = mark.index;
     if (storage !== null) this.tables.kv.summary = new KeySummary(mark.keys ?? mark.index);
+  }
+
+  /** A store without rows. It answers those who may see none. */
+  get empty(): StateStore {
+    return (this.#empty ??= new StateStore());
   }
 
   /** The metadata that must be written to storage with every change. */
@@ -250,7 +256,7 @@ export class StateStore extends AclReads {
     return this.read(this.tables.sessions.all(), SESSIONS_TOPIC);
   }
   session(id: string): Read<Session | null> {
-    return this.read(this.tables.sessions.get(id) ?? null, sessionTopic(id));
+    return this.read(this.tables.session(id) ?? null, sessionTopic(id));
   }
   /** The sessions of a node, sorted by ID. */
   nodeSessions(node: string): Read<readonly Session[]> {
@@ -283,7 +289,7 @@ export class StateStore extends AclReads {
   // Configuration and coordinates.
 
   configEntry(kind: string, name: string): Read<ConfigEntry | null> {
-    return this.read(this.tables.config.get(kind, name) ?? null, configEntryTopic(kind, name));
+    return this.read(this.tables.configEntry(kind, name) ?? null, configEntryTopic(kind, name));
   }
   /** Looks up the entries as they are now, whatever is written later. */
   configSnapshot(): (kind: string, name: string) => ConfigEntry | null {
@@ -296,7 +302,7 @@ export class StateStore extends AclReads {
   }
   /** The entries of one kind, or of all kinds if `kind` is null. Sorted by kind and name. */
   configEntries(kind: string | null): Read<readonly ConfigEntry[]> {
-    return this.read(this.tables.config.ofKind(kind), kind === null ? CONFIG_TOPIC : configKindTopic(kind));
+    return this.read(this.tables.configOfKind(kind), kind === null ? CONFIG_TOPIC : configKindTopic(kind));
   }
   /** The entries of a kind that have any of these terms (`tables/config.ts`), sorted by name. */
   configEntriesWith(kind: string, ...terms: string[]): Read<readonly ConfigEntry[]> {

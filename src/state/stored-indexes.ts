@@ -31,6 +31,14 @@ export class StoredGroups implements Groups<string> {
     return Array.from(this.#table.keys(first, prefixEnd(first)), (key) => key.slice(first.length));
   }
 
+  /** Every group's keys, in order. */
+  *all(): Generator<[group: string, key: string]> {
+    for (const row of this.#table.keys(null, null)) {
+      const at = row.indexOf(under(""));
+      yield [row.slice(0, at), row.slice(at + 1)];
+    }
+  }
+
   has(group: string): boolean {
     return this.list(group).length > 0;
   }

@@ -15,7 +15,7 @@ const CACHED_BYTES_MAX = 4096;
 /** A scan reads this many rows at a time, so that its caller can await between entries. */
 const PAGE_ROWS = 32;
 /** A page of large rows ends early, once it has this size. */
-const PAGE_BYTES = 1024 * 1024;
+const PAGE_BYTES = 256 * 1024;
 /** Ends a read that has used up its allowance. */
 class TooWide extends Error {}
 
@@ -27,7 +27,7 @@ export class StoredMap<V> implements OrderedMap<V> {
   readonly #cache: TwoGenerationCache<string, { value: V; bytes: number }>;
   /** The snapshots that may still be in use. */
   readonly #views = new Set<WeakRef<StoredView<V>>>();
-  /** How many more rows may be visited. Each KiB counts as one more. */
+  /** How many more rows may be visited. A large row counts as several. */
   #allowance = Infinity;
 
   constructor(storage: StateStorage, name: string, weigh?: (value: V) => number) {
@@ -60,7 +60,7 @@ export class StoredMap<V> implements OrderedMap<V> {
   }
 
   #spend(bytes: number): void {
-    if ((this.#allowance -= 1 + bytes / 1024) < 0) throw new TooWide("the read is too wide");
+    if ((this.#allowance -= 1 + bytes / ROW_BYTES) < 0) throw new TooWide("the read is too wide");
   }
 
   get(key: string): V | undefined {

@@ -1,11 +1,11 @@
 // The tables of one store. Every write goes through here, which keeps the secondary indexes, the stored rows and the
 // state hash consistent, also during a rollback.
 
-import type { HealthCheck, KVEntry, Node, NodeService } from "../types/records.ts";
+import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import type { Change } from "./change.ts";
 import { HeldRows } from "./held-rows.ts";
-import { fold, keyOf, prefixEnd, under } from "./row-key.ts";
+import { configKey, fold, keyOf, prefixEnd, under } from "./row-key.ts";
 import { nameWeight, RowCache } from "./row-cache.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES, type TablesByName } from "./schema.ts";
 import { StandIns } from "./stand-ins.ts";
@@ -188,6 +188,24 @@ export class Tables {
   check(node: string, checkId: string): HealthCheck | undefined {
     const cache = this.rowCache("checks", true);
     return cache === null ? this.checks.get(node, checkId) : cache.get(keyOf(node, checkId));
+  }
+
+  session(id: string): Session | undefined {
+    const cache = this.rowCache("sessions", true);
+    return cache === null ? this.sessions.get(id) : cache.get(fold(id));
+  }
+
+  configEntry(kind: string, name: string): ConfigEntry | undefined {
+    const cache = this.rowCache("config", true);
+    return cache === null ? this.config.get(kind, name) : cache.get(configKey(kind, name));
+  }
+
+  /** The entries of one kind, or with null of all. */
+  configOfKind(kind: string | null): readonly ConfigEntry[] {
+    const first = kind === null ? null : configKey(kind, "");
+    return (
+      (first === null ? null : this.rowCache("config")?.range(first, prefixEnd(first))) ?? this.config.ofKind(kind)
+    );
   }
 
   hasConfigKind(kind: string): boolean {

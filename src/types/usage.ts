@@ -28,6 +28,8 @@ export interface QuotaReport {
   SinceMs: number;
   /** True if the last write was refused because the day's rows are used up. */
   WritesRefused: boolean;
+  /** The number of regions with a replica, if there are any. Their use is not counted. */
+  Replicas?: number;
   /** About a month, oldest first. The last is today. A day without use is left out. */
   Days: DayUsed[];
 }

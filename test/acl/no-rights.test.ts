@@ -1,5 +1,6 @@
 // A token without rules sees nothing and changes nothing. The requests are generated from the route table and from the
 // endpoint registry, so a new route or endpoint fails here until it is refused, filtered or listed as public.
+import { BODIES, endingsOf, ID } from "./route-requests.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RouteRow } from "../../src/http/route-table.ts";
@@ -11,9 +12,8 @@ import type { AnyRequest } from "../../src/rpc/request.ts";
 import type { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
 import { stringifyJson } from "../../src/util/json.ts";
-import type { TestBody } from "../support/agent.ts";
 import { alertsBlock, HOOK } from "../features/alerts/support.ts";
-import { COORDINATE, FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
+import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
 /** They need no permission, and must still show nothing that is protected. */
 const PUBLIC_ROUTES = new Set([
@@ -59,66 +59,6 @@ const PUBLIC_ENDPOINTS = new Set([
   // It returns nothing, and counts only with a ticket from the leader.
   "xds.report",
 ]);
-
-const ID = "0a000000-0000-4000-8000-000000000001";
-const PAIR = "?source=hush&destination=hush";
-const QUERY = { Name: "hush", Service: { Service: "hush" } };
-const INTENTION = { SourceName: "a", DestinationName: "hush", Action: "deny" };
-
-/** What follows the path, where "hush" or a stored ID is not enough. */
-const ENDINGS: Record<string, string[]> = {
-  "agent/maintenance": ["?enable=true", "?enable=true&node=hush"],
-  "agent/service/maintenance/*": ["hush?enable=true", "hush?enable=true&node=hush"],
-  "agent/token/*": ["default"],
-  "agent/join/*": ["127.0.0.1"],
-  "GET kv/*": ["hush", "hush?raw", "hush?at=0s", "?recurse&at=0s", "?recurse", "?keys", "?keys&separator=/"],
-  "DELETE kv/*": ["hush", "?recurse"],
-  "history/kv/*": ["hush", "?recurse"],
-  "history/config/*": ["service-defaults"],
-  "history/undo/kv/*": ["hush?to=0s&cas=1", "?recurse&to=0s&cas=1"],
-  "history/undo/restore": ["?of=1&cas=1"],
-  "watch/kv/*": ["hush", "?recurse"],
-  "watch/health/state/*": ["any"],
-  batch: ["?read=kv/%3Frecurse", "?read=catalog/services&read=health/state/any"],
-  watch: ["?of=kv/", "?of=changes"],
-  "health/state/*": ["any"],
-  "GET query/*": ["{id}", "hush/explain", "hush/execute"],
-  "GET config/*": ["service-defaults", "service-intentions", "service-defaults/hush"],
-  "DELETE config/*": ["service-defaults/hush"],
-  "PUT operator/primary": ["?to=dc2"],
-  "PUT operator/raft/recovery": [`?lead=${ID}&index=1`],
-  "operator/raft/peer": [`?id=${ID}`],
-  "internal/ui/service-topology/*": ["hush?kind="],
-  "connect/intentions/match": ["?by=source&name=hush"],
-  "connect/intentions/check": [PAIR],
-  "connect/intentions/exact": [PAIR],
-  "PUT acl/token/*": [ID, `${ID}/clone`],
-  "acl/token/*": [ID],
-  "acl/policy/*": [ID],
-  "acl/role/*": [ID],
-  "acl/binding-rule/*": [ID],
-};
-
-/** Valid bodies, where `{}` is not one. */
-const BODIES: Record<string, TestBody> = {
-  "agent/service/register": { Name: "new" },
-  "agent/check/register": { Name: "new", TTL: "1h" },
-  "agent/check/update/*": { Status: "critical" },
-  "agent/connect/authorize": { Target: "hush", ClientCertURI: "spiffe://x/ns/default/dc/dc1/svc/hush" },
-  "catalog/register": { ...NODE, Address: "10.0.0.2" },
-  "catalog/deregister": NODE,
-  "coordinate/update": COORDINATE,
-  txn: [{ KV: { Verb: "delete", Key: "hush" } }],
-  query: QUERY,
-  "query/*": QUERY,
-  config: { Kind: "mesh" },
-  "operator/keyring": { Key: "A".repeat(43) + "=" },
-
-  "connect/intentions": INTENTION,
-  "connect/intentions/*": INTENTION,
-  "internal/acl/authorize": [],
-  "discovery:endpoints": { resource_names: ["hush"] },
-};
 
 /** Arguments of the endpoints that no route above reaches. The default is `{}`. */
 const ARGS: Record<string, unknown> = {
@@ -173,7 +113,7 @@ async function routeFaults(dc: FilledDatacenter, token: string): Promise<string[
   for (const row of routes) {
     const path = row.path.slice(4);
     const name = `${row.method} ${path}`;
-    for (const pattern of ENDINGS[name] ?? ENDINGS[path] ?? [row.tail === undefined ? "" : "{id}"]) {
+    for (const pattern of endingsOf(row)) {
       const ending = pattern.replace("{id}", dc.ids[row.tail ?? ""] ?? "hush");
       const [status, body] = await ask(dc, token, row, ending);
       if (status === 403 || (status === 409 && body.includes("Permission denied"))) continue;

@@ -1,12 +1,14 @@
 // The object's side of blocking queries held by the Worker (held-watches.ts). The object sends the current answer over
 // a socket, may then sleep, and sends another answer when it changes. A query therefore does not keep the object awake,
 // and the Worker already has the answer to return on timeout.
-import type { Reply, RunningAgent } from "../../../src/index.ts";
+import { bodyLength } from "../../../src/http/reply.ts";
+import type { Reply } from "../../../src/index.ts";
 import { type Lease, POLL_PATH, POLL_TARGET_CHARS_MAX, type PollHead, TARGET_HEADER } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
+import { WATCHER_BYTES } from "./client-memory.ts";
 import { indexOf, isEmptyList, sendAnswer, splitWaitIndex } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
-import { attach, attachmentOf, hangUp, type SocketPurpose } from "./sockets.ts";
+import { attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
 import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
 import { untilListChanges } from "./unchanged-list.ts";
 
@@ -15,6 +17,7 @@ interface KeptPoll extends SocketClient {
   readonly target: string;
   /** The Worker has received the current answer. */
   readonly isHeld: boolean;
+  readonly answerBytes?: number;
   /** That answer is an empty list of keys. */
   readonly isEmpty?: boolean;
   /** Identifies the rights that this answer was filtered for. */
@@ -27,6 +30,7 @@ const polls = new WeakMap<ObjectSocket, AbortController>();
 export const pollSockets: SocketPurpose = {
   name: "poll",
   serves: (path) => path === POLL_PATH,
+  bytesOf: () => WATCHER_BYTES,
 
   admit(request) {
     const target = request.headers.get(TARGET_HEADER) ?? "";
@@ -34,10 +38,10 @@ export const pollSockets: SocketPurpose = {
     return { attachment: { target, ...clientOf(request), isHeld: false } satisfies KeptPoll };
   },
 
-  opened: (socket, { running }) => void poll(socket, running),
+  opened: (socket, context) => void poll(socket, context),
 
-  woken(sockets, { running }) {
-    for (const socket of sockets) void poll(socket, running);
+  woken(sockets, context) {
+    for (const socket of sockets) void poll(socket, context);
   },
 
   message: (socket) => hangUp(socket, 1003, "a blocking query's socket accepts no messages"),
@@ -48,12 +52,13 @@ export const pollSockets: SocketPurpose = {
   },
 };
 
-async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> {
+async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): Promise<void> {
   const over = new AbortController();
   polls.set(socket, over);
   const kept = attachmentOf<KeptPoll>(socket);
   const { target, token, isHeld } = kept;
   const { agent } = running;
+  sockets.resize(socket, kept.answerBytes ?? 0);
   const ask = (query: string, signal: AbortSignal): Reply | Promise<Reply> =>
     running.handle(new SocketRequest(query, kept, signal));
   const readNow = (): Reply | Promise<Reply> => ask(withoutIndex(target), over.signal);
@@ -64,7 +69,7 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
     const asked = whileRightsLast(rights, over.signal, (signal) => {
       // The rights may have changed while the object slept. That changes no index, so the query would not notice.
       if (isHeld && fingerprint !== kept.fingerprint) return null;
-      const changed = isHeld && !kept.isEmpty ? untilListChanges(agent.server, target, signal) : null;
+      const changed = isHeld && !kept.isEmpty ? untilListChanges(agent.server, target, rights, signal) : null;
       if (changed !== null) return changed;
       // A rise of the index that wakes nobody must not end the query after a sleep either.
       let reply = ask(isHeld ? `${target}&held` : target, signal);
@@ -78,9 +83,17 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
     if (isWaiting && !isHeld) {
       const now = await readNow();
       // Errors are left for the final answer to report.
-      if (now.status < 500 && isWaiting) {
+      if (now.status < 500 && now.status !== 429 && isWaiting) {
+        const answerBytes = bodyLength(now);
+        sockets.resize(socket, answerBytes);
         await send(socket, now, leaseOf(agent, rights));
-        attach(socket, { ...kept, isHeld: true, isEmpty: isEmptyList(target, now), fingerprint } satisfies KeptPoll);
+        attach(socket, {
+          ...kept,
+          isHeld: true,
+          isEmpty: isEmptyList(target, now),
+          fingerprint,
+          answerBytes,
+        } satisfies KeptPoll);
       }
     }
     const reply = await asked;

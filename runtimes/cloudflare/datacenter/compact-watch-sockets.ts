@@ -1,15 +1,23 @@
 // Compact streams over WebSockets. They work like the watches of `watch-sockets.ts`, but the socket stores what its
 // client knows of each watch. After a sleep, only the watches with news send a message.
 import { toResponse } from "../../../src/http/reply.ts";
-import type { RunningAgent } from "../../../src/http/running-agent.ts";
 import { compactStreamOf } from "../../../src/http/watch-compact.ts";
 import type { CompactStream } from "../../../src/http/watch-compact-stream.ts";
 import { PART_CHARS } from "../../../src/http/watch-feed.ts";
 import { LINES_HEADER, NEXT, PROBE, SETTLED, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
+import { STATE_COPIES, streamBytes } from "./client-memory.ts";
 import { packedCharsMax, packMarks, unpackMarks } from "./packed-marks.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
-import { type Admission, attach, attachmentOf, fitsAttachment, hangUp, type SocketPurpose } from "./sockets.ts";
+import {
+  type Admission,
+  attach,
+  attachmentOf,
+  fitsAttachment,
+  hangUp,
+  type SocketContext,
+  type SocketPurpose,
+} from "./sockets.ts";
 
 /** A wake-up waits at most this long for the watches to resume. */
 const RESUME_MS = 2000;
@@ -38,6 +46,7 @@ const streams = new WeakMap<ObjectSocket | Admission, CompactStream>();
 export const compactWatchSockets: SocketPurpose = {
   name: "compact-watch",
   serves: (path, request) => path === WATCH_PATH && new URL(request.url).searchParams.has("compact"),
+  bytesOf: streamBytes,
 
   async admit(request, { running, sockets }) {
     const { search, searchParams } = new URL(request.url);
@@ -66,24 +75,24 @@ export const compactWatchSockets: SocketPurpose = {
     return admission;
   },
 
-  opened(socket, { running }, admission) {
+  opened(socket, context, admission) {
     streams.set(socket, streams.get(admission)!);
-    void send(socket, running);
+    void send(socket, context);
   },
 
   // The event that woke the object comes afterwards. If it reaped tombstones first, every position would be too old.
-  async woken(sockets, { running }) {
+  async woken(sockets, context) {
     const asked = sockets.filter((socket) => attachmentOf<KeptStream>(socket).isAsked);
     const done = new AbortController();
-    void Promise.allSettled(asked.map((socket) => resume(socket, running))).then(() => done.abort());
-    await running.agent.timers.sleep(RESUME_MS, done.signal);
+    void Promise.allSettled(asked.map((socket) => resume(socket, context))).then(() => done.abort());
+    await context.running.agent.timers.sleep(RESUME_MS, done.signal);
   },
 
-  message(socket, data, { running }) {
+  message(socket, data, context) {
     if (data !== NEXT) return end(socket, 1003, `a watch accepts only "${NEXT}" and "ping"`);
     if (attachmentOf<KeptStream>(socket).isAsked) return;
     keep(socket, { isAsked: true });
-    void (streams.has(socket) ? send(socket, running) : resume(socket, running));
+    void (streams.has(socket) ? send(socket, context) : resume(socket, context));
   },
 
   closed: (socket, code, reason) => end(socket, code, reason),
@@ -95,6 +104,9 @@ function shortTarget(params: URLSearchParams): string {
   const kept = [...params].filter(([name]) => name !== "since");
   return `${WATCH_PATH}?${kept.map(([name, value]) => `${encodeURIComponent(name)}=${short(value)}`).join("&")}`;
 }
+
+/** Whether a watch has yet to send its whole state. */
+const isInState = ({ marks }: CompactStream): boolean => marks.some(({ told }) => told === "new");
 
 function probe(socket: ObjectSocket): void {
   try {
@@ -115,11 +127,11 @@ function end(socket: ObjectSocket, code: number, reason: string): void {
 }
 
 /** Resumes a stream after the object has slept. Resolves when all watches run again, or one has sent a message. */
-async function resume(socket: ObjectSocket, running: RunningAgent): Promise<void> {
+async function resume(socket: ObjectSocket, context: SocketContext): Promise<void> {
   const [kept, over] = [attachmentOf<KeptStream>(socket), new AbortController()];
   endings.set(socket, over);
   try {
-    const reply = await running.handle(new SocketRequest(kept.target, kept, over.signal));
+    const reply = await context.running.handle(new SocketRequest(kept.target, kept, over.signal));
     const stream = compactStreamOf(reply);
     if (stream === undefined) {
       const reason = (await toResponse(reply).text()).trim();
@@ -133,7 +145,7 @@ async function resume(socket: ObjectSocket, running: RunningAgent): Promise<void
         keep(socket, { marks: packMarks(stream.marks) });
         resolve();
       };
-      void send(socket, running).then(resolve);
+      void send(socket, context).then(resolve);
     });
   } catch (error) {
     end(socket, 1011, String(error));
@@ -141,11 +153,12 @@ async function resume(socket: ObjectSocket, running: RunningAgent): Promise<void
 }
 
 /** Waits for messages, and sends one frame. */
-async function send(socket: ObjectSocket, { agent }: RunningAgent): Promise<void> {
+async function send(socket: ObjectSocket, { running: { agent }, sockets }: SocketContext): Promise<void> {
   const stream = streams.get(socket)!;
   try {
     const { takesLines, isLocal } = attachmentOf<KeptStream>(socket);
     const lines: string[] = [];
+    if (!isInState(stream)) sockets.resize(socket, 0);
     while (lines.length === 0 && (await stream.ready())) {
       // Each frame costs a round trip, so the other watches get a turn to add their messages.
       if (takesLines) await agent.timers.sleep(0);
@@ -153,8 +166,10 @@ async function send(socket: ObjectSocket, { agent }: RunningAgent): Promise<void
         lines.push(next.text);
     }
     if (lines.length > 0) {
-      if (takesLines && isLocal && stream.marks.every(({ told }) => told !== "new")) lines.push(SETTLED);
-      socket.send(lines.join("\n"));
+      if (takesLines && isLocal && !isInState(stream)) lines.push(SETTLED);
+      const frame = lines.join("\n");
+      socket.send(frame);
+      sockets.resize(socket, frame.length * (isInState(stream) ? STATE_COPIES : 1));
       keep(socket, { marks: packMarks(stream.marks), isAsked: false });
     }
     if (stream.isClosed) end(socket, 1012, "the watch has ended");

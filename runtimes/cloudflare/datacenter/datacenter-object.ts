@@ -8,7 +8,6 @@ import { TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
 import { WebRequest } from "../../../src/http/web-request.ts";
-import { OperationalError } from "../../../src/types/error.ts";
 import { uuid } from "../../../src/util/bytes.ts";
 import { givenToken, TOKEN_HEADER, unmarked } from "../acl-mismatch.ts";
 import { readReports } from "../checker/checker-protocol.ts";
@@ -21,16 +20,19 @@ import { invitationOf } from "../own-invitation.ts";
 import { ObjectPlatform } from "../platform.ts";
 import { DatacenterQuotas, MESSAGE_REQUESTS } from "../quota/datacenter-quotas.ts";
 import { isStayAwake } from "../quota/guarded-storage.ts";
+import { secretRefusal } from "../replaced-secret.ts";
 import { weakSecretsOf } from "../weak-secrets.ts";
 import { checkerRegionsOf, type Environment } from "../worker-variables.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { withTextHeaders } from "../text-headers.ts";
 import { configOf, sizeNote } from "./agent-settings.ts";
 import { lacksRequiredToken, TOKENLESS_PATHS } from "./asker-rights.ts";
+import { answerClaim, ownDatacenter } from "./jurisdiction-claim.ts";
 import { withKeptInvitation } from "./kept-invitation.ts";
 import { anchorOf } from "./leaf-sockets.ts";
 import { ManagementToken } from "./management-token.ts";
 import { serveCall } from "./datacenter-calls.ts";
+import { withinMemory } from "./plain-requests.ts";
 import { replicaSockets, resetReplicas } from "./replica-sockets.ts";
 import { PURPOSES } from "./socket-kinds.ts";
 import { addressOf } from "./socket-request.ts";
@@ -82,6 +84,8 @@ export class DatacenterObject {
   /** Handles a request from the Worker. */
   async fetch(request: Request): Promise<Response> {
     if (isStayAwake(request)) return this.#quotas.stayAwake();
+    const claimed = answerClaim(request, this.#quotas.storage.sql);
+    if (claimed !== null) return claimed;
     this.#enter(1);
     let isStreamed = false;
     try {
@@ -165,7 +169,7 @@ export class DatacenterObject {
       // already have the secret and so pass on every request.
       if (!this.#environment.PROCONSUL_TOKEN && request.headers.has("cf-ray"))
         return new Response("The object has no secret yet: retry after the deployment\n", { status: 503 });
-      const failure = await acl.management.update()?.catch(startRefusal);
+      const failure = secretRefusal(request, this.#environment) ?? (await acl.management.update()?.catch(startRefusal));
       if (failure instanceof Response) return failure;
       const isExempt = isCallPath(pathname) || TOKENLESS_PATHS.includes(pathname);
       if (!isExempt && (await lacksRequiredToken(running.agent, token)))
@@ -179,7 +183,9 @@ export class DatacenterObject {
     if (opened !== null) return opened;
     if (isCallPath(pathname)) return serveCall(running.gateway, request, pathname, from);
     if (pathname === DNS_PATH) return answerDns(running.dns, request, from);
-    return running.handle(new ObjectRequest(request, () => from));
+    return withinMemory(running.agent, this.#sockets.memory, request, () =>
+      running.handle(new ObjectRequest(request, () => from)),
+    );
   }
 
   /** Handles a checker's report of changed results. */
@@ -203,7 +209,7 @@ export class DatacenterObject {
     const { storage } = this.#quotas;
     createTables(storage.sql);
     let running: RunningAgent | null = null;
-    const datacenter = kept(storage.sql, "datacenter", () => asked);
+    const datacenter = await ownDatacenter(this.#state, storage.sql, this.#environment, asked);
     const { DATACENTER, CHECKER } = this.#environment;
     const regions = checkerRegionsOf(this.#environment);
     const platform = new ObjectPlatform({
@@ -221,7 +227,8 @@ export class DatacenterObject {
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
     platform.memory = memoryOf(this.#environment);
-    platform.usage = () => this.#quotas.report();
+    const Replicas = this.#environment.REPLICA_REGIONS?.match(/[^\s,]+/g)?.length;
+    platform.usage = () => ({ ...this.#quotas.report(), ...(Replicas && { Replicas }) });
     platform.weakSecrets = weakSecretsOf(this.#environment);
     platform.openArchive = async (backup) =>
       (await import("./backup-archive.ts")).bucketArchive(this.#environment, backup, platform.calls.checks);
@@ -302,11 +309,10 @@ export class DatacenterObject {
 }
 
 /** Returns a permanent meta value, creating it on first use. */
-function kept(sql: SqlStorage, name: string, make: () => string | null): string {
+function kept(sql: SqlStorage, name: string, make: () => string): string {
   const before = readMeta(sql, name);
   if (typeof before === "string") return before;
   const made = make();
-  if (made === null) throw new OperationalError("invalid-request", `the object has no ${name} yet`);
   writeMeta(sql, name, made);
   return made;
 }

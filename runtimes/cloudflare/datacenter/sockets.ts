@@ -1,10 +1,13 @@
 // WebSockets that stay open while their object sleeps. Cloudflare answers pings itself and wakes the object for other
 // messages. A socket's tag selects its handler, and its attachment holds its state.
 // https://developers.cloudflare.com/durable-objects/best-practices/websockets/
+import { Room } from "../../../src/http/watch-room.ts";
 import type { RunningAgent } from "../../../src/index.ts";
 import { assert } from "../../../src/util/assert.ts";
+import { givenToken } from "../acl-mismatch.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { AutoResponse, ObjectSocket, ObjectState } from "../object-state.ts";
+import { ClientMemory, type Share, standingOf, WATCHER_BYTES } from "./client-memory.ts";
 
 // These globals are declared here alone, so that the package's types do not clash with Cloudflare's own.
 declare const WebSocketRequestResponsePair: new (request: string, response: string) => AutoResponse;
@@ -12,7 +15,13 @@ declare const WebSocketRequestResponsePair: new (request: string, response: stri
 declare const WebSocketPair: new () => { 0: ObjectSocket; 1: ObjectSocket };
 
 /** Cloudflare limits attachments to 16 KiB. This leaves room for serialization overhead. */
-const ATTACHMENT_CHARS_MAX = 15_000;
+const ATTACHMENT_CHARS_MAX = 15_100;
+/** The part of that for the `Share`. */
+const SHARE_CHARS = 100;
+const OPENING_MAX = 8;
+const OPEN = 1;
+/** That of a socket which an earlier version accepted. */
+const UNCOUNTED: Share = { standing: "trusted", bytes: WATCHER_BYTES };
 
 /** The parts of the object that a handler can use. */
 export interface SocketContext {
@@ -35,6 +44,8 @@ export interface Admission {
 export interface SocketPurpose {
   /** The tag of its sockets. */
   readonly name: string;
+  /** What a new socket takes of `ClientMemory`. Absent for the datacenter's own sockets, which are never refused. */
+  bytesOf?(request: Request): number;
   /** Whether it handles upgrade requests for this path. */
   serves(path: string, request: Request): boolean;
   /** Accepts an upgrade request, or returns the response that refuses it. */
@@ -50,6 +61,9 @@ export interface SocketPurpose {
 
 /** The sockets of one object. */
 export class ObjectSockets {
+  readonly memory: ClientMemory = new ClientMemory();
+  /** A watch reads its first message before its size is known, so only a few open at once. */
+  readonly #opening = new Room(OPENING_MAX);
   readonly #state: ObjectState;
   readonly #purposes: ReadonlyMap<string, SocketPurpose>;
 
@@ -65,12 +79,43 @@ export class ObjectSockets {
     if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return null;
     const purpose = [...this.#purposes.values()].find((one) => one.serves(path, request));
     if (purpose === undefined) return null;
+    const bytes = purpose.bytesOf?.(request);
+    if (bytes === undefined) return this.#accept(request, purpose, running, null);
+    const share = { standing: await standingOf(running.agent, givenToken(request)), bytes };
+    const refusal = this.memory.refusal(running.agent, share);
+    if (refusal !== null) return refusal;
+    this.memory.set(request, share);
+    try {
+      await this.#opening.enter(request, 1);
+      return (
+        this.memory.refusal(running.agent, { ...share, bytes: 0 }) ??
+        (await this.#accept(request, purpose, running, share))
+      );
+    } finally {
+      this.#opening.leave(request);
+      this.memory.set(request, null);
+    }
+  }
+
+  /** Counts the size of the answer that a socket's client holds or awaits. */
+  resize(socket: ObjectSocket, answerBytes: number): void {
+    const { share = UNCOUNTED } = attachmentOf<{ share?: Share }>(socket);
+    if (socket.readyState === OPEN) this.memory.set(socket, { ...share, bytes: share.bytes + answerBytes });
+  }
+
+  async #accept(
+    request: Request,
+    purpose: SocketPurpose,
+    running: RunningAgent,
+    share: Share | null,
+  ): Promise<Response> {
     const context = { running, sockets: this };
     const admission = await purpose.admit(request, context);
     if (admission instanceof Response) return admission;
     const { 0: client, 1: server } = new WebSocketPair();
-    attach(server, admission.attachment);
+    attach(server, share === null ? admission.attachment : { ...(admission.attachment as object), share });
     this.#state.acceptWebSocket(server, [purpose.name, ...(admission.tags ?? [])]);
+    this.memory.set(server, share);
     await purpose.opened?.(server, context, admission);
     return new Response(null, { status: 101, webSocket: client } as ResponseInit);
   }
@@ -89,6 +134,7 @@ export class ObjectSockets {
   async woken(running: RunningAgent): Promise<void> {
     for (const purpose of this.#purposes.values()) {
       const sockets = purpose.woken === undefined ? [] : this.of(purpose.name);
+      if (purpose.bytesOf !== undefined) for (const socket of sockets) this.resize(socket, 0);
       if (sockets.length > 0) await purpose.woken?.(sockets, { running, sockets: this });
     }
   }
@@ -102,6 +148,7 @@ export class ObjectSockets {
   async closed(socket: ObjectSocket, code: number, reason: string, running: RunningAgent): Promise<void> {
     await this.#purposeOf(socket)?.closed(socket, code, reason, { running, sockets: this });
     hangUp(socket, code, reason);
+    this.memory.set(socket, null);
   }
 
   /** Finds a socket's handler. Closes the socket if a later deployment has removed the handler. */
@@ -115,7 +162,7 @@ export class ObjectSockets {
 /** Whether `attach` can store this. One wide character makes every character take two bytes. */
 export function fitsAttachment(attachment: unknown): boolean {
   const written = JSON.stringify(attachment);
-  return written.length * (/[\u0100-\uffff]/.test(written) ? 2 : 1) <= ATTACHMENT_CHARS_MAX;
+  return written.length * (/[\u0100-\uffff]/.test(written) ? 2 : 1) <= ATTACHMENT_CHARS_MAX - SHARE_CHARS;
 }
 
 /** Stores state with a socket, so that it survives the object's sleep. */

@@ -7,6 +7,7 @@ import { toResponse } from "../../../src/http/reply.ts";
 import type { RunningAgent } from "../../../src/http/running-agent.ts";
 import { NEXT, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
+import { STATE_COPIES, streamBytes } from "./client-memory.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { type Admission, attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
 
@@ -31,6 +32,7 @@ interface KeptWatch extends SocketClient {
 interface Session {
   readonly feed: Feed;
   readonly over: AbortController;
+  isInState?: boolean;
 }
 
 /** The watches running in this isolate. */
@@ -41,6 +43,7 @@ const admitted = new WeakMap<Admission, Session>();
 export const watchSockets: SocketPurpose = {
   name: "watch",
   serves: (path) => path.startsWith(WATCH_PATH),
+  bytesOf: streamBytes,
 
   async admit(request, { running }) {
     const url = new URL(request.url);
@@ -56,16 +59,16 @@ export const watchSockets: SocketPurpose = {
     return admission;
   },
 
-  opened(socket, _context, admission) {
+  opened(socket, context, admission) {
     sessions.set(socket, admitted.get(admission) as Session);
-    void pull(socket);
+    void pull(socket, context);
   },
 
-  woken(sockets, { running }) {
-    for (const socket of sockets) if (attachmentOf<KeptWatch>(socket).isAsked) void goOn(socket, running);
+  woken(sockets, context) {
+    for (const socket of sockets) if (attachmentOf<KeptWatch>(socket).isAsked) void goOn(socket, context);
   },
 
-  message(socket, data, { running }) {
+  message(socket, data, context) {
     if (data !== NEXT) {
       sessions.get(socket)?.over.abort();
       hangUp(socket, 1003, `a watch accepts only "${NEXT}" and "ping"`);
@@ -75,7 +78,7 @@ export const watchSockets: SocketPurpose = {
     // A repeated `next` still yields only one message.
     if (kept.isAsked) return;
     attach(socket, { ...kept, isAsked: true });
-    void (sessions.has(socket) ? pull(socket) : goOn(socket, running));
+    void (sessions.has(socket) ? pull(socket, context) : goOn(socket, context));
   },
 
   closed(socket) {
@@ -95,8 +98,8 @@ async function begun(running: RunningAgent, kept: KeptWatch, headers: Headers | 
 }
 
 /** Resumes a watch after the object has slept. */
-async function goOn(socket: ObjectSocket, running: SocketContext["running"]): Promise<void> {
-  const session = await begun(running, attachmentOf<KeptWatch>(socket), null).catch(() => null);
+async function goOn(socket: ObjectSocket, context: SocketContext): Promise<void> {
+  const session = await begun(context.running, attachmentOf<KeptWatch>(socket), null).catch(() => null);
   if (session === null || session instanceof Response) {
     const reason = session === null ? "the watch has failed" : (await session.text()).trim();
     say(socket, JSON.stringify({ Event: "end", ID: "", Reason: reason }));
@@ -104,13 +107,14 @@ async function goOn(socket: ObjectSocket, running: SocketContext["running"]): Pr
     return;
   }
   sessions.set(socket, session);
-  await pull(socket, true);
+  await pull(socket, context, true);
 }
 
 /** Waits for the next message and sends it. */
-async function pull(socket: ObjectSocket, isResumed = false): Promise<void> {
+async function pull(socket: ObjectSocket, { sockets }: SocketContext, isResumed = false): Promise<void> {
   const session = sessions.get(socket) as Session;
   try {
+    if (!session.isInState) sockets.resize(socket, 0);
     let next = await session.feed.next();
     if (isResumed && next.done !== true && next.value.event === "progress") {
       const kept = attachmentOf<KeptWatch>(socket);
@@ -121,7 +125,10 @@ async function pull(socket: ObjectSocket, isResumed = false): Promise<void> {
     }
     if (session.over.signal.aborted) return;
     if (next.done !== true && say(socket, next.value.text)) {
-      const { event, id } = next.value;
+      const { event, id, text } = next.value;
+      // Until the last part of a state, the watch also holds a page of rows.
+      session.isInState = event === "state" && id === "";
+      sockets.resize(socket, text.length * (session.isInState ? STATE_COPIES : 1));
       const kept = attachmentOf<KeptWatch>(socket);
       // A partly sent state has no position to resume from, so the watch would start over.
       const place = event === "state" ? id : id || kept.id;

@@ -21,7 +21,7 @@ export const isStayAwake = (request: Request): boolean => request.url === STAY_A
 export interface StorageListener {
   /** Adds to the amounts used. */
   count?(quota: keyof Used, amount: number): void;
-  /** Called before a read throws because the rows read are used up. */
+  /** Called before a read throws because a quota is used up. */
   readRefused?(error: OperationalError): void;
 }
 
@@ -64,7 +64,7 @@ export class GuardedStorage implements ObjectStorage {
   async getAlarm(): Promise<number | null> {
     if (this.#alarmAt !== null) return this.#alarmAt;
     this.#listener.count?.("RowsRead", 1);
-    return this.#storage.getAlarm().catch((error: unknown) => Promise.reject(this.#failure(error)));
+    return this.#storage.getAlarm().catch((error: unknown) => Promise.reject(this.#failure(error, true)));
   }
 
   /** If it is refused, the alarm is set as soon as that is possible again. */
@@ -126,7 +126,7 @@ export class GuardedStorage implements ObjectStorage {
     try {
       cursor = this.#storage.sql.exec(query, ...bindings);
     } catch (error) {
-      throw this.#failure(error);
+      throw this.#failure(error, query.startsWith("SELECT"));
     }
     if (cursor.rowsWritten > 0) this.#wrote(cursor.rowsWritten);
     return new CountedCursor(cursor, this.#listener);
@@ -137,9 +137,9 @@ export class GuardedStorage implements ObjectStorage {
     this.#listener.count?.("RowsWritten", rows);
   }
 
-  /** Returns the error to throw. */
-  #failure(error: unknown): unknown {
-    const refusal = quotaErrorOf(error);
+  /** Returns the error to throw. Cloudflare may refuse reads too when the rows written are used up. */
+  #failure(error: unknown, isRead = false): unknown {
+    const refusal = quotaErrorOf(error, isRead);
     if (refusal === null) return error;
     if (refusal.status !== 429) this.#listener.readRefused?.(refusal);
     else {

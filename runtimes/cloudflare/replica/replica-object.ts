@@ -2,6 +2,7 @@
 // It only caches answers in memory (replica.ts), and fetches them again after it has been evicted.
 import { Timers } from "../../../src/host/timers.ts";
 import { answerDns, DNS_SERVICES_MAX, packetRequest } from "../dns-over-https.ts";
+import { secretRefusal } from "../replaced-secret.ts";
 import { held } from "../worker/held-watches.ts";
 import { DATACENTER_HEADER, DNS_PATH, REPLICA_HEADER } from "../object-protocol.ts";
 import type { ObjectState, ObjectStub } from "../object-state.ts";
@@ -39,6 +40,8 @@ export class ReplicaObject {
     const config = (this.#config ??= configOf(this.#environment, sent.headers.get(DATACENTER_HEADER) ?? ""));
     const request = unmarked(sent, config.acl.enabled);
     if (request instanceof Response) return request;
+    const refusal = secretRefusal(request, this.#environment);
+    if (refusal !== null) return refusal;
     const token = givenToken(request);
     const url = new URL(request.url);
     if (url.pathname === DNS_PATH) {

@@ -4,7 +4,7 @@ import type { ObjectStub } from "../object-state.ts";
 import { quotaReply } from "../quota/quota-error.ts";
 
 /** The properties that Cloudflare sets on the error of a call. */
-interface CallError {
+export interface CallError {
   readonly retryable?: boolean;
   readonly durableObjectReset?: boolean;
   readonly overloaded?: boolean;
@@ -38,7 +38,7 @@ export const surviving = (reach: () => ObjectStub): ObjectStub => ({
 });
 
 /** Only the log gets the reason: with ACLs on, anybody can get this reply. */
-function failure(error: unknown, isOverloaded: boolean, isRead: boolean): Response {
+export function failure(error: unknown, isOverloaded: boolean, isRead: boolean): Response {
   console.error(`[ERROR] a call to an object failed: ${String(error)}`);
   const what = isOverloaded ? "is overloaded" : "did not answer";
   const next = isRead ? "try again" : "the request may or may not have been carried out";

@@ -171,6 +171,7 @@ async function answerOf(inner: Request, object: Reach): Promise<Response> {
   const asked = new Request(origin + POLL_PATH, { headers: inner.headers });
   asked.headers.set(TARGET_HEADER, pathname + search);
   const messages = await opened(asked, object).catch(() => null);
+  if (messages instanceof Response && messages.status === 429) return messages;
   // Fall back to an ordinary request if the socket was refused or the object was lost.
   if (messages === null || messages instanceof Response) return object().fetch(inner);
   try {

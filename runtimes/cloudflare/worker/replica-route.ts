@@ -3,9 +3,10 @@ import { marking } from "../acl-mismatch.ts";
 import { DNS_PATH, replicaName } from "../object-protocol.ts";
 import type { AskerPlace } from "../regions.ts";
 import { type Environment, replicaRegionOf } from "../worker-variables.ts";
+import { type CallError, failure } from "./failed-object-calls.ts";
 import { isStaleBatch, staleQuestionOf } from "./stale-reads.ts";
 
-/** Sends a stale read to a replica. Returns null if no replica applies or the call fails. */
+/** Sends a stale read to a replica. Returns null if no replica applies or it has failed. */
 export async function askReplica(
   inner: Request,
   datacenter: string,
@@ -29,7 +30,8 @@ export async function askReplica(
   try {
     const replica = replicas.get(replicas.idFromName(replicaName(datacenter, region)), { locationHint: region });
     return await marking(replica, hasAcls).fetch(inner.clone());
-  } catch {
-    return null;
+  } catch (error) {
+    // Its readers would overload the datacenter too, which also holds the locks and takes the heartbeats.
+    return (error as CallError | null)?.overloaded === true ? failure(error, true, true) : null;
   }
 }

@@ -3,6 +3,7 @@
 import { concat } from "../../../src/util/bytes.ts";
 import { TOKEN_HEADER } from "../acl-mismatch.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
+import { IS_SECRET_HEADER } from "../replaced-secret.ts";
 import type { Environment } from "../worker-variables.ts";
 import { staleQuestionOf } from "./stale-reads.ts";
 
@@ -22,7 +23,7 @@ const LAST_CONTACT = "x-consul-lastcontact";
 /** Any other `max-age` allows a second. */
 const NO_CACHE = /no-cache|no-store|must-revalidate|max-age=0+(?!\d)/i;
 /** The headers on which an answer, or its refusal, can depend. */
-const ASKER = [TOKEN_HEADER, "origin", "sec-fetch-site", "x-consul-namespace", "x-consul-partition"];
+const ASKER = [TOKEN_HEADER, IS_SECRET_HEADER, "origin", "sec-fetch-site", "x-consul-namespace", "x-consul-partition"];
 
 interface Answer {
   readonly status: number;

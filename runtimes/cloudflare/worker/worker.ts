@@ -1,5 +1,7 @@
 // The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
 // nearby replica for stale reads. It holds watches and blocking queries itself. Equal stale reads share an answer.
+import { jurisdictionFault } from "../jurisdiction.ts";
+import { IS_SECRET_HEADER, isSecret } from "../replaced-secret.ts";
 import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRefusal } from "./secret-guard.ts";
 import { held } from "./held-watches.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
@@ -16,7 +18,7 @@ const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-T
  * Headers stripped from external requests. The first two may carry a secret that is not an ACL token, which the agent
  * would store. Only the Worker and its objects may set the others.
  */
-const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER, TOKEN_HEADER];
+const NOT_FROM_OUTSIDE = ["x-consul-token", "authorization", CHECKER_HEADER, TOKEN_HEADER, IS_SECRET_HEADER];
 
 const UNBOUND = "Bind the Durable Object class DatacenterObject as DATACENTER in Wrangler's configuration\n";
 
@@ -31,18 +33,36 @@ export async function answer(request: Request, bindings: Bindings, isOwn: boolea
     return (await import("./page.ts")).answerPage(request, pageRoot, url.pathname);
   const origin = environment.CORS_ORIGIN ?? "";
   if (origin !== "" && isPreflight(request)) return preflight(origin);
+  const response = await guarded(request, url, environment, hasAcls, isOwn);
+  if (response.status === 101) return response;
+  return allowing(origin, hasAcls || environment.PROCONSUL_TOKEN ? asPrivate(response, url.pathname) : response);
+}
+
+/** Answers a request that needs the secret or a token. */
+async function guarded(
+  request: Request,
+  url: URL,
+  environment: Environment,
+  hasAcls: boolean,
+  isOwn: boolean,
+): Promise<Response> {
   const refusal = isOwn ? tokenRefusal(request, url) : await refusalOf(request, url, environment, hasAcls);
-  if (refusal !== null) return allowing(origin, refusal);
+  if (refusal !== null) return refusal;
+  const fault = jurisdictionFault(environment);
+  if (fault !== null) return new Response(fault, { status: 500 });
   const witnessed = answerWitness(request, url.pathname, environment);
   if (witnessed !== null) return witnessed;
   // The agent would redirect too, but to a URL without the secret.
-  if (url.pathname.includes("//")) return allowing(origin, moved(url.pathname.replace(/\/+/g, "/") + url.search));
+  if (url.pathname.includes("//")) return moved(url.pathname.replace(/\/+/g, "/") + url.search);
   const datacenter = datacenterOf(url, environment);
   const token = hasAcls ? aclTokenOf(request, url) : "";
   const inner = new Request(withoutToken(url, request), request);
   for (const name of NOT_FROM_OUTSIDE) inner.headers.delete(name);
   inner.headers.set(DATACENTER_HEADER, datacenter);
-  if (hasAcls) inner.headers.set(TOKEN_HEADER, encodeURIComponent(token));
+  if (hasAcls) {
+    inner.headers.set(TOKEN_HEADER, encodeURIComponent(token));
+    inner.headers.set(IS_SECRET_HEADER, String(isSecret(token, environment)));
+  }
   const object = (): ObjectStub => surviving(() => marking(objectOf(environment, datacenter), hasAcls));
   // Blocking queries for an external datacenter must be held by the object, which forwards them.
   const isElsewhere = !datacentersOf(environment).includes(url.searchParams.get("dc") ?? datacenter);
@@ -51,9 +71,7 @@ export async function answer(request: Request, bindings: Bindings, isOwn: boolea
     (await replicas?.askReplica(inner, datacenter, environment, placeOf(request), hasAcls)) ??
     (isElsewhere ? null : held(request, inner, object)) ??
     object().fetch(inner);
-  const response = await sharing(inner, url, environment, ask);
-  if (response.status === 101) return response;
-  return allowing(origin, hasAcls ? asPrivate(response) : response);
+  return sharing(inner, url, environment, ask);
 }
 
 /** Loaded with the first stale read. Until then, a write has nothing to drop. */
@@ -84,9 +102,13 @@ function allowing(origin: string, response: Response): Response {
 const placeOf = (request: Request): AskerPlace | undefined => (request as Request & { cf?: AskerPlace }).cf;
 
 /** HTTP caches do not know that `X-Consul-Token` is a credential, and would give the reply to other askers. */
-function asPrivate(response: Response): Response {
+function asPrivate(response: Response, path: string): Response {
   const copy = new Response(response.body, response);
-  copy.headers.set("Cache-Control", `private, ${response.headers.get("cache-control") ?? "no-store"}`);
+  const given = response.headers.get("cache-control") ?? "";
+  // A DNS client may keep its own answer for the TTL, and a proxy must not hold back a stream to compress it.
+  const own =
+    path === DNS_PATH && given !== "" ? given : `no-store${given.includes("no-transform") ? ", no-transform" : ""}`;
+  copy.headers.set("Cache-Control", `private, ${own}`);
   copy.headers.append("Vary", "Authorization, X-Consul-Token");
   return copy;
 }
@@ -122,3 +144,17 @@ const preflight = (origin: string): Response =>
       Vary: "Origin",
     },
   });
+
+/** Starts every datacenter, which then sets its alarm again. @throws Error if one does not answer */
+export async function wakeAll(bindings: Bindings): Promise<void> {
+  const wake = async (datacenter: string): Promise<void> => {
+    const response = await answer(
+      new Request(`https://cron.internal/v1/status/leader?dc=${datacenter}`),
+      bindings,
+      true,
+    );
+    const said = await response.text();
+    if (response.status >= 429) throw new Error(`${datacenter}: ${said}`);
+  };
+  await Promise.all(datacentersOf(environmentOf(bindings)).map(wake));
+}

@@ -84,6 +84,10 @@ export class TokenRights implements Rights {
     return this.#fingerprint;
   }
 
+  get keyRules(): RuleSet["keyRules"] {
+    return this.#rules.keyRules;
+  }
+
   get isPinned(): boolean {
     return this.#watchers.size > 0;
   }

@@ -4,6 +4,7 @@ import type { CheckDefinition } from "../../config/definitions/check-definition.
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { CheckStatus } from "../../types/records.ts";
+import { userMap } from "../../util/user-map.ts";
 import type { Agent } from "../agent.ts";
 import { agentChecks } from "../local/local-api-replies.ts";
 import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
@@ -26,6 +27,7 @@ export const localCheckList: AgentAction<null, Keyed<ShownCheck>> = {
   name: "agent.checks",
   load: loadLocal,
   needs: anyToken,
+  withoutCatalog: { byId: userMap(), isFiltered: true },
   visible: visibleById((check, rights) => rights.meets({ ...checkOwner(check), access: "read" })),
   run: ({ local }) => ({ byId: agentChecks(local.state) }),
 };

@@ -4,6 +4,7 @@ import type { ServiceDefinition } from "../../config/definitions/service-definit
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { seesService } from "../../endpoint/acl-filter.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
+import { userMap } from "../../util/user-map.ts";
 import type { Agent } from "../agent.ts";
 import {
   agentServices,
@@ -33,6 +34,7 @@ export const localServiceList: AgentAction<null, Keyed<ShownService>> = {
   name: "agent.services",
   load: loadLocal,
   needs: anyToken,
+  withoutCatalog: { byId: userMap(), isFiltered: true },
   visible: visibleById(({ Service }, rights) => seesService(rights, Service)),
   run: ({ local, datacenter }) => ({ byId: agentServices(local.state, datacenter) }),
 };

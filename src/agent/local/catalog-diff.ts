@@ -200,12 +200,20 @@ function isZero(value: unknown): boolean {
 
 /** Returns the keys of all out-of-sync items, in sending order. */
 export function pendingKeys(local: LocalView, nodeInSync: boolean): SyncKey[] {
-  const keys: SyncKey[] = nodeInSync ? [] : [{ kind: "node" }];
-  for (const id of local.removedServices.keys()) keys.push({ kind: "service", id });
-  for (const [id, { inSync }] of local.services) if (!inSync) keys.push({ kind: "service", id });
-  for (const id of local.removedChecks) keys.push({ kind: "check", id });
-  for (const [id, { inSync }] of local.checks) if (!inSync) keys.push({ kind: "check", id });
-  return keys;
+  // Sorted, because the order in which records were added is lost when they are loaded from storage.
+  const keys = (kind: "service" | "check", ids: Iterable<string>): SyncKey[] =>
+    [...ids].sort().map((id) => ({ kind, id }));
+  return [
+    ...(nodeInSync ? [] : [{ kind: "node" } as const]),
+    ...keys("service", local.removedServices.keys()),
+    ...keys("service", outOfSync(local.services)),
+    ...keys("check", local.removedChecks),
+    ...keys("check", outOfSync(local.checks)),
+  ];
+}
+
+function* outOfSync(records: ReadonlyMap<string, { readonly inSync: boolean }>): Generator<string> {
+  for (const [id, { inSync }] of records) if (!inSync) yield id;
 }
 
 /** Returns the request that syncs one item, or null if it is already in sync (for example, sent with another item). */

@@ -4,6 +4,7 @@ import { ALL_RIGHTS, type Rights } from "../../acl/rights.ts";
 import { type AliasedCheck, aliasOutcome, type AliasTarget, concernsAlias } from "../../check/alias.ts";
 import type { CheckerReceipt, CheckerReport } from "../../check/checker-orders.ts";
 import type { KeptCheck } from "../../check/kept-check.ts";
+import { pushedOutput } from "../../check/output.ts";
 import { type CheckEffect, type CheckInput, CheckScheduler } from "../../check/scheduler.ts";
 import type { CheckSpec } from "../../check/spec.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
@@ -60,6 +61,8 @@ export interface CheckRunnerOptions {
   aliasRights?: (id: string) => Rights | null | Promise<Rights | null>;
   /** Called when a TTL check is renewed, so that its state can be persisted for `ttlMs`. Not if the agent sleeps. */
   renewed?: (id: string, status: CheckStatus, output: string, ttlMs: number) => void;
+  /** False while memory is short. */
+  hasRoomForOutputs?: () => boolean;
   /** Called if the scheduler throws, which indicates a bug. */
   failed(error: unknown): void;
 }
@@ -67,6 +70,9 @@ export interface CheckRunnerOptions {
 /** Backoff for failed queries of an alias's node. Doubles each time, up to a minute. */
 const aliasRetryMs = 1000;
 const aliasRetryMaxMs = 60_000;
+
+/** Even if every check of a full datacenter fails, this much fits in the reserve. */
+const CUT_OUTPUT_BYTES = 128;
 
 /** Replaces the text of a check that an alias may not read. */
 const HIDDEN = { Name: "(hidden)", Output: "the token of this alias check may not read it" };
@@ -115,7 +121,7 @@ export class CheckRunner {
     });
     const { checkers } = platform;
     const told: RemoteChecksOptions["told"] = (id, status, output) =>
-      this.#host.dispatch({ type: "told", id, status, output });
+      this.#host.dispatch({ type: "told", id, status, output: this.#fitted(output) });
     this.#remote = checkers === undefined ? null : new RemoteChecks({ checkers, platform, timers, logger, told });
     if (this.#kept !== null) this.#resume(this.#kept);
     else for (const record of local.checks.values()) this.#add(record, options.probesAtOnce);
@@ -134,7 +140,7 @@ export class CheckRunner {
     }
     // A mere renewal needs no storage, so it also works while a quota is used up.
     if (status !== check.Status) this.#options.platform.tables?.requireWritable?.();
-    this.#host.dispatch({ type: "ttl-update", id, status, output });
+    this.#host.dispatch({ type: "ttl-update", id, status, output: this.#fitted(output) });
   }
 
   /** Accepts status changes from a remote checker. They are stored before the receipt is returned. */
@@ -161,6 +167,10 @@ export class CheckRunner {
     for (const controller of this.#running.values()) controller.abort();
     this.#running.clear();
     this.#localAliases.clear();
+  }
+
+  #fitted(output: string): string {
+    return this.#options.hasRoomForOutputs?.() === false ? pushedOutput(output, CUT_OUTPUT_BYTES) : output;
   }
 
   /** Goes on where the agent fell asleep. */
@@ -281,7 +291,7 @@ export class CheckRunner {
       if (outcome === null || controller.signal.aborted) return;
       this.#running.delete(id);
       this.#unrun.delete(id);
-      this.#host.dispatch({ type: "result", id, run, ...outcome });
+      this.#host.dispatch({ type: "result", id, run, ...outcome, output: this.#fitted(outcome.output) });
       this.#kept?.unfinished.ended(id);
     });
   }

@@ -37,11 +37,15 @@ export class KeptChecks {
   /** Returns the states of these checks, and deletes those of any others. */
   load(checks: ReadonlyMap<string, LocalCheck>): Map<string, KeptCheck> {
     const states = new Map<string, KeptCheck>();
-    for (const [id, bytes] of Array.from(this.#table.rows(null, null))) {
+    const gone: string[] = [];
+    for (const [id, bytes] of this.#table.rows(null, null)) {
       const kept = shifted(JSON.parse(text(bytes)) as KeptCheck, -this.waking.offsetMs);
-      if (checks.get(id)?.spec?.kind === kept.kind) states.set(id, kept);
-      else this.delete(id);
+      // Parsing has made two copies of one text.
+      const pushed = kept.pushed === kept.output ? kept.output : kept.pushed;
+      if (checks.get(id)?.spec?.kind === kept.kind) states.set(id, { ...kept, pushed });
+      else gone.push(id);
     }
+    for (const id of gone) this.delete(id);
     // Earlier versions store only two times. If those exist, such a version ran last, and the rows above are older.
     const [due, critical] = [this.#takeTimes("check-due"), this.#takeTimes("check-critical")];
     for (const id of new Set([...due.keys(), ...critical.keys()])) {

@@ -175,6 +175,7 @@ export class LocalAgent {
       // Consul persists only the results of TTL checks. The others are critical until they have run.
       probesAtOnce: this.#config.takeOverDir !== "",
       detour: (id, spec) => this.detour?.(id, spec) ?? spec,
+      hasRoomForOutputs: () => this.#options.server?.memory?.hasRoomForOutputs !== false,
       aliases: aliasQuery(route, tokens, this.#state),
       aliasRights: (id) => aliasRights(gate, tokens, this.#state, id),
       ...(persistence === null

@@ -41,7 +41,7 @@ export function quotaFindings(usage: QuotaReport): Finding[] {
     .filter((quota) => byMidnight[quota] >= WARNING_SHARE * FREE_CAPS[quota])
     .map((quota) =>
       warning(
-        `The datacenter has used ${percentOf(today, quota)} of the free plan's daily ${QUOTA_NAMES[quota]}, and is heading for ${percentOf(byMidnight, quota)} by 00:00 UTC. At the cap, ${quota === "RowsWritten" ? "writes are refused" : "it stops answering"}.`,
+        `The datacenter has used ${percentOf(today, quota)} of the free plan's daily ${QUOTA_NAMES[quota]}, and is heading for ${percentOf(byMidnight, quota)} by 00:00 UTC. At the cap, ${quota === "RowsWritten" ? "writes are refused, and reads may fail" : "it stops answering"}.`,
         LESS[quota],
       ),
     );
@@ -62,6 +62,7 @@ export function usageSummary(usage: QuotaReport): string {
   );
   return (
     `Today's use of the free plan's caps (and by 00:00 UTC, at this pace): ${each.join(", ")}. ` +
-    `On the paid plan, a month costs about $${dollars.toFixed(2)}. This counts only the datacenter's object, not the whole account.`
+    `On the paid plan, a month costs about $${dollars.toFixed(2)}. This counts only the datacenter's object, not the whole account.` +
+    (usage.Replicas ? " Replicas need the paid plan: each one in use takes 85% of the free plan's duration." : "")
   );
 }

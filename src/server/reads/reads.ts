@@ -122,8 +122,10 @@ export class Reads implements ServerPart {
     const { server, consensus, platform } = this.#host;
     if (!server.leading) throw notLeader();
     await consensus().readIndex();
+    const result = request();
+    // A refusal has thrown by now, and so costs no write. The platform holds back the reply either way.
     platform.barrier?.();
-    return request();
+    return result;
   }
 
   /** Milliseconds since this server heard from the leader. */

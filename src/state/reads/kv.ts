@@ -1,6 +1,7 @@
 // The store's reads of keys and values, including the feeds for watches and for other datacenters.
 
 import type { KVEntry } from "../../types/records.ts";
+import type { KeySpan } from "../narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
 import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-replication-feed.ts";
 import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "../kv-changes-since.ts";
@@ -51,15 +52,18 @@ export class KVReads extends BaseReads {
     return entries instanceof StoredMap ? entries.within(rowsMax, read) : read();
   }
 
+  /** Runs a read that scans only these keys: see `NarrowedMap`. */
+  kvNarrowed<T>(spans: readonly KeySpan[], read: () => T): T {
+    return this.#kv.narrowed(spans, read);
+  }
+
   /** The number of keys. */
   kvCount(): number {
     return this.#kv.count;
   }
   /** The locked keys. It costs one step per session, however many keys there are. */
   kvLocks(): Read<readonly Lock[]> {
-    const value = this.tables.sessions
-      .all()
-      .flatMap(({ ID }) => this.#kv.heldBy(ID).map((Key) => ({ Key, Session: ID })));
+    const value = this.#kv.locks().map(([Session, Key]) => ({ Key, Session }));
     return { value, index: this.#kv.prefixIndex(""), topics: [kvPrefixTopic("")] };
   }
 

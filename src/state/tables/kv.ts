@@ -3,8 +3,9 @@
 import type { KVEntry } from "../../types/records.ts";
 import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts";
 import type { BPlusTree } from "../bplus-tree.ts";
-import { GroupIndex, type Groups } from "../group-index.ts";
+import { GroupIndex } from "../group-index.ts";
 import { KeySummary } from "../key-summary.ts";
+import { type KeySpan, NarrowedMap } from "../narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import type { Read } from "../read-results.ts";
@@ -20,14 +21,14 @@ const LONG_SCAN_ROWS = 128;
 
 /** Entries, tombstones of deleted keys, and which keys a session holds. */
 export class KVTable implements Table<KVEntry> {
-  readonly entries: OrderedMap<KVEntry>;
-  readonly tombstones: OrderedMap<number>;
+  entries: OrderedMap<KVEntry>;
+  tombstones: OrderedMap<number>;
   readonly queue: Queue;
   readonly isStored: boolean;
   /** Null in memory, where the trees know all this. */
   summary: KeySummary | null;
   readonly #storage: StateStorage | null;
-  readonly #bySession: Groups<string>;
+  readonly #bySession: GroupIndex<string> | StoredGroups;
   readonly #floor: Floor;
 
   constructor(floor: Floor, storage: StateStorage | null = null) {
@@ -41,6 +42,19 @@ export class KVTable implements Table<KVEntry> {
     this.tombstones = storage === null ? createOrderedMap(itself) : new StoredMap(storage, "tombstones", itself);
     this.queue = storage === null ? new ReapQueue() : new StoredQueue(storage, "tombstone-queue");
     this.#bySession = storage === null ? new GroupIndex() : new StoredGroups(storage, "kv-by-session");
+  }
+
+  /** Runs a read whose scans skip the keys outside these spans. */
+  narrowed<T>(spans: readonly KeySpan[], read: () => T): T {
+    const { entries, tombstones } = this;
+    this.entries = new NarrowedMap(entries, spans);
+    this.tombstones = new NarrowedMap(tombstones, spans);
+    try {
+      return read();
+    } finally {
+      this.entries = entries;
+      this.tombstones = tombstones;
+    }
   }
 
   /** Applies a change to the entries and the session index. */
@@ -141,6 +155,13 @@ export class KVTable implements Table<KVEntry> {
     return this.#bySession.list(session);
   }
 
+  /** Each session's ID with each key that it holds, in order. */
+  locks(): [session: string, key: string][] {
+    const held = this.#bySession;
+    if (held instanceof StoredGroups) return [...held.all()];
+    return [...held.groups()].sort().flatMap((id) => held.list(id).map((key): [string, string] => [id, key]));
+  }
+
   /** The entry's ModifyIndex. For a missing key, the index of its deletion, or else the floor. */
   keyIndex(key: string): number {
     const entry = this.entries.get(key);
@@ -165,6 +186,8 @@ export class KVTable implements Table<KVEntry> {
   }
 
   #findIndex(prefix: string): number {
+    // The exact index would take a scan of the hidden keys. With a later one, a blocking query still misses nothing.
+    if (this.summary !== null && this.entries instanceof NarrowedMap) return this.summary.latest;
     const index = this.#maxIndex(prefix);
     if (this.summary === null || index === 0) return index;
     let rows = 0;

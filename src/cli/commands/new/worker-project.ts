@@ -120,9 +120,14 @@ ${SEPARATE_MODULES.map((line) => `  ${isInWorkspace ? "// " : ""}${line}`).join(
   "observability": { "enabled": true, "logs": { "invocation_logs": false } },
   "vars": {
     // "CONFIG": "acl { enabled = true }",
+    // "PROCONSUL_JURISDICTION": "eu",
     "DATACENTERS": "dc1"
   },
+  // On the free plan, this restarts health checks after a daily quota was used up.
+  // "triggers": { "crons": ["1 0 * * *"] },
   "durable_objects": {
+    // Otherwise a busy datacenter keeps its old code and secrets for minutes. Repeat this in each environment.
+    "code_update_strategy": { "mode": "immediate" },
     "bindings": [
 ${objects.map((object) => `      { "name": "${object.binding}", "class_name": "${object.name}" }`).join(",\n")}
     ]
@@ -173,7 +178,7 @@ npx wrangler deploy
 npx wrangler secret put PROCONSUL_TOKEN      # a long random text: openssl rand -hex 32
 \`\`\`
 
-The API answers 403 until the secret is set. Clients send it as their Consul token.
+The API answers 403 until the secret is set. Clients send it as their Consul token. If you replace it, deploy again.
 
 ## Settings
 

@@ -4,6 +4,7 @@
 import { ALL_RIGHTS, type Rights } from "../../../acl/rights.ts";
 import { anyToken, everything, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { seesKey } from "../../../endpoint/acl-filter.ts";
+import { isOutOfReach, reachOf } from "../../../endpoint/reach.ts";
 import { WorkPlaces } from "../../../host/long-work-limit.ts";
 import { soon } from "../../../host/inline-or-in-turns.ts";
 import type { Timer } from "../../../host/timers.ts";
@@ -91,9 +92,18 @@ export class PastReads {
     const after = search.after?.(args) ?? 0;
     const run = async (): Promise<R> => {
       caller.check();
+      const { rights = ALL_RIGHTS } = answer.shared;
+      if (server.state.isStored && !reachOf(rights).hasAny)
+        return await search.run(
+          blank(server.state.lastIndex, this.#host.platform.wall()),
+          args,
+          server.state.empty,
+          rights,
+        );
       await this.#journal.prepare(after);
       const journal = checked(this.#journal.view(after), caller.check);
-      return await search.run(journal, args, server.state, answer.shared.rights ?? ALL_RIGHTS);
+      const isUnseen = server.state.isStored && isOutOfReach(rights, endpoint.name, args);
+      return await search.run(journal, args, isUnseen ? server.state.empty : server.state, rights);
     };
     const value = await (search.after === undefined
       ? this.#inTurn("search", request.asker, caller, run)
@@ -116,11 +126,27 @@ export class PastReads {
     // The needs of a read of other tables may depend on their past records.
     const answer = await this.#admit(request, wanted.hasFixedNeeds ? endpoint.needs : anyToken);
     if (isFromLeader<R>(answer)) return answer;
-    const { gate } = this.#server;
+    const { gate, state: present, reads } = this.#server;
+    const { rights: own = ALL_RIGHTS } = answer.shared;
+    if (present.isStored) {
+      // What is hidden now was hidden then.
+      const isUnseen =
+        isOutOfReach(own, endpoint.name, request.args) || (!wanted.tables && reachOf(own).keys.length === 0);
+      if (isUnseen) return reads.query({ ...request, read: READ_NOW });
+      if (!reachOf(own).hasAny)
+        throw new OperationalError(
+          "permission-denied",
+          "Permission denied: this read of the past needs a token with rights",
+        );
+    }
     const turns = turnsOf(this.#host.timers);
     // The answer is made in the same place as the store, so that only one such store exists at a time.
     const shared = await this.#inTurn("at", request.asker, caller, async () => {
-      const past = await this.#storeAt(at, wanted, caller.check);
+      const past = await this.#storeAt(
+        at,
+        { ...wanted, readable: present.isStored && endpoint.keyPrefixes ? reachOf(own).keys : undefined },
+        caller.check,
+      );
       if (storedToken?.(request.args, past))
         throw notKept("This prepared query had its own token, which the journal does not keep");
       await gate.load(request);
@@ -292,6 +318,16 @@ class Caller {
     }
   }
 }
+
+/** The journal for an asker without any right, who must not cost its files. */
+const blank = (index: number, nowMs: number): JournalView => ({
+  start: { index: 0, atMs: 0 },
+  index,
+  nowMs,
+  pause: async () => {},
+  indexOf: async () => index,
+  scan: async () => {},
+});
 
 /** A view whose scans call `check` for each row. */
 const checked = (view: JournalView, check: () => void): JournalView => ({

@@ -1,5 +1,6 @@
 // A read-only store for an earlier index. It is built from the present records, which it shares, and from the journal.
 import type { KeyRange } from "../../../state/command.ts";
+import { type KeySpan, NarrowedMap } from "../../../state/narrowed-map.ts";
 import { fold, prefixEnd } from "../../../state/row-key.ts";
 import { PAST_TABLES } from "../../../state/noteworthy-changes.ts";
 import { keysOf, type OrderedMapSnapshot } from "../../../state/ordered-map.ts";
@@ -26,6 +27,8 @@ export interface PastScope {
   readonly allowsGaps?: boolean;
   /** The read can do with `kvPrefixSnapshot`, so the keys that have not changed need not be copied. */
   readonly onlyScans?: boolean;
+  /** The keys that the asker may read, if the others need not be scanned. */
+  readonly readable?: readonly KeySpan[] | undefined;
 }
 
 /** What a store of the past is built from. `present` and `journal` must be at the same index. */
@@ -70,7 +73,7 @@ export class PastStore extends StateStore {
     const { present } = source;
     const names = scope.tables ? PAST_TABLES : [];
     // Take the snapshots before the first await, while the store is still at the journal's index.
-    const keys = present.kvSnapshot();
+    const keys = scope.readable ? new NarrowedMap(present.kvSnapshot(), scope.readable) : present.kvSnapshot();
     const parts = [
       ...names.map((name) => [name, present.rowsOf(name)] as const),
       ...scope.keys.map(({ key, recurse }) => ["kv", keys.scan(key, recurse ? prefixEnd(key) : `${key}\0`)] as const),

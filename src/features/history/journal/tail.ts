@@ -13,6 +13,8 @@ import type { Boundary, Forgetting, SegmentContent, Skipped } from "./segment.ts
 const BLOCK_BYTES = 64 * 1024;
 /** When a write has no more room for values, its keys may still take this much. */
 const NAMES_BYTES_MAX = 8 * 1024 * 1024;
+/** A stored tail up to this size stays in memory once it is read, because each block is a billed row. */
+const REMEMBERED_BYTES_MAX = 1024 * 1024;
 
 /** Everything about a tail except its rows. On table storage it is saved with the store's mark. */
 export interface TailMark {
@@ -47,6 +49,8 @@ export class JournalTail {
   readonly #table: StoredTable | undefined;
   readonly #writer = new BlockWriter();
   #blocks: { lastIndex: number; block: Block }[] = [];
+  /** On table storage, `#blocks` has no gap from this index to its end. */
+  #loadedAfter = Infinity;
 
   constructor(exclude: readonly string[], table?: StoredTable) {
     this.#exclude = exclude;
@@ -61,7 +65,7 @@ export class JournalTail {
   restart(from: Boundary): void {
     this.mark = emptyMark(from);
     this.#writer.take();
-    this.#blocks = [];
+    this.#forgetLoaded();
     this.#table?.clear();
   }
 
@@ -108,15 +112,11 @@ export class JournalTail {
   /** A snapshot that has at least the rows above an index. */
   content(after: number): SegmentContent {
     this.#finishBlock();
-    const blocks =
-      this.#table === undefined
-        ? this.#blocks
-            .slice(this.#blocks.findLastIndex(({ lastIndex }) => lastIndex <= after) + 1)
-            .map(({ block }) => block)
-        : Array.from(
-            this.#table.rows(keyOf(after), null, true),
-            ([, bytes]) => decode(bytes, { views: true }) as Block,
-          );
+    if (this.#table !== undefined) this.#load(this.#table, after);
+    const blocks = this.#blocks
+      .slice(this.#blocks.findLastIndex(({ lastIndex }) => lastIndex <= after) + 1)
+      .map(({ block }) => block);
+    if (this.#table !== undefined && this.mark.bytes > REMEMBERED_BYTES_MAX) this.#forgetLoaded();
     const { skipped, forgets } = this.mark;
     return {
       blocks: blocks.reverse(),
@@ -124,6 +124,17 @@ export class JournalTail {
       skipped: skipped.map((each) => [...each]),
       forgets: [...forgets],
     };
+  }
+
+  #load(table: StoredTable, after: number): void {
+    if (after < this.#loadedAfter) this.#forgetLoaded(after);
+    for (const [key, bytes] of table.rows(keyOf(this.#blocks.at(-1)?.lastIndex ?? this.#loadedAfter), null, true))
+      this.#blocks.push({ lastIndex: Number(key), block: decode(bytes, { views: true }) as Block });
+  }
+
+  #forgetLoaded(after = Infinity): void {
+    this.#blocks = [];
+    this.#loadedAfter = after;
   }
 
   #skip(prefix: string, index: number): null {

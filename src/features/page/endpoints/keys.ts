@@ -26,6 +26,7 @@ export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> =
   kind: "query",
   name: "ui.key-counts",
   needs: () => [toList("")],
+  keyPrefixes: () => [""],
   visible(counts, rights, _args, state) {
     const Keys = seesTree(rights, "")
       ? counts.Keys
@@ -53,9 +54,10 @@ function* counted(
   locks: readonly Lock[],
   rights: Rights,
 ): Work<Shown<{ Keys: number; Locks: number }>> {
-  const value = { Keys: count, Locks: visibleLocks(locks, rights).length };
-  for (const key of seesTree(rights, "") ? [] : keysOf(keys, "", null)) {
-    if (!seesKey(rights, key)) value.Keys -= 1;
+  const seesAll = seesTree(rights, "");
+  const value = { Keys: seesAll ? count : 0, Locks: visibleLocks(locks, rights).length };
+  for (const key of seesAll ? [] : keysOf(keys, "", null)) {
+    if (seesKey(rights, key)) value.Keys += 1;
     yield 1;
   }
   return { value, isFiltered: value.Keys < count || value.Locks < locks.length };

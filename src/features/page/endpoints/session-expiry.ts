@@ -11,6 +11,7 @@ export const sessionExpiry: AgentAction<null, Expiries> = {
   isWrite: false,
   name: "session.expiry",
   needs: anyToken,
+  withoutCatalog: { rows: [], isFiltered: true },
   visible: visibleRows<Expiries>(({ Node }, rights) => rights.allows("session", Node, "read")),
   run: ({ server }) => ({
     rows: server.state.sessions().value.flatMap(({ ID, Node }) => {

@@ -1,0 +1,71 @@
+// Limits the memory of waiting clients. They get what the datacenter's records leave, and never take it from a write.
+// `bench/worker-watchers.ts` measures the sizes.
+import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
+import type { Agent } from "../../../src/agent/agent.ts";
+import { reachOf } from "../../../src/endpoint/reach.ts";
+import { rightsOf } from "./asker-rights.ts";
+
+const KIB = 1024;
+/** A watch or a blocking query, together with its part in the Worker, which may share the isolate. */
+export const WATCHER_BYTES: number = 20 * KIB;
+/** Each further watch of one stream. */
+const MEMBER_BYTES = 8 * KIB;
+/** A stream in the middle of a long state takes this many times the size of one message. */
+export const STATE_COPIES = 10;
+/** Clients have this part of the limit even if the records have filled it. */
+const SHARE_MIN = 0.1;
+/** What all callers without rights share. Each of their watchers also costs billed requests and rows. */
+const STRANGER_BYTES = 512 * KIB;
+
+/** `public` is an anonymous caller with rights. A `stranger` is one without, and `unknown` has an invalid token. */
+export type Standing = "trusted" | "public" | "stranger" | "unknown";
+
+/** What one client takes. */
+export interface Share {
+  readonly standing: Standing;
+  readonly bytes: number;
+}
+
+/** What a stream takes. */
+export const streamBytes = ({ url }: Request): number =>
+  WATCHER_BYTES + MEMBER_BYTES * Math.max(0, new URL(url).searchParams.getAll("of").length - 1);
+
+/** The standing of a request's token. */
+export async function standingOf(agent: Agent, token: string): Promise<Standing> {
+  if (!agent.gate.isOn) return "trusted";
+  const rights = await rightsOf(agent, token);
+  if (rights === null) return "unknown";
+  if (token !== "" && rights.accessorId !== ANONYMOUS_ACCESSOR_ID) return "trusted";
+  return reachOf(rights).hasAny ? "public" : "stranger";
+}
+
+/** The account of one instance of an object. */
+export class ClientMemory {
+  readonly #shares = new Map<object, Share>();
+  readonly #used: Record<Standing, number> = { trusted: 0, public: 0, stranger: 0, unknown: 0 };
+
+  /** Sets what a socket or a request takes. Null ends that. */
+  set(holder: object, share: Share | null): void {
+    const before = this.#shares.get(holder);
+    if (before !== undefined) this.#used[before.standing] -= before.bytes;
+    if (share === null) return void this.#shares.delete(holder);
+    this.#shares.set(holder, share);
+    this.#used[share.standing] += share.bytes;
+  }
+
+  /** The reply for a new client that does not fit, or null. */
+  refusal({ server: { memory, state } }: Agent, { standing, bytes }: Share): Response | null {
+    const { trusted, public: anonymous, stranger, unknown } = this.#used;
+    if (standing === "unknown" || standing === "stranger") {
+      if (stranger + unknown + bytes <= STRANGER_BYTES) return null;
+      return new Response(standing === "unknown" ? "ACL not found" : "Permission denied: send a token with rights\n", {
+        status: 403,
+      });
+    }
+    const { limitBytes } = memory!;
+    const max = Math.max(limitBytes * SHARE_MIN, limitBytes - state.held!.bytes);
+    if (trusted + anonymous + bytes <= max && (standing === "trusted" || anonymous + bytes <= max / 2)) return null;
+    const why = "The datacenter has no memory for another watcher: try again, watch less, or poll with ?stale\n";
+    return new Response(why, { status: 429, headers: { "Retry-After": "10" } });
+  }
+}

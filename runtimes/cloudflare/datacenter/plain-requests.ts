@@ -1,0 +1,37 @@
+// Counts the plain requests that hold memory for long: blocking queries that the Worker does not hold, and the bodies
+// of callers without rights, which are read before they are refused.
+import type { Agent } from "../../../src/agent/agent.ts";
+import { givenToken } from "../acl-mismatch.ts";
+import { type ClientMemory, standingOf, WATCHER_BYTES } from "./client-memory.ts";
+
+/** A login fits in this, so strangers cannot keep it out. */
+const SMALL_BODY_BYTES = 16 * 1024;
+const UNKNOWN_BODY_BYTES = 128 * 1024;
+
+const isBlocking = (query: URLSearchParams): boolean =>
+  /[1-9]/.test(query.get("index") ?? "") || Boolean(query.get("hash"));
+
+/** Serves a request, or refuses it for lack of memory. */
+export async function withinMemory<T>(
+  agent: Agent,
+  memory: ClientMemory,
+  request: Request,
+  serve: () => T | Promise<T>,
+): Promise<T | Response> {
+  const isWatcher = request.method === "GET" && isBlocking(new URL(request.url).searchParams);
+  const bodyBytes = request.body === null ? 0 : Number(request.headers.get("content-length") ?? UNKNOWN_BODY_BYTES);
+  if (!isWatcher && bodyBytes <= SMALL_BODY_BYTES) return serve();
+  const share = {
+    standing: await standingOf(agent, givenToken(request)),
+    bytes: isWatcher ? WATCHER_BYTES : bodyBytes,
+  };
+  if (!isWatcher && (share.standing === "trusted" || share.standing === "public")) return serve();
+  const refusal = memory.refusal(agent, share);
+  if (refusal !== null) return refusal;
+  memory.set(request, share);
+  try {
+    return await serve();
+  } finally {
+    memory.set(request, null);
+  }
+}
