@@ -22,6 +22,7 @@ const children = (): number[] =>
 
 const SAMPLE_MS = 10;
 const COLLECT_MS = 300;
+const PROFILE_US = 100;
 
 interface HeapUsage {
   usedSize: number;
@@ -74,6 +75,17 @@ export class HeapProbe {
       peak.gapMs = Math.max(peak.gapMs, performance.now() - beforeMs);
     }
     return peak;
+  }
+
+  /** How long the isolate ran code during `run`, by the profiler's samples. */
+  async busyMsDuring(run: () => Promise<unknown>): Promise<number> {
+    await this.#call("Profiler.enable");
+    await this.#call("Profiler.setSamplingInterval", { interval: PROFILE_US });
+    await this.#call("Profiler.start");
+    await run();
+    const { profile } = await this.#call<{ profile: { timeDeltas: number[] } }>("Profiler.stop");
+    // There are samples only while the isolate is entered, so a long gap is idle time.
+    return profile.timeDeltas.reduce((sum, us) => sum + Math.min(us, 2 * PROFILE_US), 0) / 1000;
   }
 
   close(): void {

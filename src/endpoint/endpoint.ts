@@ -52,8 +52,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   /** Whether to tell the asker that results were left out. Defaults to true if `visible` returned a copy. */
   isFiltered?(shown: R, whole: R): boolean;
   /**
-   * For some rights, `visible` reads more of the store than `run` does. This then returns an endpoint that has the same
-   * value but also depends on the extra topics.
+   * For some rights, `visible` reads more of the store than `run` does, or needs less. This then returns an endpoint
+   * that shows them the same, but also depends on the extra topics, or saves the work.
    */
   sourceFor?(rights: Rights): QueryEndpoint<A, R>;
   /** The prefixes under which it scans keys. On storage, it then scans only what the asker may read. */
