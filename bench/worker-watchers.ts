@@ -1,7 +1,7 @@
 // Measures what clients take of a Worker's isolate, with array buffers: watchers until one is refused, and many large
 // reads at once. It also measures the CPU time of the Worker in front for one event of a stream.
 //
-//   node bench/worker-watchers.ts [--only watchers,lists,events]
+//   node bench/worker-watchers.ts [--only watchers,lists,events] [--bytes 20,10000]
 import { get, type IncomingMessage } from "node:http";
 import { finished } from "node:stream/promises";
 import { parseArgs } from "node:util";
@@ -9,7 +9,12 @@ import { bundle, type LocalWorker, type LocalWorkerOptions } from "../test/runti
 import { processorMs } from "./agent/load.ts";
 import { HeapProbe, start } from "./workerd.ts";
 
-const { values: flags } = parseArgs({ options: { only: { type: "string", default: "watchers,lists,events" } } });
+const { values: flags } = parseArgs({
+  options: {
+    only: { type: "string", default: "watchers,lists,events" },
+    bytes: { type: "string", default: "20,10000" },
+  },
+});
 process.env.MINIFLARE_WORKERD_V8_FLAGS = "--expose-gc";
 const code = await bundle();
 const WATCHERS_MAX = 10_000;
@@ -46,7 +51,9 @@ const watchers = (kind: string, path: string, valueBytes: number): Promise<void>
     const counts = { sent: 0, refused: 0 };
     const watch = async (): Promise<void> => {
       const reply = await open(worker, path.replace("{index}", index));
-      if (reply.on("error", () => {}).resume().statusCode !== 200) counts.refused++;
+      if (reply.on("error", () => {}).resume().statusCode !== 200) return void counts.refused++;
+      let leftBytes = 10 * valueBytes;
+      await new Promise((resolve) => reply.on("data", ({ length }) => (leftBytes -= length) < 0 && resolve(null)));
     };
     for (; counts.refused < AT_ONCE && counts.sent < WATCHERS_MAX; counts.sent += AT_ONCE) {
       const replies = Promise.allSettled(range(AT_ONCE).map(watch));
@@ -54,12 +61,12 @@ const watchers = (kind: string, path: string, valueBytes: number): Promise<void>
       await (path.includes("{index}") ? worker.text(`/v1/kv/app/0?index=${index}&wait=1ms`) : replies);
     }
     const memory = await probe.peakDuring(async () => {}, true);
+    const held = `${counts.sent - counts.refused} ${kind} of 10 × ${valueBytes} bytes: ${mib(memory)}`;
     await worker.letSleep();
     const beforeMs = processorMs(pid);
     await worker.text("/v1/kv/app/0");
     const wakeMs = processorMs(pid) - beforeMs;
-    const change = await probe.peakDuring(() => fill(worker, 2, valueBytes + 1), true);
-    return `${counts.sent - counts.refused} ${kind} of 10 × ${valueBytes} bytes: ${mib(memory)}, ${mib(change)} during a change, ${wakeMs} ms to wake`;
+    return `${held}, ${wakeMs} ms to wake`;
   });
 
 const lists = (count: number, kind: string, path: string): Promise<void> =>
@@ -91,7 +98,7 @@ const events = (): Promise<void> =>
 
 const only = flags.only.split(",");
 if (only.includes("watchers"))
-  for (const valueBytes of [20, 10_000]) {
+  for (const valueBytes of flags.bytes.split(",").map(Number)) {
     await watchers("streams", "/v1/watch/kv/app/?recurse", valueBytes);
     await watchers("blocking queries", "/v1/kv/app/?recurse&index={index}", valueBytes);
   }

@@ -51,10 +51,10 @@ export class WorkPlaces {
     const { asker, size = 1 } = taker;
     let place = this.#places.get(work);
     if (place === undefined) {
-      if (this.#isFull(asker)) {
+      if (this.isFull(asker)) {
         for (const [other, { takers }] of this.#places)
           for (const each of takers) if (each.givesUp?.() === true) this.#leave(other, each);
-        if (this.#isFull(asker)) throw new OperationalError("rate-limited", this.#limits.refusal);
+        if (this.isFull(asker)) throw new OperationalError("rate-limited", this.#limits.refusal);
       }
       place = { asker, size, takers: new Set(), isRunning: this.#mayRun(asker) };
       this.#places.set(work, place);
@@ -64,7 +64,8 @@ export class WorkPlaces {
     return () => this.#leave(work, taker);
   }
 
-  #isFull(asker: string): boolean {
+  /** Whether new work of this asker would be refused. */
+  isFull(asker: string): boolean {
     return this.#reaches(this.#limits.held, asker, ({ size }) => size);
   }
 

@@ -94,7 +94,7 @@ export class HttpApp {
     if (request.method === "GET") {
       const kept = this.#cache.find(request);
       if (kept !== null && !ENTERPRISE.some(([, header]) => request.header(header))) {
-        const isCurrent = this.#agent.route.isCurrent(kept.consistency);
+        const isCurrent = this.#agent.route.isCurrent(kept.consistency, kept.shared.rights);
         if (isCurrent === true) return this.#again(kept, request);
         if (isCurrent !== false)
           return isCurrent.then((late) =>

@@ -59,7 +59,8 @@ export function listReply<R>(
 ): Reply | Promise<Reply> {
   const list = LongList.of(value, encoding, asked);
   if (list === null) return encoding.encode(value, []);
-  if (list.isHuge) return list.streamed([], list, isWritten);
+  // Where memory is short, a whole body can be refused.
+  if (list.isHuge || (isWritten && asked.agent.timers.memory !== undefined)) return list.streamed([], list, isWritten);
   return andThen(list.whole(new Map()), (ready) => ready.encode(value, []));
 }
 

@@ -1,4 +1,5 @@
 // What `route.ts` needs from the layers above it: the agent's own server, if it has one, and where to forward to.
+import type { Rights } from "../acl/rights.ts";
 import type { Forwarded } from "../endpoint/federation.ts";
 import type { Answer, Consistency, SharedRead } from "./answer.ts";
 import type { Freshness } from "./forward-request.ts";
@@ -66,7 +67,7 @@ export interface Authority {
     /** Milliseconds since this server heard from the leader, or 0 if it leads. */
     readonly lastContactMs: number;
     /** Whether the store here can answer a read of this consistency. It may ask the leader. Never rejects. */
-    isCurrent(consistency: Consistency): boolean | Promise<boolean>;
+    isCurrent(consistency: Consistency, rights?: Rights): boolean | Promise<boolean>;
   };
   readonly requests: {
     /**

@@ -2,6 +2,7 @@
 // picks the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its
 // leader. A client agent sends both to a server, and prefers a read replica for queries. See DESIGN.md.
 import { aclNotFound } from "../acl/permission-denied.ts";
+import type { Rights } from "../acl/rights.ts";
 import type { FetchLimit } from "../config/config-types.ts";
 import { keyOf } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
@@ -120,8 +121,8 @@ export class Route {
   }
 
   /** Whether a fresh answer can be reused for a read of this consistency. It may ask the leader. */
-  isCurrent(consistency: Consistency): boolean | Promise<boolean> {
-    return this.#server?.reads.isCurrent(consistency) ?? false;
+  isCurrent(consistency: Consistency, rights?: Rights): boolean | Promise<boolean> {
+    return this.#server?.reads.isCurrent(consistency, rights) ?? false;
   }
 
   /** Milliseconds since this agent's server heard from the leader. */

@@ -13,59 +13,64 @@ const isBelow = (key: string, end: string | null): boolean => end === null || ke
 
 /** It is made for one read, and cannot be written. */
 export class NarrowedMap<V> implements OrderedMap<V> {
-  readonly #map: OrderedMapView<V>;
+  readonly whole: OrderedMapView<V>;
   readonly #spans: readonly KeySpan[];
   /** The hidden key of each scan, by its end. The later pages of a scan must not find further ones. */
   readonly #hidden = new Map<string | null, { from: string; key: string | null }>();
 
   /** @param spans in order, and apart from each other */
   constructor(map: OrderedMapView<V>, spans: readonly KeySpan[]) {
-    this.#map = map;
+    this.whole = map;
     this.#spans = spans;
   }
 
   get size(): number {
-    return this.#map.size;
+    return this.whole.size;
+  }
+
+  /** Whether any span overlaps this range. */
+  reaches(from: string, to: string | null): boolean {
+    return this.#spans.some(([start, end]) => isBelow(start, to) && isBelow(from, end));
   }
 
   get(key: string): V | undefined {
-    return this.#map.get(key);
+    return this.whole.get(key);
   }
 
   has(key: string): boolean {
-    return this.#map.has(key);
+    return this.whole.has(key);
   }
 
   first(from?: string): [string, V] | undefined {
-    return this.#map.first(from);
+    return this.whole.first(from);
   }
 
   last(): [string, V] | undefined {
-    return this.#map.last();
+    return this.whole.last();
   }
 
   maxWeight(from: string | null, to: string | null): number {
-    return this.#map.maxWeight(from, to);
+    return this.whole.maxWeight(from, to);
   }
 
   *scan(from: string | null = null, to: string | null = null): Generator<[string, V]> {
-    for (const span of this.#within(from ?? "", to)) yield* this.#map.scan(...span);
+    for (const span of this.#within(from ?? "", to)) yield* this.whole.scan(...span);
   }
 
   visit(from: string | null, to: string | null, visit: Visitor<V>): void {
-    this.#each(from, to, visit, (span, each) => this.#map.visit(...span, each));
+    this.#each(from, to, visit, (span, each) => this.whole.visit(...span, each));
   }
 
   visitKeys(from: string | null, to: string | null, visit: (key: string) => boolean | void): void {
-    this.#each(from, to, visit, (span, each) => this.#map.visitKeys(...span, each));
+    this.#each(from, to, visit, (span, each) => this.whole.visitKeys(...span, each));
   }
 
   visitAbove(from: string | null, to: string | null, weight: number, visit: Visitor<V>): void {
-    this.#each(from, to, visit, (span, each) => this.#map.visitAbove(...span, weight, each));
+    this.#each(from, to, visit, (span, each) => this.whole.visitAbove(...span, weight, each));
   }
 
   snapshot(): OrderedMapView<V> {
-    return new NarrowedMap((this.#map as OrderedMap<V>).snapshot(), this.#spans);
+    return new NarrowedMap((this.whole as OrderedMap<V>).snapshot(), this.#spans);
   }
 
   set(): never {
@@ -108,7 +113,7 @@ export class NarrowedMap<V> implements OrderedMap<V> {
     for (let at = 0; at <= spans.length && found.length === 0; at++) {
       const start = at === 0 ? from : spans[at - 1]![1];
       const end = spans[at]?.[0] ?? to;
-      if (start !== null && isBelow(start, end)) this.#map.visitKeys(start, end, (key) => found.push(key) < 1);
+      if (start !== null && isBelow(start, end)) this.whole.visitKeys(start, end, (key) => found.push(key) < 1);
     }
     return found[0] ?? null;
   }

@@ -98,6 +98,7 @@ test("`new worker -all-objects` keeps the classes and migrations of a Worker dep
   const configOf = (config: string): unknown[] => {
     const { durable_objects: objects, migrations, observability } = readConfig({ config });
     assert.deepEqual([observability?.enabled, observability?.logs?.invocation_logs], [true, false]);
+    assert.equal(objects.code_update_strategy?.mode, "immediate");
     return structuredClone([objects, migrations]);
   };
   assert.deepEqual(configOf(at("all/wrangler.jsonc")), configOf(join(import.meta.dirname, "../../wrangler.toml")));

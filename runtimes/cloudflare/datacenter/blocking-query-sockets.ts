@@ -62,6 +62,9 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
   const ask = (query: string, signal: AbortSignal): Reply | Promise<Reply> =>
     running.handle(new SocketRequest(query, kept, signal));
   const readNow = (): Reply | Promise<Reply> => ask(withoutIndex(target), over.signal);
+  // Without an answer from here, the Worker asks by a plain request, which can wait for room.
+  const hasRoom = (reply: Reply): boolean =>
+    reply.status !== 429 && sockets.reserve(socket, bodyLength(reply), running);
   try {
     const rights = agent.gate.isOn ? await rightsOf(agent, token) : null;
     const fingerprint = rights?.fingerprint;
@@ -83,22 +86,21 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
     if (isWaiting && !isHeld) {
       const now = await readNow();
       // Errors are left for the final answer to report.
-      if (now.status < 500 && now.status !== 429 && isWaiting) {
-        const answerBytes = bodyLength(now);
-        sockets.resize(socket, answerBytes);
+      if (now.status < 500 && isWaiting && hasRoom(now)) {
         await send(socket, now, leaseOf(agent, rights));
         attach(socket, {
           ...kept,
           isHeld: true,
           isEmpty: isEmptyList(target, now),
           fingerprint,
-          answerBytes,
+          answerBytes: bodyLength(now),
         } satisfies KeptPoll);
       }
     }
     const reply = await asked;
     if (over.signal.aborted) return;
-    await send(socket, reply ?? (await readNow()), null);
+    const last = reply ?? (await readNow());
+    if (hasRoom(last)) await send(socket, last, null);
     hangUp(socket, 1000, "answered");
   } catch (error) {
     hangUp(socket, 1011, String(error));

@@ -4,6 +4,7 @@ import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { reachOf } from "../../../src/endpoint/reach.ts";
 import { rightsOf } from "./asker-rights.ts";
+import { WaitingLists } from "./waiting-lists.ts";
 
 const KIB = 1024;
 /** A watch or a blocking query, together with its part in the Worker, which may share the isolate. */
@@ -41,6 +42,7 @@ export async function standingOf(agent: Agent, token: string): Promise<Standing>
 
 /** The account of one instance of an object. */
 export class ClientMemory {
+  readonly lists: WaitingLists = new WaitingLists();
   readonly #shares = new Map<object, Share>();
   readonly #used: Record<Standing, number> = { trusted: 0, public: 0, stranger: 0, unknown: 0 };
 
@@ -53,18 +55,23 @@ export class ClientMemory {
     this.#used[share.standing] += share.bytes;
   }
 
-  /** The reply for a new client that does not fit, or null. */
-  refusal({ server: { memory, state } }: Agent, { standing, bytes }: Share): Response | null {
+  /** Whether there is room for this much more. */
+  fits({ server: { memory, state } }: Agent, { standing, bytes }: Share): boolean {
     const { trusted, public: anonymous, stranger, unknown } = this.#used;
-    if (standing === "unknown" || standing === "stranger") {
-      if (stranger + unknown + bytes <= STRANGER_BYTES) return null;
-      return new Response(standing === "unknown" ? "ACL not found" : "Permission denied: send a token with rights\n", {
-        status: 403,
-      });
-    }
+    if (standing === "unknown" || standing === "stranger") return stranger + unknown + bytes <= STRANGER_BYTES;
     const { limitBytes } = memory!;
     const max = Math.max(limitBytes * SHARE_MIN, limitBytes - state.held!.bytes);
-    if (trusted + anonymous + bytes <= max && (standing === "trusted" || anonymous + bytes <= max / 2)) return null;
+    return trusted + anonymous + bytes <= max && (standing === "trusted" || anonymous + bytes <= max / 2);
+  }
+
+  /** The reply for a new client that does not fit, or null. */
+  refusal(agent: Agent, share: Share): Response | null {
+    if (this.fits(agent, share)) return null;
+    if (share.standing === "stranger")
+      return new Response("Permission denied: send a token with rights\n", { status: 403 });
+    // A secondary may only have failed to reach its primary.
+    if (share.standing === "unknown" && agent.server.federation.isPrimary)
+      return new Response("ACL not found", { status: 403 });
     const why = "The datacenter has no memory for another watcher: try again, watch less, or poll with ?stale\n";
     return new Response(why, { status: 429, headers: { "Retry-After": "10" } });
   }

@@ -1,6 +1,7 @@
 // Counts the plain requests that hold memory for long: blocking queries that the Worker does not hold, and the bodies
 // of callers without rights, which are read before they are refused.
 import type { Agent } from "../../../src/agent/agent.ts";
+import type { Reply } from "../../../src/http/reply.ts";
 import { givenToken } from "../acl-mismatch.ts";
 import { type ClientMemory, standingOf, WATCHER_BYTES } from "./client-memory.ts";
 
@@ -12,13 +13,14 @@ const isBlocking = (query: URLSearchParams): boolean =>
   /[1-9]/.test(query.get("index") ?? "") || Boolean(query.get("hash"));
 
 /** Serves a request, or refuses it for lack of memory. */
-export async function withinMemory<T>(
+export async function withinMemory(
   agent: Agent,
   memory: ClientMemory,
   request: Request,
-  serve: () => T | Promise<T>,
-): Promise<T | Response> {
+  serve: () => Reply | Promise<Reply>,
+): Promise<Reply | Response> {
   const isWatcher = request.method === "GET" && isBlocking(new URL(request.url).searchParams);
+  if (request.method === "GET" && !isWatcher) return memory.lists.serve(agent, givenToken(request), serve);
   const bodyBytes = request.body === null ? 0 : Number(request.headers.get("content-length") ?? UNKNOWN_BODY_BYTES);
   if (!isWatcher && bodyBytes <= SMALL_BODY_BYTES) return serve();
   const share = {

@@ -19,6 +19,10 @@ const ATTACHMENT_CHARS_MAX = 15_100;
 /** The part of that for the `Share`. */
 const SHARE_CHARS = 100;
 const OPENING_MAX = 8;
+/** One that takes longer waits for something else, such as another datacenter, and must not hold up the rest. */
+const OPENING_MS = 250;
+/** `WATCHER_BYTES` has room for this. */
+const SMALL_ANSWER_BYTES = 4096;
 const OPEN = 1;
 /** That of a socket which an earlier version accepted. */
 const UNCOUNTED: Share = { standing: "trusted", bytes: WATCHER_BYTES };
@@ -85,13 +89,15 @@ export class ObjectSockets {
     const refusal = this.memory.refusal(running.agent, share);
     if (refusal !== null) return refusal;
     this.memory.set(request, share);
+    await this.#opening.enter(request, 1);
+    const late = setTimeout(() => this.#opening.leave(request), OPENING_MS);
     try {
-      await this.#opening.enter(request, 1);
       return (
         this.memory.refusal(running.agent, { ...share, bytes: 0 }) ??
         (await this.#accept(request, purpose, running, share))
       );
     } finally {
+      clearTimeout(late);
       this.#opening.leave(request);
       this.memory.set(request, null);
     }
@@ -101,6 +107,15 @@ export class ObjectSockets {
   resize(socket: ObjectSocket, answerBytes: number): void {
     const { share = UNCOUNTED } = attachmentOf<{ share?: Share }>(socket);
     if (socket.readyState === OPEN) this.memory.set(socket, { ...share, bytes: share.bytes + answerBytes });
+  }
+
+  /** Like `resize`, unless there is no room for that answer. */
+  reserve(socket: ObjectSocket, answerBytes: number, { agent }: RunningAgent): boolean {
+    const { share = UNCOUNTED } = attachmentOf<{ share?: Share }>(socket);
+    this.resize(socket, 0);
+    const fits = answerBytes <= SMALL_ANSWER_BYTES || this.memory.fits(agent, { ...share, bytes: answerBytes });
+    if (fits) this.resize(socket, answerBytes);
+    return fits;
   }
 
   async #accept(
@@ -146,9 +161,9 @@ export class ObjectSockets {
 
   /** Dispatches the object's `webSocketClose` and `webSocketError` events. */
   async closed(socket: ObjectSocket, code: number, reason: string, running: RunningAgent): Promise<void> {
+    this.memory.set(socket, null);
     await this.#purposeOf(socket)?.closed(socket, code, reason, { running, sockets: this });
     hangUp(socket, code, reason);
-    this.memory.set(socket, null);
   }
 
   /** Finds a socket's handler. Closes the socket if a later deployment has removed the handler. */

@@ -316,9 +316,9 @@ export class CheckRunner {
 
   /** Re-evaluates the aliases that depend on a service's checks, or on the node's checks if `serviceId` is "". */
   #aliasesOf(serviceId: string): void {
-    for (const [id, target] of this.#localAliases) {
-      if (concernsAlias(target, { ServiceID: serviceId })) this.#evaluateAlias(id, target);
-    }
+    const concerned = [...this.#localAliases].filter(([, target]) => concernsAlias(target, { ServiceID: serviceId }));
+    // They may quote each other, so their order must be the same after a sleep.
+    for (const [id, target] of concerned.sort(([a], [b]) => (a < b ? -1 : 1))) this.#evaluateAlias(id, target);
   }
 
   #evaluateAlias(id: string, target: AliasTarget): void {

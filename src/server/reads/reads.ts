@@ -1,6 +1,8 @@
 // Answers queries with the requested consistency. A stale read uses the store as it is, once the server has caught up
 // (catch-up.ts). The leader relies on its lease, or confirms its leadership with a quorum (Raft thesis §6.4). A
 // follower uses follower-reads.ts.
+import type { Rights } from "../../acl/rights.ts";
+import { reachOf } from "../../endpoint/reach.ts";
 import type { Platform } from "../../platform.ts";
 import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
@@ -30,6 +32,7 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
     readonly leaderPeer: ReturnType<FollowerReadsHost["leaderPeer"]>;
     readonly appliedIndex: number;
     readonly state: { readonly lastIndex: number };
+    readonly gate: { peek(asker: string): Rights | null };
     readonly aclDuties: { readonly settingUp: Promise<void> | null };
     untilChange(timeoutMs: number): Promise<void>;
   };
@@ -118,14 +121,26 @@ export class Reads implements ServerPart {
    * Runs a request after a quorum has confirmed that this server still leads.
    * @throws OperationalError `not-leader` or `no-leader` otherwise. The request has not run then.
    */
-  async confirmed<T>(request: () => T | Promise<T>): Promise<T> {
-    const { server, consensus, platform } = this.#host;
+  async confirmed<T>(request: () => T | Promise<T>, rights?: Rights | null): Promise<T> {
+    const { server, consensus } = this.#host;
     if (!server.leading) throw notLeader();
     await consensus().readIndex();
-    const result = request();
-    // A refusal has thrown by now, and so costs no write. The platform holds back the reply either way.
-    platform.barrier?.();
-    return result;
+    let isRefused = false;
+    try {
+      return request();
+    } catch (error) {
+      isRefused = error instanceof OperationalError && error.code === "permission-denied";
+      throw error;
+    } finally {
+      // The platform holds back the reply until then, so the barrier may come last.
+      if (!isRefused) this.#barrier(rights);
+    }
+  }
+
+  /** A barrier is a billed write, and an asker without rights is shown nothing that it would protect. */
+  #barrier(rights: Rights | null | undefined): void {
+    const { platform } = this.#host;
+    if (platform.barrier !== undefined && (!rights || reachOf(rights).hasAny)) platform.barrier();
   }
 
   /** Milliseconds since this server heard from the leader. */
@@ -135,12 +150,12 @@ export class Reads implements ServerPart {
   }
 
   /** Whether the store here can answer a read of this consistency. False if that is not certain. Never rejects. */
-  isCurrent(consistency: Consistency): boolean | Promise<boolean> {
-    const { server, platform } = this.#host;
+  isCurrent(consistency: Consistency, rights?: Rights | null): boolean | Promise<boolean> {
+    const { server } = this.#host;
     // Without a leader, a stale answer needs different headers, so it cannot be reused.
     if (consistency === "stale") return server.leader !== null && this.catchUp.isDone;
     if (!server.readable || (consistency === "consistent" && !server.alone)) return this.#becomesCurrent(consistency);
-    if (consistency === "consistent") platform.barrier?.();
+    if (consistency === "consistent") this.#barrier(rights);
     return true;
   }
 
@@ -177,7 +192,9 @@ export class Reads implements ServerPart {
   }
 
   async #consistent<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
-    const shared = await this.confirmed(() => this.#host.blocking.query(request));
+    const { blocking, server } = this.#host;
+    const rights = request.endpoint.storedToken === undefined ? server.gate.peek(request.asker) : null;
+    const shared = await this.confirmed(() => blocking.query(request), rights);
     if (request.read.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);
     return confirmAfterWait(request, shared, (again) => this.#consistent(again));
   }

@@ -186,13 +186,20 @@ export class KVTable implements Table<KVEntry> {
   }
 
   #findIndex(prefix: string): number {
-    // The exact index would take a scan of the hidden keys. With a later one, a blocking query still misses nothing.
-    if (this.summary !== null && this.entries instanceof NarrowedMap) return this.summary.latest;
+    const { entries, tombstones, summary } = this;
+    // Only a few prefixes are partly hidden from a token, so their scans are learned. Wholly hidden ones are endless,
+    // and any later index will do for their empty lists.
+    if (summary !== null && entries instanceof NarrowedMap && !entries.reaches(prefix, prefixEnd(prefix)))
+      return summary.latest;
     const index = this.#maxIndex(prefix);
     if (this.summary === null || index === 0) return index;
     let rows = 0;
-    for (const map of [this.entries, this.tombstones])
-      map.visitKeys(prefix, prefixEnd(prefix), () => ++rows < LONG_SCAN_ROWS);
+    for (const map of [entries, tombstones])
+      (map instanceof NarrowedMap ? map.whole : map).visitKeys(
+        prefix,
+        prefixEnd(prefix),
+        () => ++rows < LONG_SCAN_ROWS,
+      );
     if (rows >= LONG_SCAN_ROWS && this.summary.learn(prefix, index)) this.#storage?.learned?.();
     return index;
   }

@@ -65,3 +65,35 @@ test("a WebSocket's close reason is truncated to 123 bytes", () => {
   for (const reason of ["short", "😀".repeat(40)]) hangUp(socket, 1000, reason);
   assert.deepEqual(reasons, ["short", "😀".repeat(30)]);
 });
+
+test("a Cron Trigger wakes every datacenter, and fails if one does not answer", async () => {
+  const woken: unknown[] = [];
+  const envOf = (status: number) => ({
+    DATACENTERS: "eu,us",
+    PROCONSUL_TOKEN: "secret",
+    DATACENTER: {
+      idFromName: String,
+      get: (id: unknown) => ({ fetch: async () => (woken.push(id), new Response("why", { status })) }),
+    },
+  });
+  await worker.scheduled({}, envOf(200));
+  assert.deepEqual(woken.sort(), ["eu", "us"]);
+  await assert.rejects(worker.scheduled({}, envOf(503)), /: why/);
+});
+
+test("a Worker with a jurisdiction takes its objects from there, and never falls back", async () => {
+  const answerIn = async (PROCONSUL_JURISDICTION: string): Promise<string> => {
+    const DATACENTER = {
+      idFromName: String,
+      jurisdiction: (where: string) => ({
+        idFromName: (name: string) => (where === "eu" ? `${name} in ${where}` : assert.fail("not for this account")),
+      }),
+      get: (id: unknown) => ({ fetch: async () => new Response(String(id)) }),
+    };
+    const env = { DATACENTER, PROCONSUL_JURISDICTION };
+    return (await worker.fetch(new Request("http://localhost/v1/kv/a"), env)).text();
+  };
+  assert.equal(await answerIn("eu"), "dc1 in eu");
+  assert.match(await answerIn("fedramp"), /did not answer/);
+  assert.match(await answerIn("europe"), /must be one of eu,/);
+});

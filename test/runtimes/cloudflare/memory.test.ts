@@ -288,3 +288,25 @@ test("Worker: MEMORY_MB scales the budget, and must be a number", () => {
   assert.deepEqual(memoryOf({ MEMORY_MB: "64" }), { cacheBytes: 6 * MIB, heldBytes: 40 * MIB });
   assert.throws(() => memoryOf({ MEMORY_MB: "64MB" }), /MEMORY_MB must be a number/);
 });
+
+test("Worker: when all checks of a full object fail with long outputs, those are cut and the checks go on", async () => {
+  const object = new Sleeper();
+  object.heldBytes = MIB;
+  const update = (at: number, Status: string, Output = "") =>
+    object.put(`/v1/agent/check/update/service:s${at}`, { Status, Output });
+  let count = 0;
+  while (
+    (await object.fetch("PUT", REGISTER, { Name: `s${count}`, Check: { TTL: "1h", Status: "passing" } })).status === 200
+  )
+    count++;
+  for (let at = 0; at < count; at++) await update(at, "critical", `reason ${at}`.padEnd(4096, "x"));
+  await object.sleep();
+  const failing = await object.get("/v1/health/state/critical");
+  assert.ok(count > 100 && failing.length === count, `${failing.length} of ${count}`);
+  assert.match(failing[0].Output, /^reason 0x{50,200}[^x]/);
+  await update(0, "passing");
+  await object.sleep();
+  assert.equal((await object.get("/v1/health/checks/s0"))[0].Status, "passing");
+  await object.sleep(2 * 3_600_000);
+  assert.match((await object.get("/v1/health/checks/s0"))[0].Output, /TTL expired/);
+});

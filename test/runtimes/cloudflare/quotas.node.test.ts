@@ -257,3 +257,17 @@ test("Worker: the reply names the quota of rows read or of requests, and the nex
     assert.equal(await text("/v1/kv/small/a?raw"), "1");
   }
 });
+
+test("Worker: the reply says so if reads fail with the writes, or at the spending limit", async () => {
+  await worker.setLimits({ rowsWritten: 0, readsFailWithWrites: true });
+  for (const path of ["/v1/kv/never/read/either", "/v1/health/service/web"])
+    await assertRefused(await get(path), /quota of rows written\..*Reads fail too/, 503);
+  await midnight();
+  await worker.setLimits({ readsFailWithWrites: false, isSpent: true });
+  const spent = await get("/v1/kv/small/a");
+  assert.match(`${spent.status} ${await spent.text()}`, /^503 .*spending limit/);
+  await worker.setLimits({ isSpent: false });
+  assert.equal(await text("/v1/kv/small/a?raw"), "1");
+  const from = probes;
+  await eventually("the checks run again", async () => probes > from + 1);
+});

@@ -34,6 +34,7 @@ const REQUESTS: readonly Asked[] = [
     "kv/hu?keys&index=999999&wait=10ms",
     "watch/kv/hus?recurse&index=2",
     "config/mesh",
+    "query/hush/execute",
     "config/mesh/mesh",
     "catalog/nodes?at=0s",
     "catalog/nodes?near=_ip",
@@ -103,10 +104,13 @@ for (const [caller, tokenOf] of Object.entries(CALLERS))
     const token = await tokenOf();
     const faults: string[] = [];
     await wake();
-    for (const asked of REQUESTS) {
+    const hasRights = token !== "" && token !== ID;
+    for (const [method, path, body] of REQUESTS) {
+      // A consistent read with rights writes one row.
+      const asked: Asked = [method, hasRights ? path : `${path}${path.includes("?") ? "&" : "?"}consistent`, body];
       let used = await cost(token, asked);
       // Now and then the object saves its counts.
-      const isOnce = used.read <= ROWS_MAX ? used.written > 0 : token !== "" && token !== ID && JOURNAL.test(asked[1]);
+      const isOnce = used.read <= ROWS_MAX ? used.written > 0 : hasRights && JOURNAL.test(asked[1]);
       if (isOnce) used = await cost(token, asked);
       if (used.read <= ROWS_MAX && used.written === 0) continue;
       faults.push(`${asked[0]} ${asked[1].slice(0, 80)}: ${used.status}, ${used.read} read, ${used.written} written`);

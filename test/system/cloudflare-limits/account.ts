@@ -12,6 +12,12 @@ export interface Limits {
   subrequests: number;
   /** V8's old space. Unlike Cloudflare's limit, it leaves out array buffers. It is fixed at the start. */
   heapMb: number;
+  /** At the cap on written rows, reads fail too. The documentation says otherwise, but users have seen this. */
+  readsFailWithWrites?: boolean;
+  /** The account has reached its spending limit. */
+  isSpent?: boolean;
+  /** The names of the objects that have too many requests waiting. */
+  overloaded?: readonly string[];
 }
 
 /** The free plan. */
@@ -53,6 +59,8 @@ export class Account {
 
   /** @throws if the quota is used up */
   require(quota: keyof typeof QUOTAS): void {
+    if (this.limits.isSpent) throw new Error("Exceeded the account's spending cap for Durable Objects.");
+    if (quota === "rowsRead" && this.limits.readsFailWithWrites) this.require("rowsWritten");
     if (this.usage[quota] >= this.limits[quota])
       throw new Error(`Exceeded allowed ${QUOTAS[quota]} in Durable Objects free tier.`);
   }

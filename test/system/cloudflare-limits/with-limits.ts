@@ -42,12 +42,16 @@ export function limitedObject(Wrapped: ObjectClass): ObjectClass<Omit<ExportedOb
   return class {
     readonly #scope = newScope();
     readonly #object: ExportedObject;
+    readonly #name: string;
 
     constructor(state: ObjectState, environment: Environment) {
+      this.#name = state.id.name ?? "";
       this.#object = deliver(this.#scope, () => new Wrapped(meteredState(state, account), environment));
     }
 
     async fetch(request: Request): Promise<Response> {
+      if (account.limits.overloaded?.includes(this.#name))
+        throw Object.assign(new Error("Durable Object is overloaded. Too many requests queued."), { overloaded: true });
       account.admit("request");
       return deliver(this.#scope, () => this.#object.fetch(request));
     }

@@ -1,0 +1,39 @@
+// Lets a read wait if there was no room for its long list. It holds no rows meanwhile, and is read again in its turn.
+import type { Agent } from "../../../src/agent/agent.ts";
+import { turnsOf } from "../../../src/host/long-work-turns.ts";
+import type { Reply } from "../../../src/http/reply.ts";
+import { Room } from "../../../src/http/watch-room.ts";
+
+const WAITING_MAX = 256;
+/** Clients give up after 20 s of silence. */
+const WAIT_MS = 15_000;
+const LOOK_MS = 50;
+
+/** The reads that wait at one object. */
+export class WaitingLists {
+  readonly #turn = new Room(1);
+  #count = 0;
+
+  /** Returns the refusal if too many wait, or for too long. @param read must not block */
+  async serve({ timers, tokens }: Agent, token: string, read: () => Reply | Promise<Reply>): Promise<Reply> {
+    const first = await read();
+    if (first.status !== 429 || this.#count >= WAITING_MAX) return first;
+    const { streams, bodies } = turnsOf(timers);
+    const isFull = (): boolean => [streams, bodies].some((places) => places.isFull(token || tokens.default));
+    if (!isFull()) return first;
+    const untilMs = timers.now + WAIT_MS;
+    this.#count++;
+    try {
+      await this.#turn.enter(first, 1);
+      while (timers.now < untilMs) {
+        const reply = isFull() ? first : await read();
+        if (reply.status !== 429 || !isFull()) return reply;
+        await timers.sleep(LOOK_MS);
+      }
+      return first;
+    } finally {
+      this.#count--;
+      this.#turn.leave(first);
+    }
+  }
+}
