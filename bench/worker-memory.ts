@@ -1,7 +1,7 @@
 // Measures a Worker's datacenter in workerd: what its caches keep, what a wake-up costs with many services of the
 // agent's API, and how its account of held memory compares with the real heap.
 //
-//   node bench/worker-memory.ts [--only caches,waking,account] [--services 20,500,5000] [--code FOLDER]
+//   node bench/worker-memory.ts [--only caches,waking,account,outputs] [--services 20,500,5000] [--code FOLDER]
 //
 // --code names another build of the test harness, to compare with.
 import { parseArgs } from "node:util";
@@ -172,7 +172,22 @@ async function account(title: string, worker: LocalWorker, heap: () => Promise<n
   console.log(`${count} ${title}: ${mib(real - empty)} in the heap, ${mib(estimate)} in the account`);
 }
 
+/** Every check of a nearly full object fails with a long output. It must still load them after a sleep. */
+async function outputs(worker: LocalWorker, heap: () => Promise<number>): Promise<void> {
+  const count = 14_000;
+  const update = (at: number, Status: string): Promise<void> =>
+    call(worker, `/v1/agent/check/update/service:web-${at}`, { Status, Output: `${at}`.padEnd(4096, "x") });
+  await each(count, (at) => registerAtAgent(worker, at));
+  await each(count, (at) => update(at, "critical"));
+  const awake = await heap();
+  await worker.evict();
+  await update(0, "passing");
+  const { length } = await worker.json<unknown[]>("/v1/health/state/critical");
+  console.log(`${length} of ${count} services fail: ${mib(awake)}, and ${mib(await heap())} in a new instance`);
+}
+
 const only = flags.only.split(",");
 if (only.includes("caches")) await inspected(caches);
 if (only.includes("waking")) for (const services of flags.services.split(",")) await waking(Number(services));
 if (only.includes("account")) for (const title in FILLS) await inspected(account.bind(null, title));
+if (only.includes("outputs")) await inspected(outputs);

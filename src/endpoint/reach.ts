@@ -57,6 +57,7 @@ export function isOutOfReach(rights: Rights, name: string, args: unknown): boole
   const { keys, hasCatalog } = reachOf(rights);
   if (KEY_ENDPOINTS.test(name)) return keys.length === 0;
   if (hasCatalog) return false;
+  if (name === "txn.read") return keys.length === 0;
   return (
     CATALOG_ENDPOINTS.some((each) => each.test(name)) ||
     (name === "config-entry.list" && /^service-/.test(Object(args).kind))

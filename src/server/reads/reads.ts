@@ -1,13 +1,15 @@
 // Answers queries with the requested consistency. A stale read uses the store as it is, once the server has caught up
 // (catch-up.ts). The leader relies on its lease, or confirms its leadership with a quorum (Raft thesis §6.4). A
 // follower uses follower-reads.ts.
-import type { Rights } from "../../acl/rights.ts";
+import { ALL_RIGHTS, type Rights } from "../../acl/rights.ts";
 import { reachOf } from "../../endpoint/reach.ts";
 import type { Platform } from "../../platform.ts";
+import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
 import { afterHold, type QueryRequest } from "../../rpc/request.ts";
+import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Consensus } from "../consensus/consensus.ts";
 import type { ServerPart } from "../server-part.ts";
@@ -31,8 +33,8 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
     readonly leader: string | null;
     readonly leaderPeer: ReturnType<FollowerReadsHost["leaderPeer"]>;
     readonly appliedIndex: number;
-    readonly state: { readonly lastIndex: number };
-    readonly gate: { peek(asker: string): Rights | null };
+    readonly state: StateStore;
+    readonly gate: Gate;
     readonly aclDuties: { readonly settingUp: Promise<void> | null };
     untilChange(timeoutMs: number): Promise<void>;
   };
@@ -121,7 +123,10 @@ export class Reads implements ServerPart {
    * Runs a request after a quorum has confirmed that this server still leads.
    * @throws OperationalError `not-leader` or `no-leader` otherwise. The request has not run then.
    */
-  async confirmed<T>(request: () => T | Promise<T>, rights?: Rights | null): Promise<T> {
+  async confirmed<T>(
+    request: () => T | Promise<T>,
+    rightsOf: () => ReturnType<Gate["identify"]> = () => ALL_RIGHTS,
+  ): Promise<T> {
     const { server, consensus } = this.#host;
     if (!server.leading) throw notLeader();
     await consensus().readIndex();
@@ -133,14 +138,16 @@ export class Reads implements ServerPart {
       throw error;
     } finally {
       // The platform holds back the reply until then, so the barrier may come last.
-      if (!isRefused) this.#barrier(rights);
+      if (!isRefused) this.#barrier(rightsOf);
     }
   }
 
   /** A barrier is a billed write, and an asker without rights is shown nothing that it would protect. */
-  #barrier(rights: Rights | null | undefined): void {
+  #barrier(rightsOf: () => ReturnType<Gate["identify"]>): void {
     const { platform } = this.#host;
-    if (platform.barrier !== undefined && (!rights || reachOf(rights).hasAny)) platform.barrier();
+    if (platform.barrier === undefined) return;
+    const rights = rightsOf();
+    if (rights instanceof Promise || (rights !== null && reachOf(rights).hasAny)) platform.barrier();
   }
 
   /** Milliseconds since this server heard from the leader. */
@@ -150,12 +157,12 @@ export class Reads implements ServerPart {
   }
 
   /** Whether the store here can answer a read of this consistency. False if that is not certain. Never rejects. */
-  isCurrent(consistency: Consistency, rights?: Rights | null): boolean | Promise<boolean> {
+  isCurrent(consistency: Consistency, rights: Rights = ALL_RIGHTS): boolean | Promise<boolean> {
     const { server } = this.#host;
     // Without a leader, a stale answer needs different headers, so it cannot be reused.
     if (consistency === "stale") return server.leader !== null && this.catchUp.isDone;
     if (!server.readable || (consistency === "consistent" && !server.alone)) return this.#becomesCurrent(consistency);
-    if (consistency === "consistent") this.#barrier(rights);
+    if (consistency === "consistent") this.#barrier(() => rights);
     return true;
   }
 
@@ -193,8 +200,10 @@ export class Reads implements ServerPart {
 
   async #consistent<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
     const { blocking, server } = this.#host;
-    const rights = request.endpoint.storedToken === undefined ? server.gate.peek(request.asker) : null;
-    const shared = await this.confirmed(() => blocking.query(request), rights);
+    const shared = await this.confirmed(
+      () => blocking.query(request),
+      () => server.gate.identify(server.gate.effective(request, server.state).asker),
+    );
     if (request.read.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);
     return confirmAfterWait(request, shared, (again) => this.#consistent(again));
   }

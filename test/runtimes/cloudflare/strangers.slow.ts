@@ -133,6 +133,8 @@ test("lists of 10,000 hidden keys are empty and cheap, and a consistent batch wr
   const { read } = await cost("", ["GET", batchOf((at) => `kv/?keys&separator=${at}x`)]);
   t.diagnostic(`32 lists read ${read} rows`);
   assert.ok(read <= 32 * 10);
+  const trees = range(128).map((at) => ({ KV: { Verb: "get-tree", Key: `hush/${at}/` } }));
+  assert.partialDeepStrictEqual(await cost("", ["PUT", "/v1/txn", trees]), { status: 200, read: 0 });
   const written = async (token: string) =>
     (await cost(token, ["GET", `${batchOf((at) => `kv/hush/0/${at}`)}&consistent`])).written;
   for (const [token, rows] of [
