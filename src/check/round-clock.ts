@@ -70,7 +70,8 @@ export class RoundClock {
       for (const [id, intervalMs] of this.#intervals)
         if (Math.floor(to / intervalMs) > Math.floor(from / intervalMs)) ids.push(id);
     }
-    return { at: to - this.#offsetMs, ids };
+    // A sleep loses the order in which they were added.
+    return { at: to - this.#offsetMs, ids: ids.sort() };
   }
 
   /** The last round that has started. */

@@ -213,6 +213,7 @@ export class CheckRunner {
     switch (change.type) {
       case "check-set":
         this.#add(change.record);
+        if (change.movedFrom !== undefined) this.#aliasesOf(change.movedFrom);
         this.#aliasesOf(change.record.check.ServiceID);
         break;
       case "check-removed":

@@ -58,7 +58,7 @@ export interface LocalCheck {
 export type LocalChange =
   | { type: "service-set"; id: string; record: LocalService; persist: boolean }
   | { type: "service-removed"; id: string; persist: boolean }
-  | { type: "check-set"; id: string; record: LocalCheck; persist: boolean }
+  | { type: "check-set"; id: string; record: LocalCheck; persist: boolean; movedFrom?: string | undefined }
   | { type: "check-removed"; id: string; serviceId: string; persist: boolean }
   /** A new check result. `statusChanged` is false if only the output changed. */
   | { type: "check-status"; id: string; record: LocalCheck; statusChanged: boolean; sync: "now" | "deferred" };
@@ -422,14 +422,15 @@ export class LocalState {
   #setCheck(record: LocalCheck, persist: boolean): void {
     const { CheckID: id, ServiceID } = record.check;
     const old = this.checks.get(id);
-    if (old !== undefined && old.check.ServiceID !== ServiceID) this.#checksOf.get(old.check.ServiceID)?.delete(id);
+    const movedFrom = old?.check.ServiceID === ServiceID ? undefined : old?.check.ServiceID;
+    if (movedFrom !== undefined) this.#checksOf.get(movedFrom)?.delete(id);
     this.checks.set(id, record);
     let ids = this.#checksOf.get(ServiceID);
     if (ids === undefined) this.#checksOf.set(ServiceID, (ids = new Set()));
     ids.add(id);
     this.#restored.delete(id);
     this.removedChecks.delete(id);
-    this.#emit({ type: "check-set", id, record, persist });
+    this.#emit({ type: "check-set", id, record, persist, movedFrom });
   }
 
   /** @param deregister false if deregistering the service will remove the check from the catalog. */
