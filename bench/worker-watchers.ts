@@ -1,7 +1,7 @@
 // Measures what clients take of a Worker's isolate, with array buffers: watchers until one is refused, and many large
 // reads at once. It also measures the CPU time of the Worker in front for one event of a stream.
 //
-//   node bench/worker-watchers.ts [--only watchers,lists,events] [--bytes 20,10000]
+//   node bench/worker-watchers.ts [--only watchers,lists,events] [--bytes 20,10000] [--memory-mb 128]
 import { get, type IncomingMessage } from "node:http";
 import { finished } from "node:stream/promises";
 import { parseArgs } from "node:util";
@@ -12,6 +12,7 @@ import { HeapProbe, start } from "./workerd.ts";
 const { values: flags } = parseArgs({
   options: {
     only: { type: "string", default: "watchers,lists,events" },
+    "memory-mb": { type: "string", default: "128" },
     bytes: { type: "string", default: "20,10000" },
   },
 });
@@ -19,6 +20,7 @@ process.env.MINIFLARE_WORKERD_V8_FLAGS = "--expose-gc";
 const code = await bundle();
 const WATCHERS_MAX = 10_000;
 const AT_ONCE = 50;
+const INSTANCE_BYTES = 800;
 const EVENTS = 1000;
 
 const mib = ({ bytes }: { bytes: number }): string => `${Math.round(bytes / 1024 / 1024)} MiB`;
@@ -34,7 +36,12 @@ async function inspected(
   run: (worker: LocalWorker, probe: HeapProbe, pid: number) => Promise<string>,
   options: Partial<LocalWorkerOptions> = {},
 ): Promise<void> {
-  const { worker, pid } = await start({ code, isInspected: true, ...options });
+  const { worker, pid } = await start({
+    code,
+    isInspected: true,
+    bindings: { MEMORY_MB: flags["memory-mb"] },
+    ...options,
+  });
   const probe = await HeapProbe.open(worker);
   try {
     console.log(await run(worker, probe, pid));
@@ -47,6 +54,8 @@ async function inspected(
 const watchers = (kind: string, path: string, valueBytes: number): Promise<void> =>
   inspected(async (worker, probe, pid) => {
     await fill(worker, 10, valueBytes);
+    for (const at of range(Math.ceil((10 * valueBytes) / INSTANCE_BYTES)))
+      await worker.put("/v1/agent/service/register", { Name: "web", ID: `web-${at}` });
     const index = (await worker.fetch("/v1/kv/app/?keys")).headers.get("x-consul-index")!;
     const counts = { sent: 0, refused: 0 };
     const watch = async (): Promise<void> => {
@@ -61,7 +70,7 @@ const watchers = (kind: string, path: string, valueBytes: number): Promise<void>
       await (path.includes("{index}") ? worker.text(`/v1/kv/app/0?index=${index}&wait=1ms`) : replies);
     }
     const memory = await probe.peakDuring(async () => {}, true);
-    const held = `${counts.sent - counts.refused} ${kind} of 10 × ${valueBytes} bytes: ${mib(memory)}`;
+    const held = `${counts.sent - counts.refused} ${kind} of about ${10 * valueBytes} bytes: ${mib(memory)}`;
     await worker.letSleep();
     const beforeMs = processorMs(pid);
     await worker.text("/v1/kv/app/0");
@@ -100,6 +109,10 @@ const only = flags.only.split(",");
 if (only.includes("watchers"))
   for (const valueBytes of flags.bytes.split(",").map(Number)) {
     await watchers("streams", "/v1/watch/kv/app/?recurse", valueBytes);
+    await watchers("compact streams", "/v1/watch?compact&of=kv/app/%3Frecurse", valueBytes);
+    await watchers("merged streams", "/v1/watch?of=kv/app/", valueBytes);
+    await watchers("streams of instances", "/v1/watch/health/service/web", valueBytes);
+    await watchers("compact streams of instances", "/v1/watch?compact&of=health/service/web", valueBytes);
     await watchers("blocking queries", "/v1/kv/app/?recurse&index={index}", valueBytes);
   }
 if (only.includes("lists")) {

@@ -60,6 +60,6 @@ export function isOutOfReach(rights: Rights, name: string, args: unknown): boole
   if (name === "txn.read") return keys.length === 0;
   return (
     CATALOG_ENDPOINTS.some((each) => each.test(name)) ||
-    (name === "config-entry.list" && /^service-/.test(Object(args).kind))
+    (name === "config-entry.list" && String(Object(args).kind).startsWith("service-"))
   );
 }

@@ -114,6 +114,32 @@ export async function* changeFeed(
   }
 }
 
+/**
+ * Reads a feed's first message now, and returns the whole feed. A generator would keep that message, which can be a
+ * large state, for as long as the watch lives.
+ */
+export async function withFirstRead(feed: Feed, ended: () => void): Promise<Feed> {
+  async function read(): ReturnType<Feed["next"]> {
+    let next: IteratorResult<FeedMessage, void> | undefined;
+    try {
+      return (next = await feed.next());
+    } finally {
+      if (next?.done !== false) ended();
+    }
+  }
+  const unsent = [await read()];
+  const whole = {
+    next: async () => unsent.pop() ?? read(),
+    return() {
+      unsent.pop();
+      return feed.return().finally(ended);
+    },
+    throw: (error: unknown) => feed.throw(error).finally(ended),
+    [Symbol.asyncIterator]: (): Feed => whole,
+  } as Feed;
+  return whole;
+}
+
 function contactOf({ lastContactMs }: Followed): string {
   return Math.round(lastContactMs) === 0 ? "" : `,"LastContact":${Math.round(lastContactMs)}`;
 }

@@ -36,7 +36,9 @@ export async function* mergedFeed(watches: readonly NamedWatch[], since: string,
   };
   const untilReady = (): Promise<void> => new Promise((resolve) => (wake = resolve));
   for (const at of feeds.keys()) pull(at);
-  for (let running = feeds.length, isFirst = true; running > 0; isFirst = false) {
+  const failed = new Set<number>();
+  // As in `changeFeed`, a generator for each round keeps no old message. It returns false to end the stream.
+  async function* round(isFirst: boolean): AsyncGenerator<FeedMessage, boolean, undefined> {
     if (ready.length === 0) await untilReady();
     const { at, next } = ready.shift() as (typeof ready)[number];
     let own: FeedMessage | void;
@@ -45,14 +47,16 @@ export async function* mergedFeed(watches: readonly NamedWatch[], since: string,
     } catch (error) {
       own = failure(error, isFirst);
     }
-    if (own === undefined || signal.aborted) return;
+    if (own === undefined || signal.aborted) return false;
     const { event, id, body } = own;
     if (event !== "end") ids[at] = id || NO_PLACE;
     yield message(event, ids.join(","), `"Of":${stringifyJson((watches[at] as NamedWatch).name, false)},${body}`);
-    if (event === "end") return;
-    if (event === "failed") running--;
+    if (event === "end") return false;
+    if (event === "failed") failed.add(at);
     else pull(at);
+    return true;
   }
+  for (let isFirst = true; failed.size < feeds.length; isFirst = false) if (!(yield* round(isFirst))) return;
   yield message("end", "", `"Reason":"every watch of this stream has failed"`);
 }
 

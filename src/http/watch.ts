@@ -1,7 +1,7 @@
 // Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
 import { OperationalError } from "../types/error.ts";
-import { changeFeed, type Feed, type Followed, parsePlace } from "./watch-feed.ts";
+import { changeFeed, type Feed, type Followed, parsePlace, withFirstRead } from "./watch-feed.ts";
 import type { Context } from "./handler-context.ts";
 import { eventStream } from "./watch-sse.ts";
 import { BLOCKED, isBlocked } from "./access-guard.ts";
@@ -130,15 +130,12 @@ function namedWatch(c: Context, name: string, watches: readonly Watch[]): NamedW
     if (own.has(shared)) throw invalid(`of: give ${shared} once, for the whole stream`);
   const query = new QueryString(`${own.text}&${c.query.text}${path.endsWith("/") ? "&recurse" : ""}`);
   const followed = watch.follow(c.nested(query, watch.tail === undefined ? "" : path.slice(watch.path.length - 1)));
-  return {
-    name,
-    async *open(since, signal) {
-      if (isBlocked(c.agent.config.httpConfig.blockEndpoints, path))
-        throw new OperationalError("permission-denied", BLOCKED);
-      yield* changeFeed(followed, since, signal);
-    },
-  };
+  const source = isBlocked(c.agent.config.httpConfig.blockEndpoints, path) ? BLOCKED_SOURCE : followed;
+  return { name, open: (since, signal) => changeFeed(source, since, signal) };
 }
+
+const refuse = (): Promise<never> => Promise.reject(new OperationalError("permission-denied", BLOCKED));
+const BLOCKED_SOURCE = { lastContactMs: 0, state: refuse, resume: refuse, next: refuse };
 
 /** Waits for the first message before replying, so that an early failure becomes an ordinary HTTP error. */
 async function streamed(
@@ -151,20 +148,10 @@ async function streamed(
   const over = new AbortController();
   const feed = open(since, over.signal);
   const forget = request.onGone(() => over.abort());
-  const first = await feed.next().catch((error: unknown) => {
+  const rest = await withFirstRead(feed, () => {
     forget();
     over.abort();
-    throw error;
   });
-  const rest = (async function* whole() {
-    try {
-      if (first.done !== true) yield first.value;
-      yield* feed;
-    } finally {
-      forget();
-      over.abort();
-    }
-  })();
   if (isOnce) return caughtUp(rest, query.all("of").length);
   return eventStream(rest, () => over.abort());
 }

@@ -1,16 +1,9 @@
 // What the object needs to know about askers. The agent's gate authorizes each request, but the Worker and the replicas
 // hold answers while the object sleeps. They must therefore be told which rights an answer was filtered for, and how
 // long those rights are valid.
-import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import { TokenRights } from "../../../src/agent/acl/token-rights.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import type { Lease } from "../object-protocol.ts";
-import { REPLICA_PATH } from "../replica/replica-protocol.ts";
-import { hasExternalDatacenters } from "./agent-settings.ts";
-import { tunnelsOf } from "./tunnel-sockets.ts";
-
-/** These paths need no token: a client that logs in has none yet, and a replica sends a token with each query. */
-export const TOKENLESS_PATHS: readonly string[] = ["/v1/acl/login", REPLICA_PATH];
 
 /** The rights of a token, or of the default token for "". Null if ACLs are off or the token is invalid. */
 export async function rightsOf({ gate, tokens }: Agent, token: string): Promise<TokenRights | null> {
@@ -44,14 +37,4 @@ export async function whileRightsLast<T>(
     over.removeEventListener("abort", end);
     reading.abort();
   }
-}
-
-/**
- * True if a request must be refused for lack of a valid token. A forwarded request is authorized by the datacenter that
- * runs it. Without this check, anyone could use the public Worker to reach a connected datacenter that has ACLs off.
- */
-export async function lacksRequiredToken(agent: Agent, token: string): Promise<boolean> {
-  if (!agent.gate.isOn || !(hasExternalDatacenters(agent.config) || tunnelsOf.has(agent))) return false;
-  const known = token === "" ? null : (await rightsOf(agent, token))?.token;
-  return !known || known.accessorId === ANONYMOUS_ACCESSOR_ID;
 }

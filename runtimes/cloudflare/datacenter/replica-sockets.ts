@@ -14,11 +14,12 @@ import {
 } from "../replica/replica-protocol.ts";
 import { limitedBody } from "../limited-body.ts";
 import type { ObjectSocket } from "../object-state.ts";
+import { lacksRequiredToken } from "./required-token.ts";
 import { indexOf, isEmptyList, sendAnswer, splitWaitIndex } from "./socket-answers.ts";
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
-import { lacksRequiredToken, leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
+import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
 
 /** The largest answer that a replica caches. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
