@@ -87,7 +87,14 @@ export class Dispatcher {
 
   #timing(): Timing {
     const { afterMs, clearAfterMs, receivers } = this.#host.settings;
-    return { afterMs: this.#ledger.afterMs ?? afterMs, clearAfterMs, receivers: receivers.map(({ name }) => name) };
+    // A server that sleeps does its work at round times, so an alert often falls due together with a change. It must
+    // come second, as it does after a wake-up.
+    const untied = (ms: number): number => (this.#ledger.times && ms > 0 ? ms + 1 : ms);
+    return {
+      afterMs: untied(this.#ledger.afterMs ?? afterMs),
+      clearAfterMs: untied(clearAfterMs),
+      receivers: receivers.map(({ name }) => name),
+    };
   }
 
   #outbox(name: string): AlertOutbox {
