@@ -118,6 +118,11 @@ export class AntiEntropy {
     await Promise.race([this.#current, this.#options.timers.sleep(LEAVE_WAIT_MS)]);
   }
 
+  /** Resolves when the sync in progress has ended. Null if there is none. */
+  get syncing(): Promise<void> | null {
+    return this.isSyncing ? this.#current : null;
+  }
+
   /** Why the catalog lags behind a local service or check, if the servers have refused its update. */
   refusalOf(record: object): string | undefined {
     return this.#refusals.get(record);

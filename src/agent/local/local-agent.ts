@@ -100,6 +100,11 @@ export class LocalAgent {
     this.#persistence = config.dataDir === "" ? null : new LocalPersistence({ platform, logger });
   }
 
+  /** The sync with the catalog that is in progress, or null. */
+  get syncing(): Promise<void> | null {
+    return this.#antiEntropy?.syncing ?? null;
+  }
+
   /** @throws OperationalError on an agent that sleeps, unless `load` has finished. */
   get state(): LocalState {
     if (this.onDemand !== null && this.#antiEntropy === null) throw notLoaded();

@@ -141,8 +141,8 @@ test("a Durable Object writes to its storage to confirm each consistent read, al
     assert.equal((await worker.fetch(`/v1/kv/a?${query}`)).status, 200);
     proofs.push(await worker.json<number>("/test/select?what=v FROM meta WHERE k = 'barrier'"));
   }
-  // A poll makes two requests: one for the current state, and one for the next change.
-  assert.deepEqual(proofs, [1, 1, 3, 5]);
+  // A poll reads the current state and the next change. One write after its arrival confirms both.
+  assert.deepEqual(proofs, [1, 1, 2, 3]);
 });
 
 test("a service watch survives the Durable Object's sleep, and can resume from its last event ID", async (t) => {

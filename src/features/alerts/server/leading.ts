@@ -136,11 +136,13 @@ export class Leading {
   async #run(): Promise<void> {
     const { agent, log } = this.#host;
     const { timers } = agent;
-    this.#isStale = false;
     this.#isLooking = true;
     // This wakes a server that is evicted in the meantime.
     const guard = (this.#timers.look = timers.after(10 * LOOK_MS, () => {}, true));
     try {
+      // A server that sleeps changes many checks at one moment, and the alerts must not describe half of that.
+      if (this.#looked !== null && agent.local.syncing !== null) await agent.local.syncing;
+      this.#isStale = false;
       const loading = agent.config.connect.enabled ? loadRoutePatterns(agent.server.state) : null;
       if (loading !== null) await loading;
       await turnsOf(timers).run(this.#whileCurrent(this.#compare()), { asker: "\0alerts", name: "alerts" });
