@@ -247,7 +247,7 @@ const pending: [
     (l) => l.addCheck(check({ ID: "w", Name: "w", ServiceID: "web", TTL: "1s" }), "own", "remote"),
     true,
     {},
-    ["+ web by user", "+ web /w by own", "+ node /mem by user"],
+    ["+ web by user", "+ node /mem by user", "+ web /w by own"],
   ],
   [
     "definitions from files use the config file token",
