@@ -42,7 +42,7 @@ async function each(count: number, run: (at: number) => Promise<void>): Promise<
 
 /** @param run gets a function that returns the heap and the array buffers, without garbage. */
 async function inspected(run: (worker: LocalWorker, heap: () => Promise<number>) => Promise<void>): Promise<void> {
-  const { worker } = await start({ code, isInspected: true });
+  const { worker } = await start({ code, isInspected: true, bindings: { CONFIG: 'log_level = "error"' } });
   const probe = await HeapProbe.open(worker);
   try {
     await call(worker, "/v1/status/leader");

@@ -156,6 +156,9 @@ test("an alarm for other work repeats no round of checks, though the Durable Obj
   await eventually("the check has run", async () => asked > 0);
   await worker.letSleep();
   const { alarms } = await worker.usage();
+  // On a busy machine, the first TTL may have run out already.
+  await worker.put("/v1/agent/check/pass/service:web:2");
+  await worker.letSleep();
   await eventually("the TTL's alarm has rung", async () => (await worker.usage()).alarms > alarms);
   await eventually("it has expired", async () => (await worker.text("/v1/health/checks/web")).includes("TTL expired"));
   await worker.letSleep();
