@@ -78,6 +78,7 @@ export class Turns<S> {
 function printFigures(row: string, columns: readonly number[][]): void {
   const cells = columns.map((values, at) => {
     const median = quantile(values, 0.5);
+    if (Number.isNaN(median)) return "–";
     const shown = median.toLocaleString("en", { maximumFractionDigits: median < 100 ? 1 : 0 });
     if (at === 0 || values.length === 1) return shown;
     const ratios = values.map((value, round) => value / (columns[0]?.[round] as number));

@@ -1,0 +1,172 @@
+// Three durable servers and a client agent on loopback, with default timings. A side whose program is etcd has three
+// members. Costs are read from /proc, so a side must be the program itself, and not a launcher that starts it.
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { processorMs } from "../agent/load.ts";
+import { freePort } from "../agent/servers.ts";
+
+const PORT_NAMES = ["http", "dns", "server", "serf-lan", "serf-wan"] as const;
+type Ports = Record<(typeof PORT_NAMES)[number], number>;
+
+const SERVERS = 3;
+const READY_MS_MAX = 90_000;
+const SETTINGS = {
+  log_level: "error",
+  ports: { grpc: -1, grpc_tls: -1 },
+  limits: { http_max_conns_per_client: 4000 },
+  disable_update_check: true,
+};
+const ENV = { ...process.env, CHECKPOINT_DISABLE: "1", DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
+
+/** Holds all data directories. */
+export const folder: string = mkdtempSync(join(tmpdir(), "bench-ordinary-"));
+const settingsFile = join(folder, "agent.json");
+writeFileSync(settingsFile, JSON.stringify(SETTINGS));
+
+const running = new Set<Program>();
+process.on("exit", () => {
+  for (const program of running) void program.kill();
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+});
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+
+/** One agent, or one member of etcd. */
+export class Program {
+  readonly ports: Ports;
+  /** The end of its output. */
+  log = "";
+  readonly #child: ChildProcess;
+  readonly #ended: Promise<unknown>;
+
+  constructor(command: readonly string[], ports: Ports) {
+    this.ports = ports;
+    this.#child = spawn(command[0]!, command.slice(1), { env: ENV, stdio: ["ignore", "pipe", "pipe"] });
+    this.#ended = once(this.#child, "exit").finally(() => running.delete(this));
+    for (const stream of [this.#child.stdout!, this.#child.stderr!])
+      stream.on("data", (chunk: Buffer) => (this.log = (this.log + chunk.toString()).slice(-2000)));
+    running.add(this);
+  }
+
+  get pid(): number {
+    return this.#child.pid!;
+  }
+
+  /** The most resident memory that it has had. */
+  get peakMiB(): number {
+    return Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${this.pid}/status`, "utf8"))![1]) / 1024;
+  }
+
+  /** A request outside the measured load. */
+  async ask<T>(method: string, path: string, body?: unknown): Promise<T> {
+    const options = { method, body: JSON.stringify(body), signal: AbortSignal.timeout(30_000) };
+    const response = await fetch(`http://127.0.0.1:${this.ports.http}${path}`, options);
+    if (!response.ok) throw new Error(`${path}: ${response.status} ${await response.text()}`);
+    return (await response.json()) as T;
+  }
+
+  async kill(): Promise<void> {
+    this.#child.kill("SIGKILL");
+    await this.#ended;
+  }
+}
+
+export interface Datacenter {
+  readonly all: readonly Program[];
+  readonly leader: Program;
+  /** Null for etcd. */
+  readonly client: Program | null;
+}
+
+export const isEtcd = (command: readonly string[]): boolean => basename(command[0]!) === "etcd";
+
+/** The CPU time of all agents so far. */
+export const cpuMsOf = ({ all }: Datacenter): number => all.reduce((sum, { pid }) => sum + processorMs(pid), 0);
+
+export async function startDatacenter(command: readonly string[]): Promise<Datacenter> {
+  const home = mkdtempSync(join(folder, "data-"));
+  const ports = [await newPorts(), await newPorts(), await newPorts(), await newPorts()];
+  return await (isEtcd(command)
+    ? startEtcd(command, home, ports.slice(0, SERVERS))
+    : startAgents(command, home, ports));
+}
+
+/** The time from the start of a development agent to its first write. */
+export async function devStartMs(command: readonly string[]): Promise<number> {
+  const ports = await newPorts();
+  const startedMs = performance.now();
+  const agent = startAgent(command, ports, ["-dev", "-node=dev"]);
+  await until("first write", () => agent.ask("PUT", "/v1/kv/ready", 1), 5);
+  const tookMs = performance.now() - startedMs;
+  await agent.kill();
+  return tookMs;
+}
+
+async function startAgents(command: readonly string[], home: string, ports: readonly Ports[]): Promise<Datacenter> {
+  const joins = ports.slice(0, SERVERS).map((each) => `-retry-join=127.0.0.1:${each["serf-lan"]}`);
+  const all = ports.map((own, at) =>
+    startAgent(command, own, [
+      ...(at < SERVERS ? ["-server", `-bootstrap-expect=${SERVERS}`] : []),
+      `-node=a${at}`,
+      `-data-dir=${join(home, `a${at}`)}`,
+      ...joins.filter((_, other) => other !== at),
+      "-retry-interval=1s",
+    ]),
+  );
+  const client = all[SERVERS]!;
+  await until("four nodes", async () => (await client.ask<unknown[]>("GET", "/v1/catalog/nodes")).length > SERVERS);
+  const address = await client.ask<string>("GET", "/v1/status/leader");
+  return { all, client, leader: all.find((each) => address.endsWith(`:${each.ports.server}`))! };
+}
+
+function startAgent(command: readonly string[], ports: Ports, flags: readonly string[]): Program {
+  const common = ["-bind=127.0.0.1", "-client=127.0.0.1", `-config-file=${settingsFile}`];
+  const portFlags = PORT_NAMES.map((name) => `-${name}-port=${ports[name]}`);
+  return new Program([...command, "agent", ...flags, ...common, ...portFlags], ports);
+}
+
+async function startEtcd(command: readonly string[], home: string, ports: readonly Ports[]): Promise<Datacenter> {
+  const url = (port: number): string => `http://127.0.0.1:${port}`;
+  const members = ports.map(({ server }, at) => `a${at}=${url(server)}`).join(",");
+  const all = ports.map((own, at) => {
+    const flags = [
+      `--name=a${at}`,
+      `--data-dir=${join(home, `a${at}`)}`,
+      "--log-level=error",
+      "--election-timeout=5000",
+      `--initial-cluster=${members}`,
+      ...["listen-client", "advertise-client"].map((name) => `--${name}-urls=${url(own.http)}`),
+      ...["listen-peer", "initial-advertise-peer"].map((name) => `--${name}-urls=${url(own.server)}`),
+    ];
+    return new Program([...command, ...flags], own);
+  });
+  type Status = { leader: string; header: { member_id: string } };
+  const leader = await until("leader", async () => {
+    const statuses = await Promise.all(all.map((each) => each.ask<Status>("POST", "/v3/maintenance/status", {})));
+    return all[statuses.findIndex((status) => status.leader === status.header.member_id)];
+  });
+  return { all, leader, client: null };
+}
+
+const taken = new Set<number>();
+
+async function newPorts(): Promise<Ports> {
+  const ports = {} as Ports;
+  for (const name of PORT_NAMES) {
+    do ports[name] = await freePort();
+    while (taken.has(ports[name]));
+    taken.add(ports[name]);
+  }
+  return ports;
+}
+
+async function until<T>(what: string, look: () => Promise<T>, pauseMs = 50): Promise<NonNullable<T>> {
+  for (const endMs = performance.now() + READY_MS_MAX; performance.now() < endMs; await sleep(pauseMs)) {
+    const found = await look().catch(() => null);
+    if (found) return found;
+  }
+  throw new Error(`no ${what} after ${READY_MS_MAX} ms\n${[...running].map(({ log }) => log).join("\n")}`);
+}

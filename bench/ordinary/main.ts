@@ -1,0 +1,75 @@
+// Measures ordinary work on three durable servers and a client agent: the rate, the CPU time of all agents, the bytes
+// that reach the disk, and peak memory. It runs the built command, as users do.
+//
+//   npm run build && node bench/ordinary/main.ts --side consul=consul --side etcd=etcd --runtimes node,bun,deno
+//   [--rounds 5] [--only put-40k,watch-client,start]
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { root, RUN } from "../agent/servers.ts";
+import { sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
+import { cpuMsOf, type Datacenter, devStartMs, folder, isEtcd, startDatacenter } from "./datacenter.ts";
+import { GROUPS, type Workload } from "./workloads.ts";
+
+const { values: flags } = parseArgs({ options: TURN_FLAGS });
+const rounds = Number(flags.rounds);
+const names = ["start", ...Object.values(GROUPS).flatMap(Object.keys)];
+const chosen = flags.only === "" ? names : flags.only.split(",");
+for (const name of chosen) if (!names.includes(name)) throw new Error(`No row is named ${name}. Use ${names.join()}.`);
+const commands = [...sidesOf(flags)].map(
+  ([side, command]) => [side, command?.split(" ") ?? [...RUN[side]!, join(root, "dist/cli.js")]] as const,
+);
+
+/** The device's own counter. That of a process counts a whole large page of the cache for each byte that it changes. */
+function deviceBytes(): number {
+  const { dev } = statSync(folder);
+  const path = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`;
+  return existsSync(path) ? 512 * Number(readFileSync(path, "utf8").trim().split(/\s+/)[6]) : Number.NaN;
+}
+
+/** Waits for the work that agents do after they have answered, such as journals and snapshots. */
+async function quiet(datacenter: Datacenter): Promise<void> {
+  for (let tries = 0; tries < 50; tries++) {
+    const beforeMs = cpuMsOf(datacenter);
+    await sleep(100);
+    if (cpuMsOf(datacenter) - beforeMs <= 20) return;
+  }
+}
+
+async function measure(name: string, { count, round }: Workload, at: Datacenter): Promise<Record<string, number>> {
+  const before = { cpuMs: cpuMsOf(at), bytes: deviceBytes(), ms: performance.now() };
+  await round(at);
+  const tookMs = performance.now() - before.ms;
+  await quiet(at);
+  return {
+    [`${name}, a second`]: (1000 * count) / tookMs,
+    "  µs of CPU time for each": (1000 * (cpuMsOf(at) - before.cpuMs)) / count,
+    ...(name.startsWith("put") && { "  KB to the disk for each": (deviceBytes() - before.bytes) / count / 1000 }),
+  };
+}
+
+async function compareGroup(group: string, rows: readonly [string, Workload][]): Promise<void> {
+  const started = commands.map(async ([side, command]) => [side, await startDatacenter(command)] as const);
+  const sides = new Map(await Promise.all(started));
+  const turns = new Turns(sides, rounds);
+  const prepared = new Set<Workload["prepare"]>();
+  for (const [name, workload] of rows) {
+    const able = [...sides.values()].filter(({ client }) => client !== null || workload.runsOnEtcd);
+    if (!prepared.has(workload.prepare)) for (const datacenter of able) await workload.prepare?.(datacenter);
+    prepared.add(workload.prepare);
+    await turns.compare(async (datacenter) => (able.includes(datacenter) ? measure(name, workload, datacenter) : {}));
+  }
+  await turns.once(`peak MiB of the leader, after the ${group}`, ({ leader }) => leader.peakMiB);
+  await turns.once("  of the client agent", ({ client }) => client?.peakMiB ?? Number.NaN);
+  await Promise.all([...sides.values()].flatMap(({ all }) => all.map((each) => each.kill())));
+}
+
+if (chosen.includes("start"))
+  await new Turns(new Map(commands), rounds).compare(async (command): Promise<Record<string, number>> =>
+    isEtcd(command) ? {} : { "start of agent -dev, ms": await devStartMs(command) },
+  );
+for (const [group, workloads] of Object.entries(GROUPS)) {
+  const rows = Object.entries(workloads).filter(([name]) => chosen.includes(name));
+  if (rows.length > 0) await compareGroup(group, rows);
+}
