@@ -8,6 +8,8 @@ import { unreachable } from "../util/assert.ts";
 const FACTOR_A = 0xcc9e2d51;
 const FACTOR_B = 0x1b873593;
 const float = new DataView(new ArrayBuffer(8));
+/** From this length, bytes are worth a `DataView`, and the hash of their row is worth remembering. */
+const LARGE_BYTES = 2048;
 
 /** Mixes a lane, so that similar inputs produce very different hashes. */
 function finish(lane: number): number {
@@ -36,12 +38,16 @@ export class StateHash {
   #sumB = 0;
   #a = 0;
   #b = 0;
+  #isLarge = false;
+  /** The hashes of large rows, so that replacing one does not read it again. */
+  readonly #large = new WeakMap<object, { table: string; key: string; a: number; b: number }>();
   /** The cached result of `toString`, or null if the sum has changed. */
   #text: string | null = null;
 
   /** Adds a row to the sum. */
   add<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
     this.#hash(table, key, record, fields);
+    if (this.#isLarge) this.#large.set(record as object, { table, key, a: this.#a, b: this.#b });
     this.#sumA = (this.#sumA + this.#a) | 0;
     this.#sumB = (this.#sumB + this.#b) | 0;
     this.#text = null;
@@ -49,7 +55,11 @@ export class StateHash {
 
   /** Subtracts a row that was added earlier. */
   subtract<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
-    this.#hash(table, key, record, fields);
+    const known = this.#large.get(record as object);
+    if (known?.table === table && known.key === key) {
+      this.#a = known.a;
+      this.#b = known.b;
+    } else this.#hash(table, key, record, fields);
     this.#sumA = (this.#sumA - this.#a) | 0;
     this.#sumB = (this.#sumB - this.#b) | 0;
     this.#text = null;
@@ -69,6 +79,7 @@ export class StateHash {
   }
 
   #hash<Row>(table: string, key: string, record: Row, fields?: HashFields<Row>): void {
+    this.#isLarge = false;
     this.#a = 0x9747b28c;
     this.#b = 0x2f0b4c47;
     this.string(table);
@@ -103,6 +114,15 @@ export class StateHash {
     let a = mixA(this.#a, length);
     let b = mixB(this.#b, length);
     let i = 0;
+    if (length >= LARGE_BYTES) {
+      this.#isLarge = true;
+      const view = new DataView(bytes.buffer, bytes.byteOffset, length);
+      for (; i + 3 < length; i += 4) {
+        const word = view.getInt32(i, true);
+        a = mixA(a, word);
+        b = mixB(b, word);
+      }
+    }
     for (; i + 3 < length; i += 4) {
       const word = bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24);
       a = mixA(a, word);

@@ -1,7 +1,9 @@
 // CRC-32C (Castagnoli polynomial, reflected), the checksum of RFC 3720 §12.1 (iSCSI), in plain JavaScript. It reads
-// eight bytes a step ("slicing by 8"), over 1 GB/s on V8 and JavaScriptCore. `node:zlib` only has the other CRC-32.
+// eight bytes a step ("slicing by 8"). `node:zlib` only has the other CRC-32.
 
 const POLYNOMIAL = 0x82f63b78;
+/** V8 keeps arrays up to this length in its heap, and must move them out to make a `DataView`. */
+const SHORT_BYTES = 64;
 
 function table(previous: Int32Array | null, first: Int32Array | null): Int32Array {
   const result = new Int32Array(256);
@@ -34,16 +36,21 @@ const T7: Int32Array = table(T6, T0);
 export function crc32c(bytes: Uint8Array, seed = 0, start = 0, end: number = bytes.length): number {
   let crc = ~seed;
   let i = start;
-  for (const stop = end - 7; i < stop; i += 8) {
-    crc =
-      (T7[(crc ^ (bytes[i] as number)) & 255] as number) ^
-      (T6[((crc >>> 8) ^ (bytes[i + 1] as number)) & 255] as number) ^
-      (T5[((crc >>> 16) ^ (bytes[i + 2] as number)) & 255] as number) ^
-      (T4[((crc >>> 24) ^ (bytes[i + 3] as number)) & 255] as number) ^
-      (T3[bytes[i + 4] as number] as number) ^
-      (T2[bytes[i + 5] as number] as number) ^
-      (T1[bytes[i + 6] as number] as number) ^
-      (T0[bytes[i + 7] as number] as number);
+  if (end - start > SHORT_BYTES) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    for (const stop = end - 7; i < stop; i += 8) {
+      const low = crc ^ view.getInt32(i, true);
+      const high = view.getInt32(i + 4, true);
+      crc =
+        T7[low & 255]! ^
+        T6[(low >>> 8) & 255]! ^
+        T5[(low >>> 16) & 255]! ^
+        T4[low >>> 24]! ^
+        T3[high & 255]! ^
+        T2[(high >>> 8) & 255]! ^
+        T1[(high >>> 16) & 255]! ^
+        T0[high >>> 24]!;
+    }
   }
   for (; i < end; i++) crc = (crc >>> 8) ^ (T0[(crc ^ (bytes[i] as number)) & 255] as number);
   return ~crc >>> 0;

@@ -82,3 +82,14 @@ test("equal stores have equal hashes, and a different index, flag or value chang
   b.value(kv.set("k", "v"));
   assert.equal(a.store.hash(), b.store.hash());
 });
+
+test("a large row has the hash that 0.3.0 gave it, and leaves no trace when it is subtracted", () => {
+  const row = { Value: Uint8Array.from({ length: 5004 }, (_, at) => at * 151).subarray(1) };
+  const hash = new StateHash();
+  hash.add("kv", "k", row);
+  assert.equal(hash.toString(), "8dff7e5ad68462d4");
+  hash.add("kv", "other", row);
+  hash.subtract("kv", "k", row);
+  hash.subtract("kv", "other", row);
+  assert.equal(hash.toString(), new StateHash().toString());
+});

@@ -17,7 +17,7 @@ for (const [name, bytes, expected] of vectors) {
 }
 
 test("an incremental CRC-32C matches the one-shot checksum for every split of the input", () => {
-  const bytes = Uint8Array.from({ length: 67 }, (_, i) => (i * 37 + 11) & 255);
+  const bytes = Uint8Array.from({ length: 167 }, (_, i) => (i * 37 + 11) & 255);
   const whole = crc32c(bytes);
   for (let at = 0; at <= bytes.length; at++) {
     assert.equal(crc32c(bytes, crc32c(bytes, 0, 0, at), at), whole, `split at ${at}`);
@@ -25,8 +25,8 @@ test("an incremental CRC-32C matches the one-shot checksum for every split of th
   }
 });
 
-test("CRC-32C matches its bitwise definition for every length up to 40", () => {
-  for (let length = 0; length <= 40; length++) {
+test("CRC-32C matches its bitwise definition for every length up to 200", () => {
+  for (let length = 0; length <= 200; length++) {
     const bytes = Uint8Array.from({ length }, (_, i) => (i * 151 + length) & 255);
     let crc = 0xffffffff;
     for (const byte of bytes) {

@@ -54,8 +54,8 @@ export async function openLogStore(dir: string, options: LogStoreOptions = {}): 
 
 /** A record takes no further calls past this size. */
 const GROUP_BYTES = 8 * 1024 * 1024;
-/** The encoding buffer is reused unless it has grown beyond this size. */
-const SCRATCH_BYTES_MAX = 1024 * 1024;
+/** The encoding buffer is reused unless it has grown beyond this size. A full batch is just above 1 MiB. */
+const SCRATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 class FileLogStore implements LogStore {
   readonly #dir: string;
