@@ -28,6 +28,7 @@ export const kvGet: QueryEndpoint<string, KVEntry | null> = {
   visible: everything,
   run: (state, key) => state.kvGet(key),
   key: (key) => `kv.get:${key}`,
+  readsOneRow: () => true,
 };
 
 /** All entries under a prefix, sorted by key. */

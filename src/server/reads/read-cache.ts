@@ -13,6 +13,7 @@ import type { StateStore } from "../../state/store.ts";
 import { wholeOf } from "../../state/topic.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
 import { type CacheLimits, cacheShare } from "../../util/memory-budget.ts";
+import { RecentKeys } from "../../util/recent-keys.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { SharedWork, type Work } from "../../util/interruptible-work.ts";
 import { inPages } from "./lazy-list-pages.ts";
@@ -24,6 +25,8 @@ import { inPages } from "./lazy-list-pages.ts";
 const KEY_CHARS_AN_ANSWER = 1024;
 /** The memory of an entry, its watch and its views, without its rows and encodings. */
 const ENTRY_BYTES = 4096;
+/** With more answers than this, one that is cheap to repeat is cached only on its second request. */
+const CROWDED_ANSWERS = 1024;
 /** Stands for every entry of the log. The store does not know it. */
 const LOG_TOPICS = ["log"];
 
@@ -137,6 +140,7 @@ export class ReadCache {
   /** Where memory is short, a weight is measured, and already allows for the encodings. */
   readonly #isMeasured: boolean;
   readonly #weigh: (value: unknown) => number;
+  readonly #recent = new RecentKeys();
   /** Some answer may depend on `LOG_TOPICS`. */
   #followsLog = false;
 
@@ -161,6 +165,9 @@ export class ReadCache {
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
     const read = endpoint.run(state, args);
+    // Caching a row costs more than reading it from memory, and a scan of many keys would evict the useful answers.
+    const isCheap = !state.isStored && endpoint.readsOneRow?.(args) === true;
+    if (isCheap && this.#kept.size > CROWDED_ANSWERS && !this.#recent.repeats(key)) return unshared(read);
     return this.#keep(key, new CachedRead(read, this.#weigh(read.value), key));
   }
 

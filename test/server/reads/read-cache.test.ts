@@ -39,3 +39,14 @@ test("the read cache limits the memory that large values use", () => {
     assert.ok(watches.size <= 64, `${watches.size} answers of 512 KiB`);
   }
 });
+
+test("a scan of single rows evicts no answer, and a row that is read twice is cached", () => {
+  const state = new StateStore();
+  const cache = new ReadCache(new Watches(), 4096, LIMITS);
+  const row = { ...giving(null), readsOneRow: () => true };
+  const list = cache.run(state, giving([]), -1);
+  for (let number = 0; number < 20_000; number++) cache.run(state, row, number);
+  assert.equal(list.fresh, true);
+  assert.equal(cache.run(state, row, -2).fresh, false);
+  assert.equal(cache.run(state, row, -2), cache.run(state, row, -2));
+});
