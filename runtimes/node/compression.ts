@@ -1,4 +1,4 @@
-// Brotli at its fastest setting, and gzip, on the thread pool. Node, Bun and Deno all have them.
+// Brotli at its fastest setting, and gzip. Node, Bun and Deno all have them.
 import type { Compression } from "../../src/platform.ts";
 
 /** The platform's `compression`. */
@@ -20,11 +20,15 @@ export const compression: Compression = {
   },
 };
 
+/** A body up to this length takes less time to compress than to hand to another thread. */
+const AT_ONCE_BYTES_MAX = 8 * 1024;
+
 /** The platform's `gzip`. With room for the whole result, it needs one trip to the pool. */
 export async function gzip(body: string | Uint8Array): Promise<Uint8Array<ArrayBuffer>> {
   const zlib = await (loadedZlib ??= import("node:zlib"));
+  if (body.length <= AT_ONCE_BYTES_MAX) return new Uint8Array(zlib.gzipSync(body, { chunkSize: 1024 }));
   return new Promise((resolve, reject) =>
-    zlib.gzip(body, { chunkSize: Math.min(Math.max(body.length, 1024), 1024 * 1024) }, (error, packed) =>
+    zlib.gzip(body, { chunkSize: Math.min(body.length, 1024 * 1024) }, (error, packed) =>
       // A copy, because the result is kept, and may be a small part of its buffer.
       error ? reject(error) : resolve(new Uint8Array(packed)),
     ),
