@@ -24,6 +24,11 @@ export interface Guarded<A, R, S> {
   readonly list?: string;
   /** True if it looks up a single row. Many such queries can then be answered in one turn without a cache. */
   readsOneRow?(args: A): boolean;
+  /**
+   * For a list whose rows join records of the store: the record that a row is about. A client agent then gets only the
+   * rows that have changed (rpc/row-versions.ts).
+   */
+  readonly recordOf?: (row: never) => object;
   /** The permissions that the asker must have, all of them. See also `noToken` and `anyToken`. */
   needs(args: A, subject: S): readonly Need[];
   /** The part of a result that the asker may see. Returns `value` itself if nothing is hidden. */

@@ -40,6 +40,7 @@ export function healthServiceWith(merge: Merge): QueryEndpoint<HealthServiceArgs
     run,
     wide: filteredInSteps(run, checkServiceNodeFields, (row) => healthShape(row)),
     key: (args) => serviceKey("health.service", args, args.passing),
+    recordOf: (row: InstanceHealth) => row.Service,
   };
 }
 

@@ -13,6 +13,7 @@ import { rowsWorth } from "./answer-weight.ts";
 import { allRows, type Rest } from "./answer.ts";
 import { readable } from "./envelope.ts";
 import { malformedCall } from "./legacy-calls.ts";
+import { RowVersions, type Versions } from "./row-versions.ts";
 
 /** The name of a call that reads a page of an open answer, or closes it. */
 export const PAGE = "page";
@@ -68,6 +69,7 @@ interface Page {
 
 /** The long answers that other agents are reading from one server. */
 export class OpenAnswers {
+  readonly #versions: RowVersions;
   readonly #timers: Timers;
   readonly #turns: TurnScheduler;
   readonly #random: (length: number) => Uint8Array;
@@ -80,6 +82,7 @@ export class OpenAnswers {
     this.#timers = timers;
     this.#turns = turnsOf(timers);
     this.#random = random;
+    this.#versions = new RowVersions(random);
   }
 
   /** Encodes the reply to a query, in turns if it is a long list. A caller that takes pages gets only the first. */
@@ -92,6 +95,16 @@ export class OpenAnswers {
     const rows = listIn(reply.value, field);
     if (rows === null || rowsWorth(rows, 0, this.#turns.rowsAtOnce).end === rows.length) return encode(reply);
     return this.#turns.run(this.#longReply(reply, field, rows, reader, paging), reader);
+  }
+
+  /** See `RowVersions.changes`. Null for a list that is too long for one turn. */
+  changes(
+    list: unknown,
+    recordOf: (row: never) => object,
+    known: unknown,
+  ): { value: unknown; versions: Versions } | null {
+    const rows = list as never[];
+    return rows.length > this.#turns.rowsAtOnce ? null : this.#versions.changes(rows, recordOf, known);
   }
 
   /** Like `reply`, for the first page of another server's answer. The others pass through without being decoded. */

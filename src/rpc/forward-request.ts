@@ -13,9 +13,11 @@ import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.t
 import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-in-pages.ts";
 import { decodeReply, readable } from "./envelope.ts";
 import { HANG_UP, hangUp, type OnGone, onGoneIfLong } from "./hang-up.ts";
+import type { KnownLists } from "./known-lists.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
+import type { Versions } from "./row-versions.ts";
 
 /** The path of all forwarded requests. */
 export const FORWARD_PATH = "/rpc/1/forward";
@@ -53,6 +55,8 @@ export interface CallTarget extends Callee {
   readonly onlyIf?: Freshness;
   /** Without them, a wide read goes on if its caller leaves. */
   readonly timers?: Timers;
+  /** With them, the peer may send only the changed rows of a list. */
+  readonly lists?: KnownLists | undefined;
 }
 
 /** A request on the wire. */
@@ -81,6 +85,8 @@ export interface WireRequest {
   options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint" | "at" | "asConsul">;
   /** The caller of a query can read a long list in pages. */
   pages?: Paging;
+  /** The rows that the caller of a query has already. */
+  known?: Versions;
 }
 
 /** A reply on the wire. Only queries have more than a value. */
@@ -96,6 +102,8 @@ export interface WireReply {
   fingerprint?: string;
   /** Set if the value is only the first page of a list. */
   more?: More;
+  /** Set if the value leaves out the `known` rows. */
+  versions?: Versions;
 }
 
 /** Has another server answer a query. @throws as `PeerClient.call`. */
@@ -114,6 +122,9 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
   const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
   call.pages = request.read.takesRest && travelsAsIs(name) ? "paced" : true;
+  // A gateway's address may lead to another server each time, or to a Worker that forgets its versions.
+  const base = target.peer.address.includes("://") ? undefined : target.lists?.baseFor(request);
+  if (base !== undefined) call.known = base.versions;
   const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
   const onGone = onGoneIfLong(request as AnyRequest, target.timers);
   let reply = replyOf(await sendRead(target, call, timeoutMs + blockedMs, onGone));
@@ -142,6 +153,7 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
       }),
     };
     let shared = unshared(read, reply.filtered === true);
+    if (reply.versions !== undefined) shared = base!.complete(shared, reply.versions);
     if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
     return {
       shared: reply.replaced === true ? asReplaced(shared) : shared,

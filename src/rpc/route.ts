@@ -12,6 +12,7 @@ import { andThen } from "../util/and-then.ts";
 import type { Counter } from "../util/metric-instruments.ts";
 import { AnswerCache } from "./answer-cache.ts";
 import { type Answer, type Consistency, decidingIndex, type SharedRead } from "./answer.ts";
+import { KnownLists } from "./known-lists.ts";
 import type { Authority, Topology } from "./route-dependencies.ts";
 import { untilCaughtUp } from "./before-catch-up.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./forward-request.ts";
@@ -91,6 +92,8 @@ export class Route {
   readonly #options: RouteOptions;
   readonly #server: Authority | null;
   readonly #cache: AnswerCache;
+  /** Only a client agent has them. */
+  readonly #lists: KnownLists | undefined;
   readonly #batcher: WriteBatcher;
   readonly #turns: TurnScheduler;
 
@@ -105,6 +108,7 @@ export class Route {
     // A client agent has no other cache of answers.
     const bytesMax = cacheShare(timers, options.server === null ? "answers" : "remoteAnswers");
     this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit, bytesMax });
+    this.#lists = options.server === null ? new KnownLists(cacheShare(timers, "remoteAnswers")) : undefined;
   }
 
   get limits(): RequestLimits {
@@ -268,10 +272,11 @@ export class Route {
   }
 
   #read<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    const lists = this.#isRemote(request) ? undefined : this.#lists;
     return this.#deliver(request, {
       isWrite: false,
       here: (server) => server.requests.query(request),
-      call: (target, sent) => callQuery({ ...target, timers: this.#options.timers }, sent),
+      call: (target, sent) => callQuery({ ...target, timers: this.#options.timers, lists }, sent),
     });
   }
 

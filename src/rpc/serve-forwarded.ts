@@ -233,6 +233,8 @@ async function answerCall(
   const { rest, waits } = shared.read;
   if (waits !== undefined) reply.waits = [waits.quiet, waits.held, waits.arriving];
   if (rest instanceof PageReader) return host.answers.relay(reply, endpoint.list, reader, rest);
+  const changes = call.known && endpoint.recordOf && host.answers.changes(reply.value, endpoint.recordOf, call.known);
+  if (changes) return write({ ...reply, ...changes });
   return host.answers.reply(reply, endpoint.list, reader, call.pages ?? false);
 }
 
