@@ -13,7 +13,7 @@ import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.t
 import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-in-pages.ts";
 import { decodeReply, readable } from "./envelope.ts";
 import { HANG_UP, hangUp, type OnGone, onGoneIfLong } from "./hang-up.ts";
-import type { KnownLists } from "./known-lists.ts";
+import type { KnownLists, ListBase } from "./known-lists.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
@@ -128,6 +128,7 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
   const onGone = onGoneIfLong(request as AnyRequest, target.timers);
   let reply = replyOf(await sendRead(target, call, timeoutMs + blockedMs, onGone));
+  const again = (): Promise<Uint8Array> => send(target, inOneReply(call), timeoutMs);
   let rest: PageReader | undefined;
   const { value, more } = reply;
   if (more !== undefined) {
@@ -139,9 +140,18 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
     else
       reply = await readPages(first, more, ask).then(
         (rows) => ({ ...reply, value: withList(value, list, rows) }),
-        (error: unknown) => repeated(error, reply, () => send(target, withoutPages(call), timeoutMs)),
+        (error: unknown) => {
+          // A page is refused if its answer has expired, or if a gateway's address leads to several servers.
+          if (!(error instanceof OperationalError && error.isAnswer)) throw error;
+          return repeated(reply, again);
+        },
       );
   }
+  return answerOf<R>(name, reply, rest, base) ?? answerOf<R>(name, await repeated(reply, again))!;
+}
+
+/** Null if the reply builds on rows that this agent no longer has. */
+function answerOf<R>(name: string, reply: WireReply, rest?: PageReader, base?: ListBase): Answer<R> | null {
   return readable(() => {
     const read = {
       value: valueForm(name).unpack(reply.value) as R,
@@ -152,8 +162,9 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
         waits: { quiet: reply.waits[0], held: reply.waits[1], arriving: reply.waits[2], topics: [] },
       }),
     };
-    let shared = unshared(read, reply.filtered === true);
-    if (reply.versions !== undefined) shared = base!.complete(shared, reply.versions);
+    const sent = unshared(read, reply.filtered === true);
+    let shared = base === undefined ? sent : base.complete(sent, reply.versions);
+    if (shared === null) return null;
     if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
     return {
       shared: reply.replaced === true ? asReplaced(shared) : shared,
@@ -196,15 +207,14 @@ const replyOf = (bytes: Uint8Array): WireReply =>
   });
 
 /** The query has already done its waiting. */
-const withoutPages = (call: WireRequest): WireRequest => ({
+const inOneReply = ({ known: _known, ...call }: WireRequest): WireRequest => ({
   ...call,
   pages: false,
   options: { ...call.options!, index: 0 },
 });
 
-/** Repeats a query whose page was refused: its answer has expired, or a gateway's address leads to several servers. */
-async function repeated(error: unknown, first: WireReply, again: () => Promise<Uint8Array>): Promise<WireReply> {
-  if (!(error instanceof OperationalError && error.isAnswer)) throw error;
+/** Repeats a query whose first reply could not be completed. */
+async function repeated(first: WireReply, again: () => Promise<Uint8Array>): Promise<WireReply> {
   const whole = replyOf(await again());
   return first.replaced === true ? { ...whole, replaced: true } : whole;
 }

@@ -22,15 +22,17 @@ interface KnownList {
   bytes: number;
 }
 
-type Rows = Pick<KnownList, "versions" | "rows" | "rowBytes">;
+const NONE: Versions = ["", []];
 
-const NONE: Rows = { versions: ["", []], rows: [], rowBytes: [] };
-
-/** What one call builds on. It stays valid if the list is evicted or replaced during the call. */
+/** What one call builds on. It holds no rows, so blocked queries keep none alive beyond the cache's limit. */
 export interface ListBase {
   readonly versions: Versions;
-  /** Adds the rows that the server left out. @throws AssertionError if the reply does not fit. */
-  complete<R>(changes: SharedRead<R>, versions: Versions): SharedRead<R>;
+  /**
+   * Adds the rows that the server left out. Null if they were evicted or replaced during the call.
+   * @param versions undefined if the server has sent an ordinary answer.
+   * @throws AssertionError if the reply does not fit.
+   */
+  complete<R>(sent: SharedRead<R>, versions: Versions | undefined): SharedRead<R> | null;
 }
 
 /** The known lists of one client agent. */
@@ -46,25 +48,37 @@ export class KnownLists {
     const query = endpoint.recordOf === undefined || read.at !== undefined ? null : endpoint.key(args);
     if (query === null) return undefined;
     const key = keyOf(asker, query);
-    const base = this.#lists.get(key) ?? NONE;
+    const named = this.#lists.get(key)?.versions ?? NONE;
     return {
-      versions: base.versions,
-      complete: <V>(changes: SharedRead<V>, versions: Versions): SharedRead<V> => {
-        const list = this.#update(key, base, changes, versions);
-        const whole = { ...changes, read: { ...changes.read, value: list.rows as V } };
+      versions: named,
+      complete: <V>(sent: SharedRead<V>, versions: Versions | undefined): SharedRead<V> | null => {
+        if (versions === undefined) {
+          this.#lists.delete(key);
+          return sent;
+        }
+        const list = this.#update(key, named, sent, versions);
+        if (list === null) return null;
+        const whole = { ...sent, read: { ...sent.read, value: list.rows as V } };
         // Only plain HTTP reads share replies. For `?cached`, a reply that exists already would count as a hit.
-        if (read.takesRest !== true) return whole;
+        if (read.takesRest !== true || read.asConsul === undefined) return whole;
         return { ...whole, encodings: list.encodings, grew: (bytes) => this.#grew(key, list, bytes) };
       },
     };
   }
 
-  #update(key: string, base: Rows, { read, isFiltered }: SharedRead<unknown>, versions: Versions): KnownList {
+  #update(
+    key: string,
+    named: Versions,
+    { read, isFiltered }: SharedRead<unknown>,
+    versions: Versions,
+  ): KnownList | null {
     const { index, value } = read;
     const latest = this.#lists.get(key);
     if (latest?.index === index && latest.isFiltered === isFiltered && areEqual(latest.versions, versions))
       return latest;
-    const { rows, rowBytes } = merge(base, value as unknown[], versions);
+    const merged = merge(latest, named, value as unknown[], versions);
+    if (merged === null) return null;
+    const { rows, rowBytes } = merged;
     const bytes = rowBytes.reduce((sum, each) => sum + each, ENTRY_BYTES + key.length);
     const list = { versions, rows, rowBytes, encodings: new Map(), index, isFiltered, bytes };
     this.#lists.set(key, list);
@@ -79,16 +93,27 @@ export class KnownLists {
 const areEqual = ([epoch, a]: Versions, [otherEpoch, b]: Versions): boolean =>
   epoch === otherEpoch && a.length === b.length && a.every((version, at) => version === b[at]);
 
-function merge(base: Rows, sent: readonly unknown[], [epoch, versions]: Versions): Omit<Rows, "versions"> {
-  const positions = new Map(base.versions[0] === epoch ? base.versions[1].map((version, at) => [version, at]) : []);
+function merge(
+  kept: KnownList | undefined,
+  named: Versions,
+  sent: readonly unknown[],
+  [epoch, versions]: Versions,
+): Pick<KnownList, "rows" | "rowBytes"> | null {
+  const leftOut = new Set(named[0] === epoch ? named[1] : []);
+  const positions = new Map(kept?.versions[0] === epoch ? kept.versions[1].map((version, at) => [version, at]) : []);
   const rows: unknown[] = [];
   const rowBytes: number[] = [];
   let taken = 0;
   for (const version of versions) {
-    const at = positions.get(version);
-    const row = at === undefined ? sent[taken++] : base.rows[at];
-    rows.push(row);
-    rowBytes.push(at === undefined ? heapBytes(row) : base.rowBytes[at]!);
+    if (leftOut.has(version)) {
+      const at = positions.get(version);
+      if (at === undefined) return null;
+      rows.push(kept!.rows[at]);
+      rowBytes.push(kept!.rowBytes[at]!);
+    } else {
+      rows.push(sent[taken]);
+      rowBytes.push(heapBytes(sent[taken++]));
+    }
   }
   assert(taken === sent.length, "a reply has exactly the rows that its caller lacks");
   return { rows, rowBytes };

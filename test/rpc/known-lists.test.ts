@@ -76,6 +76,18 @@ describe("the instances of a service at a client agent", () => {
     assert.equal(sentRows, INSTANCES);
   });
 
+  test("a blocking query asks again if its rows were dropped while it waited", async () => {
+    const { index } = await cluster.run(read(client));
+    const waiting = read(client, `index=${index}`);
+    await cluster.advance(100);
+    alter = (call) => ({ ...call, known: undefined });
+    await compare();
+    alter = (call) => call;
+    await register(10, "warning");
+    assert.deepEqual(await cluster.run(waiting), await cluster.run(read(server)));
+    assert.equal(sentRows, INSTANCES);
+  });
+
   test("a restarted server sends all rows again", async () => {
     await compare();
     await register(9, "warning");
