@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { processorMs } from "../agent/load.ts";
-import { freePort } from "../agent/servers.ts";
 
 const PORT_NAMES = ["http", "dns", "server", "serf-lan", "serf-wan"] as const;
 type Ports = Record<(typeof PORT_NAMES)[number], number>;
@@ -48,6 +47,9 @@ export class Program {
     this.#ended = once(this.#child, "exit").finally(() => running.delete(this));
     for (const stream of [this.#child.stdout!, this.#child.stderr!])
       stream.on("data", (chunk: Buffer) => (this.log = (this.log + chunk.toString()).slice(-2000)));
+    this.#child.on("close", () => {
+      if (!this.#child.killed) throw new Error(`${command.join(" ")} has ended:\n${this.log}`);
+    });
     running.add(this);
   }
 
@@ -88,7 +90,7 @@ export const cpuMsOf = ({ all }: Datacenter): number => all.reduce((sum, { pid }
 
 export async function startDatacenter(command: readonly string[]): Promise<Datacenter> {
   const home = mkdtempSync(join(folder, "data-"));
-  const ports = [await newPorts(), await newPorts(), await newPorts(), await newPorts()];
+  const ports = [newPorts(), newPorts(), newPorts(), newPorts()];
   return await (isEtcd(command)
     ? startEtcd(command, home, ports.slice(0, SERVERS))
     : startAgents(command, home, ports));
@@ -96,7 +98,7 @@ export async function startDatacenter(command: readonly string[]): Promise<Datac
 
 /** The time from the start of a development agent to its first write. */
 export async function devStartMs(command: readonly string[]): Promise<number> {
-  const ports = await newPorts();
+  const ports = newPorts();
   const startedMs = performance.now();
   const agent = startAgent(command, ports, ["-dev", "-node=dev"]);
   await until("first write", () => agent.ask("PUT", "/v1/kv/ready", 1), 5);
@@ -151,17 +153,10 @@ async function startEtcd(command: readonly string[], home: string, ports: readon
   return { all, leader, client: null };
 }
 
-const taken = new Set<number>();
+/** Below the ephemeral ports, which the connections of other agents could take before a slow agent listens. */
+let nextPort = 21_000;
 
-async function newPorts(): Promise<Ports> {
-  const ports = {} as Ports;
-  for (const name of PORT_NAMES) {
-    do ports[name] = await freePort();
-    while (taken.has(ports[name]));
-    taken.add(ports[name]);
-  }
-  return ports;
-}
+const newPorts = (): Ports => Object.fromEntries(PORT_NAMES.map((name) => [name, nextPort++])) as Ports;
 
 async function until<T>(what: string, look: () => Promise<T>, pauseMs = 50): Promise<NonNullable<T>> {
   for (const endMs = performance.now() + READY_MS_MAX; performance.now() < endMs; await sleep(pauseMs)) {
