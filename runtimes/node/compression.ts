@@ -20,7 +20,7 @@ export const compression: Compression = {
   },
 };
 
-/** A body up to this length takes less time to compress than to hand to another thread. */
+/** A body up to this length is compressed on the event loop, which saves a trip to the thread pool. */
 const AT_ONCE_BYTES_MAX = 8 * 1024;
 
 /** The platform's `gzip`. With room for the whole result, it needs one trip to the pool. */

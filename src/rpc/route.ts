@@ -105,7 +105,7 @@ export class Route {
     this.#turns = turnsOf(timers);
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
     const fetchLimit = (): FetchLimit | null => options.limits.settings.cacheFetch;
-    // A client agent has no other cache of answers.
+    // A client agent has no store, so it takes the share of a server's own answers.
     const bytesMax = cacheShare(timers, options.server === null ? "answers" : "remoteAnswers");
     this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit, bytesMax });
     this.#lists = options.server === null ? new KnownLists(cacheShare(timers, "remoteAnswers")) : undefined;
