@@ -19,6 +19,7 @@ export function advanceCommit(core: RaftCore, lead: Leadership): void {
   if (index <= core.commitIndex || core.log.termAt(index) !== core.term) return;
   const isFirst = core.commitIndex < lead.termStart;
   lead.uncommittedBytes -= core.log.bytesBetween(core.commitIndex + 1, index);
+  lead.committedMs = core.now;
   core.commitTo(index);
   if (core.members.index <= index) settleMembership(core, lead);
   if (isFirst && core.leadership === lead) beginReadRound(core, lead);

@@ -14,6 +14,10 @@ export class Leadership {
   heartbeatDeadlineMs: number;
   /** When to notify followers of a commit that no other message has carried. Infinity if there is none. */
   notifyDeadlineMs: number = Infinity;
+  /** When the commit index last advanced. */
+  committedMs: number = -Infinity;
+  /** The newest proposal came after a pause, so no further one is likely to carry its commit to the followers. */
+  isQuiet = false;
   /** The last heartbeat fired late, so its quorum check was skipped. */
   wasStalled = false;
   /** The lease is not used before this time, because the previous leader's lease may still be valid. */

@@ -4,7 +4,7 @@ import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { confirmReads } from "./read-index.ts";
-import { broadcast, noticeCommit, probeForLoss, sendEntries } from "./sending.ts";
+import { broadcast, cancelNotices, noticeCommit, probeForLoss, sendEntries } from "./sending.ts";
 import { nudgeTarget, stepAside } from "./leadership-transfer.ts";
 import type { AppendResponse, Proposal, RejectReason } from "./types.ts";
 
@@ -29,12 +29,14 @@ export function onPropose(core: RaftCore, proposals: readonly Proposal[]): void 
   }
   const { log, term } = core;
   const first = log.lastIndex + 1;
+  lead.isQuiet = core.commitIndex === log.lastIndex && core.now - lead.committedMs >= core.timings.commitNotifyMs;
   for (const { data } of proposals) {
     core.append({ index: log.lastIndex + 1, term, kind: "command", data });
     lead.uncommittedBytes += data.length;
   }
   core.emit({ type: "accepted", refs, index: first, term });
   broadcast(core, lead);
+  cancelNotices(core, lead);
 }
 
 /**

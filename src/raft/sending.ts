@@ -167,13 +167,22 @@ function needsNotice(core: RaftCore, { isWitness, state, match, sentCommit }: Pr
   return state === "replicate" && !isWitness && Math.min(core.commitIndex, match) > sentCommit;
 }
 
-/** Notifies followers of the commit index within `commitNotifyMs`, unless another message does so first. */
+/**
+ * Notifies followers of the commit index. After a lone write that happens at once, because watchers may be waiting there.
+ * Otherwise it happens within `commitNotifyMs`, unless another message does so first.
+ */
 export function noticeCommit(core: RaftCore, lead: Leadership): void {
   for (const progress of lead.progress.values()) {
     if (!needsNotice(core, progress)) continue;
-    if (core.timings.commitNotifyMs === 0) sendHeartbeat(core, lead, progress);
+    if (lead.isQuiet || core.timings.commitNotifyMs === 0) sendHeartbeat(core, lead, progress);
     else lead.notifyDeadlineMs = Math.min(lead.notifyDeadlineMs, core.now + core.timings.commitNotifyMs);
   }
+}
+
+/** Stops the timer if entries have carried the commit index. It would send a later commit's notice too early. */
+export function cancelNotices(core: RaftCore, lead: Leadership): void {
+  for (const progress of lead.progress.values()) if (needsNotice(core, progress)) return;
+  lead.notifyDeadlineMs = Infinity;
 }
 
 /** Sends the pending commit notices. */

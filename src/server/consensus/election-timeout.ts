@@ -13,7 +13,7 @@ const MULTIPLIER_MIN = 5;
 const PATIENCE_SHARE = 0.9;
 /** How many heartbeats a leader sends within an election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 10;
-/** An idle follower learns of a commit after this delay. A follower with waiting reads learns of it at once. */
+/** How long the notice of a commit waits for the next write, which would carry it. */
 const COMMIT_NOTIFY_MS = 5;
 
 /** The timings for `performance.raft_multiplier` and `performance.election_timeout`. */
