@@ -16,6 +16,9 @@ const LAST_REPLIES_MS = 500;
 const HEAD_BYTES_MAX = 8192;
 /** A chunk's length must have fewer hex digits than this. */
 const LENGTH_DIGITS_MAX = 8;
+/** A longer chunk of few parts is not copied. The socket takes the parts in one system call. */
+const JOINED_BYTES_MAX = 16 * 1024;
+const GATHERED_PARTS_MAX = 16;
 const CR = 13;
 const LF = 10;
 const SEMICOLON = 59;
@@ -95,6 +98,7 @@ class ChunkSink implements LinkSink {
 
   write(parts: readonly Uint8Array[], bytes: number): boolean {
     const length = bytes.toString(16);
+    if (bytes > JOINED_BYTES_MAX && parts.length <= GATHERED_PARTS_MAX) return this.#gather(length, parts);
     const chunk = Buffer.allocUnsafe(length.length + bytes + 4);
     let at = chunk.write(length, "latin1");
     chunk[at++] = CR;
@@ -106,6 +110,16 @@ class ChunkSink implements LinkSink {
     chunk[at++] = CR;
     chunk[at] = LF;
     return this.#socket.write(chunk);
+  }
+
+  #gather(length: string, parts: readonly Uint8Array[]): boolean {
+    const socket = this.#socket;
+    socket.cork();
+    socket.write(`${length}\r\n`, "latin1");
+    for (const part of parts) socket.write(part);
+    const hasRoom = socket.write("\r\n", "latin1");
+    socket.uncork();
+    return hasRoom;
   }
 
   close(): void {

@@ -3,6 +3,7 @@
 // is a sequence of length-prefixed messages. Decoding checks the structure; raft/message-check.ts checks the values.
 import type { AppendEntries, Entry, EntryKind, Message } from "../raft/types.ts";
 import { allocate } from "../util/byte-pool.ts";
+import { join, LARGE_BYTES } from "../util/pieces.ts";
 
 const TYPES: readonly Message["type"][] = [
   "request-vote",
@@ -51,17 +52,19 @@ export function decodeMessage(bytes: Uint8Array): Message | null {
   return readWhole(new RaftReader(bytes, 0, bytes.length));
 }
 
-/** Joins encoded messages into a batch. */
-export function encodeBatch(messages: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  let size = 0;
-  for (const { length } of messages) size += LENGTH_BYTES + length;
-  const writer = new Writer(size);
+/** The pieces of a batch of encoded messages, for a caller that has more to join them with. */
+export function batchPieces(messages: readonly Uint8Array[]): Uint8Array[] {
+  const pieces: Uint8Array[] = [];
   for (const message of messages) {
-    writer.length(message.length);
-    writer.bytes(message);
+    const prefix = new Writer(LENGTH_BYTES);
+    prefix.length(message.length);
+    pieces.push(prefix.written(), message);
   }
-  return writer.written();
+  return pieces;
 }
+
+/** Joins encoded messages into a batch. */
+export const encodeBatch = (messages: readonly Uint8Array[]): Uint8Array<ArrayBuffer> => join(batchPieces(messages));
 
 /** Decodes a batch. Returns null if any part is malformed. */
 export function decodeBatch(bytes: Uint8Array): Message[] | null {
@@ -178,19 +181,30 @@ function readAppend(reader: RaftReader, term: number): AppendEntries | null {
   const count = reader.length();
   if (reader.isShort || count * ENTRY_HEADER_BYTES > reader.left) return null;
   const entries: Entry[] = [];
-  if (count === 0) return { type: "append-entries", term, prevIndex, prevTerm, commit, round, leaseMs, entries };
-  // All entries share one copy, since the log releases them at about the same time.
-  const bytes = reader.bytes(reader.left).slice();
-  const own = new RaftReader(bytes, 0, bytes.length);
   for (let i = 1; i <= count; i += 1) {
-    const kind = KINDS[own.byte()];
-    const entryTerm = own.number();
-    const data = own.bytes(own.length());
-    if (kind === undefined || own.isShort) return null;
+    const kind = KINDS[reader.byte()];
+    const entryTerm = reader.number();
+    const data = reader.bytes(reader.length());
+    if (kind === undefined || reader.isShort) return null;
     entries.push({ index: prevIndex + i, term: entryTerm, kind, data });
   }
-  if (own.left > 0) return null;
-  return { type: "append-entries", term, prevIndex, prevTerm, commit, round, leaseMs, entries };
+  return { type: "append-entries", term, prevIndex, prevTerm, commit, round, leaseMs, entries: copied(entries) };
+}
+
+/**
+ * Small entries share one buffer, since the log releases them at about the same time. A large one gets its own, because
+ * the store may keep its value there.
+ */
+function copied(entries: Entry[]): Entry[] {
+  let smallBytes = 0;
+  for (const { data } of entries) if (data.length < LARGE_BYTES) smallBytes += data.length;
+  const small = allocate(smallBytes);
+  let at = 0;
+  return entries.map(({ index, term, kind, data }) => {
+    if (data.length >= LARGE_BYTES) return { index, term, kind, data: new Uint8Array(data) };
+    small.set(data, at);
+    return { index, term, kind, data: small.subarray(at, (at += data.length)) };
+  });
 }
 
 /** Writes into a buffer of exactly the required size. */

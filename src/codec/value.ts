@@ -7,6 +7,7 @@
 import { OperationalError } from "../types/error.ts";
 import { assert, unreachable } from "../util/assert.ts";
 import { allocate } from "../util/byte-pool.ts";
+import { LARGE_BYTES } from "../util/pieces.ts";
 import { userMap, userMapPrototype } from "../util/user-map.ts";
 
 const DEPTH_MAX = 80; // The API accepts 64 levels; commands, calls and snapshots add a few more.
@@ -100,6 +101,12 @@ export class Encoder {
       default:
         unreachable(value as never);
     }
+  }
+
+  /** Appends what precedes a byte string of this length. The caller puts the bytes themselves after it. */
+  writeBinaryHead(length: number): void {
+    this.#room(5);
+    this.#sized(length, BIN8);
   }
 
   #object(value: object): void {
@@ -321,10 +328,15 @@ export interface DecodeOptions {
   views?: boolean;
   /** A field that repeats its last value gets the same string or object. For values that nobody will change. */
   shared?: boolean;
+  /** The input never changes, so a large byte string that fills most of its buffer is a view into it. */
+  lasting?: boolean;
 }
 
 /** For the rows and commands of a store, which never change. It saves time and memory. */
 export const SHARED: DecodeOptions = { shared: true };
+
+/** For an entry of the log, which then shares a large value with the store. */
+export const LOG_ENTRY: DecodeOptions = { shared: true, lasting: true };
 
 /** Decodes one value. @throws OperationalError invalid-request unless the input is exactly one value. */
 export function decode(bytes: Uint8Array, options?: DecodeOptions): unknown {
@@ -338,7 +350,8 @@ export function decode(bytes: Uint8Array, options?: DecodeOptions): unknown {
 export class Decoder {
   readonly #bytes: Uint8Array;
   readonly #ordinary: boolean;
-  readonly #views: boolean;
+  /** Byte strings of at least this length are views. */
+  readonly #viewBytesMin: number;
   /** Tells this decoder's notes in `knownFields` from those of others. 0 if it shares nothing. */
   readonly #id: number;
   #at = 0;
@@ -347,7 +360,7 @@ export class Decoder {
   constructor(bytes: Uint8Array, options: DecodeOptions = {}) {
     this.#bytes = bytes;
     this.#ordinary = options.ordinary === true;
-    this.#views = options.views === true;
+    this.#viewBytesMin = viewBytesMin(bytes, options);
     this.#id = options.shared === true ? ++sharingDecoders : 0;
   }
 
@@ -475,7 +488,7 @@ export class Decoder {
   #binary(length: number): Uint8Array {
     const from = this.#take(length);
     const view = this.#bytes.subarray(from, from + length);
-    if (this.#views) return view;
+    if (length >= this.#viewBytesMin) return view;
     const copy = allocate(length);
     copy.set(view);
     return copy;
@@ -507,6 +520,11 @@ export class Decoder {
     const from = this.#take(8);
     return new DataView(this.#bytes.buffer, this.#bytes.byteOffset + from, 8).getFloat64(0);
   }
+}
+
+function viewBytesMin(input: Uint8Array, { views, lasting }: DecodeOptions): number {
+  if (views === true) return 0;
+  return lasting === true && input.length >= LARGE_BYTES ? (input.buffer.byteLength * 7) / 8 : Infinity;
 }
 
 /** Enough that the field names of one record rarely share a slot, where they would evict each other every time. */

@@ -1,7 +1,7 @@
 // Calls between agents. `PeerDoor` dispatches incoming calls by path, and `PeerClient` makes outgoing calls.
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
-import { allocate } from "../util/byte-pool.ts";
+import { join, listOf, type Pieces } from "../util/pieces.ts";
 import { decodeReply, decodeRequest, encodeAnswer, encodeError, encodeRequestHead, type Envelope } from "./envelope.ts";
 import type { RequestIds } from "./deduplicate-commands.ts";
 
@@ -116,11 +116,8 @@ export class PeerClient {
    * @throws OperationalError the peer's error; `unreachable` if the call certainly did not arrive; `timeout` or
    * `outcome-unknown` if it may have.
    */
-  async call(peer: Peer, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const head = this.#head(peer, path);
-    const request = allocate(head.length + body.length);
-    request.set(head);
-    request.set(body, head.length);
+  async call(peer: Peer, path: string, body: Pieces, timeoutMs: number): Promise<Uint8Array> {
+    const request = join([this.#head(peer, path), ...listOf(body)]);
     return decodeReply(await this.#peers.call(peer.address, path, request, timeoutMs, undefined, peer.datacenter));
   }
 

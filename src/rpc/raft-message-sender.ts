@@ -3,7 +3,7 @@
 // never wait behind entries. The peer's immediate responses come back in the reply. A failed call is reported to the
 // Raft machine, which resends what it still needs. If a call hangs (a lost packet, a dead connection), the next one is
 // sent in parallel. After timeouts, calls get more time, or a starved server's replies would all come too late.
-import { decodeBatch, encodeBatch, encodeMessage } from "../codec/raft-message.ts";
+import { batchPieces, decodeBatch, encodeMessage } from "../codec/raft-message.ts";
 import type { Message } from "../raft/types.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PeerClient } from "./peer-door.ts";
@@ -101,7 +101,8 @@ const startOf = (message: Message): number =>
   message.type === "append-entries" ? message.prevIndex : Number.POSITIVE_INFINITY;
 
 interface Batch {
-  readonly batch: Uint8Array;
+  readonly batch: readonly Uint8Array[];
+  readonly bytes: number;
   /** The number of log entries in it. Null if it has neither entries nor a heartbeat. */
   readonly entries: number | null;
 }
@@ -197,15 +198,15 @@ class Lane {
     this.#isLarge = bytes > CALL_BYTES_MAX;
     this.#bytes = Math.max(0, this.#bytes - bytes);
     if (this.#queue.length === 0) this.#bytes = 0;
-    return { batch: encodeBatch(parts), entries };
+    return { batch: batchPieces(parts), bytes, entries };
   }
 
-  async #call({ batch, entries }: Batch): Promise<void> {
+  async #call({ batch, bytes, entries }: Batch): Promise<void> {
     const startedMs = this.#startedMs;
     const { client, address, unreachable, received } = this.#options;
     const id = this.#id;
     const at = address(id);
-    const timeoutMs = this.#limits.timeoutMs * Math.max(this.#stretch, batch.length / CALL_BYTES_MAX);
+    const timeoutMs = this.#limits.timeoutMs * Math.max(this.#stretch, bytes / CALL_BYTES_MAX);
     let messages: readonly Message[] | null = null;
     if (at !== null) {
       try {

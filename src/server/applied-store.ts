@@ -1,5 +1,5 @@
 // The store behind a server's log. It applies committed entries, and is replaced by snapshots and restores.
-import { decode, SHARED } from "../codec/value.ts";
+import { decode, LOG_ENTRY } from "../codec/value.ts";
 import type { LoadedLog, Platform } from "../platform.ts";
 import { reconcileLog } from "../raft/options.ts";
 import type { Entry, SnapshotPoint } from "../raft/types.ts";
@@ -157,7 +157,7 @@ export class AppliedStore {
     this.#applied = entry.index;
     this.#restoring.passed(entry);
     const command =
-      entry.kind === "command" ? ((pending?.command ?? decode(entry.data, SHARED)) as LoggedCommand) : null;
+      entry.kind === "command" ? ((pending?.command ?? decode(entry.data, LOG_ENTRY)) as LoggedCommand) : null;
     if (command === null || command.type === "server.restore") return this.#applyOther(command, entry, pending);
     const committedMs = platform.now();
     const previousIndex = entry.index + this.#indexOffset - 1;

@@ -38,11 +38,18 @@ export function isUtf8(bytes: Uint8Array): boolean {
   }
 }
 
-/** Joins the parts into a new array. */
-export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+/** The length of all parts together. */
+export function lengthOf(parts: readonly Uint8Array[]): number {
   let length = 0;
   for (const part of parts) length += part.length;
-  const whole = new Uint8Array(length);
+  return length;
+}
+
+/** Joins the parts into a new array, or into a given one of their length. */
+export function concat(
+  parts: readonly Uint8Array[],
+  whole: Uint8Array<ArrayBuffer> = new Uint8Array(lengthOf(parts)),
+): Uint8Array<ArrayBuffer> {
   let at = 0;
   for (const part of parts) {
     whole.set(part, at);

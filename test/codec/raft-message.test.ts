@@ -61,6 +61,19 @@ test("raft message: decoded data does not share memory with the input", () => {
   assert.deepEqual(decoded, append);
 });
 
+test("raft message: a large entry has a buffer of its own, so that a stored value keeps no other entry alive", () => {
+  const entries = [3, 5000, 7, 9000].map((length, at) => ({
+    ...append.entries[0]!,
+    index: 42 + at,
+    data: new Uint8Array(length).fill(at),
+  }));
+  const bytes = Buffer.from(encodeMessage({ ...append, entries }));
+  const decoded = (decodeMessage(bytes) as AppendEntries).entries;
+  bytes.fill(0xff);
+  assert.deepEqual(decoded, entries);
+  assert.deepEqual([decoded[1]!.data.buffer.byteLength, decoded[3]!.data.buffer.byteLength], [5000, 9000]);
+});
+
 test("raft message: a fractional lease is rounded up, never down", () => {
   const decoded = decodeMessage(encodeMessage({ ...append, leaseMs: 46.8 })) as AppendEntries;
   assert.equal(decoded.leaseMs, 47);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, Decoder, encode, Encoder, SHARED } from "../../src/codec/value.ts";
+import { decode, Decoder, encode, Encoder, LOG_ENTRY, SHARED } from "../../src/codec/value.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { AssertionError } from "../../src/util/assert.ts";
 import { hex } from "../../src/util/bytes.ts";
@@ -332,4 +332,18 @@ test("a Buffer that is reused does not change the field names that the decoder r
   decode(buffer);
   buffer.set(encode({ rEused: 1 }));
   assert.deepEqual(decode(buffer, ordinary), { rEused: 1 });
+});
+
+test("a value shares its log entry's buffer only if it fills most of it", () => {
+  const shares = (input: Uint8Array, options = LOG_ENTRY) =>
+    (decode(input, options) as Uint8Array[]).map(({ buffer }) => buffer === input.buffer);
+  const [large, small] = [new Uint8Array(40_000), new Uint8Array(3000)];
+  const entry = encode([large, small]);
+  assert.deepEqual(shares(entry), [true, false]);
+  assert.deepEqual(shares(entry, SHARED), [false, false]);
+  assert.deepEqual(shares(encode([large, large])), [false, false]);
+  // An entry that was loaded from the disk is a view of its whole segment.
+  const segment = new Uint8Array(10 * entry.length);
+  segment.set(entry);
+  assert.deepEqual(shares(segment.subarray(0, entry.length)), [false, false]);
 });

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { decodeBatch, encodeBatch } from "../../src/codec/raft-message.ts";
 import type { AppendEntries } from "../../src/raft/types.ts";
 import { MessageSender } from "../../src/rpc/raft-message-sender.ts";
+import { join, listOf } from "../../src/util/pieces.ts";
 
 /** A leader's message with one entry after `prevIndex`, or a heartbeat. */
 function append(prevIndex: number, bytes: number | null): AppendEntries {
@@ -19,7 +20,7 @@ test("Raft heartbeats are not delayed by a large entry that directly follows ano
     client: {
       call: (_peer, _path, batch) =>
         new Promise((resolve) => {
-          const [first] = decodeBatch(batch) as AppendEntries[];
+          const [first] = decodeBatch(join(listOf(batch))) as AppendEntries[];
           calls.push({ first: first!.prevIndex, answer: () => resolve(encodeBatch([])) });
         }),
     },
