@@ -3,11 +3,12 @@
 import { Decoder, Encoder } from "../../../codec/value.ts";
 import type { Author } from "../../../state/command.ts";
 import type { KVEntry } from "../../../types/records.ts";
+import { LARGE_BYTES, type Pieces } from "../../../util/pieces.ts";
 import { concat } from "../../../util/bytes.ts";
 import type { JournalEntry, JournalHead, KeptChange } from "./rows.ts";
 
 /** Encoded rows, oldest first. */
-export type Block = readonly [heads: Uint8Array, bodies: Uint8Array];
+export type Block = readonly [heads: Uint8Array, bodies: Pieces];
 
 /** A head, with the position of its body. */
 export interface PlacedHead extends JournalHead {
@@ -18,35 +19,65 @@ export interface PlacedHead extends JournalHead {
 /** Heads to decode between two pauses. */
 const SLICE_HEADS = 4096;
 
-/** Encodes rows. This runs for every write, so it allocates nothing for a key. */
+/** Encodes rows. This runs for every write, so it allocates nothing for a small key, and copies no large value. */
 export class BlockWriter {
   readonly #heads = new Encoder();
   readonly #bodies = new Encoder();
+  /** The column of bodies up to its last large value. `#bodies` has the rest. */
+  #pieces: Uint8Array[] = [];
+  #piecesBytes = 0;
 
   get bytes(): number {
-    return this.#heads.length + this.#bodies.length;
+    return this.#heads.length + this.#bodiesBytes;
+  }
+
+  get #bodiesBytes(): number {
+    return this.#piecesBytes + this.#bodies.length;
   }
 
   add(index: number, atMs: number, by: Author | undefined, { table, key, before, after }: KeptChange): void {
     const bodies = this.#bodies;
-    const offset = bodies.length;
+    const offset = this.#bodiesBytes;
     bodies.write(by);
     if (table === "kv") {
-      writeKey(bodies, before as KVEntry | null);
-      writeKey(bodies, after as KVEntry | null);
+      this.#writeKey(before as KVEntry | null);
+      this.#writeKey(after as KVEntry | null);
     } else {
       bodies.write(before);
       bodies.write(after);
     }
-    writeHead(this.#heads, index, atMs, table, key, bodies.length - offset);
+    writeHead(this.#heads, index, atMs, table, key, this.#bodiesBytes - offset);
   }
 
   /** Returns the rows, and starts a new block. */
   take(): Block {
-    const block = [this.#heads.copy(), this.#bodies.copy()] as const;
+    const block = [this.#heads.copy(), [...this.#pieces, this.#bodies.copy()]] as const;
     this.#heads.reset();
     this.#bodies.reset();
+    this.#pieces = [];
+    this.#piecesBytes = 0;
     return block;
+  }
+
+  #writeKey(entry: KVEntry | null): void {
+    const bodies = this.#bodies;
+    if (entry === null) return bodies.write(null);
+    bodies.write(entry.LockIndex);
+    bodies.write(entry.Flags);
+    this.#writeValue(entry.Value);
+    bodies.write(entry.Session);
+    bodies.write(entry.CreateIndex);
+    bodies.write(entry.ModifyIndex);
+  }
+
+  /** @param value null if it is forgotten or not kept. */
+  #writeValue(value: Uint8Array | null): void {
+    const bodies = this.#bodies;
+    if (value === null || value.length < LARGE_BYTES) return bodies.write(value);
+    bodies.writeBinaryHead(value.length);
+    this.#pieces.push(bodies.copy(), value);
+    this.#piecesBytes += bodies.length + value.length;
+    bodies.reset();
   }
 }
 
@@ -63,16 +94,6 @@ export function copyRows(rows: readonly PlacedHead[], bodies: Uint8Array): Block
   const heads = new Encoder();
   for (const { index, atMs, table, key, bytes } of rows) writeHead(heads, index, atMs, table, key, bytes);
   return [heads.copy(), concat(rows.map(({ offset, bytes }) => bodies.subarray(offset, offset + bytes)))];
-}
-
-function writeKey(bodies: Encoder, entry: KVEntry | null): void {
-  if (entry === null) return bodies.write(null);
-  bodies.write(entry.LockIndex);
-  bodies.write(entry.Flags);
-  bodies.write(entry.Value);
-  bodies.write(entry.Session);
-  bodies.write(entry.CreateIndex);
-  bodies.write(entry.ModifyIndex);
 }
 
 function readKey(body: Decoder, Key: string): object | null {

@@ -2,7 +2,8 @@
 import { Decoder, encode } from "../../../codec/value.ts";
 import type { Compression } from "../../../platform.ts";
 import type { KeyRange } from "../../../state/command.ts";
-import { concat } from "../../../util/bytes.ts";
+import { joined, type Pieces } from "../../../util/pieces.ts";
+import { concat, lengthOf } from "../../../util/bytes.ts";
 import { crc32c } from "../../../util/crc32c.ts";
 import type { Block } from "./block.ts";
 import type { JournalHost } from "./host.ts";
@@ -90,17 +91,31 @@ export async function encodeSegment(
   compression: Compression | undefined,
 ): Promise<Uint8Array> {
   const oldestFirst = [...blocks].reverse();
-  const block: Uint8Array[] = [];
+  const columns: Uint8Array[][] = [];
   for (const column of [0, 1] as const) {
-    const bytes = concat(oldestFirst.map((each) => each[column]));
-    block.push(compression === undefined ? bytes : await compression.compress(bytes));
+    const pieces = oldestFirst.flatMap((each) => each[column]);
+    columns.push(compression === undefined ? pieces : [await compressed(pieces, compression)]);
   }
-  const sizes = block.map(({ length }) => length);
+  const sizes = columns.map(lengthOf);
   const format = thinned.length === 0 ? { format: FORMAT } : { format: THINNED_FORMAT, thinned };
   const header = encode({ ...format, isCompressed: compression !== undefined, skipped, forgets, sizes });
-  const file = concat([new Uint8Array(CHECKSUM_BYTES), header, ...block]);
+  const file = concat([new Uint8Array(CHECKSUM_BYTES), header, ...columns.flat()]);
   new DataView(file.buffer, file.byteOffset).setUint32(0, crc32c(file.subarray(CHECKSUM_BYTES)));
   return file;
+}
+
+/** The buffer in which the last column was joined. A busy journal reuses it, and an idle one loses it to the collector. */
+let spare: WeakRef<ArrayBuffer> | undefined;
+
+async function compressed(pieces: readonly Uint8Array[], compression: Compression): Promise<Uint8Array> {
+  const length = lengthOf(pieces);
+  let buffer = spare?.deref();
+  spare = undefined;
+  if (buffer === undefined || buffer.byteLength < length) buffer = new ArrayBuffer(Math.ceil(length * 1.25));
+  const packed = await compression.compress(concat(pieces, new Uint8Array(buffer, 0, length)));
+  // A program's own `Compression` may return its input.
+  if (packed.buffer !== buffer) spare = new WeakRef(buffer);
+  return packed;
 }
 
 /** Returns null if the file is damaged, or if this version or platform cannot read it. */
@@ -120,10 +135,10 @@ export function decodeSegment(file: Uint8Array, compression: Compression | undef
 /** Decompresses a column of the content, if necessary. */
 export function expand(
   { isCompressed }: SegmentContent,
-  column: Uint8Array,
+  column: Pieces,
   compression: Compression | undefined,
 ): Uint8Array | Promise<Uint8Array> {
-  return isCompressed ? compression!.decompress(column) : column;
+  return isCompressed ? compression!.decompress(joined(column)) : joined(column);
 }
 
 /** The size of the rows at which a segment ends. */

@@ -5,6 +5,7 @@ import type { Author, KeyRange } from "../../../state/command.ts";
 import type { StoredTable } from "../../../state/stored-tables.ts";
 import type { RowChange } from "../../../state/table-descriptor.ts";
 import type { KVEntry } from "../../../types/records.ts";
+import { joined } from "../../../util/pieces.ts";
 import { type Block, BlockWriter } from "./block.ts";
 import { forgetEvent, keptChange, withoutValues } from "./kept-records.ts";
 import type { KeptChange } from "./rows.ts";
@@ -151,6 +152,6 @@ export class JournalTail {
     mark.blocks++;
     const block = this.#writer.take();
     if (this.#table === undefined) this.#blocks.push({ lastIndex: mark.lastIndex, block });
-    else this.#table.set(keyOf(mark.lastIndex), encode(block), 0);
+    else this.#table.set(keyOf(mark.lastIndex), encode(block.map(joined)), 0);
   }
 }
