@@ -5,6 +5,7 @@ import { decode, encode } from "../../src/codec/value.ts";
 import { decodeReply, decodeRequest, encodeRequestHead } from "../../src/rpc/envelope.ts";
 import { FORWARD_PATH, type WireRequest } from "../../src/rpc/forward-request.ts";
 import { concat } from "../../src/util/bytes.ts";
+import { ok, ROOT, send, withAcls } from "../server/acl/acl-cluster.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 
 const INSTANCES = 20;
@@ -109,4 +110,31 @@ describe("the instances of a service at a client agent", () => {
       await compare(["", "passing", "pretty", "filter=Service.Port==81"][below(4)]);
     }
   });
+});
+
+test("a client agent shows no known instance to a token that may not read it, or no longer may", async (t) => {
+  const cluster = await Cluster.federate(["dc1"], 1, { config: withAcls() });
+  t.after(() => cluster.stop());
+  const server = cluster.nodes[0]!;
+  const client = await cluster.join("client");
+  await cluster.advance(2000);
+  for (const Node of ["a", "b"])
+    await ok(server, "PUT catalog/register", { Node, Address: "10.1.0.1", Service: { Service: "web" } });
+  const policy = (node: string) => ({
+    Name: "one-node",
+    Rules: `service "web" { policy = "read" } node "${node}" { policy = "read" }`,
+  });
+  const { ID } = await ok(server, "PUT acl/policy", policy("a"));
+  const { SecretID, AccessorID } = await ok(server, "PUT acl/token", { Policies: [{ ID }] });
+  const nodesFor = async (token: string) =>
+    (await ok(client, "GET health/service/web", undefined, token)).map(({ Node }) => Node.Node);
+
+  assert.deepEqual(await nodesFor(ROOT), ["a", "b"]);
+  assert.deepEqual(await nodesFor(SecretID), ["a"]);
+  assert.deepEqual(await nodesFor(""), []);
+  await ok(server, `PUT acl/policy/${ID}`, policy("b"));
+  assert.deepEqual(await nodesFor(SecretID), ["b"]);
+  await ok(server, `DELETE acl/token/${AccessorID}`);
+  assert.equal((await cluster.run(send(client, "GET health/service/web", undefined, SecretID))).status, 403);
+  assert.deepEqual(await nodesFor(ROOT), ["a", "b"]);
 });
