@@ -60,7 +60,10 @@ async function compareGroup(group: string, rows: readonly [string, Workload][]):
     prepared.add(workload.prepare);
     await turns.compare(async (datacenter) => (able.includes(datacenter) ? measure(name, workload, datacenter) : {}));
   }
-  await turns.once(`peak MiB of the leader, after the ${group}`, ({ leader }) => leader.peakMiB);
+  // A client agent picks its server at random, so the leader need not be the busiest.
+  await turns.once(`peak MiB of any server, after the ${group}`, ({ all, client }) =>
+    Math.max(...all.filter((each) => each !== client).map(({ peakMiB }) => peakMiB)),
+  );
   await turns.once("  of the client agent", ({ client }) => client?.peakMiB ?? Number.NaN);
   await Promise.all([...sides.values()].flatMap(({ all }) => all.map((each) => each.kill())));
 }
