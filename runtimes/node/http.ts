@@ -249,11 +249,16 @@ class NodeRequest implements HttpRequest {
   onGone(gone: () => void, isHint = false): () => void {
     const response = this.#response;
     if (response.destroyed) return alreadyGone(gone);
-    response.once("close", gone);
     // A client that wants no further request has a reason to half-close, and still reads.
     const forget = isHint && !response.shouldKeepAlive ? null : closeAtEnd(this.#message.socket);
+    // The socket outlives the request, and not every listener is cancelled.
+    const closed = (): void => {
+      forget?.();
+      gone();
+    };
+    response.once("close", closed);
     return () => {
-      response.off("close", gone);
+      response.off("close", closed);
       forget?.();
     };
   }

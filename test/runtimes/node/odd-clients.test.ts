@@ -114,3 +114,24 @@ for (const [name, listen] of Object.entries(LISTENERS))
     socket.destroy();
     await told.promise;
   });
+
+test("answered requests leave no listeners on their connection", LIMIT, async (t) => {
+  const warnings: string[] = [];
+  const warned = ({ name }: Error) => void warnings.push(name);
+  process.on("warning", warned);
+  t.after(() => process.off("warning", warned));
+  const port = await serve(t, listenHttp, async (request) => {
+    request.onGone(() => {}, true);
+    return reply(200, [], "done");
+  });
+  const socket = connect({ host: "127.0.0.1", port });
+  t.after(() => socket.destroy());
+  const ask = async (bytes: string) => {
+    socket.write(bytes);
+    for (let text = ""; !text.endsWith("done");) text += (await once(socket, "data"))[0];
+  };
+  // The fast path hands the connection to `node:http` here.
+  await ask(PUTS.chunks);
+  for (let times = 0; times < 20; times++) await ask("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  assert.ok(!warnings.includes("MaxListenersExceededWarning"));
+});
