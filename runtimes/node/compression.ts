@@ -2,7 +2,7 @@
 import type { Compression } from "../../src/platform.ts";
 
 /** Each chunk of a result takes a trip to the thread pool, and the unused end of the last one is garbage. */
-const chunkSizeFor = (likelyBytes: number): number => Math.ceil(Math.min(1024 * 1024, 1024 + likelyBytes / 4));
+const chunkSizeFor = (likelyBytes: number): number => Math.min(1024 * 1024, 64 * 1024 + (likelyBytes >>> 2));
 
 /** The platform's `compression`. */
 export const compression: Compression = {
