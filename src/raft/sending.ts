@@ -168,7 +168,7 @@ function needsNotice(core: RaftCore, { isWitness, state, match, sentCommit }: Pr
 }
 
 /**
- * Notifies followers of the commit index. After a lone write that happens at once, because watchers may be waiting there.
+ * Notifies followers of the commit index. After a lone write that happens at once, because their watchers may wait.
  * Otherwise it happens within `commitNotifyMs`, unless another message does so first.
  */
 export function noticeCommit(core: RaftCore, lead: Leadership): void {

@@ -1,4 +1,4 @@
-// The journal keeps large values by reference until it writes them. Its files must be the same as if it had copied them.
+// The journal keeps large values by reference until it writes them. That must not change its files.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compression } from "../../../runtimes/node/compression.ts";

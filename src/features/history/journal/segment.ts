@@ -104,7 +104,7 @@ export async function encodeSegment(
   return file;
 }
 
-/** The buffer in which the last column was joined. A busy journal reuses it, and an idle one loses it to the collector. */
+/** The buffer in which the last column was joined. A busy journal reuses it, and an idle one lets it go. */
 let spare: WeakRef<ArrayBuffer> | undefined;
 
 async function compressed(pieces: readonly Uint8Array[], compression: Compression): Promise<Uint8Array> {
