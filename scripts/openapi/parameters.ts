@@ -80,6 +80,7 @@ const QUERY: Record<string, Parameter> = {
   "source-type": [wordsOf("consul"), "The type of the source."],
   stale: [FLAG, "Lets any server answer, even without a leader."],
   tag: [STRINGS, "Only instances with all of these tags."],
+  ttl: [STRING, "The key is absent after this duration, such as 30s, from 1s to ten years. Not in Consul."],
   wait: [DURATION_TEXT, "The longest time to block, such as 30s. Default: `default_query_time`."],
   wan: [BOOLEAN, "Uses the WAN pool instead of the LAN pool."],
 };

@@ -39,6 +39,8 @@ export interface KeyValue extends Indexed {
   LockIndex: Uint64;
   /** The session that holds the key. */
   Session?: string;
+  /** The key is absent from this RFC 3339 time on. A lasting key has none. */
+  ExpiresAt?: string;
 }
 
 /** A service instance together with its node: `/v1/catalog/service/:name`. */

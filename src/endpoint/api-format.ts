@@ -70,3 +70,10 @@ export function proxied({ Kind, Proxy: proxy }: Pick<NodeService, "Kind" | "Prox
   const target = proxy["DestinationServiceName"];
   return Kind === "connect-proxy" && typeof target === "string" ? target : "";
 }
+
+/** A key's deadline as the API writes it. */
+export const expiresAt = (deadlineMs: number): string => new Date(deadlineMs).toISOString();
+
+/** The field `ExpiresAt` of an entry. A lasting key has none. */
+export const expiresAtField = (deadlineMs: number | undefined): { ExpiresAt?: string } =>
+  deadlineMs === undefined ? {} : { ExpiresAt: expiresAt(deadlineMs) };

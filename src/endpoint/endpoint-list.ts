@@ -4,6 +4,7 @@ import * as catalog from "./catalog.ts";
 import * as coordinate from "./coordinate.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as health from "./health.ts";
+import * as kvExpiring from "./kv-expiring.ts";
 import * as kvFeed from "./kv-feed.ts";
 import * as kv from "./kv.ts";
 import * as session from "./session.ts";
@@ -31,6 +32,7 @@ export const commonEndpoints: readonly StoreEndpoint[] = endpointsIn(
   coordinate,
   health,
   kv,
+  kvExpiring,
   kvFeed,
   session,
   txn,

@@ -2,17 +2,19 @@
 import { type Rights, toList, toRead, toWrite } from "../acl/rights.ts";
 import type { Command, CommandResult } from "../state/command.ts";
 import { fold, prefixEnd } from "../state/row-key.ts";
+import type { Expiry } from "../state/kv-deadlines.ts";
 import type { LockSeen } from "../state/kv.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
 import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry, Uint64 } from "../types/records.ts";
+import { filtered, type Work } from "../util/interruptible-work.ts";
 import { listed } from "./empty-prefix.ts";
 import { type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { lazyEntries, lazyKeys, type LazyList, wholeList } from "./lazy-list.ts";
 import { keep, seesKey, seesTree } from "./acl-filter.ts";
-import { shownRows } from "./wide-reads.ts";
+import type { Shown } from "./wide-reads.ts";
 
 export interface KvKeysArgs {
   prefix: string;
@@ -43,13 +45,30 @@ export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
     rows: (state, prefix, max) => state.kvCountInMemory(prefix, max),
     read(state, prefix, rights) {
       const keys = state.kvPrefixSnapshot(prefix);
-      const seesAll = seesTree(rights, prefix);
-      return { ...keys, value: shownRows(valuesOf(keys.value, prefix), ({ Key }) => seesAll || seesKey(rights, Key)) };
+      const expiry = state.newExpiry();
+      return { ...keys, expiry, value: shownEntries(valuesOf(keys.value, prefix), expiry, rights, prefix) };
     },
   },
   lazy: (state, prefix, rights) => lazyEntries(state, prefix, rights, []),
   key: (prefix) => `kv.list:${prefix}`,
 };
+
+/** An overdue entry is left out without counting as hidden. */
+function* shownEntries(
+  entries: Iterable<KVEntry>,
+  expiry: Expiry,
+  rights: Rights,
+  prefix: string,
+): Work<Shown<readonly KVEntry[]>> {
+  const seesAll = seesTree(rights, prefix);
+  let isFiltered = false;
+  const value = yield* filtered(entries, (entry) => {
+    if (seesAll || seesKey(rights, entry.Key)) return expiry.shows(entry);
+    isFiltered = true;
+    return false;
+  });
+  return { value, isFiltered };
+}
 
 /** All keys below a prefix. */
 export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
@@ -197,7 +216,7 @@ export function copyProblem(state: StateStore, key: string, isTree: boolean): st
 }
 
 /** @throws OperationalError `permission-denied` if the key is a read-only copy. */
-function refuseCopy(state: StateStore, key: string, isTree: boolean): void {
+export function refuseCopy(state: StateStore, key: string, isTree: boolean): void {
   const problem = copyProblem(state, key, isTree);
   if (problem !== null) throw new OperationalError("permission-denied", problem);
 }

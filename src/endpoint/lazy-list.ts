@@ -20,7 +20,7 @@ export interface LazyList<R> {
   readonly rows: IterableIterator<unknown>;
 }
 
-/** The visible entries under a prefix, each turned into a row. */
+/** The visible entries under a prefix that are not overdue, each turned into a row. */
 export function lazyEntries<R>(
   state: StateStore,
   prefix: string,
@@ -29,9 +29,12 @@ export function lazyEntries<R>(
   rowOf: (entry: KVEntry) => unknown = (entry) => entry,
 ): Read<LazyList<R>> {
   const seesAll = seesTree(rights, prefix);
-  return lazyKeys(state, prefix, rights, empty, function* rows(keys) {
-    for (const entry of valuesOf(keys, prefix)) yield seesAll || seesKey(rights, entry.Key) ? rowOf(entry) : null;
+  const expiry = state.newExpiry();
+  const read = lazyKeys(state, prefix, rights, empty, function* rows(keys) {
+    for (const entry of valuesOf(keys, prefix))
+      yield (seesAll || seesKey(rights, entry.Key)) && expiry.shows(entry) ? rowOf(entry) : null;
   });
+  return { ...read, expiry };
 }
 
 /** @param rowsOf must leave out what is hidden. */

@@ -1,6 +1,7 @@
 // Reads the trees of a transaction in steps, and limits their size. Only visible keys count, because a limit on the
 // others would reveal how many there are.
 import type { Rights } from "../acl/rights.ts";
+import { isOverdue } from "../state/kv-deadlines.ts";
 import { NarrowedMap } from "../state/narrowed-map.ts";
 import { valuesOf } from "../state/ordered-map.ts";
 import type { TxnOutcome, TxnResult } from "../state/txn.ts";
@@ -32,6 +33,7 @@ export function* shownOutcome(
     const tree = seesAll ? result.Tree : new NarrowedMap(result.Tree, reachOf(rights).keys);
     for (const KV of valuesOf(tree, result.prefix)) {
       yield 1;
+      if (isOverdue(KV, result.atMs)) continue;
       if (!seesAll && !seesKey(rights, KV.Key)) isFiltered = true;
       else if (++keys <= keysMax && (bytes += KV.Key.length + KV.Value.length) <= mebibytesMax * 2 ** 20)
         shown.push({ KV });

@@ -1,9 +1,12 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
-import type { TxnError, TxnOperation, TxnOutcome } from "../state/txn.ts";
+import type { StateStore } from "../state/store.ts";
+import { type TxnError, txnLevel, type TxnOperation, type TxnOutcome } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
+import { ADDED_KV_VERBS, isAddedVerb } from "../types/txn-verbs.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
+import { refuseDuringMigration, twoWayProblem } from "./kv-expiring.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
 import { reachOf } from "./reach.ts";
 import {
@@ -26,7 +29,16 @@ const KV_READS: ReadonlySet<string> = new Set([
   "check-not-exists",
 ]);
 
-const KV_WRITES: ReadonlySet<string> = new Set(["set", "cas", "lock", "unlock", "delete", "delete-cas", "delete-tree"]);
+const KV_WRITES: ReadonlySet<string> = new Set([
+  "set",
+  "cas",
+  "lock",
+  "unlock",
+  "delete",
+  "delete-cas",
+  "delete-tree",
+  ...ADDED_KV_VERBS,
+]);
 
 /** True if no operation can write. Such a transaction is served like any other read. */
 export const txnIsRead = (operations: readonly TxnOperation[]): boolean =>
@@ -69,6 +81,7 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
   isBatchable: true,
+  raisesLevel: { to: txnLevel, feature: "Expiring keys and counters" },
   list: "Results",
   ...txnWriteGuard,
   wide: {
@@ -87,7 +100,7 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
     const faults = txnFaults(operations);
     for (const [at, operation] of operations.entries()) {
       if (operation.kind !== "kv" || !KV_WRITES.has(operation.verb)) continue;
-      const What = copyProblem(context.state, operation.key, operation.verb === "delete-tree");
+      const What = writeProblem(context.state, operation);
       if (What !== null) faults.push({ OpIndex: at, What });
     }
     for (const [at, operation] of operations.entries())
@@ -105,6 +118,16 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
     };
   },
 };
+
+/** Why a key cannot be written in this way here, or null. @throws OperationalError if no key can. */
+function writeProblem(state: StateStore, { verb, key, ttlMs, by }: TxnOperation & { kind: "kv" }): string | null {
+  if (!isAddedVerb(verb)) return copyProblem(state, key, verb === "delete-tree");
+  refuseDuringMigration(state);
+  // Without this, a server that dropped the field on the way would make the key lasting.
+  if ((verb === "increment" ? by : ttlMs) === undefined)
+    return `${verb} needs ${verb === "increment" ? "By" : "a TTL"}`;
+  return copyProblem(state, key, false) ?? twoWayProblem(state, key);
+}
 
 /** Prepares the operations for the log, adding the leader's view of each lock that they acquire. */
 function loggedOperations({ state, datacenter }: PrepareContext, operations: readonly TxnOperation[]): TxnOperation[] {

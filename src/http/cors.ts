@@ -15,6 +15,7 @@ const EXPOSED = [
   "X-Consul-Reason",
   "X-Consul-Results-Filtered-By-ACLs",
   "X-Proconsul-At",
+  "X-Proconsul-Expires-At",
   "X-Proconsul-Warning",
 ].join(", ");
 /** How long a browser may cache a preflight reply. */

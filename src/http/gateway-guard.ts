@@ -30,7 +30,7 @@ export interface GuardedFeature {
 
 /** The first row that matches applies. Endpoints that only agents use among themselves have none. */
 const ROUTES: readonly GatewayRoute[] = [
-  [/^kv\..*/, "kv/*", (args, name) => args[/^kv\.(?:put|delete|since)$/.test(name) ? "key" : "prefix"]],
+  [/^kv\..*/, "kv/*", (args, name) => args[/^kv\.(?:put|put-expiring|delete|since)$/.test(name) ? "key" : "prefix"]],
   [/^txn\..*/, "txn"],
   [
     /^catalog\.node(-record|-by-address)?$/,
@@ -127,7 +127,7 @@ function checkPath(
 }
 
 function checkSizes({ kvMaxValueBytes, txnMaxRequestBytes }: AgentConfig, endpoint: string, args: CallArgs): void {
-  if (endpoint !== "kv.put" && endpoint !== "txn.apply") return;
+  if (endpoint !== "kv.put" && endpoint !== "kv.put-expiring" && endpoint !== "txn.apply") return;
   let bytes = 0;
   for (const write of endpoint === "txn.apply" && Array.isArray(args) ? args : [args]) {
     const { key, value }: CallArgs = Object(write);

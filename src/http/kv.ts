@@ -1,9 +1,13 @@
 // /v1/kv: https://developer.hashicorp.com/consul/api-docs/kv. As in Consul, invalid keys and numbers get a 500.
+import { expiresAt, expiresAtField } from "../endpoint/api-format.ts";
+import { kvPutExpiring } from "../endpoint/kv-expiring.ts";
 import { kvDelete, type KvDeleteArgs, kvGet, kvKeys, kvList, kvPut, type KvPutArgs } from "../endpoint/kv.ts";
-import { OperationalError } from "../types/error.ts";
+import { invalid, OperationalError } from "../types/error.ts";
 import type { KVEntry } from "../types/records.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { stringifyJson } from "../util/json.ts";
+import { parseTtl, TTL_HINT } from "../util/ttl.ts";
+import { explainOldServer } from "./error-replies.ts";
 import type { Context } from "./handler-context.ts";
 import { type Encoding, jsonEncoding } from "./json-encoding.ts";
 import { parseUint64 } from "./query-values.ts";
@@ -23,8 +27,8 @@ export const kvRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/kv/*",
     tail: "key",
-    params: ["flags", "cas", "acquire", "release"],
-    summary: "Writes a key, optionally with check-and-set or a lock operation",
+    params: ["flags", "cas", "acquire", "release", "ttl"],
+    summary: "Writes a key, optionally with check-and-set, a lock operation or a TTL",
     handle: putKey,
   },
   {
@@ -67,11 +71,35 @@ async function putKey(c: Context): Promise<Reply> {
     if (acquire !== null) args.acquire = acquire;
     const release = query.get("release");
     if (release !== null) args.release = release;
+    const ttl = query.get("ttl");
+    if (ttl !== null) return await putExpiring(c, args, ttl, warning);
   }
   args.value = await valueOf(c);
   const written = await c.command(kvPut, args);
-  if (warning !== null) return jsonReply(String(written), ["X-Consul-Kv-Warning", warning]);
+  if (warning !== null) return jsonReply(String(written), [WARNING, warning]);
   return boolReply(written);
+}
+
+async function putExpiring(c: Context, args: KvPutArgs, ttl: string, warning: string | null): Promise<Reply> {
+  if (args.acquire !== undefined || args.release !== undefined)
+    throw invalid("A lock cannot have a TTL: leave out ttl, and give the session one");
+  const ttlMs = ttlOf(ttl);
+  let deadlineMs: number | false;
+  try {
+    deadlineMs = await c.command(kvPutExpiring, { ...args, value: await valueOf(c), ttlMs });
+  } catch (error) {
+    throw explainOldServer(error, "expiring keys");
+  }
+  const headers = deadlineMs === false ? [] : [EXPIRES_AT, expiresAt(deadlineMs)];
+  if (warning !== null) headers.push(WARNING, warning);
+  return jsonReply(String(deadlineMs !== false), headers);
+}
+
+/** A TTL in milliseconds. @throws OperationalError `invalid-request` */
+export function ttlOf(text: string): number {
+  const ttlMs = parseTtl(text);
+  if (ttlMs === null) throw invalid(`Invalid TTL ${JSON.stringify(text.slice(0, 64))}: ${TTL_HINT}`);
+  return ttlMs;
 }
 
 async function deleteKey(c: Context): Promise<Reply> {
@@ -91,6 +119,8 @@ async function deleteKey(c: Context): Promise<Reply> {
 }
 
 const NOTHING = new Uint8Array(0);
+const WARNING = "X-Consul-Kv-Warning";
+const EXPIRES_AT = "X-Proconsul-Expires-At";
 
 async function valueOf(c: Context): Promise<Uint8Array> {
   const max = c.agent.config.kvMaxValueBytes;
@@ -164,22 +194,25 @@ const keysBelow = jsonEncoding<readonly string[]>(
 );
 const keysOfRoot = jsonEncoding<readonly string[]>("keys-of-root", (list, pretty) => stringifyJson(list, pretty));
 
-/** An entry in Consul's format: an empty value is null, and `Session` is omitted if unset. */
-const shape = ({ LockIndex, Key, Flags, Value, Session, CreateIndex, ModifyIndex }: KVEntry): unknown => ({
+/** An entry in Consul's format: an empty value is null, and `Session` and our `ExpiresAt` are omitted if unset. */
+const shape = ({ LockIndex, Key, Flags, Value, Session, ExpiresAtMs, CreateIndex, ModifyIndex }: KVEntry): unknown => ({
   LockIndex,
   Key,
   Flags,
   Value: Value.length === 0 ? null : encodeBase64(Value),
   ...(Session === undefined ? {} : { Session }),
+  ...expiresAtField(ExpiresAtMs),
   CreateIndex,
   ModifyIndex,
 });
 
 /** Writes `shape` directly as one line of JSON. This is the hottest encoding, and numbers above 2^53 must be exact. */
-export function entryJson({ LockIndex, Key, Flags, Value, Session, CreateIndex, ModifyIndex }: KVEntry): string {
+export function entryJson(stored: KVEntry): string {
+  const { LockIndex, Key, Flags, Value, Session, ExpiresAtMs, CreateIndex, ModifyIndex } = stored;
+  const deadline = ExpiresAtMs === undefined ? "" : `"ExpiresAt":"${expiresAt(ExpiresAtMs)}",`;
   const value = Value.length === 0 ? "null" : `"${encodeBase64(Value)}"`;
   const session = Session === undefined ? "" : `"Session":${stringifyJson(Session, false)},`;
-  return `{"LockIndex":${LockIndex},"Key":${stringifyJson(Key, false)},"Flags":${Flags},"Value":${value},${session}"CreateIndex":${CreateIndex},"ModifyIndex":${ModifyIndex}}`;
+  return `{"LockIndex":${LockIndex},"Key":${stringifyJson(Key, false)},"Flags":${Flags},"Value":${value},${session}${deadline}"CreateIndex":${CreateIndex},"ModifyIndex":${ModifyIndex}}`;
 }
 
 /** Validates a key by the rules of Consul 1.22. Returns Consul's error message, or null if the key is valid. */

@@ -1,17 +1,18 @@
 // /v1/txn: https://developer.hashicorp.com/consul/api-docs/txn.
 import { storedServiceFault } from "../config/definitions/service-definition.ts";
-import { nodeServiceShape } from "../endpoint/api-format.ts";
+import { expiresAtField, nodeServiceShape } from "../endpoint/api-format.ts";
 import { checkOverlap, checkTxnLength } from "../endpoint/txn-permissions-and-limits.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead } from "../endpoint/txn.ts";
 import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
-import { OperationalError } from "../types/error.ts";
+import { invalid, OperationalError } from "../types/error.ts";
+import { isAddedVerb } from "../types/txn-verbs.ts";
 import { encodeBase64 } from "../util/base64.ts";
-import { bytes, type Decoded, list, nullable, string, uint64 } from "../util/decode-json.ts";
-import { stringifyWithoutBytes } from "../util/json.ts";
+import { bytes, type Decoded, isAbsent, list, nullable, raw, string, uint64 } from "../util/decode-json.ts";
+import { stringifyJson, stringifyWithoutBytes } from "../util/json.ts";
 import { record, tenancy } from "./body-decoders.ts";
 import { checkBody, checkOf, nodeBody, nodeOf, serviceBody, serviceFault, serviceOf } from "./catalog-body.ts";
 import type { Context } from "./handler-context.ts";
-import { kvKeyProblem } from "./kv.ts";
+import { kvKeyProblem, ttlOf } from "./kv.ts";
 import { listReply } from "./long-list.ts";
 import { jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
@@ -29,10 +30,12 @@ export const txnRoutes: readonly RouteRow[] = [
 /** Leaves room for base64, which adds a third, and for field names. */
 export const BODY_FACTOR = 2;
 
+const keyBody = record(
+  { Verb: string, Key: string, Value: bytes, Flags: uint64, Index: uint64, Session: string, TTL: raw, By: raw },
+  tenancy,
+);
 const operationBody = record({
-  KV: nullable(
-    record({ Verb: string, Key: string, Value: bytes, Flags: uint64, Index: uint64, Session: string }, tenancy),
-  ),
+  KV: nullable(keyBody),
   Node: nullable(record({ Verb: string, Node: nodeBody })),
   Service: nullable(record({ Verb: string, Node: string, Service: serviceBody })),
   Check: nullable(record({ Verb: string, Check: checkBody })),
@@ -111,6 +114,7 @@ function operationOf(operation: OperationBody, valueBytesMax: number): TxnOperat
       flags: KV.Flags,
       index: KV.Index,
       session: KV.Session,
+      ...addedFields(KV),
     };
   }
   if (Node !== null)
@@ -133,6 +137,21 @@ function operationOf(operation: OperationBody, valueBytesMax: number): TxnOperat
     "invalid-request",
     "Failed to parse body: an operation has none of KV, Node, Service and Check",
   );
+}
+
+/** The fields that Consul lacks. No verb ignores one, because its key would last for ever, or not be counted. */
+function addedFields({ Verb, TTL, By }: Decoded<typeof keyBody>): { ttlMs?: number; by?: number } | null {
+  const [hasTtl, isIncrement] = [!isAbsent(TTL), Verb === "increment"];
+  if (!isIncrement && !isAbsent(By)) throw invalid('Invalid operation: only the verb "increment" takes By');
+  if (!isAddedVerb(Verb)) {
+    if (!hasTtl) return null;
+    throw invalid('Invalid operation: only "set-expiring", "cas-expiring", "expire" and "increment" take a TTL');
+  }
+  if (!isIncrement && !hasTtl) throw invalid(`Invalid operation: the verb "${Verb}" needs a TTL, such as "30s"`);
+  if (isIncrement && (!Number.isSafeInteger(By) || By === 0))
+    throw invalid('Invalid operation: the verb "increment" needs By, an integer within ±(2^53 - 1) other than zero');
+  const ttl = hasTtl && { ttlMs: ttlOf(typeof TTL === "string" ? TTL : stringifyJson(TTL, false)) };
+  return { ...ttl, ...(isIncrement && { by: By as number }) };
 }
 
 interface ReadMeta {
@@ -170,9 +189,13 @@ function resultShape(result: TxnResult): object {
   if ("Service" in result)
     return { Service: { ...nodeServiceShape(result.Service), Tags: listed(result.Service.Tags) } };
   if ("Check" in result) return { Check: { ...result.Check, ServiceTags: listed(result.Check.ServiceTags) } };
-  if (!("KV" in result) || result.KV.Value === null) return result;
-  const { Value } = result.KV;
-  return { KV: { ...result.KV, Value: Value.length === 0 ? null : encodeBase64(Value) } };
+  if (!("KV" in result)) return result;
+  const { Value, ExpiresAtMs } = result.KV;
+  if (Value === null && ExpiresAtMs === undefined) return result;
+  const KV = { ...result.KV, Value: Value === null || Value.length === 0 ? null : encodeBase64(Value) };
+  if (ExpiresAtMs === undefined) return { KV };
+  const { ExpiresAtMs: _stored, ...fields } = KV;
+  return { KV: { ...fields, ...expiresAtField(ExpiresAtMs) } };
 }
 
 const listed = (list: readonly string[]): readonly string[] | null => (list.length === 0 ? null : list);

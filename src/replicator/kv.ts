@@ -204,5 +204,5 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
 function isHere(state: StateStore, key: string, { Value, Flags }: KVVersion): boolean {
   const entry = state.kvGet(key).value;
   if (entry === null || Value === null) return entry === null && Value === null;
-  return entry.Flags === Flags && equal(entry.Value, Value);
+  return entry.ExpiresAtMs === undefined && entry.Flags === Flags && equal(entry.Value, Value);
 }

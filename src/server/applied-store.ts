@@ -72,6 +72,7 @@ export class AppliedStore {
   constructor(host: AppliedStoreHost) {
     this.#host = host;
     this.#stored = StoredState.of(host.platform);
+    this.#use(this.#state);
   }
 
   get state(): StateStore {
@@ -110,7 +111,7 @@ export class AppliedStore {
     if (this.isStored && point !== null && point.index - base.index > LEFT_ENTRIES_MAX && !reset)
       await trim(log, point);
     if (reset) await log.reset(base.index, base.term);
-    if (point === null) this.#state = store;
+    if (point === null) this.#use(store);
     else this.#replace(store, point.index);
     const recorded = this.recorder === null ? undefined : otherMarks?.[this.recorder.markName];
     this.recorder?.start(recorded);
@@ -233,8 +234,13 @@ export class AppliedStore {
     for (const part of parts) part.restored?.();
   }
 
-  #replace(store: StateStore, logIndex: number): void {
+  #use(store: StateStore): void {
     this.#state = store;
+    store.wall = () => this.#host.platform.wall();
+  }
+
+  #replace(store: StateStore, logIndex: number): void {
+    this.#use(store);
     this.#restoring.forget();
     this.#applied = logIndex;
     this.#indexOffset = store.lastIndex - logIndex;

@@ -8,6 +8,7 @@ import { type Counter, type Labels, type Meter, pollShare, type Sample } from ".
 /** The metric for each measured command endpoint. */
 const ENDPOINTS: ReadonlyMap<string, readonly [name: string, help: string]> = new Map([
   ["kv.put", ["kvs.apply", "Time it takes to complete an update to the KV store"]],
+  ["kv.put-expiring", ["kvs.apply", "Time it takes to complete an update to the KV store"]],
   ["kv.delete", ["kvs.apply", "Time it takes to complete an update to the KV store"]],
   ["txn.apply", ["txn.apply", "Time spent applying a transaction operation"]],
   ["catalog.register", ["catalog.register", "Time it takes to complete a catalog register operation"]],
@@ -43,6 +44,7 @@ export class ServerInstruments {
   readonly proposals: Counter;
   readonly commitTime: Sample;
   readonly sessionExpiry: Sample;
+  readonly expiredKeys: Counter;
   readonly applyTime: Sample;
   /** Keyed by endpoint name. */
   readonly commands: ReadonlyMap<string, Sample>;
@@ -63,6 +65,7 @@ export class ServerInstruments {
     this.proposals = meter.counter("raft.apply", "Counts entries that were proposed to the log");
     this.commitTime = meter.sample("raft.commitTime", "Time it takes to commit a new entry to the log on the leader");
     this.sessionExpiry = meter.sample("session_ttl.invalidate", "Time it takes to destroy an expired session");
+    this.expiredKeys = meter.counter("kvs.expired", "Counts the overdue keys that this server deleted as the leader");
     this.#barriers = meter.counter("raft.barrier", "Counts how often a new leader waited for earlier entries");
     this.#barrier = meter.sample("leader.barrier", "Time from winning an election to serving requests");
     this.applyTime = meter.sample("raft.fsm.apply", "Time it takes to apply an entry to the store");

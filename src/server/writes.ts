@@ -2,7 +2,7 @@
 import type { Rights } from "../acl/rights.ts";
 import { encode } from "../codec/value.ts";
 import type { AclView } from "../endpoint/acl/server-view.ts";
-import type { PrepareContext } from "../endpoint/endpoint.ts";
+import { awaitsLevel, type PrepareContext } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
 import { soon } from "../host/inline-or-in-turns.ts";
 import { turnsOf } from "../host/long-work-turns.ts";
@@ -56,6 +56,8 @@ const isNodeRemoval = (command: LoggedCommand): command is LoggedCommand & Catal
 export class Writes {
   /** Refuses every write. */
   isReadOnly = false;
+  /** Set by the agent, which knows the other servers' versions. @throws OperationalError if one prevents it. */
+  reachLevel: ((level: number, feature: string) => Promise<void>) | null = null;
   readonly #host: WritesHost;
   readonly #context: PrepareContext;
   /** The wide commands whose results are within their limits. */
@@ -105,6 +107,12 @@ export class Writes {
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);
       return prepared.answer;
+    }
+    if (awaitsLevel(endpoint, args, store.state.level) && this.reachLevel !== null && !this.isReadOnly) {
+      const { to, feature } = endpoint.raisesLevel!;
+      // A malformed command must not end downgrades.
+      checkCommand(prepared.command, to(args));
+      return this.reachLevel(to(args), feature).then(() => this.run(request, accessor));
     }
     if (prepared.command.type === "coordinate.update" && this.#host.duties.coordinates.takes(prepared.command, source))
       return prepared.reply({ ok: true, value: true });

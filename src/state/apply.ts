@@ -26,6 +26,6 @@ export function applyCommand(tx: Transaction, topics: IndexTable, command: Comma
   endSessions(tx);
   settleVirtualIps(tx);
   // Replicated versions already have their stamps.
-  if (tx.tables.federation.twoWay.length > 0 && command.type !== "kv.replicate") stampWrites(tx, command.atMs ?? 0);
+  if (tx.tables.federation.twoWay.length > 0 && command.type !== "kv.replicate") stampWrites(tx);
   return { ok: true, value: outcome };
 }

@@ -12,6 +12,8 @@ export interface CommandDescriptor<C extends { type: string }, Value> {
   readonly type: C["type"];
   /** The group level that introduced the command (`LEVELS` in version.ts). Below that level it is not proposed. */
   readonly level: number;
+  /** Set if later levels have added to the command. Returns the level that this one needs, whatever its form. */
+  levelOf?(command: C): number;
   /** Set if the command concerns the servers themselves, so that a frozen store still applies it. */
   readonly ignoresFreeze?: true;
   /** Set if the command is part of an import that can replace the rows of any table, including tokens. */

@@ -18,7 +18,8 @@ const form = oneOf<{ type: string }, "type">(
  * higher level.
  */
 export function checkCommand(command: Command, level: number): void {
-  if ((COMMANDS.get(command.type)?.level ?? 1) > level)
+  const descriptor = COMMANDS.get(command.type);
+  if ((descriptor?.levelOf?.(command) ?? descriptor?.level ?? 1) > level)
     throw new OperationalError(
       "refused",
       `some servers of this datacenter run a version that does not know ${command.type}: upgrade all of them first`,

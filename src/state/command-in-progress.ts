@@ -19,6 +19,8 @@ interface DeletedTree {
 export class Transaction {
   readonly index: number;
   readonly tables: Tables;
+  /** The time that decides which keys are overdue. For a command, it is that of its log entry. */
+  readonly atMs: number;
   readonly changes: Change[] = [];
   readonly trees: DeletedTree[] = [];
   /** The IDs of the sessions that `endSessions` will invalidate. Queuing them avoids recursion. */
@@ -26,8 +28,9 @@ export class Transaction {
   /** The topics of the services on one node, until a service is written. Thousands of its checks may need them. */
   concerns: { readonly node: string; readonly topics: readonly string[] } | null = null;
 
-  constructor(tables: Tables, index: number) {
+  constructor(tables: Tables, index: number, atMs: number = 0) {
     this.tables = tables;
+    this.atMs = atMs;
     this.index = index;
   }
 

@@ -21,6 +21,7 @@ export {
   kvSetCommand,
   kvUnlockCommand,
 } from "./kv.ts";
+export { kvExpireCommand, kvSetExpiringCommand } from "./kv-expiry.ts";
 export { queryDeleteCommand, querySetCommand } from "./prepared-query.ts";
 export { sessionCreateCommand, sessionDestroyCommand } from "./session.ts";
 export { timelineStartCommand } from "./backup-timeline.ts";

@@ -3,6 +3,7 @@
 // its current state, however often it changed.
 
 import type { KVEntry } from "../types/records.ts";
+import type { Expiry } from "./kv-deadlines.ts";
 import type { Tables } from "./tables.ts";
 
 /** Asks for the changes after `index`, or for all entries if it is 0. */
@@ -55,17 +56,27 @@ export function sinceWith({ federation: { record } }: Tables, changes: KVChange[
   };
 }
 
-/** The changes to a key or prefix after an index, not yet sorted. Null if they are not known, or more than `far`. */
-export function changesAfter(tables: Tables, { key, recurse, index }: SinceArgs, far: number = FAR): KVChange[] | null {
+/**
+ * The changes to a key or prefix after an index, not yet sorted. Null if they are not known, or more than `far`.
+ * A write that is already overdue counts as a deletion, because the reader may hold an earlier value.
+ */
+export function changesAfter(
+  tables: Tables,
+  { key, recurse, index }: SinceArgs,
+  expiry: Expiry,
+  far: number = FAR,
+): KVChange[] | null {
   if (index !== 0 && !(index >= tables.floor.index)) return null;
   const changes: KVChange[] = [];
   let [bytes, isNear] = [0, true];
-  const note = (Key: string, Index: number, Entry: KVEntry | null): boolean => {
+  const withDeletions = index > 0;
+  const note = (Key: string, Index: number, stored: KVEntry | null): boolean => {
+    const Entry = stored !== null && expiry.shows(stored) ? stored : null;
+    if (Entry === null && !withDeletions) return true;
     bytes += Key.length + (Entry?.Value.length ?? 0);
     changes.push({ Key, Index, Entry });
     return (isNear = index === 0 || changes.length === 1 || (changes.length <= far && bytes <= FAR_BYTES));
   };
-  const withDeletions = index > 0;
   if (recurse) {
     const { kv } = tables;
     kv.visitChanged(kv.entries, key, index, (entry, name) => note(name, entry.ModifyIndex, entry));

@@ -4,6 +4,7 @@
 
 import { linkKey } from "./federation.ts";
 import { prefixEnd } from "./row-key.ts";
+import { ifLasting } from "./kv-deadlines.ts";
 import type { KVVersion } from "./kv-replication-apply.ts";
 import { isStamped, versionOf } from "./kv-version-stamp.ts";
 import type { Tables } from "./tables.ts";
@@ -147,9 +148,9 @@ function cut<T>(limits: FeedLimits, all: readonly T[], make: (one: T) => KVVersi
   return versions;
 }
 
-/** The current version of a key. */
+/** The current version of a key. An expiring key stays in its datacenter, so it counts as absent. */
 function version(tables: Tables, key: string): KVVersion {
-  const entry = tables.kv.entries.get(key);
+  const entry = ifLasting(tables.kv.entries.get(key));
   const stamp = isStamped(tables, key) ? versionOf(tables, key) : null;
   return {
     Key: key,

@@ -8,6 +8,7 @@
 import type { KVEntry, KVStamp, UserMap } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
 import { toUserMap } from "../util/user-map.ts";
+import { ifLasting } from "./kv-deadlines.ts";
 import type { Tables } from "./tables.ts";
 import type { Transaction } from "./command-in-progress.ts";
 
@@ -28,8 +29,8 @@ function derived(datacenter: string, { ModifyIndex }: KVEntry): Version {
 export function versionOf(tables: Tables, key: string): Version | null {
   const stamp = tables.stamps.records.get(key);
   if (stamp !== undefined) return stamp;
-  const entry = tables.kv.entries.get(key);
-  return entry === undefined ? null : derived(tables.federation.record?.Datacenter ?? "", entry);
+  const entry = ifLasting(tables.kv.entries.get(key));
+  return entry === null ? null : derived(tables.federation.record?.Datacenter ?? "", entry);
 }
 
 /** True if `version` is `other` or has seen it. */
@@ -59,16 +60,16 @@ export function writeStamp(tx: Transaction, key: string, version: Version, isDel
 }
 
 /** Stamps the keys that a local command wrote under the prefixes of two-way rules. */
-export function stampWrites(tx: Transaction, atMs: number): void {
-  const { tables } = tx;
+export function stampWrites(tx: Transaction): void {
+  const { tables, atMs } = tx;
   /** The entry that each key had before the command. */
   const written = new Map<string, KVEntry | null>();
   for (const change of tx.changes)
     if (change.table === "kv" && !written.has(change.key) && isStamped(tables, change.key))
-      written.set(change.key, change.before);
+      written.set(change.key, ifLasting(change.before));
   const datacenter = tables.federation.record?.Datacenter ?? "";
   for (const [key, before] of written) {
-    const after = tables.kv.entries.get(key) ?? null;
+    const after = ifLasting(tables.kv.entries.get(key));
     const base = tables.stamps.records.get(key) ?? (before === null ? null : derived(datacenter, before));
     if (isSame(before, after)) {
       // Only the lock changed. Store the old version explicitly, or a new one would be derived from the ModifyIndex.

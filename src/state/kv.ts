@@ -5,60 +5,61 @@ import type { KVEntry, Uint64 } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
 import { bytes, type Fields, type Form, integer, optional, record, text, uint64 } from "../util/shape-check.ts";
 import { type CommandDescriptor, isRefusal, type Refusal, refuse } from "./command-descriptor.ts";
+import { isOverdue } from "./kv-deadlines.ts";
 import { fold, prefixEnd } from "./row-key.ts";
 import type { Transaction } from "./command-in-progress.ts";
 
-/** A refusal of a KV verb. */
+const unlessOverdue = (tx: Transaction, entry: KVEntry | undefined): KVEntry | null =>
+  entry === undefined || isOverdue(entry, tx.atMs) ? null : entry;
 
-function makeEntry(
-  key: string,
-  value: Uint8Array,
-  flags: Uint64,
-  lockIndex: Uint64,
-  session: string | undefined,
-  createIndex: number,
-  modifyIndex: number,
-): KVEntry {
-  const entry: KVEntry = {
-    LockIndex: lockIndex,
-    Key: key,
-    Flags: flags,
-    Value: value,
-    CreateIndex: createIndex,
-    ModifyIndex: modifyIndex,
-  };
-  if (session !== undefined) entry.Session = session;
-  return entry;
-}
+/** A key's entry, or null if it is missing or overdue. */
+export const liveEntry = (tx: Transaction, key: string): KVEntry | null =>
+  unlessOverdue(tx, tx.tables.kv.entries.get(key));
 
-/** Writes an entry unless it is unchanged. Returns the current entry. */
+/**
+ * Writes an entry unless it is unchanged. Returns the current entry.
+ * @param stored the key's row. If it is overdue, the write replaces it with a new key.
+ */
 function put(
   tx: Transaction,
-  before: KVEntry | null,
+  stored: KVEntry | undefined,
   key: string,
   value: Uint8Array,
   flags: Uint64,
   lockIndex: Uint64,
   session: string | undefined,
+  expiresAtMs?: number,
 ): KVEntry {
+  const before = unlessOverdue(tx, stored);
   if (
     before !== null &&
     before.Flags === flags &&
     before.LockIndex === lockIndex &&
     before.Session === session &&
+    before.ExpiresAtMs === expiresAtMs &&
     equal(before.Value, value)
   ) {
     return before;
   }
-  const after = makeEntry(key, value, flags, lockIndex, session, before?.CreateIndex ?? tx.index, tx.index);
-  tx.write({ table: "kv", key, before, after });
+  const after: KVEntry = {
+    LockIndex: lockIndex,
+    Key: key,
+    Flags: flags,
+    Value: value,
+    CreateIndex: before?.CreateIndex ?? tx.index,
+    ModifyIndex: tx.index,
+  };
+  if (session !== undefined) after.Session = session;
+  if (expiresAtMs !== undefined) after.ExpiresAtMs = expiresAtMs;
+  tx.write({ table: "kv", key, before: stored ?? null, after });
   return after;
 }
 
-/** Sets a key without affecting its lock. Returns the entry. */
-export function kvSet(tx: Transaction, key: string, value: Uint8Array, flags: Uint64): KVEntry {
-  const before = tx.tables.kv.entries.get(key) ?? null;
-  return put(tx, before, key, value, flags, before?.LockIndex ?? 0, before?.Session);
+/** Sets a key without affecting its lock. Without a deadline, it becomes lasting. Returns the entry. */
+export function kvSet(tx: Transaction, key: string, value: Uint8Array, flags: Uint64, expiresAtMs?: number): KVEntry {
+  const stored = tx.tables.kv.entries.get(key);
+  const before = unlessOverdue(tx, stored);
+  return put(tx, stored, key, value, flags, before?.LockIndex ?? 0, before?.Session, expiresAtMs);
 }
 
 /** The check-and-set condition: `index` must be the row's ModifyIndex, or 0 if there is no row. */
@@ -66,9 +67,10 @@ export function casMatches(existing: { ModifyIndex: number } | null | undefined,
   return existing == null ? Number(index) === 0 : Number(index) !== 0 && index === existing.ModifyIndex;
 }
 
-/** Sets a key if its ModifyIndex is `index` (0: the key must not exist). Returns null otherwise. */
+/** Sets a key if its ModifyIndex is `index` (0: the key must not exist), and keeps its deadline. Or returns null. */
 export function kvCas(tx: Transaction, key: string, value: Uint8Array, flags: Uint64, index: Uint64): KVEntry | null {
-  return casMatches(tx.tables.kv.entries.get(key), index) ? kvSet(tx, key, value, flags) : null;
+  const before = liveEntry(tx, key);
+  return casMatches(before, index) ? kvSet(tx, key, value, flags, before?.ExpiresAtMs) : null;
 }
 
 /** Acquires the lock and sets the key. Returns null if another session holds the lock or has just lost it. */
@@ -83,12 +85,13 @@ export function kvLock(
   if (sessionId === "") return refuse("missing session");
   const session = tx.tables.sessions.get(sessionId);
   if (session === undefined) return refuse(`invalid session ${JSON.stringify(sessionId)}`);
-  const before = tx.tables.kv.entries.get(key) ?? null;
+  const stored = tx.tables.kv.entries.get(key);
+  const before = unlessOverdue(tx, stored);
   if (before?.Session !== undefined && before.Session !== session.ID) return null;
   const lockIndex = before?.LockIndex ?? 0;
   if (before?.Session === undefined && seen !== undefined && mayBeDelayed(tx, lockIndex, seen)) return null;
   const next = before?.Session === undefined ? increment(lockIndex) : lockIndex;
-  return put(tx, before, key, value, flags, next, session.ID);
+  return put(tx, stored, key, value, flags, next, session.ID);
 }
 
 /**
@@ -108,7 +111,7 @@ export function kvUnlock(
   sessionId: string,
 ): KVEntry | null | Refusal {
   if (sessionId === "") return refuse("missing session");
-  const before = tx.tables.kv.entries.get(key) ?? null;
+  const before = tx.tables.kv.entries.get(key);
   if (before?.Session === undefined || fold(before.Session) !== fold(sessionId)) return null;
   return put(tx, before, key, value, flags, before.LockIndex, undefined);
 }
@@ -127,8 +130,8 @@ export function kvDelete(tx: Transaction, key: string): void {
 
 /** Deletes a key if its ModifyIndex is `index`, so 0 never deletes. Also returns true if the key is missing. */
 export function kvDeleteCas(tx: Transaction, key: string, index: Uint64): boolean {
-  const before = tx.tables.kv.entries.get(key);
-  if (before === undefined) return true;
+  const before = liveEntry(tx, key);
+  if (before === null) return true;
   if (before.ModifyIndex !== index) return false;
   kvDelete(tx, key);
   return true;
@@ -138,7 +141,7 @@ export function kvDeleteCas(tx: Transaction, key: string, index: Uint64): boolea
 const ONE_BY_ONE_MAX = 2048;
 
 /** The cost of deleting a key. Large values cost more because they are hashed. */
-const workOf = ({ Value }: KVEntry): number => 1 + Value.length / 4096;
+export const workOf = ({ Value }: KVEntry): number => 1 + Value.length / 4096;
 
 /** Deletes the keys under a prefix, until their cost reaches `limit`. Returns false if some may remain. */
 export function kvDeleteTree(tx: Transaction, prefix: string, limit: number = Infinity): boolean {

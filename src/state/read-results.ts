@@ -20,6 +20,8 @@ export interface Read<T> {
   };
   /** Set if `index` is Consul's, which follows more than `topics` (`endpoint/consul-indexes.ts`). */
   waits?: WaitIndexes | undefined;
+  /** Set if the value may hold expiring keys. It must not be reused from their earliest deadline on. */
+  expiry?: { readonly untilMs: number; readonly hasPassed: boolean } | undefined;
 }
 
 /** For each sort of blocking query, the index that ends it. They rise in this order, up to the one that is reported. */

@@ -4,6 +4,7 @@ import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
 import type { HeldMark } from "./held-rows.ts";
 import type { SavedKeySummary } from "./key-summary.ts";
+import type { SavedDeadlines } from "./kv-deadlines.ts";
 import type { QueuedMessage } from "./tables/alert-messages.ts";
 import type { StoredAlert } from "./tables/alerts.ts";
 import type { Timeline } from "./tables/timeline.ts";
@@ -21,6 +22,8 @@ export interface StateMark {
   keys?: SavedKeySummary;
   /** The same holds for this. */
   held?: HeldMark;
+  /** Absent while no key has a deadline. */
+  deadlines?: SavedDeadlines;
 }
 
 /** The state that survives the restore of a backup. */

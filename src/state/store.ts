@@ -84,6 +84,7 @@ export class StateStore extends AclReads {
     this.#writes.load(mark.writes ?? []);
     this.tables.held?.load(mark.held);
     this.appliedIndex = mark.index;
+    if (mark.deadlines !== undefined) this.tables.kv.deadlines.load(mark.deadlines);
     if (storage !== null) this.tables.kv.summary = new KeySummary(mark.keys ?? mark.index);
   }
 
@@ -105,6 +106,7 @@ export class StateStore extends AclReads {
       writes,
       ...optional,
       ...(held && { held }),
+      ...(kv.deadlines.count > 0 && { deadlines: kv.deadlines.save() }),
     };
   }
 
@@ -136,7 +138,7 @@ export class StateStore extends AclReads {
     const { once } = command;
     const before = once === undefined ? undefined : this.#writes.resultOf(once);
     if (before !== undefined) return { result: before as Result, changes: [], topics: [] };
-    const tx = new Transaction(this.tables, this.appliedIndex);
+    const tx = new Transaction(this.tables, this.appliedIndex, command.atMs);
     const result = applyCommand(tx, this.topics, command);
     if (once !== undefined) this.#writes.add(once, result);
     return { result: result as Result, changes: tx.changes, topics: this.#settle(tx) };
@@ -241,7 +243,7 @@ export class StateStore extends AclReads {
 
   /** Runs a read-only transaction outside the log. See `runTxn`. */
   txnRead(operations: readonly TxnOperation[], atOnce?: number): TxnOutcome {
-    const tx = new Transaction(this.tables, this.appliedIndex);
+    const tx = new Transaction(this.tables, this.appliedIndex, this.wall());
     const outcome = runTxn(tx, operations, atOnce);
     const writes = tx.changes.length > 0;
     if (writes) tx.rollback();

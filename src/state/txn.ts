@@ -2,11 +2,15 @@
 // (https://developer.hashicorp.com/consul/api-docs/txn). After a failure the remaining operations still run, so that
 // every error is reported. Then everything is rolled back.
 
-import type { TxnCatalogVerb, TxnKVVerb } from "../types/txn-verbs.ts";
+import { type AddedKVVerb, isAddedVerb, type TxnCatalogVerb, type TxnKVVerb } from "../types/txn-verbs.ts";
 import type { HealthCheck, Indexed, KVEntry, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
-import { list, oneOf, text, uint64 } from "../util/shape-check.ts";
+import { integer, list, oneOf, optional, text, uint64 } from "../util/shape-check.ts";
+import { EXPIRY_LEVEL } from "../version.ts";
 import { checkDelete, ensureCheck, ensureNode, ensureService, nodeDelete, serviceDelete } from "./catalog.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
+import { kvIncrement } from "./kv-counter.ts";
+import { isOverdue } from "./kv-deadlines.ts";
+import { kvSetExpiring, ttlForm } from "./kv-expiry.ts";
 import { prefixEnd } from "./row-key.ts";
 import {
   casMatches,
@@ -18,6 +22,7 @@ import {
   kvLock,
   kvSet,
   kvUnlock,
+  liveEntry,
   type LockSeen,
   seenForm,
 } from "./kv.ts";
@@ -34,7 +39,7 @@ export type { TxnCatalogVerb, TxnKVVerb };
 export type TxnOperation =
   | {
       kind: "kv";
-      verb: TxnKVVerb;
+      verb: TxnKVVerb | AddedKVVerb;
       /** The prefix, for `get-tree` and `delete-tree`. */
       key: string;
       value: Uint8Array;
@@ -42,6 +47,9 @@ export type TxnOperation =
       index: Uint64;
       session: string;
       seen?: LockSeen;
+      ttlMs?: number | undefined;
+      /** What `increment` adds. */
+      by?: number | undefined;
     }
   /** `index` is what `cas` and `delete-cas` compare with the ModifyIndex. `get` finds by ID if there is one. */
   | { kind: "node"; verb: TxnCatalogVerb; node: Unindexed<Node>; index: Uint64 }
@@ -51,13 +59,16 @@ export type TxnOperation =
 /** A KV result. `Value` is null unless the verb reads it. */
 export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
 
-/** `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. */
+/**
+ * `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. It
+ * leaves out those that are overdue at `atMs`.
+ */
 export type TxnResult =
   | { KV: TxnKV }
   | { Node: Node }
   | { Service: NodeService }
   | { Check: HealthCheck }
-  | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string };
+  | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string; atMs: number };
 
 export interface TxnError {
   OpIndex: number;
@@ -71,16 +82,31 @@ export interface TxnOutcome {
 }
 
 const operationForm = oneOf<TxnOperation, "kind">("kind", {
-  kv: { ...KV_WRITE_FIELDS, verb: text, index: uint64, session: text, seen: seenForm },
+  kv: {
+    ...KV_WRITE_FIELDS,
+    verb: text,
+    index: uint64,
+    session: text,
+    seen: seenForm,
+    ttlMs: optional(ttlForm),
+    by: optional(integer),
+  },
   node: { verb: text, node: nodeForm, index: uint64 },
   service: { verb: text, service: serviceForm, index: uint64 },
   check: { verb: text, check: checkForm, index: uint64 },
 });
 
+/** The level that a transaction needs. The operations may be malformed. */
+export const txnLevel = (operations: readonly TxnOperation[]): number =>
+  Array.isArray(operations) && operations.some((each) => each?.kind === "kv" && isAddedVerb(each.verb))
+    ? EXPIRY_LEVEL
+    : 1;
+
 /** Applies all operations or none. */
 export const txnCommand: CommandDescriptor<{ type: "txn"; operations: TxnOperation[] }, TxnOutcome> = {
   type: "txn",
   level: 1,
+  levelOf: ({ operations }) => txnLevel(operations),
   metric: ["txn"],
   fields: { operations: list(operationForm) },
   apply(tx, { operations }) {
@@ -122,15 +148,15 @@ export function runTxn(
   return errors.length > 0 ? { Results: null, Errors: errors } : { Results: results, Errors: null };
 }
 
-function tree({ tables }: Transaction, prefix: string, budget: { left: number }): TxnResult[] {
+function tree({ tables, atMs }: Transaction, prefix: string, budget: { left: number }): TxnResult[] {
   const { entries } = tables.kv;
   const results: TxnResult[] = [];
   if (budget.left > 0)
     entries.visit(prefix, prefixEnd(prefix), (found) => {
-      results.push(shown(found, found.Value));
+      if (!isOverdue(found, atMs)) results.push(shown(found, found.Value));
       return (budget.left -= 1 + found.Value.length / 1024) > 0;
     });
-  return budget.left > 0 ? results : [{ Tree: entries.snapshot(), prefix }];
+  return budget.left > 0 ? results : [{ Tree: entries.snapshot(), prefix, atMs }];
 }
 
 function run(tx: Transaction, operation: TxnOperation): Outcome {
@@ -167,7 +193,9 @@ function written(outcome: KVEntry | null | Refusal, failure: string): Outcome {
 function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
   const { key, value, flags, index, session, seen } = operation;
   if (operation.verb === "set") return [shown(kvSet(tx, key, value, flags), null)];
-  const entry = tx.tables.kv.entries.get(key);
+  // Below that level, older servers apply the same entry, and find the verb unknown.
+  if (isAddedVerb(operation.verb) && tx.tables.level >= EXPIRY_LEVEL) return runAddedVerb(tx, operation);
+  const entry = liveEntry(tx, key) ?? undefined;
   switch (operation.verb) {
     case "cas":
       return written(kvCas(tx, key, value, flags, index), `failed to set key ${quote(key)}, index is stale`);
@@ -209,6 +237,23 @@ function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
     default:
       return `unknown KV operation: ${String(operation.verb)}`;
   }
+}
+
+function runAddedVerb(tx: Transaction, operation: Operation<"kv">): Outcome {
+  const { verb, key, index, ttlMs, by } = operation;
+  if (verb === "increment") {
+    if (by === undefined || by === 0) return "increment needs By, an integer other than zero";
+    const outcome = kvIncrement(tx, operation, by);
+    return isRefusal(outcome) ? outcome.message : [shown(outcome, outcome.Value)];
+  }
+  if (ttlMs === undefined) return `${verb} needs a TTL`;
+  if (verb !== "expire") {
+    const outcome = kvSetExpiring(tx, operation, ttlMs, verb === "cas-expiring" ? index : undefined);
+    return written(outcome, `failed to set key ${quote(key)}, index is stale`);
+  }
+  const entry = liveEntry(tx, key);
+  const outcome = entry && kvSetExpiring(tx, { key, value: entry.Value, flags: entry.Flags }, ttlMs);
+  return written(outcome, `key ${quote(key)} doesn't exist`);
 }
 
 type CatalogOperation = Operation<"node" | "service" | "check">;

@@ -21,6 +21,8 @@ export interface KVEntry extends Indexed {
   Value: Uint8Array;
   /** Absent when no session holds the key. */
   Session?: string;
+  /** The key is absent from this time on, in epoch milliseconds. A lasting key has none, and neither has a lock. */
+  ExpiresAtMs?: number;
 }
 
 /** https://developer.hashicorp.com/consul/api-docs/catalog */

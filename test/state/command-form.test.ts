@@ -10,6 +10,7 @@ import { StateStore } from "../../src/state/store.ts";
 import type { TxnKVVerb, TxnOutcome } from "../../src/state/txn.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
+import { ADDED_KV_VERBS } from "../../src/types/txn-verbs.ts";
 import { LEVELS } from "../../src/version.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
 import { ALERT_COMMANDS } from "./alert-fixtures.ts";
@@ -76,6 +77,8 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "kv.delete": { type: "kv.delete", key: "two/a" },
   "kv.delete-cas": { type: "kv.delete-cas", key: "two/a", index: SET },
   "kv.delete-tree": { type: "kv.delete-tree", prefix: "two/" },
+  "kv.set-expiring": { type: "kv.set-expiring", key: "new", value: bytes("1"), flags: 1, ttlMs: 1000, index: 0 },
+  "kv.expire": { type: "kv.expire", limit: 9 },
   "catalog.register": register(n1, { service: { ...web, Port: 81 }, checks: [c1, held] }),
   "catalog.deregister": { type: "catalog.deregister", node: "n1", serviceId: "web", checkId: "c1" },
   "session.create": { type: "session.create", session: session("s2", "n1", { Name: "leader", ...bound }) },
@@ -143,6 +146,8 @@ const AFTER: readonly Command[] = [
 
 function commandsBefore({ type }: Command): readonly Command[] {
   if (type in LEVEL_4_COMMANDS) return BEFORE_LEVEL_4_COMMANDS;
+  if (type === "kv.set-expiring") return [{ type: "level.set", level: 4 }];
+  if (type === "kv.expire") return [{ type: "level.set", level: 4 }, VALID["kv.set-expiring"]];
   if (type === "ca.set") return [VALID["level.set"]];
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];
   if (type === "virtual-ip.assign") return [...BEFORE, VALID["level.set"], VALID["virtual-ip.start"]];
@@ -161,7 +166,7 @@ function apply(command: Command): CommandResult {
   const before = commandsBefore(command);
   for (const [at, each] of before.entries()) assert.ok(store.apply(2 + at, each).result.ok);
   const index = Math.max(INDEX, store.lastIndex + 1);
-  const { result } = store.apply(index, command);
+  const { result } = store.apply(index, command.type === "kv.expire" ? { ...command, atMs: 2e12 } : command);
   for (const [at, each] of AFTER.entries()) store.apply(index + 1 + at, each);
   return result;
 }
@@ -233,6 +238,16 @@ test("a new command type enters the Raft log only after every server supports it
     message: /does not know timeline\.start: upgrade all/,
   });
   checkCommand(command, 2);
+});
+
+test("a transaction with a verb that Consul lacks needs level 4, and below it fails as on an older server", () => {
+  for (const verb of ADDED_KV_VERBS) {
+    const command = { type: "txn", operations: [{ ...op.kv("set", "a"), verb, ttlMs: 1000, by: 1 }] } as Command;
+    assert.throws(() => checkCommand(command, 3), /upgrade all/);
+    checkCommand(command, 4);
+    const Errors = [{ OpIndex: 0, What: `unknown KV operation: ${verb}` }];
+    assert.deepEqual(new StateStore().apply(2, command).result, { ok: true, value: { Results: null, Errors } });
+  }
 });
 
 test("a log entry from a newer version stops the server with advice that omits the entry's content", () => {

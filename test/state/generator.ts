@@ -2,7 +2,8 @@
 import type { Command } from "../../src/state/command.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/txn.ts";
-import { check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
+import { ADDED_KV_VERBS } from "../../src/types/txn-verbs.ts";
+import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
 
 export type Next = (n: number) => number;
 
@@ -216,5 +217,51 @@ export class Generator {
         });
       }
     }
+  }
+}
+
+/** Generates commands for a store at level 4, many of them about deadlines. Time mostly moves forward. */
+export class ExpiringGenerator extends Generator {
+  atMs = 1e12;
+
+  override command(): Command {
+    this.atMs += this.next(10) === 0 ? -500 : 250 * this.next(4);
+    return { ...this.#action(), atMs: this.atMs };
+  }
+
+  #action(): Command {
+    const { next } = this;
+    const key = pick(next, KEYS);
+    switch (next(12)) {
+      case 0:
+        return { type: "kv.expire", limit: 1 + next(3) };
+      case 1:
+      case 2:
+      case 3: {
+        const cas = next(2) === 0 && { index: this.index(this.store.kvGet(key).value) };
+        return { type: "kv.set-expiring", key, value: bytes(pick(next, ["1", "x"])), flags: 0, ...this.#ttl(), ...cas };
+      }
+      case 4:
+      case 5:
+      case 6:
+        return { type: "txn", operations: Array.from({ length: 1 + next(2) }, () => this.#keyOperation()) };
+      default:
+        return super.command();
+    }
+  }
+
+  #keyOperation(): TxnOperation {
+    const { next } = this;
+    const key = pick(next, KEYS);
+    const index = this.index(this.store.kvGet(key).value);
+    const operation = op.kv(pick(next, KV_VERBS), key, { value: String(next(3)), index });
+    if (operation.kind !== "kv" || next(3) === 0) return operation;
+    const verb = pick(next, ADDED_KV_VERBS);
+    if (verb !== "increment") return { ...operation, verb, ...this.#ttl() };
+    return { ...operation, verb, by: pick(next, [1, -2]), ...(next(2) === 0 && this.#ttl()) };
+  }
+
+  #ttl(): { ttlMs: number } {
+    return { ttlMs: 1000 * (1 + this.next(4)) };
   }
 }

@@ -10,7 +10,7 @@ import { wholeOf } from "../../src/state/topic.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck } from "../../src/types/records.ts";
 import { canonical, freeze, random } from "./fixtures.ts";
-import { Generator, KEYS, NODES, PREFIXES, QUERIES, SERVICES, SESSIONS } from "./generator.ts";
+import { ExpiringGenerator, Generator, KEYS, NODES, PREFIXES, QUERIES, SERVICES, SESSIONS } from "./generator.ts";
 import { Model } from "./model.ts";
 
 /** One question, asked of the store and of the model. */
@@ -337,11 +337,11 @@ class Shadow {
   }
 }
 
-function run(seed: number, steps: number): void {
+function run(seed: number, steps: number, isExpiring = false): void {
   const next = random(seed);
   let store = new StateStore();
   const model = new Model();
-  const generator = new Generator(next, store);
+  const generator = isExpiring ? new ExpiringGenerator(next, store) : new Generator(next, store);
   const watches = new Watches();
   const shadow = new Shadow();
   const waiting: Waiting[] = questions().map((question) => {
@@ -357,6 +357,7 @@ function run(seed: number, steps: number): void {
   for (const waiter of waiting) wait(waiter);
   // Index 1 is never a command's: a log begins with its configuration.
   let index = 1;
+  if (isExpiring) store.apply(++index, { type: "level.set", level: 4 });
 
   for (let step = 0; step < steps; step++) {
     index += 1 + next(2);
@@ -383,6 +384,7 @@ function run(seed: number, steps: number): void {
     if (records < 2) assert.equal(store.hash() === hashBefore, records === 0, where);
     watches.notify(topics, index);
     checkAnswers(`${where}: ${canonical(command)}`, false, topics);
+    if (command.atMs !== undefined) checkDeadlines(where, command.atMs + 250 * next(8));
     if (step % 50 === 49) checkTables(where);
     if (step % 100 === 99) checkRestore(where);
   }
@@ -410,6 +412,26 @@ function run(seed: number, steps: number): void {
       waiter.text = answer;
       if (waiter.woken) wait(waiter);
     }
+  }
+
+  /** Without a clock, as in the other checks, reads show overdue keys until they are swept. */
+  function checkDeadlines(where: string, nowMs: number): void {
+    const all = underPrefix(model, "");
+    const deadlines = all.flatMap(({ ExpiresAtMs }) => ExpiresAtMs ?? []);
+    assert.deepEqual(
+      [store.kvExpiringCount, store.kvFirstDeadlineMs],
+      [deadlines.length, Math.min(...deadlines)],
+      where,
+    );
+    const { wall } = store;
+    store.wall = () => nowMs;
+    const live = all.filter(({ ExpiresAtMs = Infinity }) => ExpiresAtMs > nowMs);
+    const list = store.kvList("");
+    const state = store.kvSince({ key: "", recurse: true, index: 0 }).value.Changes.map(({ Entry }) => Entry);
+    for (const shown of [list.value, state, KEYS.flatMap((key) => store.kvGet(key).value ?? [])])
+      assert.deepEqual(shown.map(canonical).sort(), live.map(canonical).sort(), where);
+    assert.equal(list.expiry?.untilMs ?? Infinity, Math.min(...deadlines.filter((ms) => ms > nowMs)), where);
+    store.wall = wall;
   }
 
   function checkTables(where: string): void {
@@ -486,5 +508,11 @@ function keyIn(table: string, record: Record<string, string>): string {
 for (const seed of [1, 2, 3, 4, 5, 6]) {
   test(`the store keeps its invariants under random commands, seed ${seed}`, () => {
     run(seed, 250);
+  });
+}
+
+for (const seed of [1, 2, 3, 4]) {
+  test(`the store keeps its invariants with expiring keys and counters, seed ${seed}`, () => {
+    run(seed, 300, true);
   });
 }

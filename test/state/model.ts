@@ -15,7 +15,7 @@ import type {
   Uint64,
   Unindexed,
 } from "../../src/types/records.ts";
-import { canonical } from "./fixtures.ts";
+import { bytes, canonical } from "./fixtures.ts";
 
 const low = (name: string): string => name.toLowerCase();
 const key = (...parts: string[]): string => parts.map(low).join("|");
@@ -61,11 +61,13 @@ export class Model {
     coordinates: new Map(),
   };
   #index = 0;
+  #atMs = 0;
   #doomed: string[] = [];
 
   /** The value, or the refusal's message after "refused: ". */
   apply(index: number, command: Command): unknown {
     this.#index = index;
+    this.#atMs = command.atMs ?? 0;
     const before = this.#copy();
     try {
       const value = this.#run(command);
@@ -110,6 +112,16 @@ export class Model {
         return true;
       case "kv.cas":
         return this.#cas(command.key, command.value, command.flags, command.index) !== null;
+      case "kv.set-expiring":
+        return this.#setExpiring(command, command.index)?.ExpiresAtMs ?? false;
+      case "kv.expire": {
+        const due = byId(state.kv)
+          .filter(({ Key }) => this.#live(Key) === undefined)
+          .sort((a, b) => a.ExpiresAtMs! - b.ExpiresAtMs!)
+          .slice(0, command.limit);
+        for (const { Key } of due) state.kv.delete(Key);
+        return due.length;
+      }
       case "kv.lock":
         return this.#lock(command.key, command.value, command.flags, command.session) !== null;
       case "kv.unlock":
@@ -170,21 +182,41 @@ export class Model {
 
   // Keys.
 
-  #putKey(name: string, Value: Uint8Array, Flags: Uint64, LockIndex: Uint64, session: string | undefined): KVEntry {
-    const entry = { Key: name, Value, Flags, LockIndex, ...(session === undefined ? {} : { Session: session }) };
-    return this.#put(this.state.kv, name, entry);
+  #live(name: string): KVEntry | undefined {
+    const entry = this.state.kv.get(name);
+    return (entry?.ExpiresAtMs ?? Infinity) > this.#atMs ? entry : undefined;
   }
-  #set(name: string, value: Uint8Array, flags: Uint64): KVEntry {
-    const existing = this.state.kv.get(name);
-    return this.#putKey(name, value, flags, existing?.LockIndex ?? 0, existing?.Session);
+  #putKey(
+    name: string,
+    Value: Uint8Array,
+    Flags: Uint64,
+    LockIndex: Uint64,
+    session?: string,
+    endMs?: number,
+  ): KVEntry {
+    if (this.#live(name) === undefined) this.state.kv.delete(name);
+    const entry = { Key: name, Value, Flags, LockIndex, ...(session === undefined ? {} : { Session: session }) };
+    return this.#put(this.state.kv, name, endMs === undefined ? entry : { ...entry, ExpiresAtMs: endMs });
+  }
+  #set(name: string, value: Uint8Array, flags: Uint64, endMs?: number): KVEntry {
+    const existing = this.#live(name);
+    return this.#putKey(name, value, flags, existing?.LockIndex ?? 0, existing?.Session, endMs);
+  }
+  #setExpiring(write: { key: string; value: Uint8Array; flags: Uint64; ttlMs?: number }, index?: Uint64) {
+    const existing = this.#live(write.key);
+    if (index !== undefined && !this.#matches(existing, index)) return null;
+    if (existing?.Session !== undefined)
+      throw new Refused(`key "${write.key}" is locked, and a lock cannot have a TTL: give its session one instead`);
+    return this.#set(write.key, write.value, write.flags, this.#atMs + write.ttlMs!);
   }
   #cas(name: string, value: Uint8Array, flags: Uint64, index: Uint64): KVEntry | null {
-    return this.#matches(this.state.kv.get(name), index) ? this.#set(name, value, flags) : null;
+    const existing = this.#live(name);
+    return this.#matches(existing, index) ? this.#set(name, value, flags, existing?.ExpiresAtMs) : null;
   }
   #lock(name: string, value: Uint8Array, flags: Uint64, session: string): KVEntry | null {
     if (session === "") throw new Refused("missing session");
     if (!this.state.sessions.has(low(session))) throw new Refused(`invalid session "${session}"`);
-    const existing = this.state.kv.get(name);
+    const existing = this.#live(name);
     if (existing?.Session !== undefined && existing.Session !== session) return null;
     const lockIndex = Number(existing?.LockIndex ?? 0) + (existing?.Session === session ? 0 : 1);
     return this.#putKey(name, value, flags, lockIndex, session);
@@ -196,7 +228,7 @@ export class Model {
     return this.#putKey(name, value, flags, existing.LockIndex, undefined);
   }
   #deleteCas(name: string, index: Uint64): boolean {
-    const existing = this.state.kv.get(name);
+    const existing = this.#live(name);
     if (existing === undefined) return true;
     if (existing.ModifyIndex !== index) return false;
     return this.state.kv.delete(name);
@@ -472,7 +504,7 @@ export class Model {
   #kvOperation(operation: Extract<TxnOperation, { kind: "kv" }>): TxnResult[] {
     const { key: name, value, flags, index, session } = operation;
     const { kv } = this.state;
-    const found = kv.get(name);
+    const found = this.#live(name);
     const bare = (entry: KVEntry | null, failure: string): TxnResult[] => {
       if (entry === null) throw new Refused(failure);
       return [{ KV: { ...entry, Value: null } }];
@@ -482,6 +514,20 @@ export class Model {
         return bare(this.#set(name, value, flags), "");
       case "cas":
         return bare(this.#cas(name, value, flags, index), `failed to set key "${name}", index is stale`);
+      case "set-expiring":
+        return bare(this.#setExpiring(operation), "");
+      case "cas-expiring":
+        return bare(this.#setExpiring(operation, index), `failed to set key "${name}", index is stale`);
+      case "expire":
+        if (found === undefined) throw new Refused(`key "${name}" doesn't exist`);
+        return bare(this.#setExpiring({ ...operation, value: found.Value, flags: found.Flags }), "");
+      case "increment": {
+        const sum = Number(new TextDecoder().decode(found?.Value)) + operation.by!;
+        if (Number.isNaN(sum))
+          throw new Refused(`failed to increment key "${name}", its value is not a decimal integer within ±(2^53 - 1)`);
+        const endMs = found ? found.ExpiresAtMs : operation.ttlMs && this.#atMs + operation.ttlMs;
+        return [{ KV: this.#set(name, bytes(String(sum)), found?.Flags ?? flags, endMs) }];
+      }
       case "lock":
         return bare(this.#lock(name, value, flags, session), `failed to lock key "${name}", lock is already held`);
       case "unlock":
@@ -497,7 +543,7 @@ export class Model {
         return [{ KV: { LockIndex: 0, Key: name, Flags: flags, Value: null, CreateIndex: 0, ModifyIndex: 0 } }];
       case "get-tree":
         return [...kv.values()]
-          .filter((entry) => entry.Key.startsWith(name))
+          .filter((entry) => entry.Key.startsWith(name) && this.#live(entry.Key))
           .sort((a, b) => (a.Key < b.Key ? -1 : 1))
           .map((entry) => ({ KV: entry }));
       case "check-index":

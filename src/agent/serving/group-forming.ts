@@ -1,4 +1,5 @@
 // Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its level and its witness.
+import { notLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
@@ -8,7 +9,7 @@ import { uuid } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { ClusterId } from "../pool/cluster-id.ts";
-import { serversOf } from "../pool/known-servers.ts";
+import { serversOf, serverWithId } from "../pool/known-servers.ts";
 import { serverAddress, splitHostPort } from "../pool/member-address.ts";
 import { catalogMember } from "../pool/member-tags.ts";
 import { ServerSeeker } from "../pool/rejoin-without-server.ts";
@@ -113,6 +114,31 @@ export class GroupForming implements ServerPart {
           "refused",
           `${feature} cannot start until all servers are up and support level ${level}: see "proconsul members -detailed"`,
         );
+      this.directory.memberChanged();
+      await server.untilChange(LEVEL_ROUND_MS);
+    }
+  }
+
+  /**
+   * Like `reachLevel`, for a client's write. Clients come in numbers, so it gives up after the first round of polling
+   * that finds a server in the way. @throws OperationalError with status 503 and that server's name.
+   */
+  async reachLevelForWrite(level: number, feature: string): Promise<void> {
+    const { server, lan } = this.#options;
+    const earlier = this.#level.obstacle;
+    await this.wantLevel(level);
+    for (let round = 0; server.state.level < level; round++) {
+      if (!server.leading) throw notLeader();
+      const { obstacle } = this.#level;
+      if (round === LEVEL_ROUNDS_MAX || (obstacle !== null && obstacle !== earlier)) {
+        const nameOf = (id: string): string => serverWithId(lan.serverMembers, id)?.name ?? id;
+        const advice =
+          obstacle === null
+            ? "that is not proven yet: try again"
+            : `the server ${nameOf(obstacle.id)} ${obstacle.isOlder ? "runs an older version: upgrade it" : "does not answer: start or remove it"}`;
+        const message = `${feature} cannot be used until all servers are up and support level ${level}, but ${advice}`;
+        throw new OperationalError("refused", message, { status: 503 });
+      }
       this.directory.memberChanged();
       await server.untilChange(LEVEL_ROUND_MS);
     }

@@ -25,6 +25,13 @@ export function spokenLevels(said: unknown): SpokenLevels {
 /** The level that a server's configuration needs. */
 export const wantedLevel = (config: AgentConfig): number => (config.acl.enabled ? 2 : LEVELS.usual);
 
+/** A server that keeps the level from rising. */
+export interface LevelObstacle {
+  readonly id: string;
+  /** It answers, but does not support the level. Otherwise it is silent. */
+  readonly isOlder: boolean;
+}
+
 /** Raises the level while this server leads. */
 export class GroupLevel {
   readonly #server: Server;
@@ -36,6 +43,7 @@ export class GroupLevel {
   /** The highest level proposed. A joining server must support it, even if it is not applied yet. */
   #proposed = 1;
   #announced = 0;
+  #obstacle: LevelObstacle | null = null;
 
   constructor(
     server: Server,
@@ -64,6 +72,11 @@ export class GroupLevel {
     return Math.max(this.#proposed, this.#server.state.level);
   }
 
+  /** What the last round of polling found in the way of the wanted level. Each round makes a new object. */
+  get obstacle(): LevelObstacle | null {
+    return this.#obstacle;
+  }
+
   /** True if this server leads and needs a higher level. */
   get isDue(): boolean {
     return this.#server.leading && this.#server.state.level < this.#wanted;
@@ -80,16 +93,22 @@ export class GroupLevel {
     // After a recovery the leader is alone until the survivors rejoin, and their versions are unknown.
     if (!leading || group.recovery.isReadmitting) return;
     let level = this.#wanted;
+    let isProven = true;
+    this.#obstacle = null;
     for (const { id, witness } of raft.configuration.servers) {
       // A witness stores entries without reading them.
       if (witness === true || id === raft.id) continue;
       const answer = answers.get(id);
       // A silent read replica holds nothing up. If it returns too old, it says so, and no quorum needs it.
       if (answer === undefined && group.isReadReplica(id)) continue;
-      if (answer === undefined || before.get(id) !== answer.life) return;
-      level = Math.min(level, answer.max);
+      if (answer === undefined) this.#obstacle ??= { id, isOlder: false };
+      else if (answer.max < level) {
+        this.#obstacle = { id, isOlder: true };
+        level = answer.max;
+      }
+      isProven &&= answer !== undefined && before.get(id) === answer.life;
     }
-    if (level <= state.level) return;
+    if (!isProven || level <= state.level) return;
     this.#proposed = level;
     await this.#server.write({ type: "level.set", level });
     // Rounds that overlap propose the same level.

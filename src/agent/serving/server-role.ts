@@ -110,6 +110,7 @@ export class ServerRole implements Role {
       server,
       clusterIdChanged: () => this.#retag(),
     }));
+    server.writes.reachLevel = (level, feature) => forming.reachLevelForWrite(level, feature);
     this.#reconciler = new MemberReconciler({
       ...shared,
       server,

@@ -102,6 +102,7 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
     datacenter,
   );
   gauge("state.kv_entries", usage.kvEntries, "Measures the current number of entries in the KV store", datacenter);
+  gauge("kvs.expiring", server.state.kvExpiringCount, "Measures the current number of keys with a TTL", datacenter);
   for (const [kind, count] of usage.connectServiceInstances) {
     const labels: Labels = [...datacenter, ["kind", kind]];
     gauge("state.connect_instances", count, "Measures the current number of mesh instances by kind", labels);

@@ -4,6 +4,7 @@
 import type { Read } from "../../client/transport.ts";
 import type { Watched } from "../../client/blocking-watch.ts";
 import type { WatchDefinition } from "../../config/definitions/watch-definition.ts";
+import { expiresAtField } from "../../endpoint/api-format.ts";
 import { catalogNodes, catalogServices, tagsByService } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthChecks, healthService, healthShape, healthState } from "../../endpoint/health.ts";
@@ -136,6 +137,8 @@ function agentService(watch: WatchDefinition, source: WatchSource): Watched<unkn
 }
 
 /** Formats a KV entry as Consul's watches do: fields in this order, and `Session` always present. */
-function entryShape({ Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value, Session = "" }: KVEntry): unknown {
-  return { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value: Value.length === 0 ? null : Value, Session };
+function entryShape(entry: KVEntry): unknown {
+  const { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Session = "", ExpiresAtMs } = entry;
+  const Value = entry.Value.length === 0 ? null : entry.Value;
+  return { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value, Session, ...expiresAtField(ExpiresAtMs) };
 }

@@ -1,5 +1,5 @@
-// The leader's in-memory state: session timers, lock delays, tombstone reaping and waiting coordinates. It tracks the
-// store's changes and is cleared when leadership is lost.
+// The leader's in-memory state: session timers, lock delays, the sweep of overdue keys, tombstone reaping and waiting
+// coordinates. It tracks the store's changes and is cleared when leadership is lost.
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -8,10 +8,11 @@ import type { Command } from "../../state/command.ts";
 import { releasedLocks } from "../../state/lock-delay-rules.ts";
 import type { StateStore } from "../../state/store.ts";
 import { SESSIONS_TOPIC } from "../../state/tables/sessions.ts";
-import type { Sample } from "../../util/metric-instruments.ts";
+import type { Counter, Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../server-part.ts";
 import { CoordinateBatches } from "./coordinate-batches.ts";
 import { DeferredSessions } from "./deferred-sessions.ts";
+import { ExpirySweeper } from "./expiry-sweeper.ts";
 import { LockDelays } from "./lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
 import { TombstoneReaper } from "./tombstone-reaper.ts";
@@ -20,7 +21,7 @@ import { TombstoneReaper } from "./tombstone-reaper.ts";
 export interface LeaderHost {
   readonly platform: Pick<Platform, "now" | "wall" | "tables">;
   readonly timers: Timers;
-  readonly instruments: { readonly sessionExpiry: Sample };
+  readonly instruments: { readonly sessionExpiry: Sample; readonly expiredKeys: Counter };
   readonly server: {
     readonly state: StateStore;
     readonly writes: { propose(command: Command, reason: string, startedMs: number, sample: Sample): unknown };
@@ -28,13 +29,14 @@ export interface LeaderHost {
   };
 }
 
-/** The part that expires sessions and tombstones. */
+/** The part that expires sessions, keys and tombstones. */
 export class LeaderDuties implements ServerPart {
   readonly #host: LeaderHost;
   readonly sessions: SessionTimers;
   readonly lockDelays: LockDelays;
   readonly coordinates: CoordinateBatches;
   readonly #reaper: TombstoneReaper;
+  readonly #sweeper: ExpirySweeper;
   /** Null unless the server sleeps. */
   readonly #deferred: DeferredSessions | null;
   #leading = false;
@@ -73,6 +75,14 @@ export class LeaderDuties implements ServerPart {
       tombstones: () => server.state.tombstones(),
       reap: (index, limit) => server.write({ type: "tombstone.reap", index, limit }),
     });
+    this.#sweeper = new ExpirySweeper({
+      timers: host.timers,
+      sleeps: platform.tables !== undefined,
+      wall: () => platform.wall(),
+      firstDeadlineMs: () => (server.state.isFrozen ? Infinity : server.state.kvFirstDeadlineMs),
+      sweep: async (limit) =>
+        instruments.expiredKeys.add(Number(await server.write({ type: "kv.expire", limit }, "key expired"))),
+    });
   }
 
   led(): void {
@@ -81,6 +91,7 @@ export class LeaderDuties implements ServerPart {
     if (this.#deferred === null) this.#resumeSessions();
     else this.#deferred.start();
     this.#reaper.start();
+    this.#sweeper.schedule();
   }
 
   #resumeSessions(): void {
@@ -92,11 +103,12 @@ export class LeaderDuties implements ServerPart {
     if (hasFrozenOrThawed) this.restored();
   }
 
-  /** Restarts every session's TTL. */
+  /** Restarts every session's TTL. The deadlines of keys stay. */
   restored(): void {
     if (!this.#leading) return;
     this.sessions.restart(this.#host.server.state.sessions().value);
     this.#deferred?.restarted();
+    this.#sweeper.schedule();
   }
 
   lost(): void {
@@ -106,12 +118,14 @@ export class LeaderDuties implements ServerPart {
     this.lockDelays.clear();
     this.coordinates.clear();
     this.#reaper.stop();
+    this.#sweeper.stop();
   }
 
   /** Updates timers and lock delays after an entry is applied. */
   changed(changes: readonly Change[]): void {
     if (!this.#leading) return;
     this.#reaper.changed();
+    this.#sweeper.schedule();
     let ended = false;
     for (const change of changes) {
       if (change.table !== "sessions") continue;

@@ -34,7 +34,7 @@ class CachedRead<R> implements SharedRead<R> {
   readonly read: Read<R>;
   readonly encodings = new Map<string, unknown>();
   readonly weight: number;
-  fresh = true;
+  #isDropped = false;
   /** What it counts as in the cache. */
   bytes = 0;
   grew: SharedRead<R>["grew"];
@@ -50,9 +50,13 @@ class CachedRead<R> implements SharedRead<R> {
     this.weight = weight + Math.floor(key.length / KEY_CHARS_AN_ANSWER);
   }
 
+  get fresh(): boolean {
+    return !this.#isDropped && this.read.expiry?.hasPassed !== true;
+  }
+
   /** Marks the answer as out of date. */
   drop(): void {
-    this.fresh = false;
+    this.#isDropped = true;
     this.handle?.cancel();
     this.handle = null;
   }
@@ -62,12 +66,13 @@ class CachedRead<R> implements SharedRead<R> {
 class CachedWideRead<R> extends CachedRead<R> {
   readonly work: SharedWork<Shown<R>>;
 
-  constructor({ value, index, topics }: Read<Work<Shown<R>>>, weight: number, key: string, rest?: Rest) {
+  constructor({ value, index, topics, expiry }: Read<Work<Shown<R>>>, weight: number, key: string, rest?: Rest) {
     const work = new SharedWork(value);
     const read = {
       index,
       topics,
       rest,
+      expiry,
       get value(): R {
         return work.value.value;
       },
@@ -87,12 +92,13 @@ class WiderRead<R> extends CachedRead<R> {
   readonly #base: SharedRead<R>;
 
   constructor(base: SharedRead<R>, { index, waits }: Pick<Read<R>, "index" | "waits">) {
-    const { topics, rest } = base.read;
+    const { topics, rest, expiry } = base.read;
     const read = {
       index,
       waits,
       topics,
       rest,
+      expiry,
       get value(): R {
         return base.read.value;
       },

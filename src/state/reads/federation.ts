@@ -2,7 +2,7 @@
 
 import type { Federation, KVRule, ReplicationLink } from "../../types/records.ts";
 import type { KVVersion } from "../kv-replication-apply.ts";
-import { hasSeen, versionOf } from "../kv-version-stamp.ts";
+import { hasSeen, isStamped, versionOf } from "../kv-version-stamp.ts";
 import type { Read } from "../read-results.ts";
 import { FEDERATION_TOPIC } from "../tables/federation.ts";
 import { LINKS_TOPIC } from "../tables/links.ts";
@@ -17,6 +17,10 @@ export class FederationReads extends CatalogReads {
   /** True if there is a two-way rule, so that writes may need stamps. */
   get stamping(): boolean {
     return this.tables.federation.twoWay.length > 0;
+  }
+  /** True if a two-way rule covers the key. */
+  isTwoWay(key: string): boolean {
+    return isStamped(this.tables, key);
   }
   /** The replication progress of a rule. */
   link(key: string): Read<ReplicationLink | null> {

@@ -1,6 +1,7 @@
 // The store's reads of keys and values, including the feeds for watches and for other datacenters.
 
 import type { KVEntry } from "../../types/records.ts";
+import { Expiry } from "../kv-deadlines.ts";
 import type { KeySpan } from "../narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
 import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-replication-feed.ts";
@@ -19,18 +20,32 @@ export class KVReads extends BaseReads {
   /** Saves the getter call on the most frequent reads. */
   readonly #kv = this.tables.kv;
 
+  /** The clock of reads, in epoch milliseconds. A server sets it. Without one, reads also show overdue keys. */
+  wall: () => number = () => -Infinity;
+
+  /** Starts an answer that leaves overdue keys out. */
+  newExpiry(): Expiry {
+    return new Expiry(this.wall);
+  }
+
   kvGet(key: string): Read<KVEntry | null> {
-    return this.#kv.get(key);
+    const read = this.#kv.get(key);
+    if (read.value?.ExpiresAtMs === undefined) return read;
+    const expiry = this.newExpiry();
+    return expiry.shows(read.value) ? expiry.limit(read) : { ...read, value: null };
   }
   kvList(prefix: string): Read<readonly KVEntry[]> {
-    return this.#kv.list(prefix);
+    return this.#kv.list(prefix, this.newExpiry());
   }
-  /** The distinct keys under `prefix`, truncated after the next `separator`. An empty separator returns whole keys. */
+  /**
+   * The distinct keys under `prefix`, truncated after the next `separator`. An empty separator returns whole keys.
+   * It reads no entries, so an overdue key is listed until it is swept.
+   */
   kvKeys(prefix: string, separator: string): Read<readonly string[]> {
     return this.#kv.keys(prefix, separator);
   }
 
-  /** All keys as they are now, for a read of those under `prefix`. */
+  /** All keys as they are now, including overdue ones, for a read of those under `prefix`. */
   kvPrefixSnapshot(prefix: string): Read<OrderedMapSnapshot<KVEntry>> {
     return this.read(this.#kv.entries.snapshot(), kvPrefixTopic(prefix));
   }
@@ -61,6 +76,14 @@ export class KVReads extends BaseReads {
   kvCount(): number {
     return this.#kv.count;
   }
+  /** The number of expiring keys, including overdue ones. */
+  get kvExpiringCount(): number {
+    return this.#kv.deadlines.count;
+  }
+  /** The earliest deadline of a key, or Infinity. */
+  get kvFirstDeadlineMs(): number {
+    return this.#kv.deadlines.firstMs;
+  }
   /** The locked keys. It costs one step per session, however many keys there are. */
   kvLocks(): Read<readonly Lock[]> {
     const value = this.#kv.locks().map(([Session, Key]) => ({ Key, Session }));
@@ -81,7 +104,7 @@ export class KVReads extends BaseReads {
   }
   /** See `changesAfter`. */
   kvChangesAfter(args: SinceArgs, far?: number): KVChange[] | null {
-    return changesAfter(this.tables, args, far);
+    return changesAfter(this.tables, args, this.newExpiry(), far);
   }
   /** The answer of `kvSince`, for changes that the caller has found. */
   kvSinceWith({ key, recurse }: SinceArgs, changes: KVChange[] | null): Read<KVSince> {

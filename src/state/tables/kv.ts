@@ -5,6 +5,7 @@ import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts
 import type { BPlusTree } from "../bplus-tree.ts";
 import { GroupIndex } from "../group-index.ts";
 import { KeySummary } from "../key-summary.ts";
+import { DEADLINE_MS_MAX, Deadlines, type Expiry } from "../kv-deadlines.ts";
 import { type KeySpan, NarrowedMap } from "../narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
@@ -19,11 +20,12 @@ import { kvPrefixTopic, kvTopic } from "../topic.ts";
 /** The result of a scan is worth a write once it has read this many rows. */
 const LONG_SCAN_ROWS = 128;
 
-/** Entries, tombstones of deleted keys, and which keys a session holds. */
+/** Entries, their deadlines, tombstones of deleted keys, and which keys a session holds. */
 export class KVTable implements Table<KVEntry> {
   entries: OrderedMap<KVEntry>;
   tombstones: OrderedMap<number>;
   readonly queue: Queue;
+  readonly deadlines: Deadlines;
   readonly isStored: boolean;
   /** Null in memory, where the trees know all this. */
   summary: KeySummary | null;
@@ -41,6 +43,7 @@ export class KVTable implements Table<KVEntry> {
     this.entries = storage === null ? createOrderedMap(weight) : new StoredMap(storage, "kv", weight);
     this.tombstones = storage === null ? createOrderedMap(itself) : new StoredMap(storage, "tombstones", itself);
     this.queue = storage === null ? new ReapQueue() : new StoredQueue(storage, "tombstone-queue");
+    this.deadlines = new Deadlines(storage);
     this.#bySession = storage === null ? new GroupIndex() : new StoredGroups(storage, "kv-by-session");
   }
 
@@ -57,12 +60,13 @@ export class KVTable implements Table<KVEntry> {
     }
   }
 
-  /** Applies a change to the entries and the session index. */
+  /** Applies a change to the entries and their indexes. */
   write(key: string, before: KVEntry | null, after: KVEntry | null): void {
     if (after === null) this.entries.delete(key);
     else this.entries.set(key, after);
     const { summary } = this;
     if (summary !== null && summary.count !== null) summary.count += Number(after !== null) - Number(before !== null);
+    if (before?.ExpiresAtMs !== after?.ExpiresAtMs) this.deadlines.move(key, before?.ExpiresAtMs, after?.ExpiresAtMs);
     if (before?.Session === after?.Session) return;
     if (before?.Session !== undefined) this.#bySession.delete(before.Session, key);
     if (after?.Session !== undefined) this.#bySession.set(after.Session, key, key);
@@ -76,14 +80,18 @@ export class KVTable implements Table<KVEntry> {
   deleteTree(entries: readonly KVEntry[], each: (entry: KVEntry) => void): () => void {
     const putBack = (this.entries as BPlusTree<KVEntry>).deleteRange(entries[0]!.Key, entries.at(-1)!.Key);
     const locks: KVEntry[] = [];
+    const expiring: KVEntry[] = [];
     for (const entry of entries) {
       if (entry.Session !== undefined) locks.push(entry);
+      if (entry.ExpiresAtMs !== undefined) expiring.push(entry);
       each(entry);
     }
     // In reverse, because removing from the end of a session's list shifts nothing.
     for (const { Session, Key } of locks.toReversed()) this.#bySession.delete(Session!, Key);
+    for (const { Key, ExpiresAtMs } of expiring) this.deadlines.move(Key, ExpiresAtMs, undefined);
     return () => {
       putBack();
+      for (const { Key, ExpiresAtMs } of expiring) this.deadlines.move(Key, undefined, ExpiresAtMs);
       for (const { Session, Key } of locks) this.#bySession.set(Session!, Key, Key);
     };
   }
@@ -211,12 +219,12 @@ export class KVTable implements Table<KVEntry> {
     return { value: null, index: this.keyIndex(key), topics };
   }
 
-  list(prefix: string): Read<readonly KVEntry[]> {
+  list(prefix: string, expiry: Expiry): Read<readonly KVEntry[]> {
     const value: KVEntry[] = [];
     this.entries.visit(prefix, prefixEnd(prefix), (entry) => {
-      value.push(entry);
+      if (expiry.shows(entry)) value.push(entry);
     });
-    return { value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
+    return expiry.limit({ value, index: this.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] });
   }
 
   keys(prefix: string, separator: string): Read<readonly string[]> {
@@ -264,6 +272,7 @@ export const kv: TableDescriptor<KVEntry, KVTable> = {
     Flags: uint64,
     Value: bytes,
     Session: optional(text),
+    ExpiresAtMs: optional((ms) => (Number.isInteger(ms) && ms >= 0 && ms <= DEADLINE_MS_MAX ? null : "")),
     ...INDEX_FIELDS,
   }),
   key: (entry) => entry.Key,
@@ -276,6 +285,7 @@ export const kv: TableDescriptor<KVEntry, KVTable> = {
     hasher.value(entry.Flags);
     hasher.string(entry.Session ?? "");
     hasher.bytes(entry.Value);
+    if (entry.ExpiresAtMs !== undefined) hasher.value(entry.ExpiresAtMs);
   },
-  ownStorage: ["kv", "kv-by-session", "tombstones", "tombstone-queue"],
+  ownStorage: ["kv", "kv-by-session", "kv-deadlines", "tombstones", "tombstone-queue"],
 };

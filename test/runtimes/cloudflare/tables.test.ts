@@ -16,7 +16,7 @@ import type { StateStorage } from "../../../src/state/stored-tables.ts";
 import { Tables } from "../../../src/state/tables.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { canonical, kv, random } from "../../state/fixtures.ts";
-import { CHECKS, Generator, NODES, PREFIXES, SERVICES, SESSIONS } from "../../state/generator.ts";
+import { CHECKS, ExpiringGenerator, Generator, NODES, PREFIXES, SERVICES, SESSIONS } from "../../state/generator.ts";
 import { FakeStorage } from "./fake-storage.ts";
 
 function fake(): FakeStorage {
@@ -63,14 +63,16 @@ function sameLookUps(stored: StateStore, memory: StateStore): void {
   }
 }
 
-for (const seed of [1, 2, 3]) {
+for (const seed of [1, 2, 3, 4, 5]) {
   test(`the SQLite store matches the in-memory store, also after reopening, seed ${seed}`, () => {
     const storage = fake();
     const [next, coin] = [random(seed), random(seed + 100)];
     const memory = new StateStore();
     let stored = new StateStore(over(storage));
-    const generator = new Generator(next, memory);
-    for (let index = 2; index < 400; index++) {
+    const hasDeadlines = seed > 3;
+    const generator = hasDeadlines ? new ExpiringGenerator(next, memory) : new Generator(next, memory);
+    if (hasDeadlines) for (const store of [memory, stored]) store.apply(2, { type: "level.set", level: 4 });
+    for (let index = hasDeadlines ? 3 : 2; index < 400; index++) {
       const command: Command =
         next(40) === 0
           ? { type: "tombstone.reap", index: memory.tombstones().maxIndex - next(3) }
