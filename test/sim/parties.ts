@@ -3,6 +3,7 @@
 import { createAlertsSuite } from "./alerts/suite.ts";
 import { createAppsSuite } from "./apps/suite.ts";
 import { Disasters } from "./backup/disasters.ts";
+import { createExpiringSuite } from "./expiring/suite.ts";
 import { createFederationSuite } from "./federation/suite.ts";
 import type { Scenario } from "./scenario.ts";
 import { createSetupSuite } from "./setup/suite.ts";
@@ -24,7 +25,7 @@ export function parties(scenario: Scenario, worlds: readonly World[]): Parties {
 }
 
 function usualParties(
-  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, backup, turnRows }: Scenario,
+  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, expiring, backup, turnRows }: Scenario,
   worlds: readonly World[],
 ): Parties {
   const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
@@ -33,6 +34,7 @@ function usualParties(
   if (first.setup !== null) return createSetupSuite(first, first.setup, options);
   if (alerts !== undefined) return createAlertsSuite(first, alerts, options);
   if (apps === true) return createAppsSuite(first, options);
+  if (expiring === true) return createExpiringSuite(first, options);
   const suite = createSuite(options);
   if (backup !== undefined) {
     const { difference, rebuild } = new Disasters(first, suite.reference);

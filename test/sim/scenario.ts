@@ -68,6 +68,8 @@ export interface Scenario {
   alerts?: AlertTimes;
   /** Copies of an application use the real client. */
   apps?: true;
+  /** Clients use expiring keys and counters. */
+  expiring?: true;
   /** Absent: no backups. */
   backup?: BackupConfig;
   /** How many rows the agents handle in one turn. Absent: the usual number, which no answer of a run reaches. */
@@ -100,6 +102,8 @@ export interface ScenarioWishes {
   alerts?: true;
   /** Copies of an application use the real client. */
   apps?: true;
+  /** Clients use expiring keys and counters. */
+  expiring?: true;
   /** Turns are tiny, and clients read long lists. */
   wide?: true;
   /** `init` and invitations set the machines up. */
@@ -202,6 +206,11 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     throw new Error("--alerts cannot be combined with --datacenters, --upgrade, --acl, --backup, --wide or --setup");
   if (wishes.apps === true && (datacenters > 1 || (wishes.alerts ?? acl ?? backup ?? wide ?? setup) === true))
     throw new Error("--apps cannot be combined with --datacenters, --alerts, --acl, --backup, --wide or --setup");
+  if (
+    wishes.expiring &&
+    (datacenters > 1 || (wishes.alerts ?? wishes.apps ?? upgrade ?? acl ?? backup ?? wide ?? setup))
+  )
+    throw new Error("--expiring can be combined only with --witness and --read-replicas");
   const clients = (acl ?? wide ?? setup ?? readReplicas) === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
@@ -241,6 +250,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
     ...(wishes.alerts === true ? { alerts: makeAlertTimes(streams.of("alerts")) } : {}),
     ...(wishes.apps === true ? { apps: true } : {}),
+    ...(wishes.expiring === true ? { expiring: true } : {}),
     ...(setup === true ? { setup } : {}),
     ...(setup === true && wishes.restores === true ? { restores: true } : {}),
     ...(readReplicas === true ? { readReplicas: pick(streams.of("read replicas"), READ_REPLICAS) } : {}),

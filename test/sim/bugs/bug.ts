@@ -27,6 +27,8 @@ export interface Bug {
   readonly alerts?: true;
   /** It shows only in the copies of an application. */
   readonly apps?: true;
+  /** It shows only with expiring keys and counters. */
+  readonly expiring?: true;
   /** It shows only with backups on. */
   readonly backup?: true;
   /** It shows only on machines that `init` set up. */

@@ -27,6 +27,7 @@ const QUICK: readonly [string, RegExp][] = [
   ["id-for-each-attempt", /a repeat has the same id/],
   ["update-without-cas", /the counter is exact/],
   ["failed-read-ends-lock", /a lock holds until its TTL is over/],
+  ["cache-outlives-deadline", /an overdue key is absent/],
   ["read-replica-promoted", /a read replica never votes or leads/],
   ["renewal-without-token", /a deleted token renews nothing/],
   ["vote-not-durable", /before it is durable/],

@@ -73,7 +73,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
   if (
     round <= SCRIPT_SEEDS &&
     flags.scripts !== "none" &&
-    (bug?.alerts ?? bug?.apps ?? bug?.backup ?? bug?.setup ?? bug?.readReplicas) !== true
+    (bug?.alerts ?? bug?.apps ?? bug?.expiring ?? bug?.backup ?? bug?.setup ?? bug?.readReplicas) !== true
   )
     await runScripts(round);
   for (let i = 0; i < RUNS_A_ROUND && found === null && hasTime(); i += 1, seed += 1) {
@@ -85,6 +85,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.acl === true ? { acl: true } : {}),
       ...(bug?.alerts === true ? { alerts: true, opsPerSecond: 10 } : {}),
       ...(bug?.apps === true ? { apps: true, opsPerSecond: 10 } : {}),
+      ...(bug?.expiring === true ? { expiring: true } : {}),
       ...(bug?.restores === true ? { restores: true } : {}),
       ...(bug?.backup === true ? { backup: true } : {}),
       ...(bug?.setup === true ? { setup: true, opsPerSecond: 10 } : {}),

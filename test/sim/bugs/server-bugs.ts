@@ -319,7 +319,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/leader/leader-duties.ts",
-        "    if (!this.#leading) return;\n    this.#reaper.changed();\n    let ended",
+        "    if (!this.#leading) return;\n    this.#reaper.changed();\n    this.#sweeper.schedule();\n    let ended",
         "    let ended",
       ),
       edit(

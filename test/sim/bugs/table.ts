@@ -5,6 +5,7 @@ import { ALERT_BUGS } from "./alert-bugs.ts";
 import { BACKUP_BUGS } from "./backup-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { CLIENT_BUGS } from "./client-bugs.ts";
+import { EXPIRY_BUGS } from "./expiry-bugs.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
@@ -26,6 +27,7 @@ export const BUGS: readonly Bug[] = [
   ...READ_REPLICA_BUGS,
   ...ALERT_BUGS,
   ...CLIENT_BUGS,
+  ...EXPIRY_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {
