@@ -3,6 +3,7 @@ import { type AdminAreas, adminAreas } from "./admin-areas.ts";
 import { catalogArea, type CatalogArea } from "./catalog.ts";
 import { healthArea, type HealthArea } from "./health.ts";
 import { kvRequests, type KvRequests } from "./kv-requests.ts";
+import { kvVerbs, type KvVerbs } from "./kv-verbs.ts";
 import { sessionArea, type SessionArea } from "./session.ts";
 import { statusArea, type StatusArea } from "./status.ts";
 import { Transport, type TransportOptions } from "./transport.ts";
@@ -10,7 +11,7 @@ import { type Txn, txnCall } from "./txn.ts";
 
 /** One member for each area of the API. */
 export interface Client extends AdminAreas {
-  readonly kv: KvRequests;
+  readonly kv: KvRequests & KvVerbs;
   readonly catalog: CatalogArea;
   readonly health: HealthArea;
   readonly session: SessionArea;
@@ -25,7 +26,7 @@ export function createClient(options: TransportOptions = {}): Client {
   const transport = new Transport({ silenceMs: Infinity, ...options });
   return {
     ...adminAreas(transport),
-    kv: kvRequests(transport),
+    kv: { ...kvRequests(transport), ...kvVerbs(transport) },
     catalog: catalogArea(transport),
     health: healthArea(transport),
     session: sessionArea(transport),

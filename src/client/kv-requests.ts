@@ -1,12 +1,18 @@
 // The KV store: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes, and a missing key is null.
-import type { Indexed, Uint64 } from "../types/records.ts";
-import { decodeBase64, serializable } from "./json.ts";
+import type { Uint64 } from "../types/records.ts";
+import { putExpiring, type TtlOptions } from "./kv-verbs.ts";
+import { decodeEntry, type WireKeyValue } from "./kv-wire.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segments } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
 
-/** Set at most one of `cas`, `acquire` and `release`. */
-export interface PutOptions extends RequestOptions {
+export type { WireKeyValue };
+
+/**
+ * Set at most one of `cas`, `acquire` and `release`. Without `ttlMs`, a write with `cas` keeps the key's deadline, and
+ * any other removes it.
+ */
+export interface PutOptions extends TtlOptions {
   flags?: Uint64;
   /** Write only if the key has this ModifyIndex. With 0, write only if it does not exist. */
   cas?: Uint64;
@@ -35,16 +41,6 @@ export interface KvRequests {
   deleteTree(prefix: string, options?: RequestOptions): Promise<boolean>;
 }
 
-/** An entry in its JSON form. */
-export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {
-  Value?: string | null;
-}
-
-/** Decodes an entry's base64 value. */
-export function decodeEntry(entry: WireKeyValue): KeyValue {
-  return serializable({ ...entry, Value: decodeBase64(entry.Value ?? "") });
-}
-
 /** A key's path below "/v1/". */
 export function keyPath(key: string): string {
   return `kv/${segments(key)}`;
@@ -66,6 +62,7 @@ export function kvRequests(transport: Transport): KvRequests {
       transport.read(keyPath(prefix), options, { keys: true, separator: options?.separator }, []),
     async put(key, value, { flags, cas, acquire, release, ...options } = {}) {
       const query = { flags, cas, acquire, release };
+      if (options.ttlMs !== undefined) return putExpiring(transport, key, value, query, options);
       const { text } = await transport.ask({ method: "PUT", path: keyPath(key), query, options, body: value });
       return text.trim() === "true";
     },

@@ -3,18 +3,18 @@
 import type { Uint64 } from "../types/records.ts";
 import { kvRequests } from "./kv-requests.ts";
 import type { RequestOptions, Transport } from "./transport.ts";
-import { ClientError, segments } from "./transport.ts";
+import { ClientError, plainKey } from "./transport.ts";
 import { txnCall } from "./txn.ts";
 
 /** Returns false if the key was changed or deleted since it had this ModifyIndex. @throws ClientError */
-export async function take(
+export async function deleteUnchanged(
   transport: Transport,
   key: string,
   Index: Uint64,
   options: RequestOptions,
 ): Promise<boolean> {
   // The key was read by its path, which has no leading or repeated slashes.
-  const Key = decodeURIComponent(segments(key));
+  const Key = plainKey(key);
   const operations = (["check-index", "delete-cas"] as const).map((Verb) => ({ KV: { Verb, Key, Index } }));
   const outcome = await txnCall(transport)(operations, options).catch((error: ClientError) => {
     // The route may be blocked, and it refuses some names that an agent can allow for keys.

@@ -1,20 +1,23 @@
 // The KV store for applications: its requests, typed entries, and replicas of keys.
+import type { Added } from "./added.ts";
 import { treeHiding } from "./hidden-tree.ts";
 import type { Codec } from "./kv-codec.ts";
 import type { KvEntry } from "./kv-entry.ts";
 import { kvEntry } from "./kv-entry.ts";
-import type { KvRequests, WireKeyValue } from "./kv-requests.ts";
-import { decodeEntry, keyPath, kvRequests } from "./kv-requests.ts";
+import type { KvRequests } from "./kv-requests.ts";
+import { keyPath, kvRequests } from "./kv-requests.ts";
 import type { Updater } from "./kv-update.ts";
+import { type KvVerbs, kvVerbs } from "./kv-verbs.ts";
+import { decodeEntry, type WireKeyValue } from "./kv-wire.ts";
 import type { Decode } from "./replica-decoder.ts";
 import type { Hiding } from "./feed.ts";
 import type { Replica, ReplicaOptions } from "./replica.ts";
 import type { Feeds } from "./replica-registry.ts";
 import type { ReadOptions, Transport } from "./transport.ts";
-import { segments } from "./transport.ts";
+import { plainKey } from "./transport.ts";
 
 /** KV methods, for raw bytes or for typed values through a codec. */
-export interface KvArea extends KvRequests {
+export interface KvArea extends KvRequests, Added<KvVerbs> {
   /** Returns a typed handle for one key. */
   entry<T>(key: string, codec: Codec<T>): KvEntry<T>;
   /**
@@ -51,7 +54,7 @@ export function kvArea(
     const feed = feedOf<WireKeyValue[]>(keyPath(key), { recurse }, options, [], hiding);
     return feed.open(codec, decode, empty, waitUntil)[0];
   };
-  const requests = kvRequests(transport);
+  const requests = { ...kvRequests(transport), ...kvVerbs(transport) };
   return {
     ...requests,
     entry: (key, codec) =>
@@ -60,7 +63,7 @@ export function kvArea(
       follow(key, false, codec, ([entry]) => (entry ? codec.decode(decodeEntry(entry).Value) : null), null, options),
     followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
       // The agent sees the prefix without leading and repeated slashes.
-      const seen = decodeURIComponent(segments(prefix));
+      const seen = plainKey(prefix);
       const decode: Decode<WireKeyValue[], ReadonlyMap<string, T>> = (entries, before, report) => {
         const values = new Map<string, T>();
         for (const { Key, Value } of entries.map(decodeEntry)) {

@@ -416,6 +416,9 @@ export function segments(key: string): string {
     .join("/");
 }
 
+/** A key as the agent sees it in a path. */
+export const plainKey = (key: string): string => decodeURIComponent(segments(key));
+
 /** Parses the metadata in the response headers. */
 export function readMeta(headers: Headers): ReadMeta {
   const cache = headers.get("X-Cache");

@@ -1,7 +1,6 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn
 import { parseJson, stringifyJson } from "./json.ts";
-import type { WireKeyValue } from "./kv-requests.ts";
-import { decodeEntry } from "./kv-requests.ts";
+import { decodeEntry, type WireKeyValue } from "./kv-wire.ts";
 import type { ReadOptions, Transport } from "./transport.ts";
 import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "./types.ts";
 

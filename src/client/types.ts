@@ -13,7 +13,7 @@ import type {
   UserMap,
   Weights,
 } from "../types/records.ts";
-import type { TxnCatalogVerb, TxnKVVerb } from "../types/txn-verbs.ts";
+import type { AddedKVVerb, TxnCatalogVerb, TxnKVVerb } from "../types/txn-verbs.ts";
 
 export type {
   AutopilotConfig,
@@ -255,12 +255,16 @@ type Offering<Word> = Word | (string & {});
 /** A transaction operation. Set exactly one field. https://developer.hashicorp.com/consul/api-docs/txn */
 export interface TxnOperation {
   KV?: {
-    Verb: Offering<TxnKVVerb>;
+    Verb: Offering<TxnKVVerb | AddedKVVerb>;
     Key: string;
     Value?: string | Uint8Array;
     Flags?: Uint64;
     Index?: Uint64;
     Session?: string;
+    /** Such as "30s". "set-expiring", "cas-expiring" and "expire" need it, and "increment" takes it. Not in Consul. */
+    TTL?: string;
+    /** What "increment" adds. */
+    By?: number;
   };
   Node?: { Verb: Offering<TxnCatalogVerb>; Node: UserMap<unknown> };
   Service?: { Verb: Offering<TxnCatalogVerb>; Node: string; Service: UserMap<unknown> };

@@ -54,9 +54,10 @@ export const LONG = new Map([
 export const PLAIN = new Map([
   ...each("", "txn", [{ KV: { Verb: "set", Key: "a", Value: "b" } }]),
   ...each("", "registerUrl", "api", "http://127.0.0.1/"),
-  ...each("kv", "get list keys delete deleteTree", "a"),
+  ...each("kv", "get list keys delete deleteTree increment take", "a"),
+  ...each("kv", "expire", "a", 1_000),
   ...each("kv", "put", "a", "b"),
-  ...each("kv.entry", "get delete"),
+  ...each("kv.entry", "get delete take"),
   ...each("kv.entry", "set", "b"),
   ...each("kv.entry", "update", () => null),
   ...each("catalog", "register deregister", { Node: "a", Address: "127.0.0.1" }),
