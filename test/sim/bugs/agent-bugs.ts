@@ -12,8 +12,8 @@ export const AGENT_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "agent/serving/group-level.ts",
-        "      if (answer === undefined || before.get(id) !== answer.life) return;\n",
-        "      if (answer === undefined) continue;\n",
+        "      isProven &&= answer !== undefined && before.get(id) === answer.life;\n",
+        "",
       ),
     ],
   },
