@@ -15,7 +15,7 @@ import { catalogMember } from "../pool/member-tags.ts";
 import { ServerSeeker } from "../pool/rejoin-without-server.ts";
 import { BootstrapDirectory } from "./bootstrap-polling.ts";
 import { Founders } from "./founding-servers.ts";
-import { GroupLevel, wantedLevel } from "./group-level.ts";
+import { GroupLevel, type LevelObstacle, wantedLevel } from "./group-level.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 
 const LEVEL_ROUND_MS = 200;
@@ -124,24 +124,30 @@ export class GroupForming implements ServerPart {
    * that finds a server in the way. @throws OperationalError with status 503 and that server's name.
    */
   async reachLevelForWrite(level: number, feature: string): Promise<void> {
-    const { server, lan } = this.#options;
+    const { server } = this.#options;
     const earlier = this.#level.obstacle;
-    await this.wantLevel(level);
-    for (let round = 0; server.state.level < level; round++) {
-      if (!server.leading) throw notLeader();
-      const { obstacle } = this.#level;
-      if (round === LEVEL_ROUNDS_MAX || (obstacle !== null && obstacle !== earlier)) {
-        const nameOf = (id: string): string => serverWithId(lan.serverMembers, id)?.name ?? id;
-        const advice =
-          obstacle === null
-            ? "that is not proven yet: try again"
-            : `the server ${nameOf(obstacle.id)} ${obstacle.isOlder ? "runs an older version: upgrade it" : "does not answer: start or remove it"}`;
-        const message = `${feature} cannot be used until all servers are up and support level ${level}, but ${advice}`;
-        throw new OperationalError("refused", message, { status: 503 });
+    const giveUp = this.#level.ask(level);
+    try {
+      await this.raiseLevelIfAlone();
+      for (let round = 0; server.state.level < level; round++) {
+        if (!server.leading) throw notLeader();
+        const { obstacle } = this.#level;
+        if (round === LEVEL_ROUNDS_MAX || (obstacle !== null && obstacle !== earlier)) {
+          const needs = `${feature} cannot be used until all servers are up and support level ${level}`;
+          throw new OperationalError("refused", `${needs}, but ${this.#describe(obstacle)}`, { status: 503 });
+        }
+        this.directory.memberChanged();
+        await server.untilChange(LEVEL_ROUND_MS);
       }
-      this.directory.memberChanged();
-      await server.untilChange(LEVEL_ROUND_MS);
+    } finally {
+      giveUp();
     }
+  }
+
+  #describe(obstacle: LevelObstacle | null): string {
+    if (obstacle === null) return 'not all have confirmed that: see "proconsul members -detailed", and try again';
+    const name = serverWithId(this.#options.lan.serverMembers, obstacle.id)?.name ?? obstacle.id;
+    return `the server ${name} ${obstacle.isOlder ? "runs an older version: upgrade it" : "does not answer: start or remove it"}`;
   }
 
   /** The other servers of the pool that can be called. */

@@ -44,6 +44,8 @@ export class GroupLevel {
   #proposed = 1;
   #announced = 0;
   #obstacle: LevelObstacle | null = null;
+  /** The writes that wait for a level. */
+  readonly #asking = new Set<{ readonly level: number }>();
 
   constructor(
     server: Server,
@@ -62,6 +64,16 @@ export class GroupLevel {
     this.#wanted = Math.max(this.#wanted, level);
   }
 
+  /**
+   * Like `want`, but only until the returned function is called, and never for a part of the way. So a write that is
+   * refused leaves the level as it was.
+   */
+  ask(level: number): () => void {
+    const asked = { level };
+    this.#asking.add(asked);
+    return () => void this.#asking.delete(asked);
+  }
+
   /** This server's own report. */
   get own(): SpokenLevels {
     return { min: LEVELS.min, max: LEVELS.max, life: this.#life, group: this.#server.state.level };
@@ -72,7 +84,7 @@ export class GroupLevel {
     return Math.max(this.#proposed, this.#server.state.level);
   }
 
-  /** What the last round of polling found in the way of the wanted level. Each round makes a new object. */
+  /** What the last round of polling found in the way of a higher level. Each round makes a new object. */
   get obstacle(): LevelObstacle | null {
     return this.#obstacle;
   }
@@ -92,7 +104,9 @@ export class GroupLevel {
     const { raft, leading, state, group } = this.#server;
     // After a recovery the leader is alone until the survivors rejoin, and their versions are unknown.
     if (!leading || group.recovery.isReadmitting) return;
-    let level = this.#wanted;
+    let asked = 1;
+    for (const each of this.#asking) asked = Math.max(asked, each.level);
+    let supported = Math.max(this.#wanted, asked);
     let isProven = true;
     this.#obstacle = null;
     for (const { id, witness } of raft.configuration.servers) {
@@ -102,12 +116,13 @@ export class GroupLevel {
       // A silent read replica holds nothing up. If it returns too old, it says so, and no quorum needs it.
       if (answer === undefined && group.isReadReplica(id)) continue;
       if (answer === undefined) this.#obstacle ??= { id, isOlder: false };
-      else if (answer.max < level) {
+      else if (answer.max < supported) {
         this.#obstacle = { id, isOlder: true };
-        level = answer.max;
+        supported = answer.max;
       }
       isProven &&= answer !== undefined && before.get(id) === answer.life;
     }
+    const level = Math.max(Math.min(this.#wanted, supported), asked <= supported ? asked : 1);
     if (!isProven || level <= state.level) return;
     this.#proposed = level;
     await this.#server.write({ type: "level.set", level });

@@ -61,6 +61,8 @@ test("while a server is down, the first TTL gets 503 with its name, and other wr
   assert.deepEqual([plain!.text, order, leader.server.state.kvKeys("", "").value], ["true", ["b", "a"], ["b"]]);
   await down.restart();
   await cluster.untilEqual();
+  await cluster.advance(30_000);
+  assert.equal(leader.server.state.level, 1, "a refused write does not end downgrades later");
   assert.equal((await put(up, "a?ttl=30s")).text, "true");
   await cluster.stop();
 });
