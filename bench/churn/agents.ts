@@ -29,16 +29,16 @@ export function probed([runtime, ...rest]: readonly string[]): string[] {
 export class Started {
   readonly pid: number;
   readonly #child: ChildProcess;
-  readonly #folder = mkdtempSync(join(tmpdir(), "bench-churn-"));
+  readonly folder: string = mkdtempSync(join(tmpdir(), "bench-churn-"));
   readonly #ports: Record<string, number>;
   readonly #lines: ReturnType<typeof createInterface>;
 
   private constructor([program, ...words]: readonly string[], ports: Record<string, number>, server?: Started) {
-    const config = join(this.#folder, "agent.json");
+    const config = join(this.folder, "agent.json");
     const settings = {
       ...(server ? { retry_join: [`127.0.0.1:${server.#ports["serf_lan"]}`] } : { server: true, bootstrap: true }),
       node_name: server ? "client" : "server",
-      data_dir: join(this.#folder, "data"),
+      data_dir: join(this.folder, "data"),
       bind_addr: "127.0.0.1",
       ports: { ...ports, grpc: -1, grpc_tls: -1, serf_wan: -1 },
       acl: { enabled: true, default_policy: "deny", tokens: { initial_management: TOKEN, default: TOKEN } },
@@ -113,6 +113,6 @@ export class Started {
   /** A process writes its profile only after SIGINT. */
   async stop(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     if (this.#child.exitCode === null && this.#child.kill(signal)) await once(this.#child, "exit");
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.folder, { recursive: true, force: true });
   }
 }
