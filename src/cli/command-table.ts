@@ -33,6 +33,7 @@ const coreCommands: readonly CommandModule[] = [
   ["kv export", async () => (await import("./commands/kv-export.ts")).kvExport],
   ["kv get", async () => (await import("./commands/kv-get.ts")).kvGet],
   ["kv import", async () => (await import("./commands/kv-import.ts")).kvImport],
+  ["kv increment", async () => (await import("./commands/kv-increment.ts")).kvIncrement],
   ["kv put", async () => (await import("./commands/kv-put.ts")).kvPut],
   ["leave", async () => (await import("./commands/leave.ts")).leave],
   ["lock", async () => (await import("./commands/lock.ts")).lock],

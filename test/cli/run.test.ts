@@ -144,6 +144,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   undo: [1, 2],
   "kv get": [1, 1],
   "kv import": [1, 1],
+  "kv increment": [1, 1],
   "kv put": [1, 2],
   lock: [2, Infinity],
   "lock-out": [1, 1],

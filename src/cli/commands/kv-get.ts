@@ -23,7 +23,7 @@ the keys.
     $ proconsul kv get -recurse app/`,
   flags: [
     { name: "base64", type: "bool", usage: "Print values in base64." },
-    { name: "detailed", type: "bool", usage: "Print flags, indexes and session too." },
+    { name: "detailed", type: "bool", usage: "Print flags, indexes, session and expiry too." },
     { name: "keys", type: "bool", usage: "Print keys that begin with the prefix, without values." },
     { name: "recurse", type: "bool", usage: "Print every key that begins with the prefix." },
     {
@@ -89,6 +89,7 @@ function details(entry: KeyValue, base64: boolean): string {
   const [first = "", ...more] = value.replace(/\r?\n$/, "").split(/\r?\n/);
   const table = wideColumns([
     ["CreateIndex", String(entry.CreateIndex)],
+    ...(entry.ExpiresAt === undefined ? [] : [["ExpiresAt", entry.ExpiresAt]]),
     ["Flags", String(entry.Flags)],
     ["Key", entry.Key],
     ["LockIndex", String(entry.LockIndex)],

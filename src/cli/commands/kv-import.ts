@@ -3,6 +3,7 @@ import { decodeBase64 } from "../../util/base64.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
 import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts";
+import { warnOfExpiring } from "./kv-export.ts";
 
 /** An entry in the format of either `kv export` or the API. */
 interface Exported {
@@ -12,6 +13,14 @@ interface Exported {
   Key: string;
   Flags: number | bigint;
   Value: string | null;
+  ExpiresAt: string;
+}
+
+interface Entry {
+  key: string;
+  flags: number | bigint;
+  value: Uint8Array;
+  isExpiring: boolean;
 }
 
 export const kvImport: Command = {
@@ -20,7 +29,7 @@ export const kvImport: Command = {
   operands: "[options] DATA",
   help: `Writes every entry of DATA: the JSON of "kv export", or that of the API's
 /v1/kv/?recurse. "@path" takes it from a file, "-" from standard input.
-Existing entries are overwritten.
+Existing entries are overwritten. Entries that expire are left out.
 
     $ proconsul kv import @app.json`,
   flags: [{ name: "prefix", type: "string", usage: "Prepend this prefix and a slash to every key." }],
@@ -30,17 +39,18 @@ Existing entries are overwritten.
     if (operand === undefined || operand === "") throw new CliError("Error! Missing DATA argument");
     const entries = parseExport(await readTextOperand(call, operand), await missingAtHint(call, operand));
     const { kv } = await call.client();
-    for (const { key, flags, value } of entries) {
+    for (const { key, flags, value } of entries.filter(({ isExpiring }) => !isExpiring)) {
       const under = underPrefix(call.flags.string("prefix"), key);
       await kv.put(under, value, { flags });
       call.printRow(`Imported: ${under}`);
     }
+    warnOfExpiring(call, entries.filter(({ isExpiring }) => isExpiring).length);
     return 0;
   },
 };
 
 /** Parses the whole input up front, so that bad input writes nothing. */
-function parseExport(json: string, hint: string): { key: string; flags: number | bigint; value: Uint8Array }[] {
+function parseExport(json: string, hint: string): Entry[] {
   let parsed: unknown;
   try {
     parsed = parseJsonText(json);
@@ -49,7 +59,7 @@ function parseExport(json: string, hint: string): { key: string; flags: number |
   }
   if (!Array.isArray(parsed)) throw new CliError("Cannot unmarshal data: a list of entries is expected");
   return parsed.map((entry: Partial<Exported> | null, at) => {
-    const { Key, Flags = 0, Value } = entry ?? {};
+    const { Key, Flags = 0, Value, ExpiresAt } = entry ?? {};
     // An empty value is null.
     const { key = Key, flags: given = Flags, value: written = Value } = entry ?? {};
     const flags = given ?? 0;
@@ -59,7 +69,7 @@ function parseExport(json: string, hint: string): { key: string; flags: number |
         `Cannot unmarshal data: entry ${at + 1} is not {"key": string, "flags": number, "value": base64}`,
       );
     try {
-      return { key, flags, value: decodeBase64(value) };
+      return { key, flags, value: decodeBase64(value), isExpiring: Boolean(ExpiresAt) };
     } catch (error) {
       throw new CliError(`Error base 64 decoding value for key ${key}: ${(error as Error).message}`, { cause: error });
     }

@@ -1,9 +1,10 @@
-// `kv put`: writes a value, optionally with check-and-set or a lock.
+// `kv put`: writes a value, optionally with check-and-set, a lock or a TTL.
 import type { PutOptions } from "../../client/kv-requests.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { readTextOperand } from "../text-input.ts";
+import { ttlMsOf } from "../ttl-flag.ts";
 
 export const kvPut: Command = {
   name: "kv put",
@@ -17,7 +18,11 @@ from a file, "-" from standard input.
 
 To write only if the key has not changed since it was read:
 
-    $ proconsul kv put -cas -modify-index=844 app/name hello`,
+    $ proconsul kv put -cas -modify-index=844 app/name hello
+
+To write a key that expires, which Consul cannot do:
+
+    $ proconsul kv put -ttl=5m codes/7f3a hello`,
   flags: [
     { name: "acquire", type: "bool", usage: "Take the key's lock; needs -session." },
     { name: "base64", type: "bool", usage: "DATA is base64." },
@@ -30,21 +35,28 @@ To write only if the key has not changed since it was read:
     { name: "modify-index", type: "uint", placeholder: "uint", usage: "Index for -cas. The default is 0." },
     { name: "release", type: "bool", usage: "Release the key's lock; needs -session." },
     { name: "session", type: "string", placeholder: "id", usage: "Session for -acquire and -release." },
+    {
+      name: "ttl",
+      type: "string",
+      placeholder: "duration",
+      usage: "The key expires after this time, such as 30s or 168h. A bare number means seconds.",
+    },
   ],
   http: true,
   async run(call) {
     const { flags, args } = call;
-    const [key, operand] = args;
-    if (key === undefined) throw new CliError("Error! Missing KEY argument");
-    if (key.startsWith("/")) throw new CliError(`Error! Invalid key. Key must not begin with a '/': ${key}`);
+    const key = writtenKey(call);
     const session = flags.string("session");
     const acquire = flags.bool("acquire");
     const release = flags.bool("release");
     if ((acquire || release) && session === "")
       throw new CliError("Error! Missing -session (required with -acquire and -release)");
-    const value = await readValue(call, operand);
+    const ttlMs = ttlMsOf(flags);
+    if ((acquire || release) && ttlMs !== undefined)
+      throw new CliError("Error! A lock cannot have a TTL: leave out -ttl, and give the session one");
+    const value = await readValue(call, args[1]);
     const { kv } = await call.client();
-    const options: PutOptions = { flags: flags.has("flags") ? flags.uint("flags") : undefined };
+    const options: PutOptions = { flags: flags.has("flags") ? flags.uint("flags") : undefined, ttlMs };
     if (flags.bool("cas")) {
       const index = flags.uint("modify-index");
       if (await kv.put(key, value, { ...options, cas: index })) return written(call, key);
@@ -70,6 +82,13 @@ To write only if the key has not changed since it was read:
     return written(call, key);
   },
 };
+
+/** The first operand, as a key to write. @throws CliError */
+export function writtenKey({ args: [key] }: Invocation): string {
+  if (key === undefined) throw new CliError("Error! Missing KEY argument");
+  if (key.startsWith("/")) throw new CliError(`Error! Invalid key. Key must not begin with a '/': ${key}`);
+  return key;
+}
 
 function written(call: Invocation, key: string): number {
   call.printRow(`Success! Data written to: ${key}`);

@@ -195,8 +195,17 @@ function passingOnly(flags: FlagValues): boolean {
 
 /** Converts an entry to Consul's watch format: fields in this order, and `Session` always present. */
 function entryOf(entry: KeyValue): Record<string, unknown> {
-  const { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value, Session = "" } = entry;
-  return { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value: orNull(Value), Session };
+  const { Key, CreateIndex, ModifyIndex, LockIndex, Flags, Value, Session = "", ExpiresAt } = entry;
+  return {
+    Key,
+    CreateIndex,
+    ModifyIndex,
+    LockIndex,
+    Flags,
+    Value: orNull(Value),
+    Session,
+    ...(ExpiresAt && { ExpiresAt }),
+  };
 }
 
 /** Consul writes an empty value as null. */
