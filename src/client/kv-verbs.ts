@@ -4,7 +4,7 @@ import type { Uint64 } from "../types/records.ts";
 import { systemClock, within } from "./clock.ts";
 import { isBytes } from "./json.ts";
 import { expiryOf } from "./kv-wire.ts";
-import type { Body, RequestOptions, Transport } from "./transport.ts";
+import type { Body, RequestOptions, RideOptions, Transport } from "./transport.ts";
 import { ClientError, plainKey } from "./transport.ts";
 import { txnCall } from "./txn.ts";
 import type { KeyValue, TxnOperation } from "./types.ts";
@@ -65,7 +65,7 @@ async function run(
   transport: Transport,
   key: string,
   operations: Operation[],
-  options: RequestOptions | undefined,
+  options: RideOptions | undefined,
   expected?: RegExp,
 ): Promise<KeyValue | null> {
   const Key = plainKey(key);
@@ -116,6 +116,8 @@ export function kvVerbs(transport: Transport): KvVerbs {
       const entry = (await run(transport, key, [{ Verb: "increment", By, TTL }], options))!;
       return { value: +new TextDecoder().decode(entry.Value), ...expiryOf(entry) };
     },
-    take: (key, options) => run(transport, key, [{ Verb: "get" }, { Verb: "delete" }], options, MISSING),
+    // A second request would report as missing the key that the first has taken.
+    take: (key, options) =>
+      run(transport, key, [{ Verb: "get" }, { Verb: "delete" }], { ...options, isOnce: true }, MISSING),
   };
 }

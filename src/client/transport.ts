@@ -116,6 +116,8 @@ export type RideOptions = ReadOptions & {
   reload?: (() => Promise<unknown>) | (() => Promise<unknown>)[];
   /** Sends and times a request that must keep no process alive. */
   background?: { fetch: typeof callFetch; sleep: Sleep };
+  /** The request has a text body, and must not arrive twice. */
+  isOnce?: boolean;
 };
 
 /** The key under which `fetch` gets that `reload`. A test agent looks for it, and any other `fetch` ignores it. */
@@ -277,17 +279,18 @@ export class Transport {
     streams?: (response: Response) => boolean,
   ): Promise<{ response: Response; text: string | undefined }> {
     const defaults = this.#defaults;
-    const { signal, reload, background, silenceMs, token = defaults.token } = options as RideOptions;
+    const { signal, reload, background, silenceMs, isOnce, token = defaults.token } = options as RideOptions;
     const [ms, sleep] = this.limit(options);
     const silence = new Silence(!silenceMs && takesLong(method, path) ? Infinity : ms, sleep, signal, !!streams);
     const fixed = typeof token === "function" ? undefined : this.#headers(token);
     let isSent = false;
     const attempt = async (headers: Headers): Promise<{ response: Response; text: string | undefined }> => {
       if (silence.signal?.aborted) throw silence.signal.reason;
+      const sent = silence.send(body, method === "GET" ? heldMs(url) : 0);
       const init = {
         method,
         headers,
-        body: silence.send(body, method === "GET" ? heldMs(url) : 0) as BodyInit,
+        body: (isOnce ? unrepeatable(sent as string) : sent) as BodyInit,
         // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
         // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
         signal: silence.signal ?? new AbortController().signal,
@@ -345,6 +348,17 @@ export function strangerError(request: string, status: number, text: string): Cl
 /** True for bodies that can be read only once: streams (including Node's) and generators. */
 export function isStream(body: unknown): boolean {
   return "getReader" in Object(body) || Symbol.asyncIterator in Object(body);
+}
+
+/** If a reused connection breaks, Bun and Deno silently send its request again, unless the body is a stream. */
+function unrepeatable(text: string): Body {
+  if (!("Bun" in globalThis || "Deno" in globalThis)) return text;
+  return new ReadableStream({
+    pull(stream) {
+      stream.enqueue(new TextEncoder().encode(text));
+      stream.close();
+    },
+  });
 }
 
 /** Calls a `fetch` function, or the `fetch` method of an object. */
