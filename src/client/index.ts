@@ -15,6 +15,7 @@ export type { Instance } from "./instance.ts";
 export type { FollowOptions, KvArea, KvReplica } from "./kv.ts";
 export type { DeleteOptions, KvRequests, PutOptions } from "./kv-requests.ts";
 export type { KvEntry, KvValue } from "./kv-entry.ts";
+export type { StandardSchema } from "./kv-schema.ts";
 export type { Count, IncrementOptions, TtlOptions } from "./kv-verbs.ts";
 export type { Leadership, LeadOptions } from "./lead.ts";
 export type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";

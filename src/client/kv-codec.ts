@@ -1,4 +1,5 @@
 // Codecs for KV values.
+import { type StandardSchema, validated } from "./kv-schema.ts";
 
 /** Converts values to and from bytes. `decode` throws on invalid input. */
 export interface Codec<T> {
@@ -22,8 +23,16 @@ const anyJson: Codec<unknown> = {
   decode: (value) => JSON.parse(new TextDecoder().decode(value)),
 };
 
+/** JSON that a synchronous Standard Schema validates, such as one of Zod, Valibot or ArkType. Writes are not checked. */
+export function json<T>(schema: StandardSchema<T>): Codec<T>;
 /** JSON. `check` validates the value and throws if it is not a `T`. By default nothing is validated. */
-export function json<T>(check?: (value: unknown) => T): Codec<T> {
+export function json<T>(check?: (value: unknown) => T): Codec<T>;
+export function json<T>(check?: StandardSchema<T> | ((value: unknown) => T)): Codec<T> {
   // Replicas with the same codec share their decoded value.
-  return check ? { ...anyJson, decode: (value) => check(anyJson.decode(value)) } : (anyJson as Codec<T>);
+  if (!check) return anyJson as Codec<T>;
+  return {
+    ...anyJson,
+    // ArkType's schemas are functions too, which return their errors.
+    decode: (value) => ("~standard" in check ? validated(check, anyJson.decode(value)) : check(anyJson.decode(value))),
+  };
 }
