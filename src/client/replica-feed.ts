@@ -23,6 +23,7 @@ import {
 } from "./retries-and-timeouts.ts";
 import type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import { type Answers, type Decode, decoder } from "./replica-decoder.ts";
+import { deadlines } from "./replica-expiry.ts";
 import { LEFT_OUT } from "./refresh-together.ts";
 import { sharedRead } from "./shared-read.ts";
 import type { Read, RideOptions, Via } from "./transport.ts";
@@ -45,7 +46,8 @@ export function openFeed<W>(
   const reading = sharedRead(now, timeoutMs);
   const { wait: change, notify: changed } = wakeup();
   const values = new WeakMap<object, unknown>();
-  const answers: Answers<W> = { latest: initial?.latest, good: initial?.good };
+  const expiry = deadlines(wall);
+  const answers: Answers<W> = { latest: expiry.live(initial?.latest), good: initial?.good };
   /** The first decoder. It sees every answer, also those that nobody looks up. */
   let check: (() => unknown) | undefined;
   let holders = 0;
@@ -119,14 +121,25 @@ export function openFeed<W>(
       keeping = null;
     })();
   };
-  const take = (answer: W): void => {
-    answers.latest = answer;
+  const dropOverdue = (): void => {
+    if (expiry.leftMs() > 0) return;
+    answers.latest = expiry.live(answers.latest);
     check?.();
-    if (source === "server") keep();
     changed();
   };
-  const takeIfNew = (answer: W): void =>
-    stringifyJson(answers.latest) === stringifyJson(answer) ? changed() : take(answer);
+  const take = (whole: W, mayBeKnown?: boolean): void => {
+    // Otherwise an overdue value could stay as the last good one.
+    dropOverdue();
+    // The server's deletion of a key that was dropped here is no news.
+    mayBeKnown ||= expiry.hasDropped;
+    const answer = expiry.live(whole);
+    if (!mayBeKnown || stringifyJson(answers.latest) !== stringifyJson(answer)) {
+      answers.latest = answer;
+      check?.();
+      if (source === "server") keep();
+    }
+    changed();
+  };
   const confirmed = (answer: Vetted<unknown>): void => {
     ended++;
     endedAt = now();
@@ -188,7 +201,7 @@ export function openFeed<W>(
         if (keeping) keptAt = -Infinity;
         keeping = null;
         confirmed(answer);
-        takeIfNew(answer.value);
+        take(answer.value, true);
         await keeping;
       } catch (failure) {
         // If the caller aborted, the server did not fail, so no backoff applies.
@@ -212,7 +225,7 @@ export function openFeed<W>(
       taken = ++begun;
       confirmed(answer);
     },
-    onValue: (value, isFirst) => (isFirst ? takeIfNew : take)(value),
+    onValue: take,
     onGap(lostMs) {
       confirmedAt -= lostMs;
       answeredAt -= lostMs;
@@ -286,6 +299,7 @@ export function openFeed<W>(
     let isReleased = false;
     const isOpen = (): boolean => !isReleased && !isClosed;
     const peek = (obstacle: unknown = null): Lookup<T> => {
+      dropOverdue();
       const [value, failure] = current();
       const trouble = error ?? failure ?? obstacle;
       const ageMs = now() - confirmedAt;
@@ -315,10 +329,12 @@ export function openFeed<W>(
     };
     const ready = async ({ signal, waitUntil = defaultWaitUntil, isUrgent }: ReadyOptions = {}): Promise<Lookup<T>> => {
       const options = { signal, waitUntil };
-      const mustWait = (): boolean =>
-        !signal?.aborted && (!answers.latest || (isOpen() && age() > (waitUntil && !isUrgent ? youngMs : freshMs)));
+      // A key that was dropped here may have got a new deadline meanwhile.
+      const ageMaxMs = (): number => (waitUntil && !isUrgent && !expiry.hasDropped ? youngMs : freshMs);
+      const mustWait = (): boolean => !signal?.aborted && (!answers.latest || (isOpen() && age() > ageMaxMs()));
       let timeout: unknown;
       usedAt = now();
+      dropOverdue();
       if (isOpen()) use();
       if (!isWatching()) {
         if (!answers.latest) await recall();
@@ -347,18 +363,24 @@ export function openFeed<W>(
         let shown: W | undefined;
         while (isOpen()) {
           if (signal?.aborted) return;
+          dropOverdue();
           if (!isPassive) {
             use();
             watch?.keepPlace();
-            await (isWatching() ? caughtUp(signal) : ready({ signal }).catch(() => {}));
+            const fresh = isWatching() ? caughtUp(signal) : ready({ signal }).catch(() => {});
+            // A silent server must not delay the news of a deadline.
+            const leftMs = shown ? expiry.leftMs() : Infinity;
+            if (!shown || !expiry.hasDropped || answers.latest === shown)
+              await (leftMs < Infinity ? within(sleep, leftMs, null, () => fresh).catch(() => {}) : fresh);
           }
+          dropOverdue();
           if (answers.latest !== shown) {
             shown = answers.latest;
             yield peek();
           } else if (isOpen()) {
             // This timer keeps the process alive, and the watch in use.
             const waitMs = isPassive ? Infinity : isWatching() ? IDLE_MS / 2 : freshMs;
-            await within(sleep, waitMs, signal, change).catch(() => {});
+            await within(sleep, Math.min(waitMs, expiry.leftMs()), signal, change).catch(() => {});
           }
         }
       },

@@ -56,6 +56,8 @@ export const TICK_MS = 5_000;
 export const FROZEN_MS = 7_000;
 /** After a freeze or an idle time, `ready` waits this long for the watch to catch up. */
 export const CATCH_UP_MS = 1_000;
+/** A wait for a key's deadline reads the clock this often, because that may jump, and timers end at 24 days. */
+export const DEADLINE_CHECK_MS = 30_000;
 /** A watch keeps this many answers for a slow reader. */
 export const BACKLOG_MAX = 64;
 /** Beyond this many feeds without a watch, the least recently used one is forgotten. Its replicas keep working. */
