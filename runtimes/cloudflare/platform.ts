@@ -18,6 +18,8 @@ import { SqlTables } from "./storage/tables.ts";
 
 /** An alarm that comes at most this much too early waits for its time. Another alarm would cost more. */
 const EARLY_MS = 1000;
+/** Timers for one moment on the wall clock may be this far apart, because each has read and rounded two clocks. */
+const ROUNDING_MS = 2;
 
 /** Options for `ObjectPlatform`. */
 export interface ObjectPlatformOptions {
@@ -69,8 +71,8 @@ export class ObjectPlatform implements Platform {
   #hasBarrier = false;
   /** When the alarm is set to go off, in epoch milliseconds; undefined until that is known. */
   #alarmAt: number | null | undefined;
-  /** Set while the alarm's handler runs, with the time for which the alarm was set. */
-  #ringing: { at: number | null } | null = null;
+  /** Set while the alarm's handler runs, with the time for which the alarm was set, and the next that was asked for. */
+  #ringing: { at: number | null; next?: number | null } | null = null;
 
   constructor(options: ObjectPlatformOptions) {
     this.#options = options;
@@ -120,9 +122,10 @@ export class ObjectPlatform implements Platform {
 
   /** Sets the alarm to `at` (monotonic ms) unless it is set earlier already. An early alarm is harmless. */
   alarmAt(at: number | null): void {
-    if (at === null || this.#alarmAt === undefined || this.#ringing !== null) return;
+    if (this.#ringing !== null) return void (this.#ringing.next = at);
+    if (at === null || this.#alarmAt === undefined) return;
     const wall = Math.max(Date.now() + 1, Math.ceil(Date.now() + at - performance.now()));
-    if (this.#alarmAt !== null && this.#alarmAt <= wall) return;
+    if (this.#alarmAt !== null && this.#alarmAt <= wall + ROUNDING_MS) return;
     this.#alarmAt = wall;
     void this.#options.storage.setAlarm(wall);
   }
@@ -151,6 +154,12 @@ export class ObjectPlatform implements Platform {
   async untilAlarmIsDue(): Promise<void> {
     const earlyMs = (this.#ringing?.at ?? 0) - Date.now();
     if (earlyMs > 0 && earlyMs <= EARLY_MS) await new Promise((resolve) => setTimeout(resolve, earlyMs));
+  }
+
+  /** Waits for the alarm that was last asked for, if only rounding parts it from the one that rings. Else null. */
+  untilTwinIsDue(): Promise<void> | null {
+    const leftMs = Math.ceil((this.#ringing?.next ?? Infinity) - performance.now());
+    return leftMs > ROUNDING_MS ? null : new Promise((resolve) => setTimeout(resolve, Math.max(0, leftMs)));
   }
 
   /** The alarm's handler ends. Calls that are not done go on in another alarm. */

@@ -118,6 +118,9 @@ export class DatacenterObject {
         agent.wake();
         // A timer may have found that the checks are due, and they must run within this alarm.
         await agent.local.onDemand?.loading?.then(() => agent.wake());
+        // A sweep of keys and a round of checks share one alarm.
+        agent.timers.setAlarm();
+        await this.#platform?.untilTwinIsDue()?.then(() => agent.wake());
         await this.#platform?.calls.untilQuiet(ALARM_MS_MAX);
         await this.#backup?.drain(ALARM_MS_MAX);
       } finally {
