@@ -43,12 +43,14 @@ export const TARGET_HEADER = "x-proconsul-target";
 /** Longer targets do not fit in a socket's attachment, so the object holds those queries itself. */
 export const POLL_TARGET_CHARS_MAX = 8_000;
 
-/** The terms on which an answer may be held outside the datacenter object. Empty while ACLs are off. */
+/** The terms on which an answer may be held outside the datacenter object. */
 export interface Lease {
-  /** The fingerprint of the rights that the answer was filtered for. */
+  /** The fingerprint of the rights that the answer was filtered for. Absent while ACLs are off. */
   readonly Rights?: string;
   /** When the token expires or must be resolved again, in epoch milliseconds. */
   readonly UntilMs?: number;
+  /** The earliest deadline of a key in the answer, in epoch milliseconds. */
+  readonly ExpiresAtMs?: number;
 }
 
 /** Precedes the body frames of a blocking query's answer. */

@@ -159,8 +159,10 @@ const RAW: Encoding<KVEntry | null> = {
   form: "raw",
   encode(value, headers) {
     if (value === null) return MISSING(headers);
+    // The body has no place for the deadline, and whoever holds the reply must know it.
+    const deadline = value.ExpiresAtMs === undefined ? [] : [EXPIRES_AT, expiresAt(value.ExpiresAtMs)];
     if (value.Value.length === 0)
-      return reply(200, ["Content-Type", "application/json; charset=utf-8", ...headers], null);
+      return reply(200, ["Content-Type", "application/json; charset=utf-8", ...deadline, ...headers], null);
     return reply(
       200,
       [
@@ -170,6 +172,7 @@ const RAW: Encoding<KVEntry | null> = {
         "nosniff",
         "Content-Security-Policy",
         "sandbox",
+        ...deadline,
         ...headers,
       ],
       value.Value as Uint8Array<ArrayBuffer>,

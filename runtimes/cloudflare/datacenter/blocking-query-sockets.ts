@@ -6,7 +6,7 @@ import type { Reply } from "../../../src/index.ts";
 import { type Lease, POLL_PATH, POLL_TARGET_CHARS_MAX, type PollHead, TARGET_HEADER } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { WATCHER_BYTES } from "./client-memory.ts";
-import { indexOf, isEmptyList, sendAnswer, splitWaitIndex } from "./socket-answers.ts";
+import { indexOf, isEmptyList, sendAnswer, splitWaitIndex, withDeadline } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
 import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
@@ -77,7 +77,7 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
       // A rise of the index that wakes nobody must not end the query after a sleep either.
       let reply = ask(isHeld ? `${target}&held` : target, signal);
       // A query that already waits on an empty prefix goes on waiting, although its index has risen.
-      if (kept.isEmpty && !(reply instanceof Promise) && isEmptyList(target, reply))
+      if (kept.isEmpty && !(reply instanceof Promise) && isEmptyList(agent.server.state, target, reply))
         reply = ask(target.replace(/([?&]index=)\d+/, `$1${indexOf(reply)}`), signal);
       if (!(reply instanceof Promise)) return reply;
       isWaiting = true;
@@ -87,11 +87,12 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
       const now = await readNow();
       // Errors are left for the final answer to report.
       if (now.status < 500 && isWaiting && hasRoom(now)) {
-        await send(socket, now, leaseOf(agent, rights));
+        const isEmpty = isEmptyList(agent.server.state, target, now);
+        await send(socket, target, now, leaseOf(agent, rights));
         attach(socket, {
           ...kept,
           isHeld: true,
-          isEmpty: isEmptyList(target, now),
+          isEmpty,
           fingerprint,
           answerBytes: bodyLength(now),
         } satisfies KeptPoll);
@@ -100,7 +101,7 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
     const reply = await asked;
     if (over.signal.aborted) return;
     const last = reply ?? (await readNow());
-    if (hasRoom(last)) await send(socket, last, null);
+    if (hasRoom(last)) await send(socket, target, last, null);
     hangUp(socket, 1000, "answered");
   } catch (error) {
     hangUp(socket, 1011, String(error));
@@ -116,10 +117,11 @@ function withoutIndex(target: string): string {
 }
 
 /** @param lease the lease of an answer that the Worker should hold, or null for the final answer. */
-async function send(socket: ObjectSocket, reply: Reply, lease: Lease | null): Promise<void> {
+async function send(socket: ObjectSocket, target: string, reply: Reply, lease: Lease | null): Promise<void> {
   const [{ status, body }, { headers }] = [reply, splitWaitIndex(reply)];
   // A socket cannot be paced. Without an answer from here, the Worker fetches the current one as a stream.
   if (body instanceof ReadableStream) return await body.cancel();
   const bytes = new Uint8Array(await new Response(body).arrayBuffer());
-  sendAnswer<PollHead>(socket, { ...lease, IsHeld: lease !== null, Status: status, Headers: headers }, bytes);
+  const terms = lease && withDeadline(lease, target, reply, bytes);
+  sendAnswer<PollHead>(socket, { ...terms, IsHeld: lease !== null, Status: status, Headers: headers }, bytes);
 }

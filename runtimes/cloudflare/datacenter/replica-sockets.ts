@@ -15,7 +15,7 @@ import {
 import { limitedBody } from "../limited-body.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { lacksRequiredToken } from "./required-token.ts";
-import { indexOf, isEmptyList, sendAnswer, splitWaitIndex } from "./socket-answers.ts";
+import { indexOf, isEmptyList, sendAnswer, splitWaitIndex, withDeadline } from "./socket-answers.ts";
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
@@ -100,17 +100,21 @@ async function tell(
     }
     if (hasAcls && (rights === null || reply.status === REFUSED)) return refuse();
     const index = indexOf(reply);
+    const isEmpty = isEmptyList(agent.server.state, target, reply);
     const bytes = index === 0 ? null : await bytesOf(reply);
     if (over.aborted) return;
     if (bytes === null || bytes.length > ANSWER_BYTES_MAX)
       return say(socket, { ...NOTHING, ID: id, Status: ASK_DIRECTLY });
     // After a restore, the same index may refer to different data.
     // A prefix that stays empty keeps its version, or each wake-up would answer all who wait at the replica.
-    const emptySince = isEmptyList(target, reply) ? /^(\d+)\.0\b/.exec(version)?.[1] : undefined;
+    const emptySince = isEmpty ? /^(\d+)\.0\b/.exec(version)?.[1] : undefined;
     const { waitIndex = index, headers: Headers } = splitWaitIndex(reply);
     const first = Math.min(waitIndex, Number(emptySince ?? waitIndex));
-    const now = `${first}.${crc32c(bytes)}${rights === null ? "" : `.${rights.fingerprint}`}`;
-    const lease = leaseOf(agent, rights);
+    const lease = withDeadline(leaseOf(agent, rights), target, reply, bytes);
+    // A key becomes overdue without a new index. An empty raw value then changes only its status, and a list that
+    // awaits its sweep must not pass for one that stays empty.
+    const content = bytes.length > 0 || isEmpty ? crc32c(bytes) : reply.status;
+    const now = `${first}.${content}${rights === null ? "" : `.${rights.fingerprint}`}`;
     if (now !== version) {
       const told = { ...lease, ID: id, Status: reply.status, Version: now, Index: index, Headers };
       const last = lastBodies.get(socket);

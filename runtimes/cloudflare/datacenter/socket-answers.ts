@@ -1,14 +1,33 @@
 // What the sockets of blocking queries and of replicas share: how to read a reply's index, and how to send a body.
 import { WAIT_INDEX_HEADER } from "../../../src/http/blocking-and-consistency.ts";
+import { decodeTail } from "../../../src/http/canonical-path.ts";
 import type { Reply } from "../../../src/index.ts";
+import type { StateStore } from "../../../src/state/store.ts";
+import { deadlineOf } from "../answer-deadline.ts";
+import type { Lease } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 
 /** Maximum size of a frame. */
 const FRAME_BYTES = 512 * 1024;
 
-/** True for a prefix without keys, whose index rises with writes elsewhere (`src/endpoint/empty-prefix.ts`). */
-export const isEmptyList = (target: string, { status }: Reply): boolean =>
-  status === 404 && /^\/v1\/kv\/.*[?&](?:recurse|keys)\b/.test(target);
+/**
+ * True for a prefix without keys, whose index rises with writes elsewhere (`src/endpoint/empty-prefix.ts`). False while
+ * it may still have overdue keys, because their sweep must wake those who wait.
+ */
+export function isEmptyList(state: StateStore, target: string, { status }: Reply): boolean {
+  if (status !== 404 || !/^\/v1\/kv\/.*[?&](?:recurse|keys)\b/.test(target)) return false;
+  if (state.kvFirstDeadlineMs > state.wall()) return true;
+  const prefix = decodeTail(target.slice("/v1/kv/".length, target.indexOf("?")));
+  let isEmpty = true;
+  state.visitKeys(prefix, prefix, () => (isEmpty = false));
+  return isEmpty;
+}
+
+/** Adds the earliest deadline in a reply to its lease. */
+export function withDeadline(lease: Lease, target: string, { headers }: Reply, body: Uint8Array): Lease {
+  const ExpiresAtMs = deadlineOf(target, headers, body);
+  return ExpiresAtMs === Infinity ? lease : { ...lease, ExpiresAtMs };
+}
 
 /** Returns the index to block on, or 0 if the reply is an error or has no index. */
 export function indexOf({ status, headers }: Reply): number {

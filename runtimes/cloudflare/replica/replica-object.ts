@@ -120,6 +120,6 @@ export class ReplicaObject {
 
   #wakeAt(at: number | null): void {
     clearTimeout(this.#timer);
-    if (at !== null) this.#timer = setTimeout(() => this.#timers.wake(), Math.max(0, at - Date.now()));
+    if (at !== null) this.#timer = setTimeout(() => this.#timers.wake(), Math.max(0, Math.ceil(at - Date.now())));
   }
 }

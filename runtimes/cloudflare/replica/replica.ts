@@ -133,6 +133,7 @@ export class RegionReplica {
     const followed = this.#follow(target, token);
     const canCome = !followed.isDirect && (this.#link !== null || this.#openingAtMs !== null);
     if (followed.kept === null && canCome) await this.#news(followed, FIRST_MS);
+    if (this.#isOverdue(followed)) await this.#renewed(followed);
     const { kept } = followed;
     if (kept === null || this.#ageMs(followed) > maxStaleMs || !this.#mayServe(followed)) return null;
     // The client is ahead of this replica, so let the datacenter answer if it is reachable.
@@ -145,6 +146,7 @@ export class RegionReplica {
         one === kept || (one?.Index === index && one.Rights === kept.Rights);
       while (isSeen(followed.kept) && now() < untilMs) await this.#news(followed, untilMs - now());
       followed.askedAtMs = now();
+      if (this.#isOverdue(followed)) await this.#renewed(followed);
     }
     const ageMs = this.#ageMs(followed);
     return followed.kept === null || ageMs > maxStaleMs || !this.#mayServe(followed)
@@ -168,6 +170,8 @@ export class RegionReplica {
     followed.trueAtMs = followed.sentAtMs;
     if (told.Status === AS_IT_WAS) {
       followed.isHeld = true;
+      // The object's clock is behind ours. Those who wait for a renewal ask it directly.
+      if (this.#isOverdue(followed)) followed.tell();
       return;
     }
     followed.isHeld = false;
@@ -209,7 +213,24 @@ export class RegionReplica {
 
   #mayServe(followed: Followed): boolean {
     const { now, ageMaxMs = Infinity } = this.#options;
-    return now() < followed.leaseEndMs && this.#ageMs(followed) <= ageMaxMs;
+    return now() < followed.leaseEndMs && !this.#isOverdue(followed) && this.#ageMs(followed) <= ageMaxMs;
+  }
+
+  #isOverdue({ kept }: Followed): boolean {
+    return kept?.ExpiresAtMs !== undefined && kept.ExpiresAtMs <= this.#options.now();
+  }
+
+  /**
+   * Waits for an answer without the overdue keys, which the object would send by itself only with its next sweep. Only a
+   * request causes this, and all that come meanwhile share one query.
+   */
+  async #renewed(followed: Followed): Promise<void> {
+    if (!this.#isLinked) return;
+    if (followed.isHeld) {
+      this.#unhold(followed);
+      this.#send([followed]);
+    }
+    await this.#news(followed, FIRST_MS);
   }
 
   #follow(target: string, token: ReplicaToken): Followed {
@@ -311,11 +332,12 @@ export class RegionReplica {
 
   /** Marks all answers as unconfirmed, so that pings no longer refresh their age. */
   #unheld(): void {
-    const heardAtMs = this.#link?.heardAtMs ?? 0;
-    for (const followed of this.#followed.values()) {
-      if (followed.isHeld) followed.trueAtMs = Math.max(followed.trueAtMs, heardAtMs);
-      followed.isHeld = false;
-    }
+    for (const followed of this.#followed.values()) this.#unhold(followed);
+  }
+
+  #unhold(followed: Followed): void {
+    if (followed.isHeld) followed.trueAtMs = Math.max(followed.trueAtMs, this.#link?.heardAtMs ?? 0);
+    followed.isHeld = false;
   }
 
   #askAll(): void {

@@ -182,12 +182,12 @@ async function answerOf(inner: Request, object: Reach): Promise<Response> {
     let leaseEndMs = Infinity;
     for (;;) {
       const head = await messages.next(Math.max(0, until - Date.now()));
-      if (head === undefined && known !== null && Date.now() < leaseEndMs && (await isAlive(messages))) return known;
+      if (head === undefined && known !== null && (await isAlive(messages)) && Date.now() < leaseEndMs) return known;
       // The wait ended without a valid answer, or the object was lost. Fetch the current answer.
       if (typeof head !== "string") return await object().fetch(withoutWait(inner));
       if (head === PONG) continue;
       const parsed = JSON.parse(head) as PollHead;
-      leaseEndMs = parsed.UntilMs ?? Infinity;
+      leaseEndMs = Math.min(parsed.UntilMs ?? Infinity, parsed.ExpiresAtMs ?? Infinity);
       const answer = await answerFrom(parsed, messages);
       if (answer === null) return await object().fetch(withoutWait(inner));
       if (!answer.isHeld) return answer.response;

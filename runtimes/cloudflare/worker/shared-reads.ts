@@ -2,6 +2,7 @@
 // Requests share only data, never a promise or a stream: workerd drops those with the request that made them.
 import { concat } from "../../../src/util/bytes.ts";
 import { TOKEN_HEADER } from "../acl-mismatch.ts";
+import { deadlineOf } from "../answer-deadline.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
 import { IS_SECRET_HEADER } from "../replaced-secret.ts";
 import type { Environment } from "../worker-variables.ts";
@@ -29,6 +30,8 @@ interface Answer {
   readonly status: number;
   readonly headers: [string, string][];
   readonly body: Uint8Array<ArrayBuffer>;
+  /** When the first key in it expires, or Infinity. */
+  readonly deadlineMs: number;
 }
 
 /** One call to an object. */
@@ -70,12 +73,13 @@ export async function sharedRead(
   const oldestMs = isRefresh ? Infinity : Date.now() - Math.min(SHARED_MS, maxStaleMs);
   for (;;) {
     const call = calls.get(key);
-    if (call === undefined || call.askedAtMs <= oldestMs || ++call.uses > USES_MAX) return first(key, ask);
+    if (call === undefined || call.askedAtMs <= oldestMs || ++call.uses > USES_MAX) return first(key, target, ask);
     while (call.answer === undefined && Date.now() - call.askedAtMs < PATIENCE_MS)
       await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
     if (call.answer === null) return ask();
-    if (call.answer !== undefined) return aged(call.answer, Date.now() - call.askedAtMs, maxStaleMs) ?? ask();
-    if (calls.get(key) === call) return first(key, ask);
+    if (call.answer !== undefined && Date.now() < call.answer.deadlineMs)
+      return aged(call.answer, Date.now() - call.askedAtMs, maxStaleMs) ?? ask();
+    if (calls.get(key) === call) return first(key, target, ask);
   }
 }
 
@@ -88,7 +92,7 @@ function aged({ status, headers, body }: Answer, ageMs: number, maxStaleMs: numb
 }
 
 /** Makes the call that later reads share. */
-async function first(key: string, ask: () => Promise<Response>): Promise<Response> {
+async function first(key: string, target: string, ask: () => Promise<Response>): Promise<Response> {
   const call: Call = { askedAtMs: Date.now(), uses: 0, bytes: 0 };
   drop(key);
   calls.set(key, call);
@@ -101,7 +105,8 @@ async function first(key: string, ask: () => Promise<Response>): Promise<Respons
     const body = await gathered(response).catch(() => null);
     if (body === null) return await ask();
     if (body instanceof Uint8Array) {
-      call.answer = { status, headers: [...headers], body };
+      const pairs = [...headers];
+      call.answer = { status, headers: pairs, body, deadlineMs: deadlineOf(target, pairs.flat(), body) };
       weigh(key, call, body.length);
     }
     return new Response(body, { status, headers });

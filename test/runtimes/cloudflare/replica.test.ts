@@ -205,6 +205,42 @@ describe("a replica", () => {
       assert.equal(await again, null);
     });
 
+  test("a replica renews an answer with an overdue key once for all requests, and never by itself", async () => {
+    const world = new World();
+    const first = world.ask("/v1/kv/a?stale");
+    await settled();
+    const ExpiresAtMs = world.nowMs + 1000;
+    await world.say({ ID: 1, Status: 200, Version: "5.one", Index: 5, ExpiresAtMs }, "one");
+    await world.say({ ID: 1, ExpiresAtMs });
+    await first;
+    world.asks = [];
+    await world.pass(3000);
+    assert.deepEqual(world.asks, []);
+    // By the datacenter's clock, the key is still there.
+    const early = [world.ask("/v1/kv/a?stale"), world.ask("/v1/kv/a?stale")];
+    await world.say({ ID: 1, ExpiresAtMs });
+    assert.deepEqual([await Promise.all(early), world.asks.length], [[null, null], 1]);
+    const late = [world.ask("/v1/kv/a?stale"), world.ask("/v1/kv/a?stale")];
+    await settled();
+    assert.equal(world.asks.length, 2);
+    await world.tell("gone", 5);
+    for (const answer of late) assert.deepEqual(await answer, ["gone", 0, true]);
+  });
+
+  test("a replica that is cut off does not serve an overdue key", async () => {
+    const world = new World();
+    const first = world.ask("/v1/kv/a?stale");
+    await settled();
+    await world.say({ ID: 1, Status: 200, Version: "5.one", Index: 5, ExpiresAtMs: world.nowMs + 1000 }, "one");
+    await first;
+    world.canConnect = false;
+    world.lose();
+    await world.pass(500);
+    assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["one", 500, false]);
+    await world.pass(500);
+    assert.equal(await world.ask("/v1/kv/a?stale"), null);
+  });
+
   test("a replica subscribes once for identical queries, then follows the updates", async () => {
     const world = new World();
     const both = [world.ask("/v1/kv/a?stale"), world.ask("/v1/kv/a?dc=dc1&stale")];

@@ -45,11 +45,21 @@ export interface Usage {
   alarms: number;
   workerRequests: number;
   rowsWritten: number;
+  /** They are part of `rowsWritten`. */
+  alarmWrites: number;
   rowsRead: number;
   subrequests: number;
 }
 
-const NOTHING: Usage = { requests: 0, alarms: 0, workerRequests: 0, rowsWritten: 0, rowsRead: 0, subrequests: 0 };
+const NOTHING: Usage = {
+  requests: 0,
+  alarms: 0,
+  workerRequests: 0,
+  rowsWritten: 0,
+  alarmWrites: 0,
+  rowsRead: 0,
+  subrequests: 0,
+};
 const QUOTAS = { requests: "volume of requests", rowsWritten: "rows written", rowsRead: "rows read" } as const;
 
 /** One account. */

@@ -22,6 +22,7 @@ export function meteredState(state: ObjectState, account: Account): ObjectState 
   const writeRow = async (write: () => Promise<void>): Promise<void> => {
     account.require("rowsWritten");
     account.usage.rowsWritten += 1;
+    account.usage.alarmWrites += 1;
     await write();
   };
   const metered: Partial<ObjectStorage> = {

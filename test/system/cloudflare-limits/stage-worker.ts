@@ -5,6 +5,7 @@ import { operationCosts } from "./operation-costs.ts";
 import { productionDay } from "./production-day.ts";
 import { playScript } from "./script.ts";
 import { type Product, Stage, type StageOptions } from "./stage.ts";
+import { playTimeline } from "./timeline.ts";
 
 export { connect } from "./scope.ts";
 
@@ -13,10 +14,11 @@ export interface Scenarios {
   operationCosts: typeof operationCosts;
   playScript: typeof playScript;
   playSteps: typeof playSteps;
+  playTimeline: typeof playTimeline;
   productionDay: typeof productionDay;
 }
 
-const SCENARIOS: Scenarios = { operationCosts, playScript, playSteps, productionDay };
+const SCENARIOS: Scenarios = { operationCosts, playScript, playSteps, playTimeline, productionDay };
 
 /** Returns the class of the object that holds a stage. */
 export function stageFor(product: Product): new (state: ObjectState) => object {

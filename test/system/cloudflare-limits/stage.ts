@@ -1,6 +1,6 @@
 // A Worker, its datacenter object and the world around them, all inside one real object and on a virtual clock.
-import type { BoundBucket, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
-import type { ObjectClass } from "../../../runtimes/cloudflare/worker/lazy-object.ts";
+import type { BoundBucket, ObjectState, ObjectStub } from "../../../runtimes/cloudflare/object-state.ts";
+import type { ExportedObject, ObjectClass } from "../../../runtimes/cloudflare/worker/lazy-object.ts";
 import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import { Account, type Limits } from "./account.ts";
 import { Connections } from "./connections.ts";
@@ -14,6 +14,7 @@ import type { Front } from "./with-limits.ts";
 export interface Product {
   readonly default: Front;
   readonly DatacenterObject: ObjectClass;
+  readonly ReplicaObject: ObjectClass;
 }
 
 /** How a stage is set. */
@@ -44,6 +45,7 @@ export class Stage {
   readonly calls: Map<string, number> = new Map();
   readonly deliveries: Delivery[] = [];
   readonly bucket: MemoryBucket = new MemoryBucket();
+  readonly #state: ObjectState;
   readonly #worker: Front;
   readonly #environment: Environment;
   readonly #network: Network = {
@@ -55,9 +57,17 @@ export class Stage {
     const { account, time } = this;
     const stub = { fetch: (request: Request) => this.object.send("request", (object) => object.fetch(request)) };
     const DATACENTER = { idFromName: (name: string) => name, get: () => stub };
-    const environment = { PROCONSUL_TOKEN: TOKEN, ...variables, DATACENTER, BACKUP: this.bucket };
+    // A replica stores nothing and has no alarm. Its requests are not counted.
+    let replica: ExportedObject | undefined;
+    const replicaAt = (name: unknown): ObjectStub => ({
+      fetch: async (request) =>
+        (replica ??= new product.ReplicaObject({ id: { name } } as ObjectState, environment)).fetch(request),
+    });
+    const REPLICA = { idFromName: (name: string) => name, get: replicaAt };
+    const environment: Environment = { PROCONSUL_TOKEN: TOKEN, ...variables, DATACENTER, REPLICA, BACKUP: this.bucket };
     const around = { state, environment, account, time, network: this.#network };
     account.limits = limits;
+    this.#state = state;
     this.#worker = product.default;
     this.#environment = environment;
     this.object = new StagedObject(product.DatacenterObject, { ...around, sleepsAfterMs: sleepsAfterMs ?? Infinity });
@@ -69,6 +79,11 @@ export class Stage {
     this.account.usage.workerRequests += 1;
     return deliver(this.#scope(), () => this.#worker.fetch(new Request(input, init), this.#environment));
   };
+
+  /** The number of rows in each of the object's stored tables. Counting them uses no quota. */
+  storedRows(): Record<string, number> {
+    return Object.fromEntries(this.#state.storage.sql.exec("SELECT t, count(*) FROM state GROUP BY t").raw());
+  }
 
   /** Waits on the virtual clock. */
   sleep(ms: number): Promise<void> {
