@@ -12,8 +12,13 @@ const instances = new Map<string, number>();
 let crashAfter = Number.POSITIVE_INFINITY;
 /** The countdown waits here for the next request, because an idle object runs statements too. */
 let plannedCrash: number | null = null;
+/** The path of the next request that each object carries out, but does not answer. */
+const unanswered = new Map<string, string | null>();
 
-/** Aborts on `/test/evict`, or n SQL statements into the request that follows `/test/crash?after=n`. */
+/**
+ * Aborts on `/test/evict`, or n SQL statements into the request that follows `/test/crash?after=n`, or before the reply
+ * to the request that `/test/lose-reply?path=` names.
+ */
 export class DatacenterObject extends Product {
   readonly #state: ObjectState;
   readonly #made: number;
@@ -41,6 +46,15 @@ export class DatacenterObject extends Product {
       case "/test/crash":
         crashAfter = Number.POSITIVE_INFINITY;
         plannedCrash = Number(searchParams.get("after"));
+        return new Response();
+      case "/test/lose-reply":
+        unanswered.set(String(this.#state.id), searchParams.get("path"));
+        return new Response();
+      case unanswered.get(String(this.#state.id)):
+        unanswered.delete(String(this.#state.id));
+        await super.fetch(request);
+        await (this.#state.storage as unknown as { sync(): Promise<void> }).sync();
+        this.#state.abort("the reply is lost");
         return new Response();
       case "/test/instances":
         return Response.json(this.#made);
