@@ -34,6 +34,8 @@ export const libraryEntries: Record<string, string> = {
   cloudflare: "runtimes/cloudflare/library.ts",
   testing: "runtimes/testing/index.ts",
   hono: "runtimes/hono/index.ts",
+  "unstorage-driver": "runtimes/adapters/unstorage-driver.ts",
+  "better-auth": "runtimes/adapters/better-auth.ts",
 };
 
 /** Those that scripts/commonjs.ts builds too. */

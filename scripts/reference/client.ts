@@ -13,6 +13,12 @@ const ENTRIES: readonly (readonly [string, string, string])[] = [
     "All of `proconsul/client`, but it obeys routes and splits.",
   ],
   ["proconsul/hono", "runtimes/hono/index.ts", "Middleware that sets `c.var.consul`, and a proxy to a service."],
+  [
+    "proconsul/unstorage-driver",
+    "runtimes/adapters/unstorage-driver.ts",
+    "Its default export makes a driver for unstorage, Nitro and Nuxt.",
+  ],
+  ["proconsul/better-auth", "runtimes/adapters/better-auth.ts", "A secondary storage for Better Auth."],
   ["proconsul/testing", "runtimes/testing/index.ts", "A real agent for an application's tests."],
 ];
 
@@ -21,7 +27,7 @@ const oneLine = (source: string): string =>
   source
     .replaceAll(/\/\*\*[^]*?\*\//g, "")
     .replaceAll(/\s+/g, " ")
-    .replaceAll(/^ ?((export|declare|override|async|readonly) )*|;? ?$|(?<=[(<]) |,? (?=[)>](?!=))|;(?= \})/g, "");
+    .replaceAll(/^ ?((export|default|declare|override|async|readonly) )*|;? ?$|(?<=[(<]) |,? (?=[)>](?!=))|;(?= \})/g, "");
 
 /** The doc comment as Markdown. */
 function docOf(node: ts.Node): string {

@@ -1,0 +1,61 @@
+// Makes the driver's client from its options and the environment.
+import { type Client, type ClientOptions, createClient } from "../../src/client/app-client.ts";
+import type { ClientFetch, TokenSource } from "../../src/client/transport.ts";
+
+/** How the driver reaches the datacenter. */
+export interface DriverConnection {
+  /** A client to use in place of the options below. `dispose` leaves it open. */
+  client?: Client;
+  /** Default: the variable CONSUL_HTTP_ADDR, or else "http://127.0.0.1:8500". */
+  address?: string;
+  /** Default: the variable CONSUL_HTTP_TOKEN. Prefer that, because Nitro writes the options into its build. */
+  token?: TokenSource;
+  /** Default: the agent's own. */
+  datacenter?: string;
+  /** As for `createClient`. */
+  fetch?: ClientOptions["fetch"];
+  /** A Worker's service binding, or its name. */
+  binding?: string | { fetch: ClientFetch };
+}
+
+interface Environments {
+  /** Nitro puts a Worker's bindings here when a request arrives. */
+  __env__?: Record<string, unknown>;
+  process?: { env?: Record<string, unknown> };
+}
+
+/** @throws TypeError if one option would make the driver ignore another */
+export function checkConnection(options: DriverConnection): void {
+  const ignored = (["address", "token", "datacenter", "fetch", "binding"] as const).find((name) => options[name]);
+  if (options.client && ignored) throw new TypeError(`give only one of the options client and ${ignored}`);
+  if (options.binding && options.fetch) throw new TypeError("give only one of the options binding and fetch");
+}
+
+/** Reads the environment, which a Worker gets with its first request. @throws TypeError for an unknown binding */
+export function connect({ address, token, datacenter, fetch, binding }: DriverConnection): Client {
+  return createClient({
+    address: address ?? variable("CONSUL_HTTP_ADDR"),
+    token: token ?? variable("CONSUL_HTTP_TOKEN"),
+    datacenter,
+    fetch: typeof binding === "string" ? bindingNamed(binding) : (binding ?? fetch),
+  });
+}
+
+function lookUp(name: string): unknown {
+  const global = globalThis as Environments;
+  return global.__env__?.[name] ?? global.process?.env?.[name];
+}
+
+function variable(name: string): string | undefined {
+  const value = lookUp(name);
+  if (value === undefined || typeof value === "string") return value;
+  throw new TypeError(`${name} must be a variable or a secret with a text value`);
+}
+
+function bindingNamed(name: string): { fetch: ClientFetch } {
+  const found = lookUp(name) as { fetch: ClientFetch } | undefined;
+  if (typeof found?.fetch === "function") return found;
+  throw new TypeError(
+    `there is no service binding ${JSON.stringify(name)}: add it to the Worker's services, or leave out the option binding`,
+  );
+}

@@ -1,0 +1,51 @@
+// Turns the states of a followed folder into unstorage's events.
+import type { Client } from "../../src/client/app-client.ts";
+import { bytes } from "../../src/client/kv-codec.ts";
+import { nameOf } from "./item-names.ts";
+
+/** Gets each changed name. Changes that follow each other closely may arrive as one. */
+export type ItemListener = (event: "update" | "remove", name: string) => unknown;
+
+type Values = ReadonlyMap<string, Uint8Array>;
+
+/**
+ * Reports every change from when it resolves until the signal aborts, also those during an outage.
+ * @throws if the folder cannot be read now
+ */
+export async function watchItems(
+  client: Client,
+  folder: string,
+  listener: ItemListener,
+  signal: AbortSignal,
+): Promise<void> {
+  const replica = client.kv.followTree(folder, bytes, { background: true, consistency: "default" });
+  let known: Values;
+  try {
+    const first = await replica.ready({ signal });
+    if (first.error) throw first.error;
+    known = first.value;
+  } catch (error) {
+    await replica.close();
+    throw error;
+  }
+  const report = (event: "update" | "remove", path: string): void => {
+    const name = nameOf(path);
+    try {
+      if (name !== null && !signal.aborted) listener(event, name);
+    } catch (error) {
+      // No caller could catch this, and the watch must go on.
+      console.error(error);
+    }
+  };
+  const follow = async (): Promise<void> => {
+    for await (const { value } of replica.changes({ signal })) {
+      for (const path of known.keys()) if (!value.has(path)) report("remove", path);
+      for (const [path, now] of value) if (!isSame(known.get(path), now)) report("update", path);
+      known = value;
+    }
+  };
+  void follow().finally(() => replica.close());
+}
+
+const isSame = (old: Uint8Array | undefined, now: Uint8Array): boolean =>
+  old?.length === now.length && old.every((byte, at) => byte === now[at]);
