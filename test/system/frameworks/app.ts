@@ -1,11 +1,12 @@
 // Takes an app through development, hot reloads, builds and production, with its framework's own commands. It runs in
 // namespaces that have only loopback, so the ports are free, and every process ends with this one.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { isolate } from "../../../scripts/fuzz-api/isolation.ts";
+import { type Client, createClient } from "../../../src/client/index.ts";
 import { eventually, eventuallyWorks, pace, PATIENCE_MS, within } from "../../support/eventually.ts";
-import { type Files, writeFiles } from "./manual.ts";
+import { type Files, sectionOf, writeFiles } from "./manual.ts";
 
 /** An app that shows the banner at "/" and, prerendered, at "/built". It answers "/flags" with `FLAGS`. */
 export interface App {
@@ -28,13 +29,15 @@ const EXIT_MS = 45_000;
 const CONNECTIONS_MAX = 100;
 const SETTLED_CONNECTIONS_MAX = 4;
 const AGENT_PORT = 8511;
+const CLI = "node_modules/proconsul/dist/cli.js";
 
 isolate();
 /** The folder in which the framework and the package are installed. */
 export const project = process.argv[2]!;
 // The path of a socket in the project would be too long, and this folder ends with the namespace.
 mkdirSync("/run/tmp");
-const env = {
+/** The variables of each program. */
+export const env: Record<string, string | undefined> = {
   PATH: process.env.PATH,
   HOME: "/run/tmp",
   TMPDIR: "/run/tmp",
@@ -49,7 +52,8 @@ const env = {
 let output = "";
 process.on("exit", (code) => code === 0 || console.error(output.slice(-8_000)));
 
-function run(words: string) {
+/** Starts Node in the project. */
+export function run(words: string) {
   const child = spawn(process.execPath, words.split(" "), { cwd: project, env, stdio: ["pipe", "pipe", "pipe"] });
   const running = { child, printedMs: 0, hasEnded: () => (child.exitCode ?? child.signalCode) !== null };
   for (const stream of [child.stdout, child.stderr])
@@ -139,7 +143,7 @@ async function reloadTenTimes(app: App): Promise<void> {
 export async function tryApp(app: App, check?: (banner: string) => Promise<void>): Promise<void> {
   writeFiles(project, app.files);
   editClient(app, 0);
-  run(`node_modules/proconsul/dist/cli.js agent -dev -log-level=warn -http-port=${AGENT_PORT}`);
+  run(`${CLI} agent -dev -log-level=warn -http-port=${AGENT_PORT}`);
   await eventuallyWorks("the agent is ready", changeBanner);
   for (let at = 0; at < 20; at += 1) await put(`flags/${at}`, "on");
 
@@ -153,6 +157,21 @@ export async function tryApp(app: App, check?: (banner: string) => Promise<void>
       await check?.(banner);
     });
   }
+}
+
+/** Starts an agent with ACLs, and gives later programs the token of docs/app-storage.md. Returns a root client. */
+export async function startAgentWithToken(): Promise<Client> {
+  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
+  writeFiles(project, { "agent.json": JSON.stringify({ acl }) });
+  run(`${CLI} agent -dev -log-level=warn -http-port=${AGENT_PORT} -config-file=agent.json`);
+  const root = createClient({ address: env.CONSUL_HTTP_ADDR, token: "root" });
+  await eventuallyWorks("the agent is ready", () => root.kv.delete("nothing"));
+  const [, words] = /^proconsul (acl token create-app .*)/m.exec(sectionOf("A token", "app-storage"))!;
+  const command = [CLI, ...words.split(" "), "-format=json", "-token=root"];
+  env.CONSUL_HTTP_TOKEN = JSON.parse(
+    execFileSync(process.execPath, command, { cwd: project, env, encoding: "utf8" }),
+  ).SecretID;
+  return root;
 }
 
 export function finish(): never {

@@ -1,4 +1,4 @@
-// The programs in docs/frameworks.md. Each block names its file in its first line.
+// The programs in docs/frameworks.md and docs/app-storage.md. Each block names its file in its first line.
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -6,10 +6,13 @@ import { dirname, join } from "node:path";
 /** Texts by their path in a project. */
 export type Files = Record<string, string>;
 
-export function filesUnder(heading: string): Files {
-  const page = readFileSync(new URL("../../../docs/frameworks.md", import.meta.url), "utf8");
-  const section = page.split("\n## ").find((each) => each.startsWith(`${heading}\n`)) ?? "";
-  const blocks = [...section.matchAll(/```\w+\n((?:\/\/|<!--) (\S+)[^]*?)```/g)];
+export function sectionOf(heading: string, page: string): string {
+  const text = readFileSync(new URL(`../../../docs/${page}.md`, import.meta.url), "utf8");
+  return text.split("\n## ").find((each) => each.startsWith(`${heading}\n`)) ?? "";
+}
+
+export function filesUnder(heading: string, page = "frameworks"): Files {
+  const blocks = [...sectionOf(heading, page).matchAll(/```\w+\n((?:\/\/|<!--) (\S+)[^]*?)```/g)];
   assert.ok(blocks.length > 0, `the manual has no files under "${heading}"`);
   return Object.fromEntries(blocks.map(([, text, path]) => [path, text]));
 }
