@@ -177,6 +177,31 @@ export function appEntryTests(built: () => BuiltPackage): void {
     assert.doesNotMatch(outputFiles[0]?.text ?? "", /"serfHealth"|AppendEntries/);
   });
 
+  test("the adapters share the client's files, load no package, and add little", async () => {
+    const inputsOf = async (name: string) => {
+      const stdin = { contents: `export * as all from "proconsul/${name}";`, resolveDir: built().dir };
+      const { metafile } = await build({
+        stdin,
+        bundle: true,
+        format: "esm",
+        write: false,
+        metafile: true,
+        logLevel: "error",
+      });
+      return Object.entries(metafile.inputs).filter(([path]) => !path.endsWith("<stdin>"));
+    };
+    const shared = new Set((await inputsOf("client")).map(([path]) => path));
+    for (const [name, bytesMax] of [
+      ["unstorage-driver", 7_400],
+      ["better-auth", 1_650],
+    ] as const) {
+      const own = (await inputsOf(name)).filter(([path]) => !shared.has(path));
+      for (const [path] of own) assert.match(path, /proconsul\/dist\//);
+      const bytes = own.reduce((sum, [, input]) => sum + input.bytes, 0);
+      assert.ok(bytes > 0 && bytes < bytesMax, `${name} adds ${bytes} bytes`);
+    }
+  });
+
   test("package: the manual's Hono app and test type-check, and the client is not `any`", async () => {
     const { dir } = built();
     const programs = ["hono", "testing"].map((page) => {
