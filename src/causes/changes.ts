@@ -66,6 +66,8 @@ export function changeOf(row: JournalRow): Change | null {
   };
   switch (Kind) {
     case "kv":
+      if (row.ExpiresAt !== undefined)
+        return { ...common, kind: "keys", view: "kv", mark: "~", text: "was given a TTL" };
       if ((Before?.Session ?? "") === (After?.Session ?? "")) return { ...common, kind: "keys", view: "kv" };
       return {
         ...common,

@@ -41,6 +41,8 @@ export interface JournalRow {
   Before: Record<string, unknown> | null;
   /** Null if the record was deleted. */
   After: Record<string, unknown> | null;
+  /** The key was not deleted, but given this deadline, in RFC 3339. The journal does not follow expiring keys. */
+  ExpiresAt?: string;
   /** The write changed more records than a reply shows per write. */
   Incomplete?: true;
   /** The record changed so often that the journal dropped its changes just before or after this one. */

@@ -9,8 +9,8 @@ import type { Journal } from "./journal/journal.ts";
 import { notKept } from "./journal/rows.ts";
 
 /**
- * Restores the store that the restore at index `of` replaced. Returns false if a key or a configuration entry has
- * changed after the index `cas`. The catalog is not compared, because agents change it all the time.
+ * Restores the store that the restore at index `of` replaced. Returns false if a lasting key or a configuration
+ * entry has changed after the index `cas`. The catalog and expiring keys are not compared: they change all the time.
  */
 export const restoreUndo: AgentAction<{ of: number; cas: number; access?: AccessMode | "" }, boolean> = {
   kind: "action",
@@ -22,15 +22,31 @@ export const restoreUndo: AgentAction<{ of: number; cas: number; access?: Access
   async run({ serverRole }, args, origin) {
     if (!Number.isSafeInteger(args?.of) || !Number.isSafeInteger(args.cas)) throw malformedCall();
     const { server } = serverRole;
-    const snapshot = await (server.store.recorder as Journal).replacedBy(args.of);
+    const journal = server.store.recorder as Journal;
+    const snapshot = await journal.replacedBy(args.of);
     if (snapshot === null)
       throw notKept(
         `The leader does not have the state from before a restore at index ${args.of}. Servers that applied the last ` +
           "restore keep that state for a week, unless one of its keys is forgotten.",
       );
-    const { state } = server;
-    if (Math.max(state.kvTouched(""), state.topicIndex(CONFIG_TOPIC)) > args.cas) return false;
+    if (server.state.kvTouched("") > args.cas && (await hasKeyChanged(journal, args.cas))) return false;
+    if (server.state.topicIndex(CONFIG_TOPIC) > args.cas) return false;
     await serverRole.restore(snapshot, origin, { mode: modeIn(args.access ?? ""), undoes: args.of });
     return true;
   },
 };
+
+/** True if a lasting key has changed after the index, or if the journal cannot tell. */
+async function hasKeyChanged(journal: Journal, after: number): Promise<boolean> {
+  await journal.prepare(after);
+  const view = journal.view(after);
+  let hasChanged = view.start.index > after;
+  await view.scan({
+    after,
+    until: view.index,
+    wants: ({ table }) => table === "kv",
+    take: () => !(hasChanged = true),
+    skipped: () => void (hasChanged = true),
+  });
+  return hasChanged;
+}

@@ -177,6 +177,18 @@ test("a message names the change just before it, but not its value, and has an o
     assert.ok(got.all.every(({ text }) => !text.includes("hunter2")));
   }));
 
+test("a message names a key that was given a TTL just before it, but no expiring key", () =>
+  withAlerts({ receivers: [CHAT] }, async (agent, got) => {
+    await setInstance(agent, "web-1", "passing");
+    await manage(agent, "PUT", "kv/config/web/pool", "1");
+    await agent.advance(120_000);
+    for (const key of ["config/web/pool", "logins/web/7"]) await manage(agent, "PUT", `kv/${key}?ttl=5s`, "1");
+    await agent.advance(12_000);
+    await setInstance(agent, "web-1", "critical");
+    await agent.advance(41_000);
+    assert.match(got.texts().join(), /12 s before this began, config\/web\/pool was given a TTL\.$/);
+  }));
+
 test("a rack that fails over twenty seconds is one chat message", () =>
   withAlerts({ receivers: [CHAT] }, async (agent, got) => {
     for (let node = 0; node < 100; node++) {

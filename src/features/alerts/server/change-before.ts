@@ -66,8 +66,9 @@ export async function changesBefore(
   return sentences;
 }
 
-function rowOf({ index, atMs, table, before, after }: JournalEntry): JournalRow {
+function rowOf({ index, atMs, table, before, after, expiresAtMs }: JournalEntry): JournalRow {
   const { Key, Kind, Name } = (after ?? before) as Record<string, string | undefined>;
   const Time = new Date(atMs).toISOString();
-  return { Index: index, Time, Kind: KINDS[table]!, Key: Key ?? `${Kind}/${Name}`, Before: before, After: after };
+  const row = { Index: index, Time, Kind: KINDS[table]!, Key: Key ?? `${Kind}/${Name}`, Before: before, After: after };
+  return expiresAtMs === undefined ? row : { ...row, ExpiresAt: new Date(expiresAtMs).toISOString() };
 }

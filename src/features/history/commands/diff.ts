@@ -55,9 +55,9 @@ export async function readKeyValues(
   return { ...read, value: new Map([read.value ?? []].flat().map((entry) => [entry.Key, entry])) };
 }
 
-/** The values and flags of keys as items. */
+/** The values and flags of keys as items. The past has no expiring keys, so they are left out. */
 export const keyItems = (entries: ReadonlyMap<string, KeyValue>): Items =>
-  new Map(Array.from(entries, ([key, entry]) => [key, keyItem(entry)]));
+  new Map([...entries].flatMap(([key, entry]) => (entry.ExpiresAt === undefined ? [[key, keyItem(entry)]] : [])));
 
 async function readKeys(client: Client, subject: Subject, options: ReadOptions): Promise<Read<Items>> {
   const read = await readKeyValues(client, subject, options);

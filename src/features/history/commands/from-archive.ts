@@ -10,6 +10,7 @@ import { openArchive } from "../../backup/commands/archive-flags.ts";
 import { HISTORY_VALUE_BYTES_MAX, HistoryFilter, type HistorySelection } from "../endpoints/search-undo-forget.ts";
 import { rowOf, timeOf } from "../endpoints/journal-rows.ts";
 import { forgetEvent, keptChange, without } from "../journal/kept-records.ts";
+import { withoutInterimValues } from "../journal/lasting-keys.ts";
 import { inRange } from "../journal/rows.ts";
 import { kindsFor, type Subject } from "./subject-operands.ts";
 
@@ -40,7 +41,8 @@ export async function archivedHistory(call: Invocation, subject: Subject, limit:
         call.warn(`The archive has a restore or a gap before index ${index}. Its changes are not listed.`);
       previous = store;
       if (forget !== undefined) hideValues([...rows, ...beyond], forget);
-      const kept = (forget === undefined ? changes.map(keptChange) : [forgetEvent(forget)]).filter((each) => !!each);
+      const all = forget === undefined ? withoutInterimValues(changes).map(keptChange) : [forgetEvent(forget)];
+      const kept = all.filter((each) => !!each);
       if (kept.length === 0) return;
       const isBy = (moment: Moment): boolean => ("index" in moment ? index <= moment.index : atMs <= moment.atMs);
       if (since !== undefined && isBy(since)) range.after = index;

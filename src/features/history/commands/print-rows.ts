@@ -34,9 +34,10 @@ export function rowsTable(rows: readonly JournalRow[], nowMs: number, showsWhat:
   return columns([["Index", "When", "", "Who", "From", ...(showsWhat ? ["What"] : []), "Change"], ...lines]);
 }
 
-function changeText({ Kind, Before, After }: JournalRow): string {
+function changeText({ Kind, Before, After, ExpiresAt }: JournalRow): string {
   if (Kind === "restore") return "restored from a snapshot";
   if (Kind === "forget") return "old values forgotten";
+  if (ExpiresAt !== undefined) return `given a TTL, until ${localTime(Date.parse(ExpiresAt))}`;
   if (After === null) return "deleted";
   if (Kind === "kv") return keyChange(Before, After);
   if (Kind === "check")

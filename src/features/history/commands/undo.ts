@@ -120,9 +120,10 @@ async function planKeys(call: Invocation, client: Client, subject: Subject): Pro
     throw new CliError("Nothing was written. Release the lock first, or use kv put.");
   if (changes.length === 0 && then.skipped.length > 0)
     throw new CliError("Nothing was written. The other keys are the same now as they were then.");
+  const replaced = [...then.value.keys()].filter((key) => now.value.get(key)?.ExpiresAt !== undefined);
   return {
     title,
-    changes,
+    changes: [...changes, ...replaced.map((key) => `${printableLine(key)} loses its TTL and its present value.`)],
     write: () => client.history.undo(name, { recurse, to: String(then.index), cas: now.index }),
   };
 }

@@ -48,7 +48,7 @@ export const timeOf = (ms: number): string => new Date(ms).toISOString();
 
 /** Returns null for an entry that is not shown. Values above `valueBytesMax` are withheld. */
 export function rowOf(
-  { index, atMs, by, table, before, after, isThinned }: JournalEntry,
+  { index, atMs, by, table, before, after, expiresAtMs, isThinned }: JournalEntry,
   valueBytesMax: number,
 ): JournalRow | null {
   const [Kind, names = [], omitted] = SHOWN.get(table) ?? [];
@@ -68,6 +68,7 @@ export function rowOf(
     Key: names.map((name) => ((after ?? before) as Record<string, string>)[name]).join("/"),
     Before: (before && shown(before)) as JournalRow["Before"],
     After: (after && shown(after)) as JournalRow["After"],
+    ...(expiresAtMs !== undefined && { ExpiresAt: timeOf(expiresAtMs) }),
     ...(isThinned && { Thinned: true }),
   };
 }

@@ -4,13 +4,15 @@ import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
 import { copyProblem } from "../../../endpoint/kv.ts";
 import { redactEach, withFields } from "../../../endpoint/acl-filter.ts";
 import type { KeyRange } from "../../../state/command.ts";
+import { ifLasting } from "../../../state/kv-deadlines.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { TxnOperation, TxnOutcome } from "../../../state/txn.ts";
+import type { TxnKVVerb, TxnOperation, TxnOutcome } from "../../../state/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HistorySubject, JournalRow } from "../../../types/journal.ts";
 import type { Uint64 } from "../../../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../../../util/shape-check.ts";
+import { EXPIRY_LEVEL } from "../../../version.ts";
 import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
 import {
   isAskedFor,
@@ -235,23 +237,11 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
     // A read of an empty folder or a missing key has a later index than its last change.
     let isEmpty = args.recurse || value === null;
     if (args.recurse) state.visitKeys(args.key, args.key, () => (isEmpty = false));
-    if (args.cas < index || args.cas > (isEmpty ? state.lastIndex : index)) return { answer: false };
-    if (args.writes.length === 0) return { answer: true };
-    // Each operation compares again, because other entries may be on their way through the log.
-    const operations = args.writes.map(({ key, value, flags }): TxnOperation => {
-      const problem = copyProblem(state, key, false);
-      if (problem !== null) throw new OperationalError("permission-denied", problem);
-      const index = state.kvGet(key).value?.ModifyIndex ?? 0;
-      return {
-        kind: "kv",
-        verb: value === null ? "delete-cas" : "cas",
-        key,
-        value: value ?? new Uint8Array(0),
-        flags,
-        index,
-        session: "",
-      };
-    });
+    // So does a read of a folder whose keys are all overdue.
+    if (args.cas > (isEmpty || state.kvExpiringCount > 0 ? state.lastIndex : index)) return { answer: false };
+    if (args.cas < index && !isUndisturbed(state, args)) return { answer: false };
+    const operations = args.writes.flatMap((write) => operationsOf(state, write));
+    if (operations.length === 0) return { answer: true };
     return {
       command: { type: "txn", operations },
       reply(result) {
@@ -261,3 +251,26 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
     };
   },
 };
+
+/**
+ * True if the folder's later changes may all be those of expiring keys that the undo does not write. A deletion does not
+ * show what it deleted, so the route has asked the journal about all but the last moment.
+ */
+function isUndisturbed(state: StateStore, { key, recurse, cas, writes }: UndoArgs): boolean {
+  if (!recurse || state.level < EXPIRY_LEVEL) return false;
+  const written = new Set(writes.map((write) => write.key));
+  const changes = state.kvChangesAfter({ key, recurse, index: cas });
+  return changes?.every(({ Key, Entry }) => ifLasting(Entry) === null && !written.has(Key)) === true;
+}
+
+/** Each write compares again, because other entries may be on their way through the log. */
+function operationsOf(state: StateStore, { key, value, flags }: KeyWrite): TxnOperation[] {
+  const problem = copyProblem(state, key, false);
+  if (problem !== null) throw new OperationalError("permission-denied", problem);
+  const entry = state.kvGet(key).value;
+  const fields = { key, value: value ?? new Uint8Array(0), flags, index: entry?.ModifyIndex ?? 0, session: "" };
+  const as = (...verbs: TxnKVVerb[]): TxnOperation[] => verbs.map((verb) => ({ kind: "kv", verb, ...fields }));
+  if (entry?.ExpiresAtMs === undefined) return as(value === null ? "delete-cas" : "cas");
+  // `cas` would keep the deadline. Only an older agent asks to delete an expiring key.
+  return value === null ? [] : as("check-index", "set");
+}

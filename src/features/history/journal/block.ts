@@ -35,13 +35,16 @@ export class BlockWriter {
     return this.#piecesBytes + this.#bodies.length;
   }
 
-  add(index: number, atMs: number, by: Author | undefined, { table, key, before, after }: KeptChange): void {
+  add(index: number, atMs: number, by: Author | undefined, change: KeptChange): void {
+    const { table, key, before, after, expiresAtMs } = change;
     const bodies = this.#bodies;
     const offset = this.#bodiesBytes;
     bodies.write(by);
     if (table === "kv") {
       this.#writeKey(before as KVEntry | null);
       this.#writeKey(after as KVEntry | null);
+      // Other rows end here, as they do in earlier versions.
+      if (expiresAtMs !== undefined) bodies.write(expiresAtMs);
     } else {
       bodies.write(before);
       bodies.write(after);
@@ -135,5 +138,6 @@ export function readEntry({ index, atMs, table, key, offset, bytes }: PlacedHead
   const body = new Decoder(bodies.subarray(offset, offset + bytes));
   const by = (body.read() ?? undefined) as Author | undefined;
   const record = (): object | null => (table === "kv" ? readKey(body, key) : (body.read() as object | null));
-  return { index, atMs, by, table, key, before: record(), after: record() };
+  const entry = { index, atMs, by, table, key, before: record(), after: record() };
+  return table === "kv" && !body.done ? { ...entry, expiresAtMs: body.read() as number } : entry;
 }

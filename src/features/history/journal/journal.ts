@@ -8,6 +8,7 @@ import type { StateStore } from "../../../state/store.ts";
 import { JournalFiles } from "./segment-files.ts";
 import { heldBytesMax, type JournalHost, pause } from "./host.ts";
 import { jumpEvent, RESTORE_EVENT } from "./kept-records.ts";
+import { isOfExpiringKey, withoutInterimValues } from "./lasting-keys.ts";
 import { JournalReader } from "./reader.ts";
 import { expireReplaced, forgetReplaced, readReplaced, saveReplaced } from "./replaced-store.ts";
 import type { JournalView, KeptChange } from "./rows.ts";
@@ -113,9 +114,10 @@ export class Journal {
     try {
       const bytesMax = tail.bytes + this.#writeBytes;
       if (index > previousIndex + 1) tail.add(index, atMs, by, jumpEvent(previousIndex));
-      if (changes.length > CHANGES_AT_ONCE && !this.#isStored && forget === undefined)
-        return this.#recordInTurns(changes, this.#boundary(atMs), by, bytesMax);
-      for (const change of changes) tail.change(index, atMs, by, change, bytesMax);
+      const kept = withoutInterimValues(changes);
+      if (kept.length > CHANGES_AT_ONCE && !this.#isStored && forget === undefined && !kept.every(isOfExpiringKey))
+        return this.#recordInTurns(kept, this.#boundary(atMs), by, bytesMax);
+      for (const change of kept) tail.change(index, atMs, by, change, bytesMax);
       if (forget !== undefined) {
         tail.forget(index, atMs, by, forget);
         // If this entry is being replayed, so were those with the forgotten values.
@@ -130,7 +132,7 @@ export class Journal {
   }
 
   /** Readers and snapshots wait for the segment's content, so nobody sees a part of the write. */
-  #recordInTurns(changes: readonly Change[], to: Boundary, by: Author | undefined, bytesMax: number): void {
+  #recordInTurns(changes: readonly KeptChange[], to: Boundary, by: Author | undefined, bytesMax: number): void {
     const rows = this.#tail;
     const source = this.#addInTurns(rows, changes, to, by, bytesMax).then(() => {
       segment.bytes = rows.bytes;

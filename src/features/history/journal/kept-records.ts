@@ -2,12 +2,13 @@
 import type { KeyRange } from "../../../state/command.ts";
 import { isNoteworthy } from "../../../state/noteworthy-changes.ts";
 import type { KVEntry, PreparedQuery } from "../../../types/records.ts";
+import { lastingChange } from "./lasting-keys.ts";
 import type { KeptChange } from "./rows.ts";
 
 /** Returns null for a change that the journal leaves out. */
 export function keptChange(change: KeptChange): KeptChange | null {
   const { table, key, before, after } = change;
-  if (table === "kv") return change;
+  if (table === "kv") return lastingChange(change);
   if (!isNoteworthy(change)) return null;
   return { table, key, before: before && keptRecord(table, before), after: after && keptRecord(table, after) };
 }

@@ -1,5 +1,6 @@
 // A read-only store for an earlier index. It is built from the present records, which it shares, and from the journal.
 import type { KeyRange } from "../../../state/command.ts";
+import { ifLasting } from "../../../state/kv-deadlines.ts";
 import { type KeySpan, NarrowedMap } from "../../../state/narrowed-map.ts";
 import { fold, prefixEnd } from "../../../state/row-key.ts";
 import { PAST_TABLES } from "../../../state/noteworthy-changes.ts";
@@ -13,10 +14,16 @@ import { isForgotten, keptRecord } from "./kept-records.ts";
 import { ARCHIVE_HINT, inRange, type JournalView, notKept } from "./rows.ts";
 
 const CHANGES_MAX = 200_000;
-/** A scan passes over newer keys without a pause. If there are more than this many slices of them, keys are copied. */
+/** A scan passes over newer and expiring keys without a pause. Above this many slices of them, keys are copied. */
 const NEWER_SLICES_MAX = 8;
 
 type Keys = OrderedMapSnapshot<KVEntry>;
+
+interface Beneath {
+  readonly keys: Keys;
+  readonly replaced: ReadonlyMap<string, unknown>;
+  readonly hasExpiring: boolean;
+}
 
 /** The part of the store that a read needs. */
 export interface PastScope {
@@ -54,7 +61,7 @@ export class PastStore extends StateStore {
   /** With `allowsGaps`: keys for which this store may be wrong. */
   readonly unknown: KeyRange[] = [];
   /** Set if this store has only the changed keys: the present keys, and those of them that do not count. */
-  #beneath: { keys: Keys; replaced: ReadonlyMap<string, unknown> } | null = null;
+  #beneath: Beneath | null = null;
 
   /** True if only `kvPrefixSnapshot` sees all keys. */
   get onlyScans(): boolean {
@@ -63,9 +70,7 @@ export class PastStore extends StateStore {
 
   override kvPrefixSnapshot(prefix: string): Read<Keys> {
     const read = super.kvPrefixSnapshot(prefix);
-    return this.#beneath === null
-      ? read
-      : { ...read, value: overlaid(read.value, this.#beneath.keys, this.#beneath.replaced) };
+    return this.#beneath === null ? read : { ...read, value: overlaid(read.value, this.#beneath) };
   }
 
   /** @throws OperationalError with status 410 if the journal cannot tell what the scope held. */
@@ -78,17 +83,21 @@ export class PastStore extends StateStore {
       ...names.map((name) => [name, present.rowsOf(name)] as const),
       ...scope.keys.map(({ key, recurse }) => ["kv", keys.scan(key, recurse ? prefixEnd(key) : `${key}\0`)] as const),
     ];
+    const expiring = present.kvExpiringCount;
     const past = new PastStore();
     past.appliedIndex = index;
     past.tables.level = present.level;
     const old = await oldRecords(source, index, scope, past.unknown);
     const replaced: NonNullable<ReturnType<OldRecords["get"]>> = old.get("kv") ?? new Map();
-    let [count, newer] = [0, 0];
+    // On storage nothing pauses, and copies would take memory.
+    let [count, newer] = [0, present.isStored ? 0 : expiring];
     for (const { record } of replaced.values()) if (record === null) newer++;
-    if (scope.onlyScans === true && newer <= NEWER_SLICES_MAX * source.sliceRecords) past.#beneath = { keys, replaced };
+    if (scope.onlyScans === true && newer <= NEWER_SLICES_MAX * source.sliceRecords)
+      past.#beneath = { keys, replaced, hasExpiring: expiring > 0 };
     for (const [name, rows] of past.onlyScans ? [] : parts)
       for (const [key, record] of rows) {
-        if (old.get(name)?.has(key) !== true) past.#add(name, key, keptRecord(name, record));
+        const isExpiring = name === "kv" && ifLasting(record as KVEntry) === null;
+        if (!isExpiring && old.get(name)?.has(key) !== true) past.#add(name, key, keptRecord(name, record));
         if (++count % source.sliceRecords === 0) await source.pause();
       }
     for (const [name, rows] of old)
@@ -126,15 +135,15 @@ export class PastStore extends StateStore {
   }
 }
 
-/** The old entries merged with the present ones that they do not replace. It can only be scanned. */
-function overlaid(old: Keys, present: Keys, replaced: ReadonlyMap<string, unknown>): Keys {
+/** The old entries merged with the present, lasting ones that they do not replace. It can only be scanned. */
+function overlaid(old: Keys, { keys: present, replaced, hasExpiring }: Beneath): Keys {
   const view: Pick<Keys, "scan" | "visitKeys"> = {
     *scan(from, to) {
       const olds = old.scan(from, to);
       let next = olds.next();
       for (const entry of present.scan(from, to)) {
         for (; next.done !== true && next.value[0] <= entry[0]; next = olds.next()) yield next.value;
-        if (!replaced.has(entry[0])) yield entry;
+        if (!replaced.has(entry[0]) && ifLasting(entry[1]) !== null) yield entry;
       }
       for (; next.done !== true; next = olds.next()) yield next.value;
     },
@@ -146,7 +155,11 @@ function overlaid(old: Keys, present: Keys, replaced: ReadonlyMap<string, unknow
           goesOn = visit(next.value) !== false;
         return goesOn;
       };
-      present.visitKeys(from, to, (key) => upTo(key) && (replaced.has(key) || (goesOn = visit(key) !== false)));
+      const each = (key: string, isLasting: boolean): boolean =>
+        upTo(key) && (!isLasting || replaced.has(key) || (goesOn = visit(key) !== false));
+      // On storage, names are cheaper to read than entries.
+      if (hasExpiring) present.visit(from, to, (entry, key) => each(key, ifLasting(entry) !== null));
+      else present.visitKeys(from, to, (key) => each(key, true));
       upTo(null);
     },
   };

@@ -19,6 +19,8 @@ export interface KeptChange {
   readonly key: string;
   readonly before: object | null;
   readonly after: object | null;
+  /** Set if a key was not deleted, but given this deadline. */
+  readonly expiresAtMs?: number | undefined;
 }
 
 /** The part of a row that can be read without decoding its records. */

@@ -72,7 +72,8 @@ export class JournalTail {
 
   /** Adds a change to the store, unless the journal leaves it out. Values that would exceed `bytesMax` are not kept. */
   change(index: number, atMs: number, by: Author | undefined, change: KeptChange, bytesMax: number): void {
-    const kept = change.table === "kv" ? this.#keptKey(index, change, bytesMax) : keptChange(change);
+    let kept = keptChange(change);
+    if (kept?.table === "kv") kept = this.#keptKey(index, kept, bytesMax);
     if (kept !== null) this.add(index, atMs, by, kept);
   }
 

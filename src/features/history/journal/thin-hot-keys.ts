@@ -84,7 +84,9 @@ export class Thinner {
       const window = await this.#nextWindow(chain().filter((segment) => (spared -= bytesOf(segment)) < 0));
       if (window.length === 0) break;
       const hot = hotRecords(window, segmentBytes(this.#host));
-      for (const group of hot.size === 0 ? [] : this.#groups(window, hot)) await this.#rewrite(group, hot);
+      // Each snapshot leaves a file, even if only expiring keys were written since the last.
+      const isSparse = 2 * window.filter(({ bytes }) => bytes === 0).length > window.length;
+      for (const group of hot.size > 0 || isSparse ? this.#groups(window, hot) : []) await this.#rewrite(group, hot);
       this.#examined = window.at(-1)!.segment.to.index;
       this.#warn(hot);
     }

@@ -204,14 +204,29 @@ async function undoKeys(c: Context): Promise<Reply> {
   const cas = indexIn(c, "cas", "the X-Consul-Index of a read of the same key or folder");
   const then = await pastEntries(c, range, past);
   const now = await entriesOf(c, range, READ_NOW);
-  // Only the leader can tell whether an empty folder has changed.
-  if (now.index !== cas && now.entries.length > 0) return c.reply(false);
+  // Expiring keys raise a folder's index too, so the journal decides.
+  const isLater = range.recurse && now.index > cas;
+  // Only the leader can tell whether a missing key has changed.
+  if (isLater ? await hasChanged(c, range, cas) : now.index !== cas && now.entries.length > 0) return c.reply(false);
   const writes = await soon(turnsOf(c.agent.timers), undoWrites(now.entries, then), {
     asker: c.asker,
     name: historyUndo.name,
   });
+  if (isLater && overwritesNewer(writes, now.entries, cas)) return c.reply(false);
   const headers = then.skipped.length === 0 ? [] : ["X-Proconsul-Skipped", String(then.skipped.length)];
-  return c.reply(await c.command(historyUndo, { ...range, cas, writes }), 200, headers);
+  return c.reply(await c.command(historyUndo, { ...range, cas: isLater ? now.index : cas, writes }), 200, headers);
+}
+
+/** True if a lasting key of the range has changed after the index, or if the journal cannot tell. */
+async function hasChanged(c: Context, { key, recurse }: KeyRange, index: number): Promise<boolean> {
+  const args = { of: "kv", name: key, recurse, kinds: [], since: String(index), until: "", limit: 1 } as const;
+  const { read: page, isFiltered } = (await c.ask(historyRead, args, READ_NOW)).shared;
+  return page.value.rows.length > 0 || page.value.start.index > index || isFiltered === true;
+}
+
+function overwritesNewer(writes: readonly KeyWrite[], now: readonly KVEntry[], index: number): boolean {
+  const written = new Set(writes.map(({ key }) => key));
+  return now.some(({ Key, ModifyIndex }) => ModifyIndex > index && written.has(Key));
 }
 
 /** The writes that lead back. Both lists are sorted by key. @throws OperationalError `payload-too-large` */
@@ -225,8 +240,10 @@ function* undoWrites(now: readonly KVEntry[], { entries: then, skipped }: KeptKe
     const old = then[t]?.Key === key ? then[t++] : undefined;
     yield rowWorth(old);
     if (present !== undefined && (isSkipped(key) || hasNewHolder(present.Session, old?.Session))) continue;
+    const isExpiring = present?.ExpiresAtMs !== undefined;
+    if (old === undefined && isExpiring) continue;
     if (old === undefined) deletions.push({ key, value: null, flags: 0 });
-    else if (present?.Flags === old.Flags && equal(present.Value, old.Value)) continue;
+    else if (!isExpiring && present?.Flags === old.Flags && equal(present.Value, old.Value)) continue;
     else sets.push({ key, value: old.Value, flags: old.Flags });
     bytes += key.length + (old?.Value.length ?? 0);
   }
