@@ -478,3 +478,50 @@ test("a server with a different backup key or no backup settings is reported", a
   await cluster.advance(5000);
   assert.match(await reasonSoon(), /has backup key \w+, and the leader has no backup key.*has no backup block/);
 });
+
+test("a backup keeps deadlines, so a restore brings back only the expiring keys that are not yet due", async (t) => {
+  const storage = new MemoryObjects();
+  const server = await serve(t, storage, { snapshotEveryMs: 1500 });
+  await server.put("setting", "1");
+  for (const [key, ttl] of Object.entries({ setting: "1h", swept: "1s", due: "20s", used: "1h" }))
+    await server.put(`${key}?ttl=${ttl}`, "brief");
+  await server.fetch("PUT", "/v1/txn", [{ KV: { Verb: "increment", Key: "count", By: 1, TTL: "1h" } }]);
+  await server.advance(3000);
+  const index = await server.put("last", "1");
+  const { state } = server.agent.server;
+  const [hash, deadlineMs] = [state.hash(), state.kvGet("used").value!.ExpiresAtMs!];
+  const { store } = await replay(storage.archive());
+  assert.deepEqual([store.hash(), keysOf({ store })], [hash, "count=1 due=brief last=1 setting=brief used=brief"]);
+  await server.fetch("DELETE", "/v1/kv/used");
+  await server.advance(30_000);
+  assert.match(await server.cli("verify"), /^0/);
+  const history = await server.cli("history -archive=s3://b kv /");
+  assert.deepEqual(
+    history.match(/kv \w+ +(created|given a TTL)?/g)?.map((row) => row.replace(/ +/g, " ")),
+    ["kv last created", "kv setting given a TTL", "kv setting created"],
+  );
+
+  const platform = new TestPlatform({ startMs: server.platform.wall() });
+  const opened = await createAgent({
+    config: testConfig({}),
+    platform,
+    backupStore: store,
+    stopped: () => assert.fail(),
+  });
+  t.after(() => opened.stop());
+  platform.wake = opened.wake;
+  await platform.turnTo(5000);
+  const status = async (key: string) => (await opened.fetch(new Request(`http://127.0.0.1/v1/kv/${key}`))).status;
+  assert.deepEqual([await status("used"), await status("due")], [200, 404]);
+
+  assert.match(await server.cli(`restore -yes -at=${index}`), /^0: [^]*\nThe restore brings back 1 expiring key\.\n/);
+  // A new datacenter is below the level of expiring keys.
+  const rebuilt = await serve(t, storage, {}, { config: {}, startMs: server.platform.wall() });
+  assert.match(await rebuilt.cli(`restore -yes -at=${index} s3://b`), /^0: /);
+  for (const each of [server, rebuilt]) {
+    assert.equal((await each.fetch("GET", "/v1/kv/due")).status, 404);
+    assert.equal(each.agent.server.state.kvGet("used").value!.ExpiresAtMs, deadlineMs);
+    await each.advance(2000);
+    assert.equal(each.keys(), "count=1 last=1 setting=brief used=brief");
+  }
+});

@@ -4,7 +4,10 @@ import { test } from "node:test";
 import type { Invocation } from "../../../src/cli/command.ts";
 import { readRebuild } from "../../../src/features/setup/rebuild/read-backup.ts";
 import { parseRecovery } from "../../../src/features/setup/rebuild/recovery-file.ts";
+import { rebuiltStore } from "../../../src/features/setup/rebuild/rebuilt-store.ts";
+import { SnapshotDecoder } from "../../../src/server/snapshots/snapshot-store.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
+import { testConfig } from "../../support/agent.ts";
 import { datacenter } from "./secured.ts";
 
 const ROUTE = "operator/recovery-file";
@@ -50,4 +53,18 @@ test("a rebuild refuses the backup of another datacenter of the same name", asyn
   await assert.rejects(readRebuild(call), /The backup is not of the datacenter/);
   files.snapshot = await own.save();
   assert.ok((await readRebuild(call)).index > 1_000_000);
+});
+
+test("a rebuild keeps the deadlines of keys", async (t) => {
+  const dc = await datacenter(t, "init");
+  await dc.ok("PUT kv/code?ttl=1h", "1");
+  const [{ ExpiresAt }] = await dc.ok("GET kv/code");
+  const files = { rebuild: utf8((await dc.ok(`PUT ${ROUTE}`)).File), snapshot: await dc.save() };
+  const flags = { has: (name: string) => name in files, string: (name: string) => (name in files ? name : "") };
+  const call = { flags, io: { readFile: async (name: string) => files[name] } } as unknown as Invocation;
+  const config = { ...testConfig({}), nodeName: "rebuilt" };
+  const host = { wall: Date.now, random: (length: number) => crypto.getRandomValues(new Uint8Array(length)) };
+  const decoder = new SnapshotDecoder();
+  decoder.push(rebuiltStore(await readRebuild(call), config, host).seed.snapshot);
+  assert.equal(decoder.finish().store.kvFirstDeadlineMs, Date.parse(ExpiresAt));
 });

@@ -4,6 +4,7 @@ import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
 import type { Client } from "../../../client/command-client.ts";
 import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
+import { isOverdue } from "../../../state/kv-deadlines.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
 import { StateHash } from "../../../state/state-hash.ts";
 import type { AccessReport } from "../../../types/restore-access.ts";
@@ -23,7 +24,11 @@ export async function printChanges(
   access: AccessReport | null,
 ): Promise<void> {
   const isPlain = access === null || (access.Mode === "replace" && access.Stayed === 0);
-  const shownName = (row: SnapshotRecord): Named | null => (isPlain || !isAccessRecord(row) ? nameOf(row) : null);
+  const nowMs = call.io.wall();
+  // An overdue key is absent, before the restore and after it.
+  const isAbsent = (row: SnapshotRecord): boolean => row.table === "kv" && isOverdue(row.record, nowMs);
+  const shownName = (row: SnapshotRecord): Named | null =>
+    (isPlain || !isAccessRecord(row)) && !isAbsent(row) ? nameOf(row) : null;
   const unmatched = new Map<string, SnapshotRecord>();
   for (const record of backup.records()) {
     const named = shownName(record);
@@ -61,7 +66,7 @@ function hashOf(record: SnapshotRecord): string {
 
 /** Names the records that people create. */
 function nameOf(row: SnapshotRecord): Named | null {
-  if (row.table === "kv") return ["key", row.record.Key];
+  if (row.table === "kv") return [row.record.ExpiresAtMs === undefined ? "key" : "expiring key", row.record.Key];
   if (row.table === "services")
     return row.record.ID === "consul" ? null : ["instance", `${row.record.Node}/${row.record.ID}`];
   if (row.table === "sessions") return ["session", row.record.ID];
