@@ -146,7 +146,9 @@ class ConsulWriter {
   take(record: SnapshotRecord): void {
     if (record.table === "tombstones") this.#rows.tombstones.set(record.key, record.index);
     if (!("record" in record) || BOOKKEEPING.has(record.table)) return;
-    if (CONSUL_TABLES.has(record.table)) this.#rows.add(record.table, record.record);
+    // Consul would keep such a key for ever. Its name may be a secret.
+    if (record.table === "kv" && record.record.ExpiresAtMs !== undefined) this.#losses.add("expiring keys");
+    else if (CONSUL_TABLES.has(record.table)) this.#rows.add(record.table, record.record);
     else if (record.table !== "federation") this.#losses.add(`${TABLE_BY_NAME.get(record.table)!.label} records`);
     else {
       const { Rules, Primary } = record.record;

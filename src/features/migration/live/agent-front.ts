@@ -1,5 +1,6 @@
 // An agent's side of the front: it sends a request to the store or to Consul, until one of them serves it.
 import type { Agent } from "../../../agent/agent.ts";
+import { notDuringMigration } from "../../../endpoint/kv-expiring.ts";
 import { newRequest, type Origin } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { migrationRead, migrationWrite } from "../actions.ts";
@@ -11,6 +12,7 @@ import {
   isMigrating,
   migrationOf,
 } from "../agent-migration.ts";
+import { isBeyondConsul } from "./beyond-consul.ts";
 import { indexOf } from "./consul-api.ts";
 import { forSession } from "./session-body.ts";
 import { Target } from "./request-url.ts";
@@ -21,8 +23,18 @@ const RETRY_MS = 20;
 /** Serves a client's HTTP request. */
 export function serveClient<T>(agent: Agent, request: FrontRequest<T>): Promise<T> {
   const { call } = request;
+  if (isBeyondConsul(call)) return serveFromStore(request);
   const isSession = new Target(call.target).path === "/v1/session/create";
   return serveEither(agent, isSession ? { ...request, call: forSession(agent, call) } : request);
+}
+
+/** The agent does not know the phase, and the migration may be over. So the store decides. */
+async function serveFromStore<T>({ call, here }: FrontRequest<T>): Promise<T> {
+  try {
+    return await here(new Target(call.target).query);
+  } catch (error) {
+    throw isMigrating(error) ? notDuringMigration() : error;
+  }
 }
 
 /** Serves a request from the source of truth. It is repeated only after an attempt that had no effect. */

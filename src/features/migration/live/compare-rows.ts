@@ -185,6 +185,7 @@ const sameEntry = (a: KVEntry, b: KVEntry): boolean =>
   a.LockIndex === b.LockIndex &&
   a.Flags === b.Flags &&
   a.Session === b.Session &&
+  a.ExpiresAtMs === b.ExpiresAtMs &&
   equal(a.Value, b.Value);
 
 /** The keys that are locked. */

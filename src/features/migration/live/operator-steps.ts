@@ -354,6 +354,7 @@ async function notRestored({ index, rows, isComplete }: Return, found: Rows, pau
     ...rows,
     nodes: [],
     checks: [],
+    kv: rows.kv.filter(({ ExpiresAtMs }) => ExpiresAtMs === undefined),
     services: on(rows.services, nodes),
     sessions: on(rows.sessions, nodes),
   };

@@ -3,6 +3,7 @@
 import { ANONYMOUS_SECRET_ID } from "../../../acl/builtin.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
 import type { Agent } from "../../../agent/agent.ts";
+import { refuseDuringMigration } from "../../../endpoint/kv-expiring.ts";
 import { ChangeSignal } from "../../../rpc/change-signal.ts";
 import { noLeader, notLeader } from "../../../rpc/errors.ts";
 import { malformedCall } from "../../../rpc/legacy-calls.ts";
@@ -11,6 +12,7 @@ import type { Migration } from "../../../types/migration.ts";
 import { wellFormed } from "../../../util/bytes.ts";
 import { isRelayedPath } from "../actions.ts";
 import type { ConsulCall, ConsulReply } from "../agent-migration.ts";
+import { isBeyondConsul } from "./beyond-consul.ts";
 import { CALL_TIMEOUT_MS, type ConsulLink } from "./consul-api.ts";
 import { Target } from "./request-url.ts";
 import { recordOf } from "./leader-task.ts";
@@ -78,6 +80,11 @@ export class Relay {
   async write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
     const agent = this.#agent;
     const target = targetOf(call);
+    // An older agent passes such a write on.
+    if (isBeyondConsul({ ...call, target: target.text })) {
+      refuseDuringMigration(agent.server.state);
+      return null;
+    }
     const { Phase } = recordOf(agent);
     if (Phase === "copy")
       throw new OperationalError(

@@ -96,7 +96,8 @@ function replaced<T extends Indexed>(
 /** Consul changes the keys that were locked when their sessions expire there. */
 function keys(sides: Sides, locked: ReadonlySet<string>): Set<string> {
   const { theirs, ours, since } = sides;
-  const unlocked = ours.kv.filter(({ Key }) => !locked.has(Key));
+  // Consul never had an expiring key, so it has not deleted one.
+  const unlocked = ours.kv.filter(({ Key, ExpiresAtMs }) => !locked.has(Key) && ExpiresAtMs === undefined);
   return new Set([
     ...changed(
       theirs.kv,

@@ -154,3 +154,13 @@ test("the MessagePack decoder refuses a value that expands into millions of obje
   list.set([0xdd, 0, 0x40, 0, 0]);
   assert.throws(() => void new Unpacker(list).value(), /too many items/);
 });
+
+test("a snapshot for Consul counts expiring keys without naming them, and an imported key is lasting", async () => {
+  const key = { LockIndex: 0, Flags: 0, Value: Uint8Array.of(1), CreateIndex: 2, ModifyIndex: 2 };
+  const imported = await read([TYPE.KVS, { ...key, Key: "setting", ExpiresAtMs: 5 }]);
+  assert.equal(imported.rows.of("kv").get("setting")!.ExpiresAtMs, undefined);
+  for (const Key of ["code/1", "code/2"]) imported.rows.add("kv", { ...key, Key, ExpiresAtMs: 5 });
+  const { state, leftOut } = await writeConsulState(sourceOf(imported));
+  assert.deepEqual(leftOutLines(leftOut), ["expiring keys: 2"]);
+  assert.deepEqual([...(await readConsulState(state)).rows.of("kv").keys()], ["setting"]);
+});

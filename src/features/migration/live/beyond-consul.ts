@@ -1,0 +1,32 @@
+// Recognises the writes that Consul must never get. It would answer `true` to `?ttl=`, and keep the key for ever.
+import { isAddedVerb } from "../../../types/txn-verbs.ts";
+import { text } from "../../../util/bytes.ts";
+import { isObject } from "../../../util/is-object.ts";
+import type { ConsulCall } from "../agent-migration.ts";
+import { Target } from "./request-url.ts";
+
+/** True for a write with a TTL, and for a transaction with a verb that Consul lacks. */
+export function isBeyondConsul({ method, target, body }: ConsulCall): boolean {
+  if (method !== "PUT") return false;
+  const asked = new Target(target);
+  if (asked.path.startsWith("/v1/kv/")) return asked.has("ttl");
+  if (asked.path !== "/v1/txn" || body === undefined) return false;
+  return operationsIn(body)
+    .flatMap((operation) => fieldsNamed(operation, "kv"))
+    .flatMap((kv) => fieldsNamed(kv, "verb"))
+    .some((verb) => typeof verb === "string" && isAddedVerb(verb));
+}
+
+/** Consul refuses a malformed body itself. */
+function operationsIn(body: Uint8Array): unknown[] {
+  try {
+    const json: unknown = JSON.parse(text(body));
+    return Array.isArray(json) ? json : [];
+  } catch {
+    return [];
+  }
+}
+
+/** Both sides ignore the letter case of a field's name. */
+const fieldsNamed = (value: unknown, name: string): unknown[] =>
+  isObject(value) ? Object.entries(value).flatMap(([key, field]) => (key.toLowerCase() === name ? [field] : [])) : [];
