@@ -1,8 +1,10 @@
 // Turns a running datacenter into the records of a folder.
 import { toRead } from "../../acl/rights.ts";
+import { count } from "../../causes/words.ts";
 import type { Transport } from "../../client/transport.ts";
 import { quote } from "../../util/quote.ts";
 import { listIn } from "./bodies.ts";
+import { isExpiring } from "./kinds/keys.ts";
 import { hidden, type Present } from "./kinds/kind.ts";
 import { type Entry, Ledger } from "./ledger.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
@@ -27,9 +29,12 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick): Promise
   const all = [...(await readState(api, null, tick)).values()];
   const settings = all.filter(({ objection }) => objection === undefined);
   const records = settings.map((present) => recordOf(present, owners.get(idOf(present))?.entry));
-  const leftOut = all.filter(({ objection }) => objection !== undefined);
+  const leftOut = all.filter((each) => each.objection !== undefined && !isExpiring(each));
   const warnings = leftOut.slice(0, NAMED_MAX).map((each) => `Left out ${idOf(each)}: ${each.objection}.`);
   if (leftOut.length > NAMED_MAX) warnings.push(`Left out ${leftOut.length - NAMED_MAX} more like these.`);
+  // Their names may be secrets.
+  const expiring = all.filter(isExpiring).length;
+  if (expiring > 0) warnings.push(`Left out ${count(expiring, "expiring key")}.`);
   for (const other of new Set(Array.from(owners.values(), (owner) => owner.stack)))
     if (other !== stack)
       warnings.push(

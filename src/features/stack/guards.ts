@@ -2,6 +2,7 @@
 import { ClientError, type Transport } from "../../client/transport.ts";
 import { quote } from "../../util/quote.ts";
 import { listIn } from "./bodies.ts";
+import { isExpiring } from "./kinds/keys.ts";
 import type { Step } from "./kinds/kind.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
@@ -56,14 +57,19 @@ export function stopsOf(
     stops.push(
       `This datacenter was applied with ${flag(env)}, and now has ${flag(stack.env)}. Check the address. To switch, add -overwrite.`,
     );
-  const byHand = plan.changes.filter(({ isChangedByHand }) => isChangedByHand);
+  const givenTtl = new Set(plan.changes.filter((each) => each.isChangedByHand && isExpiring(live.get(idOf(each)))));
+  if (givenTtl.size > 0)
+    stops.push(
+      `Given a TTL by hand since the last apply: ${some([...givenTtl])}. A folder cannot give one. To undo that, add -overwrite.`,
+    );
+  const byHand = plan.changes.filter((each) => each.isChangedByHand && !givenTtl.has(each));
   if (byHand.length > 0)
     stops.push(
       `Changed by hand since the last apply: ${some(byHand)}. Put that into the folder, or undo it with -overwrite.`,
     );
   const objections = plan.changes.flatMap((change) => {
     const objection = live.get(idOf(change))?.objection;
-    return objection === undefined || change.action === "keep"
+    return objection === undefined || change.action === "keep" || givenTtl.has(change)
       ? []
       : `${some([change])} is not a setting: ${objection}.`;
   });

@@ -157,7 +157,7 @@ function compare(stack: Stack, survey: Survey, start: State, end: State, steps: 
 }
 
 const isSameKey = (a: Body | null, b: Body | null): boolean =>
-  a?.["Value"] === b?.["Value"] && a?.["Flags"] === b?.["Flags"];
+  ["Value", "Flags", "ExpiresAt"].every((field) => a?.[field] === b?.[field]);
 
 /** A seed keeps the hash that it was created with. If it leaves the folder, what others wrote then counts as theirs. */
 const sownHash = (entry: Entry | undefined, present: string): string =>

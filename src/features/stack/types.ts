@@ -6,7 +6,7 @@ import type { Transport } from "../../client/transport.ts";
  *
  * | kind | name | body |
  * | --- | --- | --- |
- * | key | the key | `Value` in base64, and `Flags` unless it is 0 |
+ * | key | the key | `Value` in base64, `Flags` unless it is 0, and `ExpiresAt` if a server has one |
  * | config | `KIND/NAME` | the entry |
  * | node | the node | `Address`, `TaggedAddresses`, `NodeMeta`, and its own `Checks` |
  * | service | `NODE/ID` | `Node`, `Service` with its `ID`, and `Checks`, each with its `CheckID` |

@@ -7,12 +7,13 @@ import { utf8 } from "../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../util/json.ts";
 import { quote } from "../../util/quote.ts";
 import { readEntry } from "./kinds/config-entries.ts";
+import { isExpiring } from "./kinds/keys.ts";
 import type { Present, Step } from "./kinds/kind.ts";
 import { KIND_APIS, type State } from "./state.ts";
 import { type Body, idOf } from "./types.ts";
 
 /** One of a transaction's 128 operations checks the lock. */
-const KEYS_MAX = 127;
+const OPERATIONS_MAX = 127;
 /** Below the default limit on a transaction, with room for the field names. */
 const TRANSACTION_BYTES = 480 * 1024;
 const TOO_LARGE = 413;
@@ -28,14 +29,16 @@ const sizeOf = ([{ name, body }]: Write): number => 2 * utf8(name).length + Stri
 /** Groups writes of keys into as few transactions as the default limits allow. */
 export function batchesOf(writes: readonly Write[]): Write[][] {
   const batches: Write[][] = [];
-  let bytes = Infinity;
+  let [bytes, operations] = [Infinity, 0];
   for (const write of writes) {
-    if (bytes + sizeOf(write) > TRANSACTION_BYTES || batches.at(-1)!.length === KEYS_MAX) {
+    const count = isExpiring(write[1]) ? 2 : 1;
+    if (bytes + sizeOf(write) > TRANSACTION_BYTES || operations + count > OPERATIONS_MAX) {
       batches.push([]);
-      bytes = 0;
+      bytes = operations = 0;
     }
     batches.at(-1)!.push(write);
     bytes += sizeOf(write);
+    operations += count;
   }
   return batches;
 }
@@ -79,10 +82,12 @@ export class StepWriter {
 
   /** In base64, a value may be too large for a transaction and still fit in a key. */
   async #putLarge([{ name, body }, present]: Write): Promise<void> {
-    const query = { cas: present?.stored.ModifyIndex ?? 0, flags: body?.["Flags"] as Uint64 | undefined };
-    const value = decodeBase64(String(body?.["Value"]));
-    const reply = await this.#api.ask({ method: "PUT", path: `kv/${segments(name)}`, query, body: value });
+    const flags = body?.["Flags"] as Uint64 | undefined;
+    const put = { method: "PUT", path: `kv/${segments(name)}`, body: decodeBase64(String(body?.["Value"])) } as const;
+    const reply = await this.#api.ask({ ...put, query: { cas: present?.stored.ModifyIndex ?? 0, flags } });
     if (reply.text.trim() !== "true") throw new Conflict(`the key ${quote(name)} is not as it was read`);
+    // Only a write without `cas` removes a deadline.
+    if (isExpiring(present)) await this.#api.ask({ ...put, query: { flags } });
   }
 
   async #transact(operations: readonly Body[]): Promise<void> {

@@ -257,3 +257,35 @@ test("the keys of a released lock and a semaphore are not dumped", async (t) => 
   await type("kv put -flags=16210313421097356768 semaphore/.lock {}");
   assert.match(await type("dump ./copy"), /Left out key lock: it belongs to a lock[^]*Wrote 0 records/);
 });
+
+test("a TTL on a stack's key is a change by hand, and the expiring keys of others stay", async (t) => {
+  // One is too large for a transaction, and the others need more than one.
+  const values = new Map(Array.from({ length: 70 }, (_, n) => [`app/${n}`, n === 0 ? "x".repeat(500_000) : "1"]));
+  const { type, write, state } = await site(
+    t,
+    Object.fromEntries(Array.from(values, ([key, value]) => [`keys/${key}`, value])),
+  );
+  const ask = (path: string, init?: RequestInit) =>
+    state.agent.fetch(`http://127.0.0.1/v1/kv/${path}`, { ...init, headers: { "x-consul-token": "root" } });
+  const expiring = async () =>
+    ((await (await ask("app/?recurse")).json()) as Record<string, string>[]).flatMap(({ Key, ExpiresAt }) =>
+      ExpiresAt ? Key : [],
+    );
+  await type("apply -yes ./infra");
+  for (const [key, body] of [...values, ["app/login", "1"]]) await ask(`${key}?ttl=1h`, { method: "PUT", body });
+  const stopped = await type("apply -yes ./infra", 1);
+  assert.match(
+    stopped,
+    /- ExpiresAt: "20[^]*Given a TTL by "[^]*Given a TTL by hand since the last apply: key "app\/0"/,
+  );
+  assert.doesNotMatch(stopped, /login|not a setting|into the folder/);
+  await type("apply -yes -overwrite ./infra");
+  assert.deepEqual(await expiring(), ["app/login"]);
+  await type("apply -yes ./infra");
+  assert.equal(state.writes, 0);
+
+  assert.match(await type("dump ./copy"), /Left out 1 expiring key\./);
+  write({ "keys/app/login": "1" });
+  assert.match(await type("apply -yes ./infra", 1), /key "app\/login" is not a setting: it has a TTL/);
+  assert.deepEqual(await expiring(), ["app/login"]);
+});

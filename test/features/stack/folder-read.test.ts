@@ -319,3 +319,11 @@ test("files, depth, sizes and the list of problems have limits", async () => {
   const problems = await problemsIn(Object.fromEntries(wrong));
   assert.deepEqual(problems.slice(PROBLEMS_MAX), ["infra:0: 5 more problems are not listed"]);
 });
+
+test("a folder cannot give a key a TTL", async () => {
+  const advice = /a folder cannot give a key a TTL: .*kv put -ttl/;
+  const problems = await problemsIn({ "keys.hcl": 'key "a" {\n  value = "x"\n  ttl = "30s"\n}\n' });
+  assert.match(problems.join("\n"), new RegExp(`^keys.hcl:3: .*${advice.source}"$`));
+  const exported = { keys: { a: { value: "x", TTL: 30 } } };
+  assert.match((await problemsIn({ "proconsul.config.ts": "" }, { exported })).join(), advice);
+});

@@ -9,7 +9,7 @@ import { finish } from "../../../util/interruptible-work.ts";
 import { quote } from "../../../util/quote.ts";
 import { checkRules } from "../../page/access/check-rules.ts";
 import { type Place, RESERVED_PREFIX } from "../types.ts";
-import { fieldsAt, nameAt, spotOf } from "./fields.ts";
+import { fieldsAt, nameAt, type Refusals, spotOf } from "./fields.ts";
 import { STRUCTURED } from "./file-names.ts";
 import { valueOfFile } from "./file-values.ts";
 import type { Draft, Layer } from "./layer.ts";
@@ -17,7 +17,10 @@ import { expectedNames } from "./problems.ts";
 import { FromEnv, isData, lineIn, marked, type Spot, textOf, variableAt } from "./source.ts";
 import type { FoundFile } from "./walk.ts";
 
-const keyBlock = object({ value: string, base64: string, from_env: raw, flags: uint64, seed: bool });
+const keyBlock = object({ value: string, base64: string, from_env: raw, flags: uint64, seed: bool, ttl: raw });
+const KEY_REFUSALS: Refusals = new Map([
+  ["ttl", 'a folder cannot give a key a TTL: write such a key with "proconsul kv put -ttl"'],
+]);
 const policyFields = { Rules: string, Description: string, Datacenters: list(string) };
 const policyBlock = object(policyFields);
 const namedPolicy = object({ Name: string, ...policyFields });
@@ -52,7 +55,7 @@ export function readKey(layer: Layer, name: string, given: Spot): void {
   const copy = marked(given);
   const spot = given.holding(isData(copy) ? copy : { value: copy });
   const before = layer.problems.count;
-  const { value, base64, from_env: variable, flags, seed } = fieldsAt(spot, keyBlock);
+  const { value, base64, from_env: variable, flags, seed } = fieldsAt(spot, keyBlock, KEY_REFUSALS);
   const { place } = spot;
   const body = flags ? { Flags: typeof flags === "bigint" && flags < 2 ** 53 ? Number(flags) : flags } : {};
   if (!layer.add({ kind: "key", name, body, place, ...(seed === true && { isSeed: true }) }, layer.marks)) return;

@@ -60,8 +60,9 @@ async function search(live: Transport, kind: Kind, changes: readonly Change[], o
 }
 
 /** The time is in UTC, because others read the plan too. */
-function noteOf({ By: { Name, Accessor, Reason, Address } = {}, Time, After }: JournalRow): string {
+function noteOf({ By: { Name, Accessor, Reason, Address } = {}, Time, After, ExpiresAt }: JournalRow): string {
   const who = Name ? ` by "${Name}"` : Accessor ? ` by the token ${Accessor}` : "";
   const when = `${Time.slice(0, 19).replace("T", " ")} UTC`;
-  return `${After === null ? "Deleted" : "Last changed"}${who}${Address ? ` from ${Address}` : ""} at ${when}${Reason ? ` (${Reason})` : ""}`;
+  const what = ExpiresAt !== undefined ? "Given a TTL" : After === null ? "Deleted" : "Last changed";
+  return `${what}${who}${Address ? ` from ${Address}` : ""} at ${when}${Reason ? ` (${Reason})` : ""}`;
 }

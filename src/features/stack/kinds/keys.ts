@@ -26,11 +26,20 @@ async function readBelow(api: Transport, prefix: string): Promise<WireKeyValue[]
 const presentOf = (entry: WireKeyValue): Present => ({
   kind: "key",
   name: entry.Key,
-  body: { Value: entry.Value ?? "", ...(entry.Flags ? { Flags: entry.Flags } : {}) },
+  body: {
+    Value: entry.Value ?? "",
+    ...(entry.Flags ? { Flags: entry.Flags } : {}),
+    ...(entry.ExpiresAt ? { ExpiresAt: entry.ExpiresAt } : {}),
+  },
   stored: { ModifyIndex: entry.ModifyIndex },
+  ...(entry.ExpiresAt ? { objection: "it has a TTL" } : {}),
   ...(entry.Flags === lockFlags || entry.Flags === semaphoreFlags ? { objection: "it belongs to a lock" } : {}),
   ...(entry.Session ? { objection: "a session holds it" } : {}),
 });
+
+/** True for a key that has a deadline. */
+export const isExpiring = (present: Present | undefined): boolean =>
+  present?.kind === "key" && present.body["ExpiresAt"] !== undefined;
 
 /** The kind. */
 export const keys: KindApi = {
@@ -44,7 +53,11 @@ export const keys: KindApi = {
     return lists.flatMap((list) => list.filter(({ Key }) => names.has(Key)).map(presentOf));
   },
   needs: (name, _body, access) => [{ resource: "key", name, access }],
-  operations: ({ name, body }, present) => [
-    { KV: { Verb: body ? "cas" : "delete-cas", Key: name, Index: present?.stored.ModifyIndex ?? 0, ...body } },
-  ],
+  operations({ name: Key, body }, present) {
+    const Index = present?.stored.ModifyIndex ?? 0;
+    // `cas` would keep the deadline.
+    if (body && isExpiring(present))
+      return [{ KV: { Verb: "check-index", Key, Index } }, { KV: { Verb: "set", Key, ...body } }];
+    return [{ KV: { Verb: body ? "cas" : "delete-cas", Key, Index, ...body } }];
+  },
 };

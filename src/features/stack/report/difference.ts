@@ -27,7 +27,8 @@ export function differenceOf({ kind, action, before, after, isSecret }: Change):
   if (isSecret) return { brief: "secret, not shown", lines: [] };
   if (kind === "key") {
     const { brief, lines } = valueDifference(before && bytesOf(before), bytesOf(after));
-    return { brief, lines: [...lines, ...fieldLines("Flags", before?.["Flags"] ?? 0, after["Flags"] ?? 0)] };
+    const flags = fieldLines("Flags", before?.["Flags"] ?? 0, after["Flags"] ?? 0);
+    return { brief, lines: [...lines, ...flags, ...fieldLines("ExpiresAt", before?.["ExpiresAt"], undefined)] };
   }
   const hidden = kind === "policy" ? ["Rules"] : kind === "config" ? ["Kind", "Name"] : [];
   const rest = (body: Body): Body => Object.fromEntries(Object.entries(body).filter(([key]) => !hidden.includes(key)));
