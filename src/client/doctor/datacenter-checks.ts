@@ -94,7 +94,7 @@ export function clocks({ agent, group }: Facts): Verdict {
 
   const skewed = (Severity: Finding["Severity"], Problem: string): Finding => ({
     Severity,
-    Problem: `${Problem} Agents with a gossip key refuse each other from 60 s.`,
+    Problem: `${Problem} Agents with a gossip key refuse each other from 60 s. Keys with a TTL end early or late by the difference.`,
     Remedy: "Turn time synchronization on, on every machine.",
     Commands: [SET_CLOCK],
   });

@@ -252,7 +252,11 @@ test("`doctor` detects a wrong clock from a client agent, even if a server refus
   await cluster.advance(1000);
   const { name } = cluster.servers.find((node) => node !== leader)!;
   skews.set(name, 5000);
-  finding(await cluster.run(examine(client.running!)), "clocks", new RegExp(`clock of ${name} is 5 s ahead`));
+  finding(
+    await cluster.run(examine(client.running!)),
+    "clocks",
+    new RegExp(`clock of ${name} is 5 s ahead.* Keys with a TTL end early or late`),
+  );
   skews.set(name, -90_000);
   assert.equal(finding(await report(), "clocks", /clocks differ/).Severity, "critical");
   skews.set(name, 1000);
