@@ -23,7 +23,7 @@ const anyJson: Codec<unknown> = {
   decode: (value) => JSON.parse(new TextDecoder().decode(value)),
 };
 
-/** JSON that a synchronous Standard Schema validates, such as one of Zod, Valibot or ArkType. Writes are not checked. */
+/** JSON that a synchronous Standard Schema validates, as from Zod, Valibot or ArkType. Writes are not checked. */
 export function json<T>(schema: StandardSchema<T>): Codec<T>;
 /** JSON. `check` validates the value and throws if it is not a `T`. By default nothing is validated. */
 export function json<T>(check?: (value: unknown) => T): Codec<T>;

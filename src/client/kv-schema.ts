@@ -1,4 +1,5 @@
-// Validation by any library that implements Standard Schema, such as Zod, Valibot or ArkType: https://standardschema.dev
+// Validation by any library that implements Standard Schema, such as Zod, Valibot or ArkType:
+// https://standardschema.dev
 
 /** What `json` needs of a Standard Schema. */
 export interface StandardSchema<T> {

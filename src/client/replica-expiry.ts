@@ -29,7 +29,8 @@ export function deadlines(wall: () => number): Deadlines {
         nextAt = Math.min(nextAt, expiresAt);
         return true;
       });
-      return (it.hasDropped = left.length < rows.length) ? (left as W) : answer;
+      it.hasDropped = left.length < rows.length;
+      return it.hasDropped ? (left as W) : answer;
     },
     leftMs: () => (nextAt < Infinity ? Math.min(nextAt - wall(), DEADLINE_CHECK_MS) : nextAt),
   };

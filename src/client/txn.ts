@@ -12,6 +12,7 @@ interface WireOutcome {
 /** Runs up to 128 operations atomically. `consistency` applies only if all of them are reads. */
 export type Txn = (operations: readonly TxnOperation[], options?: ReadOptions) => Promise<TxnOutcome>;
 
+/** Creates that method. */
 export function txnCall(transport: Transport): Txn {
   return async (operations, given) => {
     // A second one would count again, or fail on the key that the first has written.
