@@ -16,7 +16,11 @@ export async function datacenter({ hasAcls = false } = {}) {
     admin,
     /** What `fetch` has sent. */
     requests,
-    fetch: (url: string, init: RequestInit) => (requests.push(new Request(url, init)), send(url, init)),
+    fetch(url: string, init: RequestInit) {
+      const request = new Request(url, init);
+      requests.push(request.clone());
+      return agent.running.fetch(request);
+    },
     advance: agent.advance,
     allKeys: async () => (await admin.kv.keys("")).value,
     /** Null for a lasting key. */
