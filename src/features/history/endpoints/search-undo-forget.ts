@@ -253,8 +253,8 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
 };
 
 /**
- * True if the folder's later changes may all be those of expiring keys that the undo does not write. A deletion does not
- * show what it deleted, so the route has asked the journal about all but the last moment.
+ * True if the folder's later changes may all be those of expiring keys that the undo does not write. A deletion does
+ * not show what it deleted, so the route has asked the journal about all but the last moment.
  */
 function isUndisturbed(state: StateStore, { key, recurse, cas, writes }: UndoArgs): boolean {
   if (!recurse || state.level < EXPIRY_LEVEL) return false;
