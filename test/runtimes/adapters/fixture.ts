@@ -16,10 +16,11 @@ export async function datacenter({ hasAcls = false } = {}) {
     admin,
     /** What `fetch` has sent. */
     requests,
-    fetch(url: string, init: RequestInit) {
-      const request = new Request(url, init);
-      requests.push(request.clone());
-      return agent.running.fetch(request);
+    async fetch(url: string, given: RequestInit) {
+      // The body may be a stream. A clone would keep the agent from cancelling one that is too large.
+      const init = { ...given, body: given.body && (await new Response(given.body).arrayBuffer()) };
+      requests.push(new Request(url, init));
+      return send(url, init);
     },
     advance: agent.advance,
     allKeys: async () => (await admin.kv.keys("")).value,
