@@ -85,13 +85,13 @@ for (const background of [true, false]) {
   test(`${mode}, changes() yields at the deadline although the agent is silent, and not again for the deletion`, async () => {
     await using it = await world();
     const deadline = await it.put("a", "1", DAY_MS);
-    // Without a watch, a refresh hangs from 5 s to 10 s.
-    it.setWall(deadline - 7_000);
+    // Without a watch, a refresh hangs from 10 s to 15 s.
+    it.setWall(deadline - 12_000);
     const replica = it.connect().kv.follow("a", text, { background });
     const seen = collect(replica);
     await until(() => seen.length === 1);
     it.link.state = "silent";
-    await it.fake.advance(6_999);
+    await it.fake.advance(11_999);
     assert.deepEqual(seen, ["1"]);
     await it.fake.advance(1);
     assert.deepEqual(seen, ["1", null]);
