@@ -27,7 +27,10 @@ const oneLine = (source: string): string =>
   source
     .replaceAll(/\/\*\*[^]*?\*\//g, "")
     .replaceAll(/\s+/g, " ")
-    .replaceAll(/^ ?((export|default|declare|override|async|readonly) )*|;? ?$|(?<=[(<]) |,? (?=[)>](?!=))|;(?= \})/g, "");
+    .replaceAll(
+      /^ ?((export|default|declare|override|async|readonly) )*|;? ?$|(?<=[(<]) |,? (?=[)>](?!=))|;(?= \})/g,
+      "",
+    );
 
 /** The doc comment as Markdown. */
 function docOf(node: ts.Node): string {
@@ -75,7 +78,7 @@ function shapeOf(
   const bases: string[] = [];
   const members: ts.Node[] = [...node.members].filter(({ name }) => !name || !ts.isPrivateIdentifier(name));
   for (const base of node.heritageClauses?.flatMap(({ types }) => [...types]) ?? []) {
-    const [found] = resolve(node.getSourceFile(), base.getText().replace(/^Added<(\w+)>$/, "$1"));
+    const [found] = resolve(node.getSourceFile(), base.getText().replace(/^Added<(\w+).*>$/, "$1"));
     if (hasMembers(found) && !exported.has(found)) {
       const inherited = shapeOf(found, exported);
       bases.push(...inherited.bases);
@@ -114,7 +117,8 @@ function unexported(exported: ReadonlySet<ts.Node>): Declared[] {
     const name = ts.isTypeReferenceNode(node) ? node.typeName.getText() : "";
     // Added members are listed with their interface.
     if (ts.isExpressionWithTypeArguments(node) && node.expression.getText() === "Added") {
-      for (const added of resolve(node.getSourceFile(), node.typeArguments![0]!.getText())) visit(added);
+      for (const added of resolve(node.getSourceFile(), node.typeArguments![0]!.getText().replace(/<.*/, "")))
+        visit(added);
       return;
     }
     // The fields of all config entries would fill the page.
