@@ -1,6 +1,7 @@
 // Finds the API, learns what kind of agent serves it, and sends requests.
 import { signal } from "@preact/signals";
 import { ClientError, type Query, Transport } from "../../src/client/transport.ts";
+import { skewAfter } from "../model/clock.ts";
 import { datacenter, root } from "./place.ts";
 import { recall, remember } from "./settings.ts";
 
@@ -35,8 +36,17 @@ export const apiAddress = (): string => address;
 const PASS_HEADER = "X-Proconsul-Pass";
 const TIMEOUT_MS = 30_000;
 
+let skewMs = 0;
+/** A time of this browser by the agent's clock, to within a second or so. Deadlines of keys are in that time. */
+export const serverMs = (localMs = Date.now()): number => localMs + skewMs;
+
 /** Replies hold secrets, so the browser must not keep them on its disk. */
-const uncached = (url: string, init?: RequestInit): Promise<Response> => fetch(url, { ...init, cache: "no-store" });
+async function uncached(url: string, init?: RequestInit): Promise<Response> {
+  const sentMs = Date.now();
+  const response = await fetch(url, { ...init, cache: "no-store" });
+  skewMs = skewAfter(skewMs, response.headers.get("date"), sentMs, Date.now());
+  return response;
+}
 
 export const inTime = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(TIMEOUT_MS) });
 export const get = async <T>(path: string, query?: Query, missing?: T): Promise<T> =>

@@ -12,6 +12,8 @@ export interface FeedSource<T> {
   readonly poll?: { readonly path: string; readonly query?: Query; rows(item: never): [string, T][] };
   /** Applies changes in place of the default, which keeps them in `rows`. */
   apply?(changes: readonly FeedChange<T>[], whole?: StateFields): void;
+  /** Called before each read of `poll`. */
+  reading?(): void;
   /** Keeps the rows current after a read at `index`, in place of blocking. Resolves when they must be read again. */
   follow?(feed: Feed<T>, index: Uint64, stop: AbortSignal): Promise<void> | undefined;
   changed?(before: T | undefined, after: T | undefined): void;
@@ -110,6 +112,7 @@ export class Feed<T> {
     while (!stop.aborted) {
       try {
         const signal = AbortSignal.any([stop, AbortSignal.timeout(90_000)]);
+        this.source.reading?.();
         const read = await api.read<never[] | null>(
           poll.path,
           { index, wait: "50s", consistency, signal },

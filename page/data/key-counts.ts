@@ -1,12 +1,15 @@
 // How many keys and locks there are. The server counts once, and the journal keeps the counts current.
+// The journal knows no expiring keys, so they need another count.
 import { computed, effect, signal } from "@preact/signals";
 import type { Uint64 } from "../../src/types/records.ts";
 import { agent, api, inTime } from "./agent.ts";
+import { isSeen } from "./connection.ts";
 import { journal } from "./store.ts";
 
 interface Counts {
   Keys: number;
   Locks: number;
+  HasExpiring?: boolean;
 }
 
 /** Undefined until the server has answered. Null if it did not count, as with a Consul. */
@@ -23,24 +26,48 @@ export const keyCounts = computed(() => {
   if (!counted.value || !journal.value.isLoaded) return undefined;
   const { value, index } = counted.value;
   const counts = { ...value };
-  for (const { Index, Kind, Before, After } of journal.value.history.rows) {
-    if (Kind !== "kv" || Index <= index) continue;
+  for (const { Index, Kind, Before, After, ExpiresAt } of journal.value.history.rows) {
+    // A key that was given a TTL still exists.
+    if (Kind !== "kv" || Index <= index || ExpiresAt) continue;
     counts.Keys += Number(!Before) - Number(!After);
     counts.Locks += Number(!Before?.Session) - Number(!After?.Session);
   }
   return counts;
 });
 
+/** Rises when expiring keys may have come or gone. Names must then be read again. */
+export const namesAge = signal(0);
+
+const RECOUNT_MS = 60_000;
+let latest = 0;
+let timer = 0;
+
+/** Whether there are expiring keys, or may have been since the last count. */
+function mayHaveExpiring(): boolean {
+  const last = counted.peek();
+  if (!last) return last === null;
+  const { rows } = journal.peek().history;
+  return !!last.value.HasExpiring || rows.some(({ Index, ExpiresAt }) => ExpiresAt && Index > last.index);
+}
+
+async function count(consistency: "default" | "stale", isAfterGap: boolean): Promise<void> {
+  const own = ++latest;
+  clearTimeout(timer);
+  const read = await api.read<Counts>("internal/ui/key-counts", { ...inTime(), consistency }).catch(() => null);
+  if (own !== latest) return;
+  if (counted.peek() !== undefined && (mayHaveExpiring() || read?.value.HasExpiring)) namesAge.value++;
+  if (read !== null || isAfterGap) counted.value = read;
+  if (counted.peek()?.value.HasExpiring && !agent.peek()?.Sleeps) timer = setTimeout(recount, RECOUNT_MS);
+}
+
+/** Counts again, unless nobody looks. It asks the leader, which has seen this page's own writes. */
+export function recount(): void {
+  if (counted.peek() !== undefined && journal.peek().isLoaded && isSeen.peek()) void count("default", false);
+}
+
 export function countKeys(): void {
   effect(() => {
-    const before = gap.value;
-    if (before === undefined) return;
-    const consistency = agent.peek()?.Sleeps ? "default" : "stale";
-    void api
-      .read<Counts>("internal/ui/key-counts", { ...inTime(), consistency })
-      .catch(() => null)
-      .then((read) => {
-        if (gap.peek() === before) counted.value = read;
-      });
+    if (gap.value !== undefined) void count(agent.peek()?.Sleeps ? "default" : "stale", true);
   });
+  isSeen.subscribe(() => void (mayHaveExpiring() && recount()));
 }

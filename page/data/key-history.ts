@@ -3,7 +3,8 @@ import type { History } from "../../src/types/journal.ts";
 import type { KeyEntry } from "../model/keys.ts";
 import { clockTime } from "../model/words.ts";
 import { api, get, inTime } from "./agent.ts";
-import { pathOf, writeKeys } from "./keys.ts";
+import { writeKeys } from "./key-writes.ts";
+import { pathOf } from "./keys.ts";
 
 type OldEntry = Omit<KeyEntry, "Value"> & { Value?: string | null; Withheld?: string; Size?: number };
 
@@ -12,7 +13,7 @@ export interface EarlierValue {
   /** The write that replaced or deleted it. */
   readonly index: number;
   readonly untilMs: number;
-  readonly wasDeleted: boolean;
+  readonly end: "Replaced" | "Deleted" | "Given a TTL";
   readonly isThinned: boolean;
 }
 
@@ -24,17 +25,18 @@ export async function readEarlierValues(
   const page = await get<History | null>(`history/${pathOf(name)}`, { limit }, null);
   if (page === null) return null;
   const values = new Map<number, EarlierValue>();
-  for (const { Before, After, Index, Time, Thinned } of page.Rows) {
+  for (const { Before, After, Index, Time, Thinned, ExpiresAt } of page.Rows) {
     const [entry, after] = [Before, After] as (OldEntry | null)[];
     // Taking a lock, or writing the same again, leaves no earlier value.
     if (!entry || (after && !entry.Withheld && entry.Value === after.Value && entry.Flags === after.Flags)) continue;
+    const end = after ? "Replaced" : ExpiresAt ? "Given a TTL" : "Deleted";
     // Of several writes in one transaction, only the first replaced a value that anyone saw.
-    values.set(Index, { entry, index: Index, untilMs: Date.parse(Time), wasDeleted: !after, isThinned: !!Thinned });
+    values.set(Index, { entry, index: Index, untilMs: Date.parse(Time), end, isThinned: !!Thinned });
   }
   return { values: [...values.values()], beginsMs: Date.parse(page.Begins.Time), hasMore: page.Next !== null };
 }
 
-/** Writes the value with the flags that it had, unless the key is no longer `stored`. */
+/** Writes the value as it was, with its flags and without a deadline, unless the key is no longer `stored`. */
 export async function restoreValue(key: string, old: EarlierValue, stored: KeyEntry | undefined): Promise<void> {
   const { entry, index, untilMs } = old;
   // A list leaves out large values.
@@ -42,5 +44,5 @@ export async function restoreValue(key: string, old: EarlierValue, stored: KeyEn
     ? (await api.read<KeyEntry[]>(pathOf(key), { ...inTime(), at: index - 1 })).value[0]!
     : entry;
   const done = `Restored the value that ${key} had until ${clockTime(untilMs)}`;
-  await writeKeys(done, [{ key, before: stored ?? null, after: { Value, Flags } }]);
+  await writeKeys(done, [{ key, before: stored ?? null, after: { Value, Flags, ExpiresAt: null } }]);
 }

@@ -9,6 +9,7 @@ export interface KeyEntry {
   Flags: Uint64;
   ModifyIndex: number;
   Session?: string;
+  ExpiresAt?: string;
 }
 
 export const isFolder = (name: string): boolean => name === "" || name.endsWith("/");
@@ -69,30 +70,3 @@ export const nameFault = (name: string): string | null =>
   name === "" || /^\/|\/\/|(?:^|\/)\.\.?(?:\/|$)/.test(name)
     ? "Enter a name without a leading slash, “//”, or a part that is “.” or “..”."
     : null;
-
-/** One compare-and-set. Null means that the key does not exist. */
-export interface KeyEdit {
-  readonly key: string;
-  readonly before: KeyEntry | null;
-  readonly after: Pick<KeyEntry, "Value" | "Flags"> | null;
-}
-
-const OPERATIONS_MAX = 64;
-/** Below the default limit of 512 KiB for a transaction's body. */
-export const TRANSACTION_CHARS_MAX = 480_000;
-
-/** Splits edits into transactions, in order. A move lists each copy before its deletion, so no split can lose a key. */
-export function batchesOf(edits: readonly KeyEdit[]): KeyEdit[][] {
-  const batches: KeyEdit[][] = [];
-  let chars = Infinity;
-  for (const edit of edits) {
-    const weight = edit.key.length * 3 + (edit.after?.Value?.length ?? 0);
-    if (chars + weight > TRANSACTION_CHARS_MAX || batches.at(-1)?.length === OPERATIONS_MAX) {
-      batches.push([]);
-      chars = 0;
-    }
-    batches.at(-1)!.push(edit);
-    chars += weight;
-  }
-  return batches;
-}

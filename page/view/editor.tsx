@@ -1,4 +1,5 @@
 // Shows and edits the text of a key or a configuration entry.
+import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { messageOf } from "../data/agent.ts";
 import { hasDraft, href, place, replace } from "../data/place.ts";
@@ -39,9 +40,13 @@ interface Props<V> {
   current: V;
   /** Must write by compare-and-set against `base`. */
   save(text: string, base: V): Promise<void>;
+  /** Fields below the text. `change` says what they would change, or is empty. */
+  more?: { fields: ComponentChildren; change: string; isValid: boolean };
+  /** What to say if `current` no longer exists. */
+  whyGone?: string;
 }
 
-export function Editor<V extends Version>({ name, current, save }: Props<V>) {
+export function Editor<V extends Version>({ name, current, save, more, whyGone = "Someone deleted this" }: Props<V>) {
   const [base, setBase] = useState(current);
   const [draft, setDraft] = useState(current.text);
   const [stage, setStage] = useState<"editing" | "warned" | "saving">("editing");
@@ -54,7 +59,9 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
   const warning = wantsJson ? null : scalarWarning(base.text, draft);
   const isChanged = draft !== base.text;
   const isBehind = current.index !== base.index && stage !== "saving";
-  const canSave = isOnline.value && !isBehind && stage !== "saving" && (isChanged || base.index === 0);
+  const hasChanges = isChanged || !!more?.change;
+  const isReady = (hasChanges || base.index === 0) && more?.isValid !== false;
+  const canSave = isOnline.value && !isBehind && stage !== "saving" && isReady;
 
   const rebase = (text: string): void => {
     setBase(current);
@@ -65,7 +72,7 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
     // Nothing needs merging if only one side has changed the text.
     if (isBehind && current.index !== 0 && (!isChanged || current.text === base.text))
       rebase(isChanged ? draft : current.text);
-    hasDraft.value = isChanged;
+    hasDraft.value = hasChanges;
   });
   useLayoutEffect(() => {
     field.current?.focus();
@@ -132,11 +139,14 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
               onInput={(event) => type(event.currentTarget.value)}
             />
           </div>
+          {more?.fields}
         </div>
         <section aria-label="Your changes">
           <h2>Your changes</h2>
           <div class="sheet">
-            {isChanged ? <Diff lines={lines} most={400} /> : <p class="dim">Nothing has changed yet.</p>}
+            {isChanged && <Diff lines={lines} most={400} />}
+            {more?.change && <p>{more.change}</p>}
+            {!hasChanges && <p class="dim">Nothing has changed yet.</p>}
           </div>
         </section>
       </div>
@@ -147,6 +157,7 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
           base={base.text}
           draft={draft}
           current={current}
+          whyGone={whyGone}
           done={rebase}
         />
       )}
@@ -190,12 +201,14 @@ function Merge({
   base,
   draft,
   current,
+  whyGone,
   done,
 }: {
   name: string;
   base: string;
   draft: string;
   current: Version;
+  whyGone: string;
   done: (text: string) => void;
 }) {
   const [parts, setParts] = useState(() => mergeLines(base, draft, current.text));
@@ -206,7 +219,7 @@ function Merge({
   if (current.index === 0)
     return (
       <div class="note" role="alert">
-        <p>Someone deleted this while you were editing.</p>
+        <p>{whyGone} while you were editing.</p>
         <Button run={() => done(draft)}>Keep my text</Button>
       </div>
     );

@@ -1,8 +1,10 @@
 // Creates, copies, moves and deletes keys and folders.
-import { readEntries, writeKeys } from "../data/keys.ts";
+import { writeKeys } from "../data/key-writes.ts";
+import { readEntries } from "../data/keys.ts";
 import { go, href } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
-import { isFolder, type KeyEdit, type KeyEntry, nameFault, parentOf } from "../model/keys.ts";
+import type { KeyEdit } from "../model/key-writes.ts";
+import { isFolder, type KeyEntry, nameFault, parentOf } from "../model/keys.ts";
 import { count } from "../model/words.ts";
 import { ask, closeDialog } from "./dialog.tsx";
 import { Button } from "./parts.tsx";
@@ -55,7 +57,7 @@ export function KeyActions({ name, shown }: { name: string; shown?: KeyEntry }) 
   const askWhere = (verb: "Copy" | "Move"): void =>
     ask({
       title: `${verb} ${name}`,
-      text: "Existing keys are never overwritten.",
+      text: `Existing keys are never overwritten.${shown?.ExpiresAt ? " The new key expires when this one would." : ""}`,
       field: { label: "New name", value: name },
       verb: `${verb} ${shown ? "key" : "folder"}`,
       run: (to) => transfer(name, to, verb === "Move"),

@@ -21,8 +21,16 @@ const WITHHELD: Record<string, string> = {
   size: "This value is too large to show here.",
 };
 
-/** `stored` is the entry on the screen. A deleted key has none. */
-export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | undefined }) {
+/** `stored` is the entry on the screen. A deleted key has none. `expires` says that it has or last had a deadline. */
+export function KeyHistory({
+  name,
+  stored,
+  expires,
+}: {
+  name: string;
+  stored: KeyEntry | undefined;
+  expires: boolean;
+}) {
   const [limit, setLimit] = useState(LIMITS[0]!);
   const lastForget = journal.value.history.rows.findLast(({ Kind }) => Kind === "forget")?.Index;
   const read = () =>
@@ -34,14 +42,21 @@ export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | 
   const { value } = reading;
   // A Consul has no such route.
   if (value === null) return null;
+  const hasValues = typeof value === "object" && value.values.length > 0;
   return (
     <section aria-label="Earlier values">
       <Bar title="Earlier values" />
+      {expires && (
+        <p class="holder dim">
+          An expiring key has no history, so that logins and one-time codes do not stay readable.
+          {hasValues && " These values are from when it was lasting."}
+        </p>
+      )}
       {value === undefined ? (
         <Missing of={reading} what="the earlier values" />
       ) : typeof value === "string" ? (
         <p class="dim">Earlier values are not available. {value}.</p>
-      ) : (
+      ) : expires && !hasValues ? null : (
         <>
           <HeldList rows={value.values} keyOf={({ index }) => index}>
             {(each) => <Row name={name} of={each} stored={stored} />}
@@ -71,7 +86,7 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
     const [now, then] = [stored?.Value ?? null, Value].map(textOf);
     return now && then?.includes("\n") ? diffLines(now, then) : [];
   }, [stored?.Value, Value]);
-  const isCurrent = !Withheld && stored?.Value === Value && stored.Flags === Flags;
+  const isCurrent = !Withheld && stored?.Value === Value && stored.Flags === Flags && !stored.ExpiresAt;
   const when = exactTime(of.untilMs);
   return (
     <>
@@ -98,12 +113,13 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
         (!Withheld || Withheld === "size") &&
         canWrite("key", name) && (
           <Button run={() => restoreValue(name, of, stored)}>
-            Restore<span class="vh"> the value from before {when}</span>
+            Restore{stored?.ExpiresAt && " without a TTL"}
+            <span class="vh"> the value from before {when}</span>
           </Button>
         )
       )}
       <p class="caption dim">
-        {of.wasDeleted ? "Deleted" : "Replaced"} at {when}
+        {of.end} at {when}
         {Withheld !== "forgotten" && ` · ${size(Size ?? bytesIn(Value))}`}
         {Flags > 0 && ` · flags ${Flags}`}
         {lines.length > 0 && " · compared with the present value"}

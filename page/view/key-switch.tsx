@@ -1,6 +1,6 @@
 // The switch of a key whose value is `true` or `false`.
 import { useRef } from "preact/hooks";
-import { writeKeys } from "../data/keys.ts";
+import { writeKeys } from "../data/key-writes.ts";
 import { notifyError } from "../data/notices.ts";
 import { canWrite } from "../data/reads.ts";
 import { flipped, type KeyEntry, textOf, valueOf } from "../model/keys.ts";

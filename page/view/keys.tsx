@@ -1,11 +1,14 @@
 // The tree of folders, a folder's keys, and one key.
 import { useEffect, useMemo, useRef } from "preact/hooks";
+import { serverMs } from "../data/agent.ts";
 import { pause } from "../data/connection.ts";
-import { readEntries, useEntries, useNames, writeKeys } from "../data/keys.ts";
+import { recount } from "../data/key-counts.ts";
+import { readEntries, useEntries, useNames } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { go, hasDraft, href, parameter, place, replace } from "../data/place.ts";
 import { canWrite, may, useCalm, useRead } from "../data/reads.ts";
 import { hasMachines, lastChangeMs } from "../data/store.ts";
+import { leftMs } from "../model/key-writes.ts";
 import {
   bytesIn,
   childrenOf,
@@ -17,13 +20,13 @@ import {
   parentOf,
   textOf,
   trailOf,
-  valueOf,
 } from "../model/keys.ts";
 import { textFilter } from "../model/search.ts";
 import { count, shellWord, size } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
-import { Editor, Viewer } from "./editor.tsx";
+import { Viewer } from "./editor.tsx";
 import { askForNewKey, KeyActions } from "./key-actions.tsx";
+import { KeyEditor, TimeLeft } from "./key-expiry.tsx";
 import { KeyHistory } from "./key-history.tsx";
 import { KeySwitch } from "./key-switch.tsx";
 import { Holder } from "./locks.tsx";
@@ -35,6 +38,8 @@ import { Table } from "./table.tsx";
 /** A folder with more keys below it is not followed as a whole. Its visible rows read their own values. */
 const FOLLOWED_KEYS_MAX = 1000;
 const BRANCHES_MAX = 60;
+/** The page knows the agent's clock only from headers with whole seconds. */
+const CLOCK_ERROR_MS = 1000;
 
 type Names = ReturnType<typeof useNames>;
 
@@ -95,17 +100,29 @@ const Trail = ({ name }: { name: string }) => (
   </>
 );
 
+/** A folder's children, or all keys below it that match a filter. */
+function rowsOf(below: readonly string[], folder: string, query: string): { name: string; keys: number }[] {
+  if (query === "") return childrenOf(below, folder);
+  const matches = textFilter(query);
+  return below.filter((key) => matches(key.slice(folder.length))).map((key) => ({ name: key, keys: 1 }));
+}
+
 function Folder({ name, names }: { name: string; names: Names }) {
   const query = parameter("q");
-  const below = useMemo(() => [...names.rows.keys()].filter((key) => key.startsWith(name)).sort(), [names]);
-  const rows = useMemo(() => {
-    const matches = textFilter(query);
-    return query === ""
-      ? childrenOf(below, name)
-      : below.filter((key) => matches(key.slice(name.length))).map((key) => ({ name: key, keys: 1 }));
-  }, [below, query]);
-  const isFollowed = names.isWhole && below.length <= FOLLOWED_KEYS_MAX;
-  const entries = useEntries(name, isFollowed && rows.some((row) => !isFolder(row.name)));
+  useEffect(recount, [name]);
+  const listed = useMemo(() => [...names.rows.keys()].filter((key) => key.startsWith(name)).sort(), [names]);
+  const isFollowed = names.isWhole && listed.length <= FOLLOWED_KEYS_MAX;
+  const hasValues = useMemo(
+    () => isFollowed && rowsOf(listed, name, query).some((row) => !isFolder(row.name)),
+    [listed, query],
+  );
+  const entries = useEntries(name, hasValues);
+  // Unlike the journal, the folder's own feed tells of expiring keys.
+  const below = useMemo(
+    () => (hasValues && entries.isLoaded ? [...entries.rows.keys()].sort() : listed),
+    [listed, entries, hasValues],
+  );
+  const rows = useMemo(() => rowsOf(below, name, query), [below, query]);
   const rule = readRule("key_prefix", name);
   const example = `${name || "app/"}color`;
   const empty =
@@ -201,6 +218,7 @@ function Preview({ of }: { of: KeyEntry | undefined }) {
       <code>
         {start === undefined ? <span class="dim">binary</span> : <Secret hint={of.Key + start}>{start}</Secret>}
       </code>
+      <TimeLeft of={of} />
       <span class="dim wide">{size(bytesIn(of.Value))}</span>
       {text !== null && <button type="button" hidden data-key="c" onClick={() => copy(text, "the value")} />}
       <a hidden data-key="e" href={href("kv", of.Key, { edit: "" })} />
@@ -212,6 +230,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
   const state = useEntries(name);
   const stored = state.rows.get(name);
   const { known, goneMs } = useLastKnown(stored);
+  const hasExpired = goneMs !== undefined && leftMs(known, serverMs(goneMs)) < CLOCK_ERROR_MS;
   // A key that can no longer be read has not been deleted.
   const edited = state.isLoaded ? stored : known;
   const text = useMemo(() => textOf(known?.Value ?? null), [known]);
@@ -230,7 +249,8 @@ function KeyView({ name, names }: { name: string; names: Names }) {
       {size(bytesIn(known.Value))}
       {text === null && ", binary"} · written at index {known.ModifyIndex}
       {known.Flags > 0 && ` · flags ${known.Flags}`}
-      <Age ms={lastChangeMs("kv", name)} before=" · changed " after=" ago" />
+      {!known.ExpiresAt && <Age ms={lastChangeMs("kv", name)} before=" · changed " after=" ago" />}
+      {edited && <TimeLeft of={edited} before=" · " />}
     </>
   );
   return (
@@ -261,23 +281,11 @@ function KeyView({ name, names }: { name: string; names: Names }) {
       )}
       {!state.isLoaded && <Missing of={state} what={name} rule={readRule("key", name)} />}
       {isEditing && (state.isLoaded || hasDraft.peek()) ? (
-        <Editor
-          name={name}
-          current={{ text: edited ? text : "", index: edited?.ModifyIndex ?? 0, stored: edited }}
-          save={(draft, base) =>
-            writeKeys(`Saved ${name}`, [
-              {
-                key: name,
-                before: base.stored ?? null,
-                after: { Value: valueOf(draft), Flags: base.stored?.Flags ?? 0 },
-              },
-            ])
-          }
-        />
+        <KeyEditor name={name} text={text} stored={edited} known={known} hasExpired={hasExpired} />
       ) : (
         state.isLoaded && (
           <>
-            <Gone what="This key was deleted" ms={goneMs} />
+            <Gone what={hasExpired ? "This key expired" : "This key was deleted"} ms={goneMs} />
             {known ? (
               <Secret hint={name}>
                 {stored && flipped(text ?? "") !== null && canWrite("key", name) && (
@@ -293,7 +301,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
             ) : (
               <Empty>There is no such key.</Empty>
             )}
-            {may("read", "key", name) && <KeyHistory name={name} stored={stored} />}
+            {may("read", "key", name) && <KeyHistory name={name} stored={stored} expires={!!known?.ExpiresAt} />}
             <Changes about={(change) => change.view === "kv" && change.name === name} />
           </>
         )

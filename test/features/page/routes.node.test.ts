@@ -117,6 +117,11 @@ test("web page: key counts, locks and session expiry times are filtered by the t
     const team = await dc.token("key_prefix:a/:read");
     assert.deepEqual(await read(ROOT, "key-counts"), { Keys: 3, Locks: 2 });
     assert.deepEqual(await read(team, "key-counts"), { Keys: 2, Locks: 1 });
+    await dc.must("PUT kv/a/code?ttl=1h");
+    assert.deepEqual(await read(ROOT, "key-counts"), { Keys: 4, Locks: 2, HasExpiring: true });
+    assert.deepEqual(await read(team, "key-counts"), { Keys: 3, Locks: 1, HasExpiring: true });
+    await dc.must("PUT kv/a/code");
+    assert.deepEqual(await read(ROOT, "key-counts"), { Keys: 4, Locks: 2 });
     assert.deepEqual(await read(team, "locks"), [{ Key: "a/1", Session: ID }]);
     assert.deepEqual(await read(team, "session-expiry"), []);
 

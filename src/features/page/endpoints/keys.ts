@@ -5,6 +5,7 @@ import { keep, seesKey, seesTree } from "../../../endpoint/acl-filter.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
 import { keysOf, type OrderedMapView } from "../../../state/ordered-map.ts";
 import type { Lock } from "../../../state/reads/kv.ts";
+import type { StateStore } from "../../../state/store.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 
 /** A lock reveals the name of its key, so the asker must be allowed to list that name. */
@@ -21,8 +22,20 @@ export const uiLocks: QueryEndpoint<null, readonly Lock[]> = {
   key: () => "ui.locks",
 };
 
+interface KeyCounts {
+  Keys: number;
+  Locks: number;
+  /** Present if any key has a deadline. The journal then does not tell of every key. */
+  HasExpiring?: boolean;
+}
+
+const totalOf = (state: StateStore): Omit<KeyCounts, "Locks"> => ({
+  Keys: state.kvCount(),
+  ...(state.kvExpiringCount > 0 && { HasExpiring: true }),
+});
+
 /** How many keys and locks the asker may see. */
-export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> = {
+export const uiKeyCounts: QueryEndpoint<null, KeyCounts> = {
   kind: "query",
   name: "ui.key-counts",
   needs: () => [toList("")],
@@ -32,17 +45,17 @@ export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> =
       ? counts.Keys
       : keep(state.kvKeys("", "").value, (key) => seesKey(rights, key)).length;
     const Locks = visibleLocks(state.kvLocks().value, rights).length;
-    return Keys === counts.Keys && Locks === counts.Locks ? counts : { Keys, Locks };
+    return Keys === counts.Keys && Locks === counts.Locks ? counts : { ...counts, Keys, Locks };
   },
   run(state) {
     const locks = state.kvLocks();
-    return { ...locks, value: { Keys: state.kvCount(), Locks: locks.value.length } };
+    return { ...locks, value: { ...totalOf(state), Locks: locks.value.length } };
   },
   wide: {
     rows: (state, _args, max) => state.kvCountInMemory("", max),
     read(state, _args, rights) {
       const locks = state.kvLocks();
-      return { ...locks, value: counted(state.kvSnapshot(), state.kvCount(), locks.value, rights) };
+      return { ...locks, value: counted(state.kvSnapshot(), totalOf(state), locks.value, rights) };
     },
   },
   key: () => "ui.key-counts",
@@ -50,15 +63,15 @@ export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> =
 
 function* counted(
   keys: OrderedMapView<unknown>,
-  count: number,
+  total: Omit<KeyCounts, "Locks">,
   locks: readonly Lock[],
   rights: Rights,
-): Work<Shown<{ Keys: number; Locks: number }>> {
+): Work<Shown<KeyCounts>> {
   const seesAll = seesTree(rights, "");
-  const value = { Keys: seesAll ? count : 0, Locks: visibleLocks(locks, rights).length };
+  const value = { ...total, Keys: seesAll ? total.Keys : 0, Locks: visibleLocks(locks, rights).length };
   for (const key of seesAll ? [] : keysOf(keys, "", null)) {
     if (seesKey(rights, key)) value.Keys += 1;
     yield 1;
   }
-  return { value, isFiltered: value.Keys < count || value.Locks < locks.length };
+  return { value, isFiltered: value.Keys < total.Keys || value.Locks < locks.length };
 }

@@ -1,0 +1,111 @@
+// Turns edits of keys into transactions that keep, move or remove a deadline only as they are told to.
+import type { Uint64 } from "../../src/types/records.ts";
+import type { KeyEntry } from "./keys.ts";
+
+/** What a key is to become. Without `ExpiresAt` and `ttlMs`, it keeps its deadline, or stays lasting. */
+export interface KeyContent extends Pick<KeyEntry, "Value" | "Flags"> {
+  /** A deadline to carry over, as in a copy. Null makes the key lasting. */
+  readonly ExpiresAt?: string | null;
+  readonly ttlMs?: number;
+}
+
+/** One compare-and-set. Null means that the key does not exist. */
+export interface KeyEdit {
+  readonly key: string;
+  readonly before: KeyEntry | null;
+  readonly after: KeyContent | null;
+}
+
+export interface KeyOperation {
+  Verb: "cas" | "cas-expiring" | "check-index" | "set" | "delete-cas";
+  Key: string;
+  Index?: number;
+  Value?: string;
+  Flags?: Uint64;
+  TTL?: string;
+}
+
+const TTL_MS_MIN = 1000;
+
+/** The time until a deadline, or Infinity without one. */
+export const leftMs = (of: { ExpiresAt?: string | null } | null | undefined, nowMs: number): number =>
+  of?.ExpiresAt ? Date.parse(of.ExpiresAt) - nowMs : Infinity;
+
+const removesDeadline = ({ before, after }: KeyEdit): boolean => after?.ExpiresAt === null && !!before?.ExpiresAt;
+
+/**
+ * The operations for an edit. There are none if it would create a key whose time is up.
+ * @throws Error if it would end an existing key at once
+ */
+export function operationsOf(edit: KeyEdit, nowMs: number): KeyOperation[] {
+  const { key: Key, before, after } = edit;
+  const Index = before?.ModifyIndex ?? 0;
+  if (after === null) return [{ Verb: "delete-cas", Key, Index }];
+  const write = { Key, Value: after.Value ?? undefined, Flags: after.Flags };
+  const expiring = (ms: number): KeyOperation[] => [{ Verb: "cas-expiring", ...write, Index, TTL: `${ms}ms` }];
+  if (after.ttlMs !== undefined) return expiring(after.ttlMs);
+  if (removesDeadline(edit))
+    // So Undo brings a lasting key back even after its TTL has ended it.
+    return leftMs(before, nowMs) <= 0
+      ? [{ Verb: "cas", ...write, Index: 0 }]
+      : [
+          { Verb: "check-index", Key, Index },
+          { Verb: "set", ...write },
+        ];
+  if (!after.ExpiresAt || after.ExpiresAt === before?.ExpiresAt) return [{ Verb: "cas", ...write, Index }];
+  // The API takes no deadline, so the key gets the time that is left.
+  const ms = Math.floor(leftMs(after, nowMs));
+  if (ms >= TTL_MS_MIN) return expiring(ms);
+  if (before === null) return [];
+  throw new Error(`The earlier deadline of ${Key} has passed, so the key would be lost.`);
+}
+
+/** The edit that undoes one. `written` is what the server answered, if it did. */
+export const reverseOf = ({ key, before, after }: KeyEdit, written: KeyEntry | undefined): KeyEdit => ({
+  key,
+  before: after && {
+    Key: key,
+    Value: after.Value,
+    Flags: after.Flags,
+    ModifyIndex: written?.ModifyIndex ?? 0,
+    ExpiresAt: written?.ExpiresAt,
+  },
+  after: before && { Value: before.Value, Flags: before.Flags, ExpiresAt: before.ExpiresAt ?? null },
+});
+
+const OPERATIONS_MAX = 64;
+/** Below the default limit of 512 KiB for a transaction's body. */
+export const TRANSACTION_CHARS_MAX = 480_000;
+
+/** Splits edits into transactions, in order. A move lists each copy before its deletion, so no split can lose a key. */
+export function batchesOf(edits: readonly KeyEdit[]): KeyEdit[][] {
+  const batches: KeyEdit[][] = [];
+  let [chars, operations] = [Infinity, 0];
+  for (const edit of edits) {
+    const weight = edit.key.length * 3 + (edit.after?.Value?.length ?? 0);
+    const needed = removesDeadline(edit) ? 2 : 1;
+    if (chars + weight > TRANSACTION_CHARS_MAX || operations + needed > OPERATIONS_MAX) {
+      batches.push([]);
+      [chars, operations] = [0, 0];
+    }
+    batches.at(-1)!.push(edit);
+    chars += weight;
+    operations += needed;
+  }
+  return batches;
+}
+
+/** Why the server refused an edit, from its error for the operation. */
+export function conflictText({ key, before }: KeyEdit, reason: string, nowMs: number): string {
+  if (!/stale|^failed (?:index check|to check index)/.test(reason))
+    return reason.startsWith("key ") ? `The ${reason}.` : `${key}: ${reason}.`;
+  if (before === null) return `${key} already exists.`;
+  return `${key} ${leftMs(before, nowMs) <= 0 ? "has expired" : "was changed by someone else"}.`;
+}
+
+/** The words for a datacenter that cannot take a TTL now. Null if the server's error is about something else. */
+export function ttlRefusal(error: string): string | null {
+  if (/unknown field "TTL"|unknown KV operation|-expiring needs a TTL/.test(error))
+    return "Keys cannot expire here: this is a Consul, or an agent is older than Proconsul 0.4.0.";
+  return /expiring keys.* cannot be used until/i.test(error) ? `${error.trim()}.` : null;
+}
