@@ -94,6 +94,14 @@ test("`proconsul ui` accepts its login code once, and forwards only logged-in re
   );
 });
 
+test("`proconsul ui` passes on the agent's Date header, by which the page counts down", async () => {
+  const date = new Date(0).toUTCString();
+  const fetch = async () => new Response("", { headers: { date } });
+  const proxy = pageProxy({ address: "http://agent", token: "", fetch }, "code", "pass");
+  const reply = await proxy(new Request("http://127.0.0.1/v1/a", { headers: { "X-Proconsul-Pass": "pass" } }));
+  assert.equal(reply.headers.get("date"), date);
+});
+
 test("a watch with ?once ends after sending the current state, even a multi-part state", async (t) => {
   const fetch = await start(t, {});
   for (const name of "abc") await fetch("PUT", `/v1/kv/big/${name}`, "x".repeat(300_000));

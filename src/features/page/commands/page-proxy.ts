@@ -41,6 +41,7 @@ async function forward(agent: ClientOptions, request: Request, target: string): 
     body,
     signal,
   });
-  const kept = [...response.headers].filter(([name]) => name === "content-type" || name.startsWith("x-consul-"));
+  // `Date` tells the page the agent's time, by which keys expire.
+  const kept = [...response.headers].filter(([name]) => /^(?:content-type$|date$|x-consul-)/.test(name));
   return new Response(response.body, { status: response.status, headers: kept });
 }
