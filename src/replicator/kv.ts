@@ -179,8 +179,12 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     const needed: KVVersion[] = [];
     for (const version of Versions) {
       const Key = this.#local(version.Key);
-      if (this.#rule.Mode === "two-way" ? state.hasVersion(Key, version) : isHere(state, Key, version)) continue;
-      needed.push({ ...version, Key });
+      // An expiring key is listed as absent and without a stamp. Sent back as a deletion, that would end it.
+      const isKnown =
+        this.#rule.Mode === "two-way"
+          ? (version.Value === null && version.Ms === 0) || state.hasVersion(Key, version)
+          : isHere(state, Key, version);
+      if (!isKnown) needed.push({ ...version, Key });
     }
     return needed;
   }

@@ -128,7 +128,8 @@ export class GroupForming implements ServerPart {
     const earlier = this.#level.obstacle;
     const giveUp = this.#level.ask(level);
     try {
-      await this.raiseLevelIfAlone();
+      // Without a live server to ask, there is no round of polling.
+      if (server.alone || this.#peers.length === 0) await this.#level.heard(new Map());
       for (let round = 0; server.state.level < level; round++) {
         if (!server.leading) throw notLeader();
         const { obstacle } = this.#level;

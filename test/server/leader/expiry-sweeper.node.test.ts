@@ -118,3 +118,41 @@ test("an expiring key stays in its datacenter, and a two-way rule refuses a TTL 
   assert.ok("ExpiresAt" in (await cluster.run(dc2.fetch("GET", "/v1/kv/code?dc=dc1"))).json()[0]);
   await cluster.stop();
 });
+
+test("a new two-way rule leaves the expiring keys under it alone", async () => {
+  let hasRule = false;
+  const cluster = await Cluster.federate(["dc1", "dc2"], 1, {
+    configOf: ({ datacenter }) => ({
+      kvReplication: hasRule
+        ? [{ From: datacenter === "dc1" ? "dc2" : "dc1", Prefix: "two/", ToPrefix: "two/", Mode: "two-way" }]
+        : [],
+    }),
+  });
+  const nodes = ["dc1", "dc2"].map((name) => cluster.leaderOf(name)!);
+  const keys = () => nodes.map(({ server }) => server.state.kvKeys("", "").value.join());
+  for (const target of ["login?ttl=5m", "plain"]) await cluster.run(nodes[0].fetch("PUT", `/v1/kv/two/${target}`, "x"));
+  hasRule = true;
+  for (const node of nodes) await node.crash().then(() => node.restart());
+  await cluster.advance(60_000);
+  assert.deepEqual(keys(), ["two/login,two/plain", "two/plain"]);
+  await cluster.advance(300_000);
+  assert.deepEqual(keys(), ["two/plain", "two/plain"]);
+  await cluster.stop();
+});
+
+test("a dead read replica does not keep a lone voter from its first TTL", async () => {
+  let readReplica = false;
+  const cluster = await Cluster.start(1, { configOf: () => ({ readReplica }) });
+  const leader = await cluster.untilLeader();
+  const settings = "/v1/operator/autopilot/configuration";
+  const present = (await cluster.run(leader.fetch("GET", settings))).json();
+  await cluster.run(leader.fetch("PUT", settings, { ...present, CleanupDeadServers: false }));
+  readReplica = true;
+  const replica = await cluster.join();
+  await cluster.until(() => !leader.server.alone, "the read replica in the group");
+  await replica.crash();
+  await cluster.advance(60_000);
+  assert.ok(!leader.server.alone);
+  assert.equal((await cluster.run(leader.fetch("PUT", "/v1/kv/a?ttl=30s", "x"))).text, "true");
+  await cluster.stop();
+});
