@@ -1,7 +1,8 @@
 // Converts a store to a sequence of plain records for the snapshot file, and loads it from one.
 
 import { OperationalError } from "../types/error.ts";
-import { fromNewerVersion, readableLevel } from "../version.ts";
+import type { KVEntry } from "../types/records.ts";
+import { EXPIRY_LEVEL, fromNewerVersion, readableLevel } from "../version.ts";
 import type { AppliedWrites, SenderRecord } from "./applied-writes.ts";
 import type { IndexTable } from "./index-table.ts";
 import { type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "./schema.ts";
@@ -76,6 +77,7 @@ export class SnapshotLoader {
   #count = 0;
   #index: number | null = null;
   #ended = false;
+  #greatestKey: string | null = null;
   readonly #tombstones: [string, number][] = [];
 
   constructor(tables: Tables, topics: IndexTable, writes: AppliedWrites) {
@@ -109,10 +111,19 @@ export class SnapshotLoader {
         this.#end(record.records, record.hash);
         return;
       default:
+        if (record.table === "kv") this.#checkKey(record.record);
         this.#addRow(record.table, record.record);
         if (record.table === "kv") tables.kv.summary?.note(record.record.Key, record.record.ModifyIndex);
     }
     this.#count++;
+  }
+
+  /** A repeated key would leave a deadline in the index without its row, and the sweep would stop every server. */
+  #checkKey({ Key, ExpiresAtMs }: KVEntry): void {
+    const { level, kv } = this.#tables;
+    if (ExpiresAtMs !== undefined && level < EXPIRY_LEVEL) throw damaged(`keys have no deadlines at level ${level}`);
+    if (this.#greatestKey === null || Key > this.#greatestKey) this.#greatestKey = Key;
+    else if (ExpiresAtMs !== undefined || kv.deadlines.count > 0) throw damaged("its keys are not in order");
   }
 
   #addRow(name: string, row: object): void {

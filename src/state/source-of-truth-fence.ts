@@ -52,6 +52,8 @@ export type CopiedRow = readonly [table: string, key: string, row: object | null
 const copiedRowForm: Form<CopiedRow> = ([name, key, row]) => {
   const table = TABLE_BY_NAME.get(name);
   if (table === undefined || !COPIED_TABLES.includes(table.name) || typeof key !== "string") return "";
+  // Consul has no deadlines, and servers below their level would hash such a row differently.
+  if (name === "kv" && (row as { ExpiresAtMs?: unknown } | null)?.ExpiresAtMs !== undefined) return "";
   return row === null ? null : (table.form(row) ?? (table.key(row) === key ? null : ""));
 };
 

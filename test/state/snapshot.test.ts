@@ -152,6 +152,17 @@ for (const [name, damage, message] of damages) {
   });
 }
 
+test("a snapshot is refused if it has a deadline below level 4, or repeats an expiring key", () => {
+  const store = new StateStore();
+  store.apply(2, { type: "level.set", level: 4 });
+  store.apply(3, { type: "kv.set-expiring", key: "a", value: bytes("x"), flags: 0, ttlMs: 1000, atMs: 1e12 });
+  const records = [...store.snapshot().records()];
+  const older = records.map((each) => (each.table === "header" ? { ...each, version: 3 } : each));
+  assert.throws(() => StateStore.restore(older), /keys have no deadlines at level 3/);
+  const twice = records.flatMap((each) => (each.table === "kv" ? [each, each] : [each]));
+  assert.throws(() => StateStore.restore(twice), /keys are not in order/);
+});
+
 test("a snapshot from a newer version gets an upgrade error, not a corruption error", () => {
   const records = [...filled().store.snapshot().records()];
   const newer = [
