@@ -1,8 +1,8 @@
 // Counts what a simulated day uses on Cloudflare: a quiet production, a small one and one of ten times its size, and
-// then single operations. The Worker runs in workerd on a virtual clock, so the rows are SQLite's own counts
+// then single operations and expiring keys. The Worker runs in workerd on a virtual clock, so the rows are SQLite's own counts
 // (test/system/cloudflare-limits). docs/operating/cloudflare-costs.md is made from these counts.
 //
-//   node bench/cloudflare-day.ts [--hours 24] [--only small,operations] [--version fbef0ca0] [--evicted]
+//   node bench/cloudflare-day.ts [--hours 24] [--only small,operations,expiring] [--version fbef0ca0] [--evicted]
 //
 // With fewer hours, the day's work is cut down in proportion, and the counts are scaled up to a day. With
 // --evicted, the object loses its memory whenever it is idle, instead of after ten seconds.
@@ -10,6 +10,7 @@ import { parseArgs } from "node:util";
 import { billOf } from "../src/client/cloudflare-costs.ts";
 import { bundle } from "../test/runtimes/cloudflare/local-worker.ts";
 import { FREE_PLAN, PAID_PLAN } from "../test/system/cloudflare-limits/account.ts";
+import { EXPIRING_CASES, expiringCost } from "../test/system/cloudflare-limits/expiring-costs.ts";
 import { DAY_VARIABLES, type DaySize, SMALL } from "../test/system/cloudflare-limits/production-day.ts";
 import { runStage } from "../test/system/cloudflare-limits/run-stage.ts";
 import { releasedWorker } from "../test/system/upgrades/released-worker.ts";
@@ -65,4 +66,10 @@ console.table(table);
 if (isWanted("operations")) {
   console.log("One operation, after the object has slept:");
   console.table(await runStage(code, { ...options, variables: {} }, "operationCosts", null));
+}
+if (isWanted("expiring") && values.version === undefined) {
+  const costs: Record<string, object> = {};
+  for (const [name, each] of Object.entries(EXPIRING_CASES)) costs[name] = await expiringCost(code, each);
+  console.log("Rows written by the requests, until the keys have ended, and until their tombstones are reaped:");
+  console.table(costs);
 }
