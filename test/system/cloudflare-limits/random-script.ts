@@ -37,6 +37,10 @@ const PAUSES_MS = [1500, 1500, 1500, 3000, 3000, 7000, 12_000, 26_000, 70_000];
 const FIRST_MS = 1250;
 /** Each operation comes this much later, so that it never coincides with a timer that an earlier one has set. */
 const DRIFT_MS = 2;
+/** An operation on expiring keys comes this long after another, and before the next step. */
+const EXTRA_MS = 1125;
+const SWEEP_MS = 10_000;
+const EXTRA_SEED = 1_000_000;
 
 /** A request to every GET route, with `web` for each name. A new route is included by itself. */
 const EVERY_READ = routes
@@ -63,10 +67,12 @@ const put = (path: string, body?: unknown): Asking => ({
   ...(body !== undefined && { body: JSON.stringify(body) }),
 });
 
-/** Returns about three steps for each of `count` operations. */
+/** Returns three or four steps for each of `count` operations. */
 export function randomScript(seed: number, count: number): Step[] {
   const random = new Random(seed);
   const pick = <T>(list: readonly T[]): T => list[random.below(list.length)] as T;
+  const extra = new Random(seed + EXTRA_SEED);
+  const choose = <T>(list: readonly T[]): T => list[extra.below(list.length)] as T;
   const steps: Step[] = [{ atMs: 0, method: "GET", path: "/v1/status/leader" }];
   const sessions: number[] = [];
   const session = (): string => `<from-${pick(sessions.slice(-3)) ?? 0}>`;
@@ -83,6 +89,18 @@ export function randomScript(seed: number, count: number): Step[] {
     ...pick([{}, { Status: status() }]),
     ...pick([{}, {}, { DeregisterCriticalServiceAfter: "1m" }]),
   });
+
+  const shortKey = (): string => choose(["web/a", "web/code", "db/a", "count"]);
+  // A wake-up between a deadline and its sweep calls a watch early. So watched keys end at the time of a sweep.
+  const ttl = (Key: string): string => {
+    const ttlMs = choose([2000, 9000, 40_000, 180_000, 86_400_000]);
+    return `${ttlMs + (Key.startsWith("web") ? SWEEP_MS - ((atMs + EXTRA_MS + ttlMs) % SWEEP_MS) : 0)}ms`;
+  };
+  const txn = (...verbs: object[]): Asking =>
+    put(
+      "/v1/txn",
+      verbs.map((KV) => ({ KV })),
+    );
 
   const operations: ((name: string) => Asking | { host: string; status: number })[] = [
     (Name) => put("/v1/agent/service/register", { Name, Address: "10.0.0.1", Port: 80, Check: check(Name) }),
@@ -115,10 +133,19 @@ export function randomScript(seed: number, count: number): Step[] {
     () => put("/v1/acl/token", { ExpirationTTL: "1m" }),
   ];
 
+  // These have their own generator, so that each seed keeps the other steps with which it once found a fault.
+  const expiring: ((Key: string) => Asking)[] = [
+    (Key) => put(`/v1/kv/${Key}?ttl=${ttl(Key)}${choose(["", "", "&cas=0"])}`, 7),
+    (Key) => txn({ Verb: "expire", Key, TTL: ttl(Key) }),
+    (Key) => txn({ Verb: "increment", Key, By: choose([1, -3]), ...choose([{ TTL: ttl(Key) }, {}]) }),
+    (Key) => txn({ Verb: "get", Key }, { Verb: "delete", Key }),
+  ];
+
   let atMs = FIRST_MS;
   const read = (path: string): void => void steps.push({ atMs: (atMs += pick(PAUSES_MS)), method: "GET", path });
   for (let done = 0; done < count; done++) {
     steps.push({ atMs: (atMs += pick(PAUSES_MS) + DRIFT_MS), ...pick(operations)(pick(NAMES)) });
+    if (extra.below(2) === 0) steps.push({ atMs: atMs + EXTRA_MS, ...choose(expiring)(shortKey()) });
     read(pick(COMMON_READS));
     read(pick(pick([COMMON_READS, EVERY_READ])));
   }
