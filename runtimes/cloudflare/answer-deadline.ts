@@ -1,4 +1,4 @@
-// Finds when an answer that is held outside the datacenter object must end, because a key in it expires. It looks at the
+// Finds when an answer that is held outside the datacenter object must end, because a key in it expires. It reads the
 // finished reply, so it also covers a list that was sent in pages, whose headers left before its last rows were read.
 import { text } from "../../src/util/bytes.ts";
 

@@ -221,8 +221,8 @@ export class RegionReplica {
   }
 
   /**
-   * Waits for an answer without the overdue keys, which the object would send by itself only with its next sweep. Only a
-   * request causes this, and all that come meanwhile share one query.
+   * Waits for an answer without the overdue keys, which the object would send by itself only with its next sweep.
+   * Only a request causes this, and all that come meanwhile share one query.
    */
   async #renewed(followed: Followed): Promise<void> {
     if (!this.#isLinked) return;
