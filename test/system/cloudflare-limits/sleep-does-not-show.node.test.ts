@@ -14,7 +14,7 @@ import { HOOKS } from "./stage-constants.ts";
 const [FIRST, LAST = FIRST] = process.env.SLEEP_SEEDS?.split("-").map(Number) ?? [];
 const SEEDS =
   FIRST === undefined
-    ? [1, 2, 4, 10, 1014, 1026, 1037, 1056, 1072]
+    ? [1, 2, 4, 6, 10, 1014, 1026, 1037, 1056, 1072]
     : Array.from({ length: LAST! - FIRST + 1 }, (_, at) => FIRST + at);
 const OPERATIONS = 60;
 

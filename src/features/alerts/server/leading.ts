@@ -70,6 +70,8 @@ export class Leading {
     const isOwn = changes[0]?.table.startsWith("alert") === true;
     // The conversion to level 4 ends with alerts.
     if (isOwn || changes.at(-1)?.table === "alerts") this.dispatcher.changed(changes);
+    // Findings from before that conversion have the old form, and would be stored in it again.
+    if (changes.some(({ table, before }) => table === "datacenterFacts" && before === null)) this.look();
     // An alert that closes makes room for another.
     if (isOwn ? this.#isFull : this.#findings.note(changes) || this.#steers(changes) || this.#comesOrGoes(changes))
       this.look();
