@@ -80,7 +80,7 @@ async function run(
     if (!(cause instanceof ClientError && UNKNOWN.test(cause.body))) throw cause;
     const lack =
       operations[0]?.Verb === "increment" ? "increment: count with kv.entry(key, json()).update" : "expiring keys";
-    const message = `Consul, and Proconsul before 0.4.0, have no ${lack}. Nothing was written.`;
+    const message = `The agent or its leader is Consul or older than 0.4.0, which have no ${lack}. Nothing was written.`;
     throw new ClientError(501, cause.body, message, { cause });
   }
 }

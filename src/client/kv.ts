@@ -21,7 +21,7 @@ export interface KvArea extends KvRequests, Added<KvVerbs> {
   /** Returns a typed handle for one key. */
   entry<T>(key: string, codec: Codec<T>): KvEntry<T>;
   /**
-   * Tracks a key's value in memory (null if absent). If decoding fails, the previous value stays. An expiring key is
+   * Tracks a key's value in memory (null if absent). If decoding fails, a lasting previous value stays. An expiring key is
    * dropped at its deadline, also in an outage. Calls with the same key and options share one replica.
    */
   follow<T>(key: string, codec: Codec<T>, options?: FollowOptions): KvReplica<T | null>;
@@ -59,21 +59,37 @@ export function kvArea(
     ...requests,
     entry: (key, codec) =>
       kvEntry(transport, requests, key, codec, updater, (options) => watchKey(keyPath(key), options)),
-    follow: (key, codec, options) =>
-      follow(key, false, codec, ([entry]) => (entry ? codec.decode(decodeEntry(entry).Value) : null), null, options),
+    follow<T>(key: string, codec: Codec<T>, options?: FollowOptions) {
+      // An expiring value is not kept in place of an undecodable one, because nothing would end it.
+      let wasExpiring: string | undefined;
+      const decode: Decode<WireKeyValue[], T | null> = ([entry], before, report) => {
+        try {
+          const value = entry ? codec.decode(decodeEntry(entry).Value) : null;
+          wasExpiring = entry?.ExpiresAt;
+          return value;
+        } catch (error) {
+          report(error);
+          return wasExpiring ? null : before;
+        }
+      };
+      return follow(key, false, codec, decode, null, options);
+    },
     followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
       // The agent sees the prefix without leading and repeated slashes.
       const seen = plainKey(prefix);
+      let expiring = new Set<string>();
       const decode: Decode<WireKeyValue[], ReadonlyMap<string, T>> = (entries, before, report) => {
-        const values = new Map<string, T>();
-        for (const { Key, Value } of entries.map(decodeEntry)) {
+        const [values, wasExpiring] = [new Map<string, T>(), expiring];
+        expiring = new Set();
+        for (const { Key, Value, ExpiresAt } of entries.map(decodeEntry)) {
           const name = Key.slice(seen.length);
           try {
             values.set(name, codec.decode(Value));
+            if (ExpiresAt) expiring.add(name);
           } catch (error) {
             // One undecodable value must not block updates to the others.
             report(new Error(`${Key}: ${String(error)}`, { cause: error }));
-            if (before.has(name)) values.set(name, before.get(name) as T);
+            if (before.has(name) && !wasExpiring.has(name)) values.set(name, before.get(name) as T);
           }
         }
         return values;

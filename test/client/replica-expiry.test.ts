@@ -183,6 +183,20 @@ test("an overdue value does not return as the last good one", async () => {
   assert.equal(kv.follow("a", json(Number), { background: false }).lookup().value, null);
 });
 
+test("an expiring value is not kept in place of one that cannot be decoded, but a lasting one is", async () => {
+  await using it = await world();
+  await it.put("t/expiring", "1", DAY_MS);
+  await it.kv.put("t/lasting", "2");
+  const { kv } = it.connect();
+  const [one, tree] = [kv.follow("t/expiring", json()), kv.followTree("t/", json())];
+  await Promise.all([one.ready(), tree.ready()]);
+  await it.kv.put("t/lasting", "{");
+  await it.put("t/expiring", "{", 2 * DAY_MS);
+  await until(() => one.lookup().value === null && tree.lookup().value.size < 2);
+  assert.ok(one.lookup().error instanceof SyntaxError);
+  assert.deepEqual([...tree.lookup().value], [["lasting", 2]]);
+});
+
 test("with waitUntil, ready() asks whether a dropped key was renewed, but only once it is not fresh", async () => {
   await using it = await world();
   const deadline = await it.put("a", "1", DAY_MS);
