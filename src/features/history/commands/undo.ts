@@ -162,10 +162,12 @@ async function planRestore(call: Invocation, client: Client, { name }: Subject):
         : " Your token and those of agents stay. Other tokens go back too, but a datacenter from init only loses those that the restore added.";
   return {
     title: `The whole datacenter will be as it was until the restore at ${localTime(Date.parse(restore.Time))}.${tokens}`,
-    changes:
-      lost.Rows.length === 0
+    changes: [
+      ...(lost.Rows.length === 0
         ? ["The journal shows no change since then."]
-        : ["These later changes will be lost:", rowsTable(lost.Rows, call.io.wall(), true), ...more],
+        : ["These later changes will be lost:", rowsTable(lost.Rows, call.io.wall(), true), ...more]),
+      "Expiring keys, such as logins and counters, are not in the journal. They go back too.",
+    ],
     write: () => history.undoRestore(restore.Index, { cas, access }),
   };
 }
