@@ -8,6 +8,7 @@ const host = { hostname: "web1", facts: () => ({}), memory: () => ({ rss: 3000, 
 const GAUGES: readonly string[] = [
   "autopilot.failure_tolerance",
   "autopilot.healthy",
+  "kvs.expiring",
   "memberlist.health.score",
   "memberlist.node.instances",
   "members.clients",
