@@ -6,18 +6,21 @@ import { systemClock } from "../../client/clock.ts";
 import type { Transport } from "../../client/transport.ts";
 import { quote } from "../../util/quote.ts";
 import { hashOf } from "./bodies.ts";
-import type { Waivers } from "./guards.ts";
+import { some } from "./guards.ts";
 import { hasId } from "./kinds/kind.ts";
-import { type Entries, Ledger, namedBy, prefixOf, withIds } from "./ledger.ts";
+import { type Entries, type Entry, Ledger, namedBy, prefixOf, withIds } from "./ledger.ts";
 import { type Clock, Lock, LOCK_KEY } from "./lock.ts";
+import { federationOf, isGlobal } from "./ownership/datacenters.ts";
+import { ownShareOf, partsIn } from "./ownership/node-parts.ts";
+import { Owners } from "./ownership/owners.ts";
 import { makePlan, type Planned, type Planner } from "./plan.ts";
 import { rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { lackedRights } from "./rights.ts";
 import { KIND_APIS, readState, type Tick } from "./state.ts";
-import { idOf, type Stack } from "./types.ts";
+import { idOf, type Stack, type Waivers } from "./types.ts";
 import { batchesOf, type Write, StepWriter } from "./writer.ts";
 
-/** A secondary datacenter shows a write only when it has copied it from the primary. */
+/** A server that is not the leader may show a write late. */
 const VERIFY_PAUSES_MS = [200, 1000, 4000];
 
 /** What applying needs. */
@@ -27,8 +30,8 @@ export interface Applier extends Planner {
 }
 
 /** True if `apply` would write anything, be it only the ledger. */
-export const hasWork = ({ plan, survey, entries, steps }: Planned): boolean =>
-  steps.length > 0 || survey.ledger.writesFor(plan.stack, plan.env, entries).length > 0;
+export const hasWork = ({ heading, survey, entries, steps }: Planned): boolean =>
+  steps.length > 0 || survey.ledger.writesFor(heading, entries).length > 0;
 
 /**
  * Takes the lock, plans again, and writes.
@@ -82,12 +85,12 @@ async function requireRights(api: Transport, { plan }: Planned): Promise<void> {
 }
 
 async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): Promise<void> {
-  const { plan, survey, steps, courses, entries } = planned;
-  const writer = new StepWriter(api, survey.live, [lock.guard]);
+  const { heading, survey, steps, courses, entries } = planned;
+  const writer = new StepWriter(survey.api, survey.live, [lock.guard]);
   let [done, what] = [0, "the stack's ledger"];
   const record = async (ledger: Ledger, all: Entries): Promise<void> => {
     what = "the stack's ledger";
-    for (const batch of batchesOf(ledger.writesFor(plan.stack, plan.env, all))) {
+    for (const batch of batchesOf(ledger.writesFor(heading, all))) {
       await tick("Writing", done, steps.length);
       await writer.writeKeys(batch);
     }
@@ -95,9 +98,14 @@ async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): 
   try {
     // The ledger first allows every state on the way, so that a later run does not take one for a change by hand.
     const meanwhile = new Map([...survey.owned, ...entries]);
-    for (const [id, course] of courses)
-      meanwhile.set(id, { ...survey.owned.get(id), ...entries.get(id), Hashes: [...new Set(course)] });
+    for (const [id, course] of courses) {
+      const [old, next] = [survey.owned.get(id) ?? survey.released.get(id), entries.get(id)];
+      const entry: Entry = { ...old, Released: undefined, ...next, Hashes: [...new Set(course)] };
+      const parts = next?.Parts && [...new Set([...next.Parts, ...partsIn(survey.live.get(id)?.body ?? {})])];
+      meanwhile.set(id, parts ? { ...entry, Parts: parts } : entry);
+    }
     if (steps.length > 0) await record(survey.ledger, meanwhile);
+    await requireNoNewRival(api, planned);
     const keys = steps.filter(({ kind }) => kind === "key").map((step): Write => [step, survey.live.get(idOf(step))]);
     for (const batch of batchesOf(keys)) {
       what = "keys";
@@ -111,7 +119,7 @@ async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): 
       await writer.write(step);
       done += 1;
     }
-    const ids = await readState(api, steps.filter(hasId), tick);
+    const ids = await readState(survey.api, steps.filter(hasId), tick);
     await record(steps.length > 0 ? await Ledger.read(api) : survey.ledger, withIds(entries, ids));
   } catch (error) {
     const rest = `At least ${done} of ${steps.length} writes are done. Run the same command again to finish.`;
@@ -119,15 +127,29 @@ async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): 
   }
 }
 
+/** The lock holds in one datacenter. Of two runs that have each listed a global record, at least one sees the other. */
+async function requireNoNewRival(api: Transport, { plan, survey, steps }: Planned): Promise<void> {
+  const { datacenter, ledger, owned, federation } = survey;
+  const claimed = steps.filter((step) => isGlobal(step) && !owned.has(idOf(step)));
+  if (claimed.length === 0 || federation.ledgers.size === 0) return;
+  const owners = new Owners({ stack: plan.stack, datacenter }, ledger, await federationOf(api, datacenter));
+  const taken = claimed.filter((step) => owners.rivalFor(step));
+  if (taken.length > 0) throw new CliError(`a stack in another datacenter has just listed ${some(taken)}`);
+}
+
 /** A server of another kind or version may take a write, and store less. */
-async function verify({ api, startAgent, tick, clock }: Applier, { survey, steps, courses }: Planned): Promise<void> {
+async function verify(
+  { startAgent, tick, clock }: Applier,
+  { survey, steps, courses, entries }: Planned,
+): Promise<void> {
   const ids = [...new Set(steps.filter(({ kind }) => kind !== "key").map(idOf))];
   const named = survey.named.filter(({ kind }) => kind !== "key");
   let differing = ids;
   for (const pauseMs of [0, ...VERIFY_PAUSES_MS]) {
     if (differing.length === 0) return;
     await clock.sleep(pauseMs);
-    const live = await readState(api, named, tick);
+    const live = new Map(await readState(survey.api, named, tick));
+    for (const [id, each] of live) if (each.kind === "node") live.set(id, ownShareOf(each, {}, entries.get(id)));
     const { agent, state } = await rehearsalOf(live, named, () => startAgent(survey.datacenter), tick);
     await agent.close();
     const hashNow = (id: string): string => hashOf(namedBy(id), (state.get(id) ?? live.get(id))?.body ?? null);

@@ -6,6 +6,8 @@ import { type Body, idOf, type Named } from "./types.ts";
 
 /** The hash of a record that does not exist. */
 export const ABSENT = "-";
+/** Stands for any hash, in a plan that was made without secrets. */
+export const UNKNOWN = "?";
 const HASH_BYTES = 8;
 /** Their content is the user's, so an empty value in them means something. */
 const USER_MAPS = new Set(["Meta", "NodeMeta", "ServiceMeta", "Config", "Header", "TaggedAddresses"]);

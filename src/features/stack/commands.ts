@@ -5,19 +5,20 @@ import { confirm, yesFlag } from "../../cli/confirm.ts";
 import { attempt } from "../../cli/error-text.ts";
 import type { CliIo } from "../../cli/io.ts";
 import type { FlagSpec } from "../../config/flag-parser.ts";
+import { utf8, uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import { apply, hasWork } from "./apply.ts";
 import { dumpOf } from "./dump.ts";
+import { ID_FILE, idFileOf } from "./folder/marks.ts";
 import { readFolder } from "./folder/read.ts";
 import { filesOf } from "./folder/write.ts";
-import type { Waivers } from "./guards.ts";
 import { makePlan, type Planned } from "./plan.ts";
 import { report } from "./report/index.ts";
 import { usesColour } from "./report/progress.ts";
 import { running, sparingly, stackIn } from "./run.ts";
-import { decodePlan, encodePlan, requireReviewed, reviewOf, type SavedPlan } from "./saved-plan.ts";
+import { decodePlan, encodePlan, requireReviewed, reviewOf, type SavedPlan, withLinkedFiles } from "./saved-plan.ts";
 import { masker } from "./secrets.ts";
-import type { Plan, Stack } from "./types.ts";
+import type { Plan, Stack, Waivers } from "./types.ts";
 
 const FORMATS = ["text", "markdown", "json"] as const;
 const LOCK_WAIT_MS = 60_000;
@@ -28,12 +29,26 @@ const stackFlags: readonly FlagSpec[] = [
   { name: "stack", type: "string", placeholder: "name", usage: "The stack's name, instead of the folder's." },
   { name: "overwrite", type: "bool", usage: "Undo the changes that were made by hand." },
   { name: "delete-all", type: "bool", usage: "Allow a plan that deletes all that the stack owns." },
+  { name: "switch-env", type: "bool", usage: "Allow another -env than the last apply had." },
+  { name: "take-over", type: "bool", usage: "Become the stack of this name, though another folder applied it." },
 ];
 
-const waiversOf = ({ flags }: Invocation): Waivers => ({
-  overwrite: flags.bool("overwrite"),
-  deleteAll: flags.bool("delete-all"),
+const waiversOf = ({ flags }: Invocation, isReviewed: boolean, saved?: Waivers): Waivers => ({
+  overwrite: flags.bool("overwrite") || !!saved?.overwrite,
+  deleteAll: flags.bool("delete-all") || !!saved?.deleteAll,
+  switchEnv: flags.bool("switch-env") || !!saved?.switchEnv,
+  takeOver: flags.bool("take-over") || !!saved?.takeOver,
+  isReviewed,
 });
+
+/** If the folder cannot be written, its records have to show next time that it is the stack. */
+async function saveId(call: Invocation, dir: string, id: string): Promise<void> {
+  const path = `${dir}/${ID_FILE}`;
+  await call.io.writeFile(path, utf8(idFileOf(id))).then(
+    () => call.warn(`The folder has no git remote, so ${path} now tells it from others of its name. Keep that file.`),
+    () => call.warn(`The folder has no git remote. To tell it from others of its name, write ${id} into ${path}.`),
+  );
+}
 
 /** The report escapes users' text itself, and may have colours. */
 function show(io: CliIo, plan: Plan, stack: Stack, format: (typeof FORMATS)[number] = "text"): void {
@@ -58,6 +73,7 @@ stop. See docs/plan-apply.md.
   flags: [
     ...stackFlags,
     { name: "out", type: "string", placeholder: "file", usage: 'Save the plan, for "apply FILE".' },
+    { name: "without-secrets", type: "bool", usage: "Read no from_env variable, and no key that has one." },
     { name: "format", type: "string", usage: '"text" (the default), "markdown" or "json".' },
     { name: "detailed-exitcode", type: "bool", usage: "Exit with 2 if there is something to change." },
   ],
@@ -66,15 +82,16 @@ stop. See docs/plan-apply.md.
     const format = FORMATS.find((each) => each === (given === "pretty" ? "text" : given));
     if (format === undefined) throw new UsageError(`Unknown format ${quote(given)}: use "text", "markdown" or "json"`);
     return running(call, async (run) => {
-      const [stack, waivers] = [await stackIn(call, dir), waiversOf(call)];
+      const [stack, waivers] = [await stackIn(call, dir, call.flags.bool("without-secrets")), waiversOf(call, true)];
       run.hideSecretsOf(stack);
       const planned = await makePlan({ ...run, api: (await call.client()).transport }, stack, waivers);
       run.pause();
       show(call.io, planned.plan, stack, format);
       if (planned.plan.stops.length > 0) return 1;
       const out = call.flags.string("out");
-      if (out !== "") await call.writeFile(out, encodePlan({ stack, waivers, review: reviewOf(planned) }), 0o600);
-      return call.flags.bool("detailed-exitcode") && planned.steps.length > 0 ? HAS_CHANGES : 0;
+      if (out !== "") await call.writeFile(out, encodePlan({ stack, dir, waivers, review: reviewOf(planned) }), 0o600);
+      const hasWrites = planned.plan.changes.some(({ action }) => action !== "keep");
+      return call.flags.bool("detailed-exitcode") && hasWrites ? HAS_CHANGES : 0;
     });
   },
 };
@@ -109,13 +126,13 @@ applied. If it is stopped, the same command finishes the work. A plan from
     const path = call.operand("DIR_OR_PLAN");
     const saved = await savedPlanAt(call, path);
     return running(call, async (run) => {
-      const stack = saved?.stack ?? (await stackIn(call, path));
+      const spareId = uuid(io.random(16));
+      const read = saved === null ? await stackIn(call, path) : await withLinkedFiles(saved, io, io.env);
+      const dir = saved === null ? path : (saved.dir ?? "");
+      const canMark = (await io.stat(dir))?.isDirectory && (await io.stat(`${dir}/${ID_FILE}`)) === null;
+      const stack = canMark && read.marks ? { ...read, marks: { ...read.marks, spareId } } : read;
       run.hideSecretsOf(stack);
-      const { overwrite, deleteAll } = waiversOf(call);
-      const waivers = {
-        overwrite: overwrite || !!saved?.waivers.overwrite,
-        deleteAll: deleteAll || !!saved?.waivers.deleteAll,
-      };
+      const waivers = waiversOf(call, saved !== null || !flags.bool("yes"), saved?.waivers);
       const lockWaitMs = flags.has("lock-wait") ? flags.number("lock-wait") / 1e6 : LOCK_WAIT_MS;
       const applier = { ...run, api: (await call.client()).transport, clock: io, lockWaitMs };
       let review = saved?.review;
@@ -140,8 +157,9 @@ applied. If it is stopped, the same command finishes the work. A plan from
         show({ ...io, stdout: (text) => io.stderr(String(text)) }, first.plan, stack);
       if (asks) await confirm(call, `Apply this to the datacenter ${quote(first.plan.datacenter)}?`);
       if (!flags.bool("yes")) review ??= reviewOf(first);
-      const { plan } = await sparingly(call, () => apply(applier, stack, waivers, first, present));
+      const { plan, heading, entries } = await sparingly(call, () => apply(applier, stack, waivers, first, present));
       run.pause();
+      if (heading.ID === spareId && entries.size > 0) await saveId(call, dir, spareId);
       if (plan.changes.length > 0) call.print(`Applied ${count(plan.changes.length, "change")}.`);
       return 0;
     });

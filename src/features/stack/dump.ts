@@ -7,10 +7,13 @@ import { listIn } from "./bodies.ts";
 import { isExpiring } from "./kinds/keys.ts";
 import { hidden, type Present } from "./kinds/kind.ts";
 import { type Entry, Ledger } from "./ledger.ts";
+import { federationOf } from "./ownership/datacenters.ts";
+import { Owners } from "./ownership/owners.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
-import { secretPaths } from "./secrets.ts";
+import { pathIn, secretPaths } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
-import { idOf, type StackRecord } from "./types.ts";
+import { identityOf } from "./survey.ts";
+import { idOf, type Secret, type StackRecord } from "./types.ts";
 
 const NAMED_MAX = 10;
 
@@ -25,29 +28,46 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick): Promise
   const named = (["key", "node", "service", "intention", "query"] as const).map(toReadAll);
   const lacked = await lackedRights(api, [...named, toRead("acl"), toRead("mesh")]);
   if (lacked !== "") throw hidden(lacked);
-  const { owners } = await Ledger.read(api);
-  const all = [...(await readState(api, null, tick)).values()];
+  const [ledger, { datacenter }] = [await Ledger.read(api), await identityOf(api)];
+  const federation = await federationOf(api, datacenter);
+  const owners = new Owners({ stack, datacenter }, ledger, federation);
+  const owned = ledger.all.filter(({ entry }) => !entry.Released);
+  const seeds = new Set(owned.filter(({ entry }) => entry.Seed).map(({ id }) => id));
+  const found = (await readState(api, null, tick)).values();
+  const all = Array.from(found, (present) => withSecrets(present, owners.secretIn(present)));
   const settings = all.filter(({ objection }) => objection === undefined);
-  const records = settings.map((present) => recordOf(present, owners.get(idOf(present))?.entry));
+  const records = settings.map((present) => recordOf(present, seeds.has(idOf(present))));
   const leftOut = all.filter((each) => each.objection !== undefined && !isExpiring(each));
   const warnings = leftOut.slice(0, NAMED_MAX).map((each) => `Left out ${idOf(each)}: ${each.objection}.`);
   if (leftOut.length > NAMED_MAX) warnings.push(`Left out ${leftOut.length - NAMED_MAX} more like these.`);
   // Their names may be secrets.
   const expiring = all.filter(isExpiring).length;
   if (expiring > 0) warnings.push(`Left out ${count(expiring, "expiring key")}.`);
-  for (const other of new Set(Array.from(owners.values(), (owner) => owner.stack)))
+  for (const other of new Set(owned.map((owner) => owner.stack)))
     if (other !== stack)
       warnings.push(
         `The stack ${quote(other)} owns some of these records, so a plan here needs -stack with that name, or those files removed.`,
       );
+  for (const [name, why] of federation.unasked)
+    warnings.push(`Not checked: which records hold secrets of the stacks in the datacenter ${quote(name)}. ${why}`);
   const variables = new Set(records.flatMap(({ secrets = [] }) => secrets.map(({ variable }) => variable)));
   if (variables.size > 0)
     warnings.push(`Secrets are not in the files. Before a plan, set ${[...variables].join(", ")}.`);
   return { records, warnings };
 }
 
-function recordOf({ kind, name, body, stored }: Present, entry: Entry | undefined): StackRecord {
-  const known = entry?.Secrets ?? [];
+type Found = Present & Pick<StackRecord, "secrets">;
+
+/** A record is left out unless each of its secrets can be found, and so replaced. */
+function withSecrets(present: Present, entry: Entry | undefined): Found {
+  if (entry === undefined || present.objection !== undefined) return present;
+  if (entry.Outside) return { ...present, objection: "it comes from a file outside its stack's folder" };
+  const secrets = (entry.Secrets ?? []).map((secret) => ({ ...secret, path: pathIn(present.body, secret.path) }));
+  if (secrets.every((each): each is Secret => each.path !== null)) return { ...present, secrets };
+  return { ...present, objection: "it holds a secret that cannot be told from the rest" };
+}
+
+function recordOf({ kind, name, body, stored, secrets: known = [] }: Found, isSeed: boolean): StackRecord {
   const others = secretPaths(body).filter((path) => !known.some((secret) => secret.path.join() === path.join()));
   const variableFor = (field: unknown): string => `${kind}_${name}_${field}`.replaceAll(/\W+/g, "_").toUpperCase();
   const secrets = [...known, ...others.map((path) => ({ path, variable: variableFor(path.at(-1)) }))];
@@ -59,6 +79,6 @@ function recordOf({ kind, name, body, stored }: Present, entry: Entry | undefine
     name,
     body: Checks.length > 0 ? { ...body, Checks } : body,
     ...(secrets.length > 0 && { secrets }),
-    ...(entry?.Seed && { isSeed: true }),
+    ...(isSeed && { isSeed }),
   };
 }

@@ -6,57 +6,51 @@ import { isExpiring } from "./kinds/keys.ts";
 import type { Step } from "./kinds/kind.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
-import { idOf, type Named, type Plan, type Problem, type Stack, type Wanted } from "./types.ts";
+import { idOf, type Named, type Plan, type Problem, type Stack, type Waivers, type Wanted } from "./types.ts";
 
 const NAMED_MAX = 5;
 const VALUE_BYTES_DEFAULT = 512 * 1024;
-/** A folder that shares nothing with a stack of this size is likely to be another one with the same name. */
-const UNRELATED_MIN = 5;
+/** Replacing fewer records than this is an ordinary edit. */
+const REPLACED_MIN = 5;
 
-/** The flags that lift stops. */
-export interface Waivers {
-  readonly overwrite: boolean;
-  readonly deleteAll: boolean;
-}
-
-function some(all: readonly Named[]): string {
+/** The first few records, for a message. */
+export function some(all: readonly Named[]): string {
   const more = all.length - NAMED_MAX;
   const names = all.slice(0, NAMED_MAX).map(({ kind, name }) => `${kind} ${quote(name)}`);
   return names.join(", ") + (more > 0 ? `, and ${more} more` : "");
 }
 
 /** Each stop says what to do. */
-export function stopsOf(
-  stack: Stack,
-  { plan, survey }: { readonly plan: Plan; readonly survey: Survey },
-  { overwrite, deleteAll }: Waivers,
-): string[] {
-  const { ledger, owned, live } = survey;
-  const stops: string[] = [];
-  const { owners } = ledger;
-  const ownerOf = (record: Named): string => owners.get(idOf(record))?.stack ?? stack.name;
-  for (const other of new Set(stack.records.map(ownerOf).filter((owner) => owner !== stack.name))) {
-    const theirs = some(stack.records.filter((record) => ownerOf(record) === other));
-    stops.push(
-      `The stack ${quote(other)} owns ${theirs}. Keep each record in one folder. If this folder is that stack, add -stack with that name.`,
-    );
-  }
+export function addStops(stack: Stack, survey: Survey, plan: Plan, waivers: Waivers): void {
   const deletions = plan.changes.filter(({ action }) => action === "delete").length;
-  const isUnrelated = deletions >= UNRELATED_MIN && !stack.records.some((record) => owned.has(idOf(record)));
-  if (!deleteAll && stack.records.length === 0 && owned.size > 0)
-    stops.push(`The folder is empty. To delete all that the stack ${quote(stack.name)} owns, add -delete-all.`);
-  else if (!deleteAll && isUnrelated)
-    stops.push(
-      `The folder has none of the records that the stack ${quote(stack.name)} owns. If another folder has that name too, give this one its own with -stack. To replace them all, add -delete-all.`,
+  const keepsNone = !stack.records.some((record) => survey.owned.has(idOf(record)));
+  const name = quote(stack.name);
+  if (!waivers.deleteAll && stack.records.length === 0 && survey.owned.size > survey.leaving.size)
+    plan.stops.push(`The folder is empty. To delete all that the stack ${name} owns, add -delete-all.`);
+  else if (!waivers.deleteAll && keepsNone && deletions >= REPLACED_MIN && survey.recognition.stop === undefined)
+    plan.stops.push(
+      `The folder has none of the records that the stack ${name} owns. To replace them all, add -delete-all.`,
     );
-  if (overwrite) return stops;
+  addEnvironment(stack, survey, plan, waivers);
+  if (!waivers.overwrite) plan.stops.push(...handStops(plan, survey.live));
+}
 
-  const env = ledger.envOf(stack.name) ?? stack.env;
-  const flag = (name: string): string => (name === "" ? "no -env" : `-env ${quote(name)}`);
-  if (env !== stack.env)
-    stops.push(
-      `This datacenter was applied with ${flag(env)}, and now has ${flag(stack.env)}. Check the address. To switch, add -overwrite.`,
-    );
+function addEnvironment({ name, env, records }: Stack, { ledger, owned }: Survey, plan: Plan, waivers: Waivers): void {
+  const last = ledger.headingOf(name)?.Env ?? env;
+  if (last === env || owned.size === 0) return;
+  const flag = (each: string): string => (each === "" ? "no -env" : `-env ${quote(each)}`);
+  const change = `This datacenter was applied with ${flag(last)}, and now has ${flag(env)}.`;
+  // In version 0.3.0, -overwrite switched. It still does where it can mean nothing else, and cannot harm unnoticed.
+  const isNoticed = waivers.isReviewed || plan.changes.every(({ action }) => action === "keep");
+  const isMeant = isNoticed && !plan.changes.some(({ isChangedByHand }) => isChangedByHand);
+  // An empty folder has no environment to name.
+  const isEnded = waivers.deleteAll && records.length === 0 && env === "";
+  if (waivers.switchEnv || (waivers.overwrite && (isMeant || isEnded))) plan.notes.push(`${change} It is switched.`);
+  else plan.stops.push(`${change} Check the address. To switch, add -switch-env.`);
+}
+
+function handStops(plan: Plan, live: State): string[] {
+  const stops: string[] = [];
   const givenTtl = new Set(plan.changes.filter((each) => each.isChangedByHand && isExpiring(live.get(idOf(each)))));
   if (givenTtl.size > 0)
     stops.push(
@@ -80,18 +74,25 @@ export function stopsOf(
   return stops;
 }
 
+/** The IDs of the records that a role or a binding rule names. */
+export function linksOf({ kind, body }: Pick<Wanted, "kind" | "body">): string[] {
+  if (kind === "binding-rule") return [`auth-method ${body["AuthMethod"]}`, `${body["BindType"]} ${body["BindName"]}`];
+  return kind === "role" ? listIn(body, "Policies").map(({ Name }) => `policy ${Name}`) : [];
+}
+
 /** A server lets a policy, a role or an auth method go, and what names it silently stops working. */
-export function danglingLinks(records: readonly Wanted[], goals: readonly Step[]): Problem[] {
-  const deleted = new Set(goals.filter(({ body }) => body === null).map(idOf));
-  return records.flatMap(({ kind, body, place }) => {
-    const policies = kind === "role" ? listIn(body, "Policies").map(({ Name }) => `policy ${Name}`) : [];
-    const links =
-      kind === "binding-rule"
-        ? [`auth-method ${body["AuthMethod"]}`, `${body["BindType"]} ${body["BindName"]}`]
-        : policies;
-    const message = (id: string): string => `it names ${id}, which is no longer in the folder and would be deleted`;
-    return links.filter((id) => deleted.has(id)).map((id) => ({ ...place, message: message(id) }));
-  });
+export function danglingLinks(records: readonly Wanted[], goals: readonly Step[], live: State): Problem[] {
+  const fates = new Map<string, string>();
+  for (const goal of goals) {
+    const old = live.get(idOf(goal))?.aliasOf;
+    if (goal.body === null) fates.set(idOf(goal), "deleted");
+    else if (old !== undefined) fates.set(idOf({ ...goal, name: old }), `renamed to ${quote(goal.name)}`);
+  }
+  const message = (id: string): string =>
+    `it names ${id}, which is no longer in the folder and would be ${fates.get(id)}`;
+  return records.flatMap((record) =>
+    linksOf(record).flatMap((id) => (fates.has(id) ? { ...record.place, message: message(id) } : [])),
+  );
 }
 
 /** Keys are not rehearsed, and their limit is the agent's own. */

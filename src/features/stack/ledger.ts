@@ -21,10 +21,35 @@ export interface Entry {
   /** The hash of what was applied. While a run is unfinished, also those of what it means to write. */
   readonly Hashes: readonly string[];
   readonly Secrets?: readonly Secret[];
+  /** The hash of a record with secrets, with the names of its variables in their places. */
+  readonly Form?: string;
+  /** It came from a file outside the folder. */
+  readonly Outside?: true;
+  /** The stack no longer owns it. The entry stays, so that its secret stays hidden. */
+  readonly Released?: true | undefined;
+  /** The parts of a node that are the stack's. */
+  readonly Parts?: readonly string[];
   readonly Seed?: true;
   readonly ID?: string;
   /** The service of a URL, by which the catalog finds it. */
   readonly Service?: string;
+}
+
+/** True if the record's body may not be shown. */
+export const isSecretEntry = (entry: Entry | undefined): boolean => Boolean(entry?.Secrets ?? entry?.Outside);
+
+/** The marks of the folder that a stack was applied from. Version 0.3.0 wrote none. */
+export interface Known {
+  readonly ID?: string;
+  readonly Location?: string;
+}
+
+/** What each page of a stack says about it. */
+export interface Heading extends Known {
+  readonly Stack: string;
+  readonly Env: string;
+  /** The primary datacenter, if that is another one and the stack has global records. */
+  readonly Primary?: string;
 }
 
 /** Entries by `idOf`. */
@@ -40,8 +65,7 @@ export function withIds(entries: Entries, state: ReadonlyMap<string, Present>): 
 }
 
 interface Page {
-  readonly stack: string;
-  readonly env: string;
+  readonly heading: Heading;
   readonly entries: Entries;
   readonly key: Present;
 }
@@ -57,13 +81,15 @@ export const prefixOf = (stack: string): string =>
   `${RESERVED_PREFIX}${encodeURIComponent(stack).replaceAll(".", "%2E")}/`;
 
 function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
-  let page: { Format?: number; Stack?: unknown; Env?: unknown; Owned?: Record<string, Entry> } | null = null;
+  let page: (Heading & { Format?: number; Owned?: unknown; Released?: unknown }) | null = null;
   try {
     page = JSON.parse(text(decodeBase64(Value ?? "")));
   } catch {
     // It is refused below.
   }
-  const entries = Object.entries(isObject(page?.Owned) ? page.Owned : {});
+  const entries = [page?.Owned, page?.Released].flatMap((each) =>
+    Object.entries(isObject(each) ? (each as Record<string, Entry>) : {}),
+  );
   const isKnown = ([id, entry]: [string, Entry]): boolean =>
     KINDS.includes(namedBy(id).kind) && Array.isArray(entry?.Hashes);
   if (page?.Format !== FORMAT || typeof page.Stack !== "string" || !entries.every(isKnown))
@@ -72,7 +98,18 @@ function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
         "use that one. Otherwise delete the key: the next apply adopts the records again.",
     );
   const key = { kind: "key", name: Key, body: { Value }, stored: { ModifyIndex } } as const;
-  return { stack: page.Stack, env: String(page.Env), entries: new Map(entries), key };
+  return { heading: { ...page, Env: String(page.Env) }, entries: new Map(entries), key };
+}
+
+/** Released entries stand apart, because version 0.3.0 would take them for owned, and delete their records. */
+function pageText({ Stack, Env, ID, Location, Primary }: Heading, ids: readonly string[], entries: Entries): string {
+  const listed = (isReleased: boolean): [string, Entry][] =>
+    ids
+      .map((id): [string, Entry] => [id, entries.get(id)!])
+      .filter(([, { Released = false }]) => Released === isReleased);
+  const [Owned, released] = [Object.fromEntries(listed(false)), listed(true)];
+  const Released = released.length > 0 ? Object.fromEntries(released) : undefined;
+  return JSON.stringify({ Format: FORMAT, Stack, Env, ID, Location, Primary, Owned, Released });
 }
 
 /** The pages of all stacks, at one moment. */
@@ -90,31 +127,37 @@ export class Ledger {
     return new Ledger(all.filter(({ Key }) => /\/\d+$/.test(Key)).map(pageOf));
   }
 
-  /** Every record that has an owner. */
-  get owners(): Map<string, { stack: string; entry: Entry }> {
-    return new Map(
-      this.#pages.flatMap(({ stack, entries }) => Array.from(entries, ([id, entry]) => [id, { stack, entry }])),
+  /** Every entry of every stack, also the released ones. */
+  get all(): { stack: string; id: string; entry: Entry }[] {
+    return this.#pages.flatMap(({ heading, entries }) =>
+      Array.from(entries, ([id, entry]) => ({ stack: heading.Stack, id, entry })),
     );
   }
 
-  entriesOf(stack: string): Entries {
-    return new Map(this.#own(stack).flatMap(({ entries }) => [...entries]));
+  /** The primary datacenter, if a stack has noted it. */
+  get primary(): string | undefined {
+    return this.#pages.find(({ heading }) => heading.Primary)?.heading.Primary;
   }
 
-  /** The environment of the last `apply`, or undefined before the first. */
-  envOf(stack: string): string | undefined {
-    return this.#own(stack)[0]?.env;
+  /** The entries of one stack, also the released ones. */
+  entriesOf(stack: string): [string, Entry][] {
+    return this.#own(stack).flatMap(({ entries }) => [...entries]);
+  }
+
+  /** Undefined before the first `apply`. */
+  headingOf(stack: string): Heading | undefined {
+    return this.#own(stack)[0]?.heading;
   }
 
   /** The writes that make `entries` the stack's list, each with the key that it replaces. */
-  writesFor(stack: string, env: string, entries: Entries): [Step, Present | undefined][] {
-    const own = this.#own(stack);
+  writesFor(heading: Heading, entries: Entries): [Step, Present | undefined][] {
+    const own = this.#own(heading.Stack);
     const pages = new Map(own.map((page) => [page.key.name, [...page.entries.keys()].filter((id) => entries.has(id))]));
     const placed = new Set([...pages.values()].flat());
     const sizeOf = (id: string): number => utf8(JSON.stringify([id, entries.get(id)])).length;
     const fresh = [...entries.keys()].filter((id) => !placed.has(id)).toReversed();
     for (let number = 0; fresh.length > 0; number++) {
-      const name = prefixOf(stack) + number;
+      const name = prefixOf(heading.Stack) + number;
       const ids = pages.get(name) ?? [];
       pages.set(name, ids);
       let bytes = ids.reduce((sum, id) => sum + sizeOf(id), 0);
@@ -122,14 +165,13 @@ export class Ledger {
     }
     const keys = new Map(own.map(({ key }) => [key.name, key]));
     return [...pages].flatMap(([name, ids]): [Step, Present | undefined][] => {
-      const Owned = Object.fromEntries(ids.map((id) => [id, entries.get(id)]));
-      const Value = encodeBase64(utf8(JSON.stringify({ Format: FORMAT, Stack: stack, Env: env, Owned })));
+      const Value = encodeBase64(utf8(pageText(heading, ids, entries)));
       if (ids.length > 0 && keys.get(name)?.body["Value"] === Value) return [];
       return [[{ kind: "key", name, body: ids.length === 0 ? null : { Value } }, keys.get(name)]];
     });
   }
 
   #own(stack: string): Page[] {
-    return this.#pages.filter((page) => page.stack === stack);
+    return this.#pages.filter((page) => page.heading.Stack === stack);
   }
 }

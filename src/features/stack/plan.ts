@@ -1,19 +1,21 @@
 // Makes a plan: what differs between a folder and a datacenter, the writes that end that, and what speaks against them.
+import { count } from "../../causes/words.ts";
 import type { Transport } from "../../client/transport.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { quote } from "../../util/quote.ts";
-import { ABSENT, hashOf } from "./bodies.ts";
-import { danglingLinks, oversizedKeys, stopsOf, type Waivers } from "./guards.ts";
+import { ABSENT, isZero } from "./bodies.ts";
+import { compare, type Compared } from "./changes.ts";
+import { NOT_SHOWN, shownPlace } from "./folder/problems.ts";
+import { addStops, danglingLinks, linksOf, oversizedKeys } from "./guards.ts";
 import { addImpact } from "./impact/index.ts";
 import type { Step } from "./kinds/kind.ts";
-import { type Entries, type Entry, withIds } from "./ledger.ts";
-import { carryOut, type Done } from "./order.ts";
+import { type Heading, namedBy } from "./ledger.ts";
+import { carryOut } from "./order.ts";
+import { addOwnership } from "./ownership/stops.ts";
 import { isRehearsed, type Rehearsal, rehearsalOf, type StartAgent } from "./rehearsal.ts";
-import { hasSecretField } from "./secrets.ts";
-import { readState, type State, type Tick } from "./state.ts";
+import { maskerOf, storedSecrets } from "./secrets.ts";
+import { readState, type Tick } from "./state.ts";
 import { type Survey, surveyOf } from "./survey.ts";
-import { type Body, type Change, idOf, KINDS, type MemoryAgent, type Named, type Plan, type Problem } from "./types.ts";
-import type { Stack, Wanted } from "./types.ts";
+import { idOf, type MemoryAgent, type Problem, type Stack, type Waivers, type Wanted } from "./types.ts";
 
 const USERS_MAX = 5;
 
@@ -25,15 +27,10 @@ export interface Planner {
 }
 
 /** A plan, and all that it takes to carry it out. */
-export interface Planned {
-  readonly plan: Plan;
+export interface Planned extends Compared {
   readonly survey: Survey;
-  /** In their order. */
-  readonly steps: readonly Step[];
-  /** For each change, the hashes that its record passes through. The last is the goal. */
-  readonly courses: ReadonlyMap<string, readonly string[]>;
-  /** The stack's ledger afterwards. */
-  readonly entries: Entries;
+  /** That of the stack's ledger afterwards. */
+  readonly heading: Heading;
 }
 
 /** The folder has records that a server would refuse. Nothing was written. */
@@ -48,9 +45,11 @@ export class FolderError extends Error {
 
 /** It only reads. @throws FolderError, CliError, ClientError */
 export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers): Promise<Planned> {
-  const { api, startAgent, tick } = planner;
-  const survey = await surveyOf(api, stack, tick);
-  const { named, live, datacenter } = survey;
+  const { startAgent, tick } = planner;
+  const survey = await surveyOf(planner.api, stack, waivers, tick);
+  const { api, named, live, datacenter, owners } = survey;
+  // A server's words about one record may quote a secret of another.
+  const mask = maskerOf([...live.values()].flatMap((each) => storedSecrets(each, owners.secretIn(each)?.Secrets)));
   const rehearse = (): Promise<Rehearsal> => rehearsalOf(live, named, () => startAgent(datacenter), tick);
   const rehearsal = await rehearse();
   try {
@@ -59,39 +58,46 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
     const isTried = (step: Step): boolean =>
       isRehearsed(step) && (step.body !== null || rehearsal.state.has(idOf(step)));
     const { done, refused } = await carryOut(transport, rehearsal.state, goals.filter(isTried), tick);
+    const unknown = withDependents(survey.unknown, [...refused.keys()]);
     const problems = [
-      ...Array.from(refused, ([step, why]) => problemOf(step, why, stack)),
-      ...danglingLinks(stack.records, goals),
+      ...[...refused].flatMap(([step, why]) => (unknown.has(idOf(step)) ? [] : problemOf(step, mask(why), stack))),
+      ...danglingLinks(stack.records, goals, live),
       ...(await oversizedKeys(api, stack.records, live)),
     ];
     if (problems.length > 0) throw new FolderError(problems);
     const end = await readState(transport, named.filter(isRehearsed), tick);
-    const untried = goals.filter((step) => !isTried(step));
-    const planned = compare(stack, survey, rehearsal.state, end, [...untried, ...done]);
-    const { plan } = planned;
-    for (const [id, why] of rehearsal.leftOut)
-      plan.notes.push(`The rehearsal is without ${id}, which it refused: ${why}`);
-    plan.stops.push(...stopsOf(stack, planned, waivers));
+    const steps = [...goals.filter((step) => !isTried(step)), ...done];
+    const compared = compare(stack, survey, { start: rehearsal.state, end, steps, unknown }, !!waivers.takeOver);
+    const { plan } = compared;
+    plan.notes.push(...notesOf(stack, survey, rehearsal));
+    await addOwnership(stack, survey, compared, waivers);
+    addStops(stack, survey, plan, waivers);
     const startBefore = async (): Promise<MemoryAgent> => (await rehearse()).agent;
-    await addImpact(plan, { live: api, after: rehearsal.agent, startBefore });
-    return planned;
+    const changes = plan.changes.filter((change) => !unknown.has(idOf(change)));
+    await addImpact({ ...plan, changes }, { live: api, after: rehearsal.agent, startBefore });
+    for (const { notes } of [plan, ...changes]) notes.splice(0, notes.length, ...notes.map(mask));
+    const { primary } = survey.federation;
+    const heading = { Stack: stack.name, Env: stack.env, ...survey.recognition.known };
+    return { ...compared, survey, heading: primary === datacenter ? heading : { ...heading, Primary: primary } };
   } finally {
     await rehearsal.agent.close();
   }
 }
 
 /** A write for each wanted record, and a deletion for each that is owned and no longer wanted. */
-function goalsOf({ records }: Stack, { named, live, owned }: Survey): Step[] {
+function goalsOf({ records }: Stack, { named, live, owned, leaving }: Survey): Step[] {
   const wanted = new Set(records.map(idOf));
   const isSown = (record: Wanted): boolean =>
     live.has(idOf(record)) || owned.get(idOf(record))?.Hashes.includes(ABSENT) === false;
-  // Deleting a node would take the services of others with it.
+  const unwanted = named.filter((each) => !wanted.has(idOf(each)) && live.has(idOf(each)) && !leaving.has(idOf(each)));
+  // Deleting a node would take with it all that others have there.
+  const deleted = new Set(unwanted.map(idOf));
   const shared = new Set(
-    [...live.values()]
-      .filter((each) => each.kind === "service" && !owned.has(idOf(each)))
-      .map(({ body }) => body["Node"]),
+    [...live.values()].flatMap((each) => {
+      if (each.kind === "service") return deleted.has(idOf(each)) ? [] : each.body["Node"];
+      return each.kind === "node" && !isZero(each.others) ? each.name : [];
+    }),
   );
-  const unwanted = named.filter((each) => !wanted.has(idOf(each)) && live.has(idOf(each)));
   return [
     ...records.filter((record) => !(record.isSeed && isSown(record))),
     ...unwanted
@@ -100,8 +106,25 @@ function goalsOf({ records }: Stack, { named, live, owned }: Survey): Step[] {
   ];
 }
 
+/** A record that the rehearsal refuses without its secret takes those that name it along. */
+function withDependents(unknown: ReadonlySet<string>, refused: readonly Step[]): ReadonlySet<string> {
+  const missing = new Set(refused.map(idOf).filter((id) => unknown.has(id)));
+  const dependents = refused.filter(({ kind, body }) => body && linksOf({ kind, body }).some((id) => missing.has(id)));
+  return new Set([...unknown, ...dependents.map(idOf)]);
+}
+
+function notesOf({ warnings = [] }: Stack, { unknown, owners }: Survey, { leftOut }: Rehearsal): string[] {
+  const notes = warnings.map((warning) => `${shownPlace(warning)}: ${warning.message}`);
+  for (const [id, why] of leftOut)
+    notes.push(`The rehearsal is without ${id}, which it refused${owners.secretIn(namedBy(id)) ? "." : `: ${why}`}`);
+  if (unknown.size > 0)
+    notes.push(`Not compared: ${count(unknown.size, "record")} with secrets. They get the values that apply is given.`);
+  return notes;
+}
+
 function problemOf(step: Step, why: string, { records, name }: Stack): Problem {
   const wanted = records.find((record) => record.kind === step.kind && record.name === step.name);
+  if (wanted?.isOutside) return { ...wanted.place, message: NOT_SHOWN };
   if (wanted !== undefined) return { ...wanted.place, message: why + usersOfSubset(why, wanted, records) };
   return { path: name, line: 0, message: `${idOf(step)} is no longer in the folder, but cannot be deleted: ${why}` };
 }
@@ -114,68 +137,4 @@ function usersOfSubset(why: string, resolver: Wanted, records: readonly Wanted[]
     kind === "config" && [`"${service}"`, subset].every((word) => stringifyJson(body).includes(word));
   const paths = records.filter((each) => each !== resolver && uses(each)).map(({ place }) => place.path);
   return paths.length === 0 ? "" : `. It is named in ${paths.slice(0, USERS_MAX).join(", ")}`;
-}
-
-/** @param start and `end` are the rehearsal's records before and after the steps. */
-function compare(stack: Stack, survey: Survey, start: State, end: State, steps: readonly Done[]): Planned {
-  const { owned, live, datacenter } = survey;
-  const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
-  const stepsOf = new Map<string, Done[]>();
-  for (const step of steps) stepsOf.set(idOf(step), [...(stepsOf.get(idOf(step)) ?? []), step]);
-  const [changes, courses, entries] = [[] as Change[], new Map<string, string[]>(), new Map<string, Entry>()];
-  const written = new Set<string>();
-  for (const { kind, name } of survey.named.toSorted(byKindAndName)) {
-    const named = { kind, name };
-    const id = idOf(named);
-    const [record, entry, own = []] = [wanted.get(id), owned.get(id), stepsOf.get(id)];
-    const before = (start.get(id) ?? live.get(id))?.body ?? null;
-    let after: Body | null = before;
-    if (own.length > 0) after = kind === "key" ? own[0]!.body : (end.get(id)?.body ?? null);
-    const from = hashOf(named, before);
-    const to = after === before || (kind === "key" && isSameKey(before, after)) ? from : hashOf(named, after);
-    const interims = own.flatMap(({ interim }) => (interim ? hashOf(named, interim.body) : []));
-    const isWritten = from !== to || interims.length > 0;
-    const isAdopted = entry === undefined && before !== null;
-    if (record !== undefined) entries.set(id, entryOf(record, record.isSeed && !isWritten ? sownHash(entry, to) : to));
-    if (!isWritten && !isAdopted && (record !== undefined || before === null)) continue;
-    if (isWritten) written.add(id);
-    courses.set(id, [from, ...interims, to]);
-    const action = !isWritten ? "keep" : before === null ? "add" : after === null ? "delete" : "change";
-    const isSecret = Boolean(record?.secrets?.length || entry?.Secrets) || hasSecretField([before, after]);
-    const isChangedByHand = isWritten && entry !== undefined && !entry.Hashes.includes(from);
-    const notes = notesOf(named, action, record !== undefined, interims);
-    changes.push({ kind, name, action, before, after, isSecret, isAdopted, isChangedByHand, notes });
-  }
-  const plan = { stack: stack.name, env: stack.env, datacenter, changes, notes: [], stops: [] };
-  return {
-    plan,
-    survey,
-    steps: steps.filter((step) => written.has(idOf(step))),
-    courses,
-    entries: withIds(entries, live),
-  };
-}
-
-const isSameKey = (a: Body | null, b: Body | null): boolean =>
-  ["Value", "Flags", "ExpiresAt"].every((field) => a?.[field] === b?.[field]);
-
-/** A seed keeps the hash that it was created with. If it leaves the folder, what others wrote then counts as theirs. */
-const sownHash = (entry: Entry | undefined, present: string): string =>
-  entry?.Hashes.findLast((hash) => hash !== ABSENT) ?? present;
-
-const entryOf = ({ kind, body, secrets, isSeed }: Wanted, hash: string): Entry => ({
-  Hashes: [hash],
-  ...(secrets?.length ? { Secrets: secrets } : {}),
-  ...(isSeed ? { Seed: true } : {}),
-  ...(kind === "url" ? { Service: String(body["Name"]) } : {}),
-});
-
-const byKindAndName = (a: Named, b: Named): number =>
-  KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1);
-
-function notesOf({ kind, name }: Named, action: Change["action"], isWanted: boolean, interims: string[]): string[] {
-  if (action === "keep" && !isWanted) return [`${quote(name)} leaves the stack, but stays: it has services of others`];
-  if (action === "delete")
-    return kind === "auth-method" ? ["its binding rules and the tokens of its logins are deleted with it"] : [];
-  return interims.includes(ABSENT) ? ["it is removed for a moment, because no order of writes is valid with it"] : [];
 }

@@ -27,9 +27,13 @@ export async function rehearsalOf(
 ): Promise<Rehearsal> {
   const agent = await start();
   try {
-    const records = [...live.values()].filter((each) => isRehearsed(each) && !each.isAlias);
+    const records = [...live.values()].filter((each) => isRehearsed(each) && each.aliasOf === undefined);
     const { refused } = await carryOut(agent.transport, new Map(), records, tick);
-    const state = await readState(agent.transport, named.filter(isRehearsed), tick);
+    const state = new Map(await readState(agent.transport, named.filter(isRehearsed), tick));
+    for (const [id, alias] of live) {
+      const twin = alias.aliasOf === undefined ? undefined : state.get(idOf({ ...alias, name: alias.aliasOf }));
+      if (twin !== undefined) state.set(id, { ...alias, stored: twin.stored });
+    }
     return { agent, state, leftOut: new Map(Array.from(refused, ([step, why]) => [idOf(step), why])) };
   } catch (error) {
     await agent.close();

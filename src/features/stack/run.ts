@@ -69,8 +69,13 @@ function textOf(error: unknown): string {
 }
 
 /** Reads a folder, as `-env` and `-stack` say. @throws FolderError */
-export async function stackIn({ io, flags }: Invocation, dir: string): Promise<Stack> {
-  const { stack, problems } = await readFolder(io, dir, { env: flags.string("env"), variables: io.env });
+export async function stackIn({ io, flags }: Invocation, dir: string, isWithoutSecrets = false): Promise<Stack> {
+  const options = {
+    env: flags.string("env"),
+    variables: isWithoutSecrets ? {} : io.env,
+    allowsUnset: isWithoutSecrets,
+  };
+  const { stack, problems } = await readFolder(io, dir, options);
   if (problems.length > 0) throw new FolderError(problems);
-  return { ...stack, name: flags.string("stack") || stack.name };
+  return { ...stack, name: flags.string("stack") || stack.name, isWithoutSecrets };
 }

@@ -3,11 +3,12 @@ import { CliError } from "../../cli/cli-error.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../util/json.ts";
 import { quote } from "../../util/quote.ts";
-import type { Waivers } from "./guards.ts";
+import { UNKNOWN } from "./bodies.ts";
+import { type FolderFiles, readFolder } from "./folder/read.ts";
 import type { Planned } from "./plan.ts";
 import { bodyIn, bodyWith, type Variables } from "./secrets.ts";
 import type { Identity } from "./survey.ts";
-import { KINDS, type Stack } from "./types.ts";
+import { idOf, KINDS, type Stack, type Waivers, type Wanted } from "./types.ts";
 
 const FORMAT = "proconsul plan 1";
 
@@ -19,6 +20,8 @@ export interface Review extends Identity {
 /** The content of the file. */
 export interface SavedPlan {
   readonly stack: Stack;
+  /** The folder's path, as it was typed. Version 0.3.0 wrote none. */
+  readonly dir?: string;
   readonly waivers: Waivers;
   readonly review: Review;
 }
@@ -31,9 +34,9 @@ export const reviewOf = ({ survey: { datacenter, servers }, courses }: Planned):
 });
 
 /** The file's bytes. */
-export function encodePlan({ stack, waivers, review }: SavedPlan): Uint8Array {
-  const records = stack.records.map((record) => ({ ...record, body: bodyWith(record, () => "") }));
-  return utf8(`${stringifyJson({ format: FORMAT, stack: { ...stack, records }, waivers, review })}\n`);
+export function encodePlan({ stack, ...rest }: SavedPlan): Uint8Array {
+  const records = stack.records.map((each) => ({ ...each, body: each.isOutside ? {} : bodyWith(each, () => "") }));
+  return utf8(`${stringifyJson({ format: FORMAT, stack: { ...stack, records, isWithoutSecrets: false }, ...rest })}\n`);
 }
 
 /** @throws CliError if it is no plan, or a variable is not set. */
@@ -53,10 +56,30 @@ export function decodePlan(path: string, bytes: Uint8Array, variables: Variables
   )
     throw new CliError(`${quote(path)} is neither a folder, nor a file from "proconsul plan -out" of this version.`);
   const names = saved.stack.records.flatMap(({ secrets = [] }) => secrets.map(({ variable }) => variable));
-  const unset = [...new Set(names)].filter((name) => variables[name] === undefined);
-  if (unset.length > 0) throw new CliError(`A saved plan holds no secrets. Set ${unset.join(", ")}, as for the plan.`);
+  // A CI system passes a secret that it does not have as an empty variable.
+  const unset = [...new Set(names)].filter((name) => !variables[name]);
+  if (unset.length > 0) throw new CliError(`A saved plan holds no secrets. Set ${unset.join(", ")}.`);
   const filled = saved.stack.records.map((record) => ({ ...record, body: bodyIn(record, variables) }));
   return { ...saved, stack: { ...saved.stack, records: filled } };
+}
+
+/** The plan's stack, with what its links lead to now. @throws CliError if that cannot be read. */
+export async function withLinkedFiles(
+  { stack, dir = "" }: SavedPlan,
+  files: FolderFiles,
+  variables: Variables,
+): Promise<Stack> {
+  if (!stack.records.some(({ isOutside }) => isOutside)) return stack;
+  const now = await readFolder(files, dir, { env: stack.env, variables });
+  const found = new Map(now.stack.records.map((record) => [idOf(record), record]));
+  const filled = (record: Wanted): Wanted => {
+    const body = found.get(idOf(record))?.body;
+    if (body !== undefined && !now.problems.some(({ path }) => path === record.place.path)) return { ...record, body };
+    throw new CliError(
+      `A saved plan holds no file from outside its folder. Apply it where ${quote(record.place.path)} can be read, as for the plan.`,
+    );
+  };
+  return { ...stack, records: stack.records.map((record) => (record.isOutside ? filled(record) : record)) };
 }
 
 /**
@@ -72,8 +95,8 @@ export function requireReviewed(review: Review, { survey, courses }: Planned): v
   const reviewed = new Map(review.courses);
   for (const [id, course] of courses) {
     const allowed = reviewed.get(id) ?? [];
-    const isAsFound = allowed.includes(course[0]!);
-    if (isAsFound && course.at(-1) === allowed.at(-1)) continue;
+    const isAsFound = allowed.includes(course[0]!) || allowed[0] === UNKNOWN;
+    if (isAsFound && [course.at(-1), UNKNOWN].includes(allowed.at(-1))) continue;
     const why = isAsFound
       ? "would get another value than it showed, as from a variable"
       : "has changed since it was made";

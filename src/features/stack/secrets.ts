@@ -1,6 +1,7 @@
 // Values from the environment. They are in a record's body only while a command runs.
 import { encodeBase64 } from "../../util/base64.ts";
 import { utf8 } from "../../util/bytes.ts";
+import { foldSnake } from "../../util/decode-json.ts";
 import type { Body, Secret, StackRecord } from "./types.ts";
 
 /** The environment's variables. */
@@ -30,10 +31,58 @@ export const bodyIn = (record: StackRecord, variables: Variables): Body =>
 
 /** Returns a function that hides the records' secrets in a text, such as a server's error. */
 export function masker(records: readonly StackRecord[], variables: Variables): (text: string) => string {
-  const values = records.flatMap(({ secrets = [] }) => secrets.flatMap(({ variable }) => variables[variable] || []));
+  return maskerOf(records.flatMap(({ secrets = [] }) => secrets.flatMap(({ variable }) => variables[variable] || [])));
+}
+
+/** Returns a function that hides these values in a text. */
+export function maskerOf(values: readonly string[]): (text: string) => string {
   const spellings = new Set(values.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]));
   const longestFirst = [...spellings].sort((a, b) => b.length - a.length);
   return (text) => longestFirst.reduce((done, secret) => done.replaceAll(secret, MASK), text);
+}
+
+/** True if a part of its body is secret, or all of it. */
+export const isSecretRecord = (record: StackRecord | undefined): boolean =>
+  Boolean(record?.secrets?.length || record?.isOutside);
+
+/** Their items are not read back in the order of the file. */
+const SORTED_LISTS = new Set([
+  "Sources",
+  "Checks",
+  "Policies",
+  "ServiceIdentities",
+  "NodeIdentities",
+  "TemplatedPolicies",
+]);
+
+/** Finds a path of a file in a server's body, which may spell fields otherwise, and have a list for a single block. */
+export function pathIn(value: unknown, path: Secret["path"]): Secret["path"] | null {
+  const [step, ...rest] = path;
+  if (step === undefined) return typeof value === "string" ? [] : null;
+  if (typeof value !== "object" || value === null) return null;
+  const below = (at: string | number, steps: Secret["path"]): Secret["path"] | null => {
+    const inner = pathIn((value as Body)[at], steps);
+    return inner && [at, ...inner];
+  };
+  if (Array.isArray(value)) return typeof step === "number" ? below(step, rest) : below(0, path);
+  if (typeof step === "number") return pathIn(value, rest);
+  const field = Object.hasOwn(value, step)
+    ? step
+    : Object.keys(value).find((each) => foldSnake(each) === foldSnake(step));
+  const isMoved = SORTED_LISTS.has(field ?? "") && ((value as Body)[field!] as unknown[]).length > 1;
+  return field === undefined || isMoved ? null : below(field, rest);
+}
+
+/** The texts in a server's record that may be these secrets. A key is never quoted, and has none. */
+export function storedSecrets({ kind, body }: StackRecord, secrets: readonly Secret[] = []): string[] {
+  const textsAt = (value: unknown, [step, ...rest]: readonly string[]): string[] => {
+    if (Array.isArray(value)) return value.flatMap((item) => textsAt(item, step === undefined ? [] : [step, ...rest]));
+    if (step === undefined) return typeof value === "string" && value !== "" ? [value] : [];
+    const fields = typeof value === "object" && value !== null ? Object.entries(value) : [];
+    return fields.flatMap(([field, inner]) => (foldSnake(field) === foldSnake(step) ? textsAt(inner, rest) : []));
+  };
+  const fieldsOf = ({ path }: Secret): string[] => path.filter((step) => typeof step === "string");
+  return kind === "key" ? [] : secrets.flatMap((secret) => textsAt(body, fieldsOf(secret)));
 }
 
 /** The fields that are secret wherever their value comes from. */

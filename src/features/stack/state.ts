@@ -35,7 +35,10 @@ export type Tick = (what: string, done: number, total: number) => Promise<void>;
 /** Reads these records, and those that a server checks them against. Null reads all. */
 export async function readState(api: Transport, named: readonly Named[] | null, tick: Tick): Promise<State> {
   const names = new Map<Kind, Set<string>>();
-  for (const { kind, name } of named ?? []) names.set(kind, (names.get(kind) ?? new Set<string>()).add(name));
+  const add = (kind: Kind, name: string): unknown => names.set(kind, (names.get(kind) ?? new Set<string>()).add(name));
+  for (const { kind, name } of named ?? []) add(kind, name);
+  // A service's node may be another stack's.
+  for (const name of names.get("service") ?? []) add("node", name.split("/")[0]!);
   for (const kinds of READ_TOGETHER.filter((each) => each.some((kind) => names.has(kind))))
     for (const kind of kinds) names.set(kind, names.get(kind) ?? new Set());
   const state = new Map<string, Present>();

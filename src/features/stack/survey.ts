@@ -3,12 +3,18 @@ import { toRead } from "../../acl/rights.ts";
 import { CliError } from "../../cli/cli-error.ts";
 import type { Transport } from "../../client/transport.ts";
 import { quote } from "../../util/quote.ts";
-import { hasId, hidden } from "./kinds/kind.ts";
+import { isReleasedBy } from "./folder/release.ts";
+import { hidden } from "./kinds/kind.ts";
 import { nodesOfUrls } from "./kinds/urls.ts";
 import { type Entries, Ledger, namedBy, prefixOf } from "./ledger.ts";
+import { alone, type Federation, federationOf, isGlobal, throughPrimary } from "./ownership/datacenters.ts";
+import { type Recognition, recognize } from "./ownership/identity.ts";
+import { ownShareOf } from "./ownership/node-parts.ts";
+import { Owners } from "./ownership/owners.ts";
+import { withAliases, withRenames } from "./ownership/renames.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
 import { KIND_APIS, readState, type State, type Tick } from "./state.ts";
-import { idOf, type Named, type Stack } from "./types.ts";
+import { idOf, type Named, type Stack, type Waivers, type Wanted } from "./types.ts";
 
 /** Which datacenter this is. Staging and production may have the same name, but not the same servers. */
 export interface Identity {
@@ -19,14 +25,26 @@ export interface Identity {
 
 /** A datacenter, as far as it concerns one stack. */
 export interface Survey extends Identity {
+  /** It reaches global records in the primary datacenter. */
+  readonly api: Transport;
+  readonly federation: Federation;
   readonly ledger: Ledger;
+  readonly owners: Owners;
+  readonly recognition: Recognition;
   readonly owned: Entries;
+  /** The secret records that the stack has let go, and that nobody has adopted yet. */
+  readonly released: Entries;
+  /** The owned records that are no longer wanted, and must not be deleted. */
+  readonly leaving: ReadonlySet<string>;
   /** The records that the stack wants or owns. */
   readonly named: readonly Named[];
+  /** Those that cannot be compared, because the plan is made without secrets. Such keys are not read. */
+  readonly unknown: ReadonlySet<string>;
   readonly live: State;
 }
 
-async function identityOf(api: Transport): Promise<Identity> {
+/** Asks the agent. */
+export async function identityOf(api: Transport): Promise<Identity> {
   const servers = (await api.read<{ ID: string; Datacenter: string }[] | null>("catalog/service/consul")).value ?? [];
   const datacenter =
     api.identity({}).datacenter ||
@@ -36,13 +54,61 @@ async function identityOf(api: Transport): Promise<Identity> {
 }
 
 /** @throws CliError that names the right, if the token cannot see something. */
-export async function surveyOf(api: Transport, stack: Stack, tick: Tick): Promise<Survey> {
-  const identity = await identityOf(api);
-  const ledger = await Ledger.read(api);
-  const owned = ledger.entriesOf(stack.name);
+export async function surveyOf(local: Transport, stack: Stack, waivers: Waivers, tick: Tick): Promise<Survey> {
+  const { datacenter, servers } = await identityOf(local);
+  const ledger = await Ledger.read(local);
+  const entries = ledger.entriesOf(stack.name);
+  const isShared = stack.records.some(isGlobal) || entries.some(([id]) => isGlobal(namedBy(id)));
+  const federation = isShared ? await federationOf(local, datacenter) : alone(datacenter);
+  const api = throughPrimary(local, datacenter, federation);
+  const me = { stack: stack.name, datacenter };
+  let owners = new Owners(me, ledger, federation);
+  const listed = new Map(entries.filter(([, { Released }]) => !Released));
+  const released = new Map(entries.filter(([id, { Released }]) => Released && !owners.rivalFor(namedBy(id))));
+  const { ID, Location } = ledger.headingOf(stack.name) ?? {};
+  const recognition = recognize(stack, { ...(ID && { ID }), ...(Location && { Location }) }, listed, waivers);
+
   const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
-  const named = [...stack.records, ...[...owned.keys()].filter((id) => !wanted.has(id)).map(namedBy)];
-  const live = withAliases(await readState(api, named, tick), owned, new Set(named.map(idOf)));
+  const droppedFrom = (all: Entries): Named[] => [...all.keys()].filter((id) => !wanted.has(id)).map(namedBy);
+  const dropped = droppedFrom(listed);
+  const isLeaving = (each: Named): boolean =>
+    owners.rivalFor(each) !== undefined || Boolean(stack.releases?.some((line) => isReleasedBy(line, each)));
+  const leaving = new Set(dropped.filter(isLeaving).map(idOf));
+  const hasSecret = (each: Named): boolean =>
+    Boolean(wanted.get(idOf(each))?.secrets ?? (each.kind === "key" && listed.get(idOf(each))?.Secrets));
+  const unknown = new Set(stack.isWithoutSecrets ? [...stack.records, ...dropped].filter(hasSecret).map(idOf) : []);
+  const read = [...stack.records, ...dropped].filter((each) => each.kind !== "key" || !unknown.has(idOf(each)));
+  const found = new Map(await readState(api, read, tick));
+  await requireVisible(local, stack.name, read, wanted, found);
+  await requireUrlsHere(api, listed, found);
+  // A key without an owner may be the copy of a secret in another datacenter.
+  if (
+    !isShared &&
+    stack.records.some((each) => each.kind === "key" && found.has(idOf(each)) && !listed.has(idOf(each)))
+  )
+    owners = new Owners(me, ledger, await federationOf(local, datacenter));
+
+  for (const [id, each] of found)
+    if (each.kind === "node") found.set(id, ownShareOf(each, wanted.get(id)?.body, listed.get(id)));
+  const gone = dropped.flatMap((each) => (leaving.has(idOf(each)) ? [] : (found.get(idOf(each)) ?? [])));
+  const isFree = (each: Named): boolean => !listed.has(idOf(each)) && owners.rivalFor(each) === undefined;
+  const fresh = stack.records.filter((each) => isFree(each) && !found.has(idOf(each)));
+  const owned = withRenames(listed, gone, fresh);
+  const named = [...stack.records, ...droppedFrom(owned)];
+  const isStray = (each: Named): boolean => !wanted.has(idOf(each)) && !owned.has(idOf(each)) && !owners.rivalFor(each);
+  const live = withAliases(found, owned, isStray);
+  const ownership = { federation, ledger, owners, recognition, owned, released, leaving };
+  return { datacenter, servers, api, ...ownership, named, unknown, live };
+}
+
+/** A record that was not found may only be hidden. */
+async function requireVisible(
+  api: Transport,
+  stack: string,
+  named: readonly Named[],
+  wanted: ReadonlyMap<string, Wanted>,
+  live: State,
+): Promise<void> {
   const needs = named.flatMap((each) => {
     if (live.has(idOf(each))) return [];
     const body = wanted.get(idOf(each))?.body ?? null;
@@ -51,25 +117,8 @@ export async function surveyOf(api: Transport, stack: Stack, tick: Tick): Promis
     return isNameless ? [toReadAll("service")] : KIND_APIS[each.kind].needs(each.name, body, "read");
   });
   if (named.some(({ kind }) => kind === "config")) needs.push(toReadAll("service"), toReadAll("intention"));
-  const lacked = await lackedRights(api, [toRead("key", `${prefixOf(stack.name)}0`), ...needs]);
+  const lacked = await lackedRights(api, [toRead("key", `${prefixOf(stack)}0`), ...needs]);
   if (lacked !== "") throw hidden(lacked);
-  await requireUrlsHere(api, owned, live);
-  return { ...identity, ledger, owned, named, live };
-}
-
-/** A record that was renamed by hand is still the stack's. Otherwise `-overwrite` would add a second one beside it. */
-function withAliases(live: State, owned: Entries, named: ReadonlySet<string>): State {
-  const strays = [...live.values()].filter((each) => hasId(each) && !named.has(idOf(each)));
-  const byId = new Map(strays.map((each) => [`${each.kind} ${each.stored["ID"]}`, each]));
-  const all = new Map(live);
-  for (const [id, { ID }] of owned) {
-    const { kind, name } = namedBy(id);
-    const found = live.has(id) ? undefined : byId.get(`${kind} ${ID}`);
-    if (found === undefined) continue;
-    const body = kind === "binding-rule" ? found.body : { ...found.body, Name: found.name };
-    all.set(id, { ...found, name, body, isAlias: true });
-  }
-  return all;
 }
 
 /** A URL belongs to the agent that checks it. Through another agent, it would look deleted. */

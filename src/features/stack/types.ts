@@ -59,6 +59,8 @@ export interface StackRecord extends Named {
   /** A key that is created once, and then left alone. */
   readonly isSeed?: boolean;
   readonly secrets?: readonly Secret[];
+  /** A link leads out of the folder to its file, so all of its body is secret. */
+  readonly isOutside?: boolean;
 }
 
 /** A record of a folder. */
@@ -71,12 +73,41 @@ export interface Problem extends Place {
   readonly message: string;
 }
 
+/** What tells a folder from others of its name. */
+export interface Marks {
+  readonly id?: string;
+  /** For each git remote, `HOST/REPOSITORY//FOLDER`. */
+  readonly locations: readonly string[];
+  /** The ID that `apply` gives the folder, if neither that nor the ledger has a mark. */
+  readonly spareId?: string;
+}
+
+/** A line of release.txt. A name that ends in "*" is a prefix. */
+export interface Release extends Named {
+  readonly place: Place;
+}
+
 /** A folder, as one environment sees it. */
 export interface Stack {
   readonly name: string;
   /** "" for none. */
   readonly env: string;
   readonly records: readonly Wanted[];
+  readonly marks?: Marks;
+  readonly releases?: readonly Release[];
+  readonly warnings?: readonly Problem[];
+  /** Its variables were not read, and count as empty. It can be planned, but not applied. */
+  readonly isWithoutSecrets?: boolean;
+}
+
+/** The flags that lift stops. */
+export interface Waivers {
+  readonly overwrite: boolean;
+  readonly deleteAll: boolean;
+  readonly takeOver?: boolean;
+  readonly switchEnv?: boolean;
+  /** Somebody sees the plan before it is applied. */
+  readonly isReviewed?: boolean;
 }
 
 /** What a plan does to one record. Both bodies are as a server reads them back. */
@@ -87,6 +118,8 @@ export interface Change extends Named {
   readonly after: Body | null;
   /** One of its values comes or came from the environment. Neither body may be shown. */
   readonly isSecret: boolean;
+  /** Only `before` may not be shown. */
+  readonly isBeforeHidden?: boolean;
   /** It exists, and has had no owner. */
   readonly isAdopted: boolean;
   /** Somebody has changed or deleted it since the last `apply`. */

@@ -1,10 +1,12 @@
 // `validate` of a folder of settings. It needs no server: the folder is rehearsed in an empty datacenter.
 import { count } from "../../causes/words.ts";
 import type { Invocation } from "../../cli/command.ts";
+import { NOT_SHOWN } from "./folder/problems.ts";
 import { environmentsOf, isStackFolder, readFolder } from "./folder/read.ts";
 import { carryOut } from "./order.ts";
 import { FolderError } from "./plan.ts";
 import { isRehearsed } from "./rehearsal.ts";
+import { problemLines } from "./report/index.ts";
 import { type Run, running } from "./run.ts";
 import { idOf, type Problem, type Wanted } from "./types.ts";
 
@@ -15,16 +17,18 @@ export async function validateFolder(call: Invocation, dir: string): Promise<num
   return running(call, async (run) => {
     const named = flags.has("env") ? [flags.string("env")] : await environmentsOf(io, dir);
     const problems = new Map<string, Problem>();
-    const lines: string[] = [];
+    const [lines, warnings] = [[] as string[], new Set<string>()];
     for (const env of named.length > 0 ? named : [""]) {
       const read = await readFolder(io, dir, { env, variables: {}, allowsUnset: true });
       // Without a broken file, others that rely on it would fail too.
       const found = read.problems.length > 0 ? read.problems : await refusalsOf(read.stack.records, run);
+      for (const warning of problemLines(read.stack.warnings ?? [])) warnings.add(warning);
       for (const problem of found) problems.set(JSON.stringify(problem), problem);
       lines.push(`${dir}${env && ` with -env ${env}`} is valid: ${count(read.stack.records.length, "record")}.`);
     }
-    if (problems.size > 0) throw new FolderError([...problems.values()]);
     run.pause();
+    for (const warning of warnings) call.warn(warning);
+    if (problems.size > 0) throw new FolderError([...problems.values()]);
     if (!flags.bool("quiet")) for (const line of lines) call.printRow(line);
     return 0;
   });
@@ -39,7 +43,8 @@ async function refusalsOf(records: readonly Wanted[], { startAgent, tick }: Run)
   try {
     const steps = records.filter((each) => isRehearsed(each) && isKnown(each));
     const { refused } = await carryOut(agent.transport, new Map(), steps, tick);
-    return steps.flatMap((step) => (refused.has(step) ? { ...step.place, message: refused.get(step)! } : []));
+    const messageOf = (step: Wanted): string => (step.isOutside ? NOT_SHOWN : refused.get(step)!);
+    return steps.flatMap((step) => (refused.has(step) ? { ...step.place, message: messageOf(step) } : []));
   } finally {
     await agent.close();
   }

@@ -1,67 +1,13 @@
 // The commands, with real files, against an agent in this process.
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { test, type TestContext } from "node:test";
-import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
-import { runCli } from "../../support/commands.ts";
-import { temporaryDir } from "../../support/eventually.ts";
+import { ACL, site } from "./site.ts";
 
-const io = nodeCliIo([], { version: "0.0.0", revision: "", buildDate: "" }, async () => 1);
-const ACL = { acl: { enabled: true, default_policy: "deny", tokens: { initial_management: "root", agent: "root" } } };
 const SPLITTER = 'Kind = "service-splitter"\nName = "api"\nSplits = [{ Weight = 100 }]\n';
 const DEFAULTS = 'Kind = "service-defaults"\nName = "api"\nProtocol = "http"\n';
-
-async function site(t: TestContext, files: Record<string, string>) {
-  const [agent, { path: root, remove }] = [await startTestAgent({ config: ACL }), temporaryDir()];
-  t.after(() => agent.close().then(remove));
-  const write = (more: Record<string, string | null>, dir = "infra"): void => {
-    mkdirSync(join(root, dir), { recursive: true });
-    for (const [name, content] of Object.entries(more)) {
-      const path = join(root, dir, name);
-      mkdirSync(dirname(path), { recursive: true });
-      if (content === null) rmSync(path);
-      else writeFileSync(path, content);
-    }
-  };
-  write(files);
-  const state = {
-    writes: 0,
-    terminal: "",
-    answer: async () => false,
-    env: { CONSUL_HTTP_TOKEN: "root" } as Record<string, string>,
-    agent,
-  };
-  /** A word that begins with ./ is a path in the site's folder. */
-  const type = async (line: string, code = 0): Promise<string> => {
-    let output = "";
-    const print = (text: string | Uint8Array): void => void (output += Buffer.from(text));
-    state.writes = 0;
-    const fetch = (url: string, init?: RequestInit) => {
-      if (init?.method !== "GET" && !url.includes("/internal/")) state.writes += 1;
-      return state.agent.fetch(url, init);
-    };
-    const args = line.split(" ").map((word) => word.replace(/^\.\//, `${root}/`));
-    const got = await runCli({
-      ...io,
-      args,
-      env: state.env,
-      stdout: print,
-      stderr: print,
-      fetch,
-      confirm: () => state.answer(),
-      isTerminal: (stream) => stream === state.terminal,
-    });
-    assert.equal(got, code, `${line}\n${output}`);
-    return output;
-  };
-  const stops = async (line: string, why: RegExp): Promise<void> => {
-    assert.match(await type(line, 1), why);
-    assert.equal(state.writes, 0, line);
-  };
-  return { root, write, type, stops, state };
-}
 
 test("plan, a question, apply, and then nothing to do", async (t) => {
   const { type, stops, state } = await site(t, { "keys/a": "1\n", "config/1.hcl": SPLITTER, "config/2.hcl": DEFAULTS });

@@ -8,6 +8,7 @@ import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { runCli } from "../../support/commands.ts";
 import "../../support/environment.ts";
 import { temporaryDir } from "../../support/eventually.ts";
+import { founder, Machine } from "../setup/machines.ts";
 
 const page = readFileSync(new URL("../../../docs/plan-apply.md", import.meta.url), "utf8");
 const blocks = (language) =>
@@ -24,7 +25,7 @@ function typist(t, agent) {
     const args = words.map((word) => (/^infra$|\.plan$/.test(word) ? join(path, word) : word));
     let said = "";
     const say = (text) => void (said += String(text));
-    const env = { CONSUL_HTTP_TOKEN: token, API_KEY: "k-123" };
+    const env = { CONSUL_HTTP_TOKEN: token };
     const confirm = async () => true;
     const code = await runCli({
       ...io,
@@ -65,22 +66,51 @@ test("the manual leads from a dump to an applied change, with the rights that it
   assert.equal(await stored.text(), '{"percent": 50}');
 });
 
-test("the manual's workflow applies the manual's module", async (t) => {
-  const lines = Array.from(blocks("yaml")[0].matchAll(/\.bin\/(proconsul .*?)(?: >>.*)?$/gm), ([, line]) => line);
-  const said = [];
-  for (const line of lines) {
-    await using agent = await startTestAgent();
-    const { path, type } = typist(t, agent);
-    mkdirSync(join(path, "infra"));
-    writeFileSync(join(path, "infra/proconsul.config.ts"), blocks("ts")[0]);
-    said.push(await type(line, ""));
-  }
+test("the manual's workflow plans without secrets, and applies that plan, in datacenters from init", async (t) => {
+  const [staging, production] = [await founder(t), await founder(t)];
+  const [reading, applying] = blocks("hcl");
+  const tokenFor = async (machine, name, rules) => {
+    const env = { CONSUL_HTTP_TOKEN: machine.token };
+    await machine.run(["acl", "policy", "create", "-name", name, "-rules", rules], { env });
+    const made = await machine.run(["acl", "token", "create", "-policy-name", name, "-format=json"], { env });
+    return JSON.parse(made.out).SecretID;
+  };
+  const denial = /`(key "shop.*?)`/.exec(page)[1];
+  const writing = `${reading}${applying}key_prefix "shop/" { policy = "write" }\nservice "api" { policy = "write" }`;
+  const environments = {
+    "production-plan": [production, await tokenFor(production, "plan", reading + denial)],
+    staging: [staging, await tokenFor(staging, "apply", writing)],
+    production: [production, await tokenFor(production, "apply", writing)],
+  };
+  const runner = await Machine.create(t, "runner");
+  mkdirSync(join(runner.dir, "infra"));
+  const edit = (text) => writeFileSync(join(runner.dir, "infra/proconsul.config.ts"), text);
+  const [plan, ...later] = blocks("yaml")[0]
+    .split(/^ {4}environment: /m)
+    .slice(1);
+  const run = async (job) => {
+    const [machine, CONSUL_HTTP_TOKEN] = environments[job.split("\n")[0]];
+    const CONSUL_HTTP_ADDR = `https://127.0.0.1:${machine.ports.https}`;
+    const CONSUL_CACERT = join(machine.configDir, "tls/agent-ca.pem");
+    const values = { CONSUL_HTTP_ADDR, CONSUL_CACERT, CONSUL_HTTP_TOKEN, API_KEY: "k-123" };
+    const env = Object.fromEntries(Array.from(job.matchAll(/(\w+): \$\{\{/g), ([, name]) => [name, values[name]]));
+    const { code, out, err } = await runner.run(/\.bin\/proconsul (.*?)(?: >>.*)?$/m.exec(job)[1].split(" "), { env });
+    assert.equal(code, 0, out + err);
+    assert.doesNotMatch(out + err + readFileSync(join(runner.dir, "production.plan")), /k-123/);
+    return out;
+  };
+  const keyIn = async (machine, key) =>
+    (await machine.run(["kv", "get", key], { env: { CONSUL_HTTP_TOKEN: machine.token } })).out;
+
+  edit(blocks("ts")[0]);
+  assert.doesNotMatch(plan, /API_KEY/);
+  assert.match(await run(plan), /3 to add/);
+  assert.match(await run(later[0]), /Test shop[^]*Applied 3 changes/);
+  edit(blocks("ts")[0].replace(': ""', ': "not reviewed"'));
+  assert.match(await run(later[1]), /Applied 3 changes/);
   assert.deepEqual(
-    said.map((text) => [/Applied 3 changes/.test(text), text.includes("Test shop"), text.includes("k-123")]),
-    [
-      [false, false, false],
-      [true, true, false],
-      [true, false, false],
-    ],
+    [await keyIn(production, "shop/banner"), await keyIn(production, "shop/api-key")],
+    ["\n", "k-123\n"],
   );
+  assert.match(await run(plan), /not reviewed[^]*0 to add, 1 to change|0 to add, 1 to change[^]*not reviewed/);
 });

@@ -10,8 +10,8 @@ const IGNORED_MAX = 10;
 const UNCUT_LINES_MAX = 8;
 const CHARACTERS_PER_ROW = 16;
 const SYNTAX = /^Failed to parse ACL rules: At (\d+):\d+: /;
-/** Intentions have no rules of their own. */
-const KINDS = new Set(
+/** The words that begin a rule. Intentions have no rules of their own. */
+export const RULE_KINDS: ReadonlySet<string> = new Set(
   RESOURCES.flatMap((each) => (each === "intention" ? [] : hasNames(each) ? [each, `${each}_prefix`] : [each])),
 );
 
@@ -21,7 +21,7 @@ export function* checkRules(rules: string): Work<Pick<AclPreview, "Problem" | "I
   yield rules.length / CHARACTERS_PER_ROW;
   if (error === null) {
     const words = Object.keys(new PolicyText(rules, true).root);
-    return { Problem: null, Ignored: words.filter((word) => !KINDS.has(foldKey(word))).slice(0, IGNORED_MAX) };
+    return { Problem: null, Ignored: words.filter((word) => !RULE_KINDS.has(foldKey(word))).slice(0, IGNORED_MAX) };
   }
   const Line = Number(SYNTAX.exec(error)?.[1] ?? (yield* lineOf(rules, error)));
   return {

@@ -13,6 +13,7 @@ import { fieldsAt, nameAt, type Refusals, spotOf } from "./fields.ts";
 import { STRUCTURED } from "./file-names.ts";
 import { valueOfFile } from "./file-values.ts";
 import type { Draft, Layer } from "./layer.ts";
+import { warnOfIgnored } from "./policy-warnings.ts";
 import { expectedNames } from "./problems.ts";
 import { FromEnv, isData, lineIn, marked, type Spot, textOf, variableAt } from "./source.ts";
 import type { FoundFile } from "./walk.ts";
@@ -82,7 +83,10 @@ function addPolicy(layer: Layer, name: string, Rules: unknown, place: Place): vo
   if (!/^[\w-]{1,128}$/.test(name))
     layer.problems.add(place, `policy ${quote(name)}: expected a name of at most 128 letters, digits, "-" and "_"`);
   try {
-    if (typeof Rules === "string") parsePolicy(Rules, { isNew: true });
+    if (typeof Rules === "string") {
+      parsePolicy(Rules, { isNew: true });
+      warnOfIgnored(Rules, name, place, layer.problems);
+    }
   } catch (error) {
     const line = place.line || (finish(checkRules(Rules as string)).Problem?.Line ?? 0);
     layer.problems.add({ path: place.path, line }, `policy ${quote(name)}: ${messageOf(error)}`);

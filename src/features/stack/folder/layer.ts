@@ -4,7 +4,7 @@ import { encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import type { Variables } from "../secrets.ts";
-import { idOf, type Kind, type Named, type Place, type Secret, type Wanted } from "../types.ts";
+import { idOf, type Kind, type Named, type Place, type Release, type Secret, type Wanted } from "../types.ts";
 import { type Problems, shownPlace } from "./problems.ts";
 import { type Data, FromEnv, isData } from "./source.ts";
 
@@ -26,6 +26,7 @@ export class Layer {
   readonly drafts: Map<string, Draft> = new Map();
   /** What a block adds to a key or a policy, whose content may be in a file. */
   readonly marks: Map<string, Draft> = new Map();
+  readonly releases: Release[] = [];
   readonly problems: Problems;
   readonly variables: Variables;
 
@@ -46,10 +47,10 @@ export class Layer {
   }
 }
 
-/** The record with the values of its variables, and the variables that have none. */
-export function resolved(draft: Draft, variables: Variables): { record: Wanted; unset: FromEnv[] } {
+/** The record with the values of its variables, all of those, and the ones that have no value. */
+export function resolved(draft: Draft, variables: Variables): { record: Wanted; sources: FromEnv[]; unset: FromEnv[] } {
   const secrets: Secret[] = [];
-  const unset: FromEnv[] = [];
+  const [sources, unset]: [FromEnv[], FromEnv[]] = [[], []];
   const filled = (value: unknown, path: Secret["path"]): unknown => {
     if (value instanceof FromEnv) {
       const given = variables[value.variable];
@@ -57,6 +58,7 @@ export function resolved(draft: Draft, variables: Variables): { record: Wanted; 
       // A CI system passes a secret that it does not have as an empty variable.
       if (secret === "") unset.push(value);
       secrets.push({ path, variable: value.variable });
+      sources.push(value);
       return draft.kind === "key" ? encodeBase64(utf8(secret)) : secret;
     }
     if (Array.isArray(value)) return value.map((item, index) => filled(item, [...path, index]));
@@ -64,5 +66,5 @@ export function resolved(draft: Draft, variables: Variables): { record: Wanted; 
     return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, filled(inner, [...path, key])]));
   };
   const body = filled(draft.body, []) as Data;
-  return { record: { ...draft, body, ...(secrets.length > 0 && { secrets }) }, unset };
+  return { record: { ...draft, body, ...(secrets.length > 0 && { secrets }) }, sources, unset };
 }

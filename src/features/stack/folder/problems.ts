@@ -9,14 +9,36 @@ export const PROBLEMS_MAX = 1000;
 /** A longer word is no typo, and would be slow to compare. */
 const TYPO_CHARS_MAX = 100;
 
-/** The problems of one folder. */
+const WARNINGS_MAX = 50;
+
+/** Stands for a message that may quote a file outside the folder. */
+export const NOT_SHOWN =
+  "this is not valid. To see why, copy the file into the folder: a link's target is never quoted";
+
+/** The problems and warnings of one folder. */
 export class Problems {
   readonly #listed: Problem[] = [];
+  readonly #warnings = new Map<string, Problem>();
+  /** The paths of the files that a link leads to, outside the folder. */
+  readonly outside: Set<string> = new Set();
   /** It includes those that are not listed. */
   count = 0;
 
   add({ path, line }: Place, message: string): void {
-    if (++this.count <= PROBLEMS_MAX) this.#listed.push({ path, line, message });
+    if (++this.count > PROBLEMS_MAX) return;
+    this.#listed.push({ path, line, message: this.outside.has(path) ? NOT_SHOWN : message });
+  }
+
+  /** Notes what a server accepts, though it is unlikely to be meant. */
+  warn({ path, line }: Place, message: string): void {
+    const hidden = "a part of this has no effect, or is not kept secret. To see which, copy the file into the folder";
+    const warning = { path, line, message: this.outside.has(path) ? hidden : message };
+    if (this.#warnings.size < WARNINGS_MAX) this.#warnings.set(JSON.stringify(warning), warning);
+  }
+
+  /** The first ones, in the order of reading. */
+  get warnings(): Problem[] {
+    return [...this.#warnings.values()];
   }
 
   /** By path and line. */

@@ -1,13 +1,16 @@
 // Reads a folder as one list of wanted records, with all that is wrong with it.
 import { quote } from "../../../util/quote.ts";
 import type { Variables } from "../secrets.ts";
-import { KINDS, type Place, type Problem, type Stack, type Wanted } from "../types.ts";
+import { idOf, type Kind, KINDS, type Place, type Problem, type Stack, type Wanted } from "../types.ts";
 import { readEntry } from "./config-entries.ts";
 import { MODULE_NAME, type ModuleSettings, readModule } from "./config-module.ts";
 import { STRUCTURED } from "./file-names.ts";
 import { labelled, nameOfFile, readKey, readKeyFile, readPolicyBlock, readPolicyFile } from "./keys-and-policies.ts";
+import { EXPORT_ADVICE, isKvExport } from "./kv-export.ts";
 import { type Draft, identityOf, Layer, resolved } from "./layer.ts";
-import { expectedNames, Problems } from "./problems.ts";
+import { marksOf } from "./marks.ts";
+import { expectedNames, Problems, shownPlace } from "./problems.ts";
+import { readReleases } from "./release.ts";
 import { readAuthMethod, readBindingRule, readQuery, readRole } from "./route-bodies.ts";
 import { readService } from "./services.ts";
 import { isData, parsed, recordsAt, type Spot } from "./source.ts";
@@ -62,16 +65,20 @@ const LAYOUT: Layout = new Map<string, FileReader | Layout>([
     ]),
   ],
   ["queries/", records(readQuery)],
+  ["release.txt", readReleases],
 ]);
 
 /** What a repository or a package has beside the stack. */
 const OF_A_PROJECT =
   /\.md$|^(?:licen[cs]e(?:\.txt)?|codeowners|node_modules|(?:package|package-lock|tsconfig|deno)\.jsonc?|pnpm-lock\.yaml|\w+\.lockb?)$/i;
+const IN_CATALOG: ReadonlySet<Kind> = new Set(["node", "service", "url"]);
 const SCRIPT = /\.[cm]?[jt]s$/;
 
 const labelOf = ({ name, isDirectory }: Entry): string => (isDirectory ? `${name}/` : name);
 const isModule = (entry: Entry): boolean => MODULE_NAME.test(labelOf(entry));
 const whole = (path: string): Place => ({ path, line: 0 });
+const isExport = async (walk: FolderWalk, entry: Entry): Promise<boolean> =>
+  !entry.isDirectory && isKvExport(await walk.read(entry));
 
 async function readEntries(
   walk: FolderWalk,
@@ -85,7 +92,8 @@ async function readEntries(
     if (reader === undefined) {
       if (OF_A_PROJECT.test(entry.name)) continue;
       const expected = expectedNames(labelOf(entry), [...layout.keys(), ...also]);
-      layer.problems.add(whole(entry.path), `unknown ${entry.isDirectory ? "folder" : "file"}; ${expected}`);
+      const unknown = `unknown ${entry.isDirectory ? "folder" : "file"}; ${expected}`;
+      layer.problems.add(whole(entry.path), (await isExport(walk, entry)) ? EXPORT_ADVICE : unknown);
     } else if (typeof reader !== "function") await readEntries(walk, layer, await walk.list(entry.path), reader, []);
     else
       for (const file of entry.isDirectory ? await walk.filesBelow(entry.path) : [await walk.read(entry)])
@@ -137,7 +145,7 @@ export async function readFolder(
     problems.add(whole(dir), "there is no such folder");
     return { stack: { name: "", env, records: [] }, problems: problems.list(dir) };
   }
-  const walk = new FolderWalk(files, problems);
+  const walk = new FolderWalk(files, problems, dir);
   const [base, overlay] = [new Layer(problems, variables), new Layer(problems, variables)];
   const top = await readTop(files, walk, dir, env, base);
   await readEntries(walk, base, top.entries, LAYOUT, ["env/", "proconsul.config.ts"]);
@@ -148,13 +156,22 @@ export async function readFolder(
     const advice = known.length > 0 ? `the folder has ${known.map(quote).join(", ")}` : "the folder has none in env/";
     problems.add(whole(dir), `unknown environment ${quote(env)}; ${advice}`);
   }
-  const name = await stackName(files, dir, top, problems);
-  const stack = { name, env, records: wanted(combined(base, overlay), options, problems) };
+  const real = await walk.realPath(dir);
+  const all = wanted(combined(base, overlay), options, problems);
+  const releases = [...base.releases, ...overlay.releases];
+  const places = new Map(all.map((record) => [idOf(record), record.place]));
+  for (const line of releases)
+    if (places.has(idOf(line)))
+      problems.add(
+        line.place,
+        `${idOf(line)} is still in ${shownPlace(places.get(idOf(line))!)}: remove one of the two`,
+      );
+  const [name, marks] = [stackName(dir, real, top, problems), await marksOf(files, dir, real, problems)];
+  const stack = { name, env, records: all, marks, releases, warnings: problems.warnings };
   return { stack, problems: problems.list(dir) };
 }
 
-async function stackName(files: FolderFiles, dir: string, top: Top, problems: Problems): Promise<string> {
-  const real = (await files.realPath?.(dir).catch(() => null)) ?? dir;
+function stackName(dir: string, real: string, top: Top, problems: Problems): string {
   const name = top.settings.name ?? (real.split(/[/\\]/).findLast(Boolean) ?? "").normalize("NFC");
   // It becomes one level of a key.
   if (!/^(?!\.\.?$| )[^/\p{Cc}\p{Cs}]{1,128}(?<! )$/u.test(name))
@@ -173,7 +190,10 @@ function combined(base: Layer, overlay: Layer): Draft[] {
     const { kind, name, place, body, isSeed } = mark;
     const expected = kind === "key" ? `value, base64, from_env or a file in keys/` : `rules or a file in acl/policies/`;
     if (draft === undefined) problems.add(place, `${kind} ${quote(name)} has no content: expected ${expected}`);
-    else drafts.set(id, { ...draft, body: { ...draft.body, ...body }, ...(isSeed && { isSeed }) });
+    else {
+      const more = { ...(isSeed && { isSeed }), ...(problems.outside.has(place.path) && { place }) };
+      drafts.set(id, { ...draft, body: { ...draft.body, ...body }, ...more });
+    }
   }
   for (const { kind, name, body, place } of drafts.values()) {
     if (kind !== "node" && kind !== "service") continue;
@@ -190,27 +210,30 @@ function combined(base: Layer, overlay: Layer): Draft[] {
 function wanted(drafts: Draft[], { variables, allowsUnset }: FolderOptions, problems: Problems): Wanted[] {
   drafts.sort((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1));
   return drafts.map((draft) => {
-    const { record, unset } = resolved(draft, variables);
+    const { record, sources, unset } = resolved(draft, variables);
     for (const { variable, place } of allowsUnset ? [] : unset)
       if (variable !== "") problems.add(place, `the environment variable ${variable} is not set, or is empty`);
-    return record;
+    for (const { variable, place } of IN_CATALOG.has(draft.kind) ? sources : [])
+      problems.warn(place, `the value of ${variable} will be readable in the catalog, and perhaps in a check's output`);
+    return problems.outside.has(draft.place.path) ? { ...record, isOutside: true } : record;
   });
 }
 
 /** The names that `-env` may have, sorted. */
 export async function environmentsOf(files: FolderFiles, dir: string): Promise<string[]> {
   const layer = new Layer(new Problems(), {});
-  return (await readTop(files, new FolderWalk(files, layer.problems), dir, "", layer)).environments;
+  return (await readTop(files, new FolderWalk(files, layer.problems, dir), dir, "", layer)).environments;
 }
 
 /** Tells a stack from an agent's configuration directory, which has its files of HCL or JSON at the top. */
 export async function isStackFolder(files: FolderFiles, dir: string): Promise<boolean> {
   const problems = new Problems();
-  const walk = new FolderWalk(files, problems);
+  const walk = new FolderWalk(files, problems, dir);
   const entries = await walk.list(dir);
   if (entries.some(isModule)) return true;
   for (const entry of entries) {
     if (!STRUCTURED.test(labelOf(entry)) || OF_A_PROJECT.test(entry.name)) continue;
+    if (await isExport(walk, entry)) return true;
     const file = LAYOUT.has(entry.name) ? await walk.read(entry) : undefined;
     // An agent may have a keys.hcl too. One that cannot be parsed is an error either way.
     const data = file && parsed(file, problems)?.value;

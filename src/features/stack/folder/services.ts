@@ -103,6 +103,8 @@ function addNode(layer: Layer, node: Draft): void {
     const other = shownPlace(first.place);
     layer.problems.add(node.place, `node ${quote(node.name)}: ${what} differs from ${other}: make them agree`);
   };
+  // The whole node is secret if any of its files is.
+  if (layer.problems.outside.has(node.place.path)) layer.drafts.set(identityOf(node), { ...first, place: node.place });
   if (first.name !== node.name) differs("the spelling of its name");
   const { Checks = [], ...fields } = node.body;
   for (const [field, value] of Object.entries(fields))

@@ -7,6 +7,7 @@ import { isObject } from "../../../util/is-object.ts";
 import type { Place } from "../types.ts";
 import { STRUCTURED } from "./file-names.ts";
 import { textOfFile } from "./file-values.ts";
+import { EXPORT_ADVICE, isKvExport } from "./kv-export.ts";
 import type { Problems } from "./problems.ts";
 import type { FoundFile } from "./walk.ts";
 
@@ -143,8 +144,9 @@ export const lineIn = (message: string): number => Number(/(?:^line|\bAt) (\d+)/
 /** Parses a file of HCL or JSON. The values are not yet `marked`. Null after a problem. */
 export function parsed(file: FoundFile, problems: Problems): Spot | null {
   const { path } = file;
-  if (!STRUCTURED.test(file.name)) {
-    problems.add({ path, line: 0 }, "expected a file whose name ends in .hcl or .json");
+  const isExport = isKvExport(file);
+  if (isExport || !STRUCTURED.test(file.name)) {
+    problems.add({ path, line: 0 }, isExport ? EXPORT_ADVICE : "expected a file whose name ends in .hcl or .json");
     return null;
   }
   const source = textOf(file, problems);

@@ -1,4 +1,4 @@
-// Lists and reads a folder's files within limits. Links are followed.
+// Lists and reads a folder's files within limits. Links are followed, and those that lead out of it are noted.
 import type { CliIo } from "../../../cli/io.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { isHidden, isStray } from "./file-names.ts";
@@ -49,12 +49,26 @@ async function inBatches<T, R>(items: readonly T[], each: (item: T) => Promise<R
 export class FolderWalk {
   readonly #files: FolderFiles;
   readonly #problems: Problems;
+  readonly #root: Promise<string>;
   #entries = 0;
   #bytes = 0;
 
-  constructor(files: FolderFiles, problems: Problems) {
+  constructor(files: FolderFiles, problems: Problems, dir: string) {
     this.#files = files;
     this.#problems = problems;
+    this.#root = this.realPath(dir);
+  }
+
+  /** The path with its links resolved, as far as that is possible. */
+  async realPath(path: string): Promise<string> {
+    return (await this.#files.realPath?.(path).catch(() => null)) ?? path;
+  }
+
+  /** A dot file such as .env counts as outside, because it is no part of the stack. */
+  async #isOutside(path: string): Promise<boolean> {
+    const namesIn = (each: string): string[] => each.split(/[/\\]/).filter(Boolean);
+    const [root, names] = [namesIn(await this.#root), namesIn(await this.realPath(path))];
+    return root.some((name, at) => name !== names[at]) || names.slice(root.length).some(isHidden);
   }
 
   #refuse(path: string, message: string): null {
@@ -89,10 +103,9 @@ export class FolderWalk {
     if (this.#bytes > FOLDER_BYTES_MAX) return null;
     if ((this.#bytes += size) > FOLDER_BYTES_MAX)
       return this.#refuse(path, `a stack may have at most ${FOLDER_BYTES_MAX / 2 ** 20} MiB: split it into several`);
-    return this.#files.readFile(path).then(
-      (bytes) => ({ path, name, bytes }),
-      (error) => this.#refuse(path, messageOf(error)),
-    );
+    const bytes = await this.#files.readFile(path).catch((error) => this.#refuse(path, messageOf(error)));
+    if (bytes !== null && (await this.#isOutside(path))) this.#problems.outside.add(path);
+    return bytes && { path, name, bytes };
   }
 
   /** The files below a folder, at any depth. */
@@ -104,7 +117,7 @@ export class FolderWalk {
 
   async #descend(dir: string, prefix: string, above: readonly string[], found: Entry[]): Promise<null> {
     if (this.#entries > ENTRIES_MAX) return null;
-    const real = (await this.#files.realPath?.(dir).catch(() => null)) ?? dir;
+    const real = await this.realPath(dir);
     if (above.includes(real)) return this.#refuse(dir, "is a link to a folder that contains it: remove the link");
     if (above.length > LEVELS_MAX) return this.#refuse(dir, `folders may be nested at most ${LEVELS_MAX} deep`);
     for (const entry of await this.list(dir))

@@ -64,13 +64,28 @@ export async function addTokenImpact(plan: Plan, live: Transport, memory: Transp
   if (lost.length > 0)
     plan.stops.push(
       `The token of this run would lose ${lost.join(" and ")} through ${namesOf(causesOf(yours!))}, so apply could not finish. ` +
-        "Keep that right, or apply with another token. To rename a policy or a role, first add the new one and give it to the token.",
+        "Keep that right, or apply with another token.",
     );
+  else plan.stops.push(...replacements(changes, tokens));
   if (finish(effectOf(proposal, tokens, "", place)).RemovesLastManager)
     plan.stops.push(
       'No global token without an expiry would have acl = "write" any more, so nobody could manage ACLs. ' +
         "Keep that right, or first create a token with the policy global-management.",
     );
+}
+
+/** A deletion beside an addition may be a rename with an edit. No revert would give the record back to its tokens. */
+function replacements(changes: readonly Change[], tokens: readonly AclToken[]): string[] {
+  return (["policy", "role"] as const).flatMap((kind) => {
+    const held = new Set(tokens.flatMap((token) => token[kind === "role" ? "Roles" : "Policies"]!.map(({ ID }) => ID)));
+    const all = (action: string): Change[] => changes.filter((each) => each.kind === kind && each.action === action);
+    const [deleted, added] = [all("delete").filter(({ name }) => held.has(fold(name))), all("add")];
+    if (deleted.length === 0 || added.length === 0) return [];
+    return (
+      `Tokens would lose ${namesOf(deleted)} for good, and would not get ${namesOf(added)}. To rename a ${kind}, ` +
+      "apply the new name alone, and edit it afterwards. To delete one, do that in an apply that adds none."
+    );
+  });
 }
 
 const namesOf = (changes: readonly Change[]): string => someOf(changes.map(idOf), "records");

@@ -84,13 +84,14 @@ export const nodes: KindApi = {
   operations({ name, body }, present) {
     const { ID = "", ModifyIndex = 0 } = present?.stored ?? {};
     if (body === null) return [{ Node: { Verb: "delete-cas", Node: { Node: name, ModifyIndex } } }];
-    const { Address, TaggedAddresses, NodeMeta: Meta } = body;
-    const Node = { ID, Node: name, Address, TaggedAddresses, Meta, ModifyIndex };
+    const merged = (field: string): Body => ({ ...(present?.others?.[field] as Body), ...(body[field] as Body) });
+    const maps = pruned({ TaggedAddresses: merged("TaggedAddresses"), Meta: merged("NodeMeta") });
+    const Node = { ID, Node: name, Address: body["Address"], ...maps, ModifyIndex };
     return [{ Node: { Verb: "cas", Node } }, ...checkOperations(name, "", body, present)];
   },
 };
 
-/** A stack with a service also has its node, and is read with that. */
+/** They are read with their nodes. */
 export const services: KindApi = {
   read: async () => [],
   needs(_name, body, access) {

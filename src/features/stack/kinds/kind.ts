@@ -16,8 +16,10 @@ export interface Present extends Named {
   readonly stored: Body & { readonly ModifyIndex?: Uint64 };
   /** Why it is not a setting, such as a key that a session holds. */
   readonly objection?: string;
-  /** It was renamed by hand, and stands here once more under the name that its stack gave it. */
-  readonly isAlias?: true;
+  /** The name that it has now. It stands here once more, under the name that its stack gives it. */
+  readonly aliasOf?: string;
+  /** Of a node: the parts that are not the stack's. They are not in `body`. */
+  readonly others?: Body;
 }
 
 /** These kinds have an ID, which stays when their name changes. */

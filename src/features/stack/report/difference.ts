@@ -22,11 +22,13 @@ const CONTEXT_LINES = 2;
 const LEAD_CHARS = 20;
 
 /** It contains users' text as it is. */
-export function differenceOf({ kind, action, before, after, isSecret }: Change): Difference {
+export function differenceOf(change: Change): Difference {
+  const { kind, action, before, after, isSecret, isBeforeHidden: isHidden } = change;
   if (action === "keep" || after === null) return { brief: "", lines: [] };
   if (isSecret) return { brief: "secret, not shown", lines: [] };
   if (kind === "key") {
-    const { brief, lines } = valueDifference(before && bytesOf(before), bytesOf(after));
+    const { brief: shown, lines } = valueDifference(before && !isHidden ? bytesOf(before) : null, bytesOf(after));
+    const brief = isHidden ? `${sizeOf(bytesOf(before!))}, not shown → ${shown}`.trimEnd() : shown;
     const flags = fieldLines("Flags", before?.["Flags"] ?? 0, after["Flags"] ?? 0);
     return { brief, lines: [...lines, ...flags, ...fieldLines("ExpiresAt", before?.["ExpiresAt"], undefined)] };
   }

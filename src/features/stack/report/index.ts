@@ -21,7 +21,7 @@ function jsonReport(plan: Plan): string {
     Kind: change.kind,
     Name: change.name,
     Action: change.action,
-    Before: change.isSecret ? null : change.before,
+    Before: change.isSecret || change.isBeforeHidden ? null : change.before,
     After: change.isSecret ? null : change.after,
     Secret: change.isSecret,
     Adopted: change.isAdopted,

@@ -1,0 +1,170 @@
+// Compares a rehearsal's records before and after the folder's writes.
+import { quote } from "../../util/quote.ts";
+import { ABSENT, hashOf, UNKNOWN } from "./bodies.ts";
+import { linksOf } from "./guards.ts";
+import { addTo } from "./impact/requests.ts";
+import type { Step } from "./kinds/kind.ts";
+import { type Entries, type Entry, isSecretEntry, namedBy, withIds } from "./ledger.ts";
+import type { Done } from "./order.ts";
+import { isGlobal } from "./ownership/datacenters.ts";
+import { partsIn } from "./ownership/node-parts.ts";
+import { bodyWith, hasSecretField, isSecretRecord } from "./secrets.ts";
+import type { State } from "./state.ts";
+import type { Survey } from "./survey.ts";
+import { type Body, type Change, idOf, KINDS, type Named, type Plan, type Stack, type Wanted } from "./types.ts";
+
+/** The changes, without their stops. */
+export interface Compared {
+  readonly plan: Plan;
+  /** In their order. */
+  readonly steps: readonly Step[];
+  /** For each change, the hashes that its record passes through. The last is the goal. */
+  readonly courses: ReadonlyMap<string, readonly string[]>;
+  /** The stack's ledger afterwards. */
+  readonly entries: Entries;
+  /** The wanted records that another stack owns, or may own. They are in no change, so nothing of them is shown. */
+  readonly borrowed: readonly { readonly record: Wanted; readonly isSame: boolean }[];
+}
+
+/** What a rehearsal has found. */
+export interface Outcome {
+  readonly start: State;
+  readonly end: State;
+  readonly steps: readonly Done[];
+  /** The records that cannot be compared without their secrets. */
+  readonly unknown: ReadonlySet<string>;
+}
+
+/** @param isTakingOver adopts a global record also if a datacenter could not be asked about it. */
+export function compare(stack: Stack, survey: Survey, outcome: Outcome, isTakingOver: boolean): Compared {
+  const { owned, live, datacenter, owners, federation } = survey;
+  const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
+  const stepsOf = new Map<string, Done[]>();
+  for (const step of outcome.steps) addTo(stepsOf, idOf(step), step);
+  const [changes, courses] = [[] as Change[], new Map<string, readonly string[]>()];
+  const [entries, written] = [new Map(survey.released), new Set<string>()];
+  const borrowed: Compared["borrowed"][number][] = [];
+  const isSecretId = (id: string): boolean => isSecretRecord(wanted.get(id)) || !!owners.secretIn(namedBy(id));
+  for (const { kind, name } of survey.named.toSorted(byKindAndName)) {
+    const named = { kind, name };
+    const id = idOf(named);
+    const [record, entry, isUnknown] = [wanted.get(id), owned.get(id), outcome.unknown.has(id)];
+    const found = isUnknown
+      ? guess(record, entry, live.has(id), survey.leaving.has(id))
+      : difference(named, survey, outcome, stepsOf.get(id) ?? []);
+    const { action, before, after, course } = found;
+    const isWritten = action !== "keep";
+    const isAdopted = entry === undefined && action !== "add" && course[0] !== ABSENT;
+    const isUnsure = isAdopted && isGlobal(named) && federation.unasked.size > 0 && !isTakingOver;
+    if (record !== undefined && (isUnsure || owners.ownerOf(named) !== undefined)) {
+      borrowed.push({ record, isSame: !isWritten || isUnknown });
+      continue;
+    }
+    if (record !== undefined) entries.set(id, entryOf(record, course.at(-1)!, isWritten ? undefined : entry));
+    else if (!isWritten && course[0] !== ABSENT && isSecretEntry(entry) && !owners.rivalFor(named))
+      entries.set(id, { ...entry!, Released: true });
+    const isListed = isWritten || isAdopted || (record === undefined && course[0] !== ABSENT);
+    if (isListed || isUnknown) courses.set(id, course);
+    if (!isListed) continue;
+    if (isWritten && !isUnknown) written.add(id);
+    // What a role's tokens gain and lose would show the rules of its policies.
+    const links = kind === "role" ? [before, after].flatMap((body) => linksOf({ kind, body: body ?? {} })) : [];
+    const isSecret = [id, ...links].some(isSecretId) || isSecretEntry(entry) || hasSecretField([before, after]);
+    const isChangedByHand = isWritten && !isUnknown && entry !== undefined && !entry.Hashes.includes(course[0]!);
+    const change = { kind, name, action, before, after, isSecret, isAdopted, isChangedByHand, notes: [] };
+    // Nothing says whether the value of a key without an owner is a secret.
+    const isBeforeHidden = stack.isWithoutSecrets && kind === "key" && isAdopted && isWritten;
+    changes.push({
+      ...change,
+      ...(isBeforeHidden && { isBeforeHidden }),
+      notes: notesOf(change, survey, record !== undefined, course),
+    });
+  }
+  return {
+    plan: { stack: stack.name, env: stack.env, datacenter, changes, notes: [], stops: [] },
+    steps: outcome.steps.filter((step) => written.has(idOf(step))),
+    courses,
+    entries: withIds(entries, live),
+    borrowed,
+  };
+}
+
+interface Difference extends Pick<Change, "action" | "before" | "after"> {
+  readonly course: readonly string[];
+}
+
+function difference(named: Named, { live }: Survey, { start, end }: Outcome, steps: readonly Done[]): Difference {
+  const [id, isKey] = [idOf(named), named.kind === "key"];
+  const before = (start.get(id) ?? live.get(id))?.body ?? null;
+  let after: Body | null = before;
+  if (steps.length > 0) after = isKey ? steps[0]!.body : (end.get(id)?.body ?? null);
+  const from = hashOf(named, before);
+  const to = after === before || (isKey && isSameKey(before, after)) ? from : hashOf(named, after);
+  const interims = steps.flatMap(({ interim }) => (interim ? hashOf(named, interim.body) : []));
+  const isWritten = from !== to || interims.length > 0;
+  const action = !isWritten ? "keep" : before === null ? "add" : after === null ? "delete" : "change";
+  return { action, before, after, course: [from, ...interims, to] };
+}
+
+/** What the ledger alone says about a record with a secret. */
+function guess(record: Wanted | undefined, entry: Entry | undefined, isLive: boolean, isLeaving: boolean): Difference {
+  if (record === undefined)
+    return isLeaving
+      ? { action: "keep", before: {}, after: {}, course: [UNKNOWN] }
+      : { action: "delete", before: {}, after: null, course: [UNKNOWN, ABSENT] };
+  const { body } = record;
+  if (entry === undefined && !isLive) return { action: "add", before: null, after: body, course: [UNKNOWN] };
+  const form = formOf(record);
+  const isSame = entry !== undefined && record.secrets !== undefined && (entry.Form ?? form) === form;
+  return { action: isSame ? "keep" : "change", before: body, after: body, course: [UNKNOWN] };
+}
+
+const formOf = (record: Wanted): string =>
+  hashOf(
+    record,
+    bodyWith(record, ({ variable }) => variable),
+  );
+
+const isSameKey = (a: Body | null, b: Body | null): boolean =>
+  ["Value", "Flags", "ExpiresAt"].every((field) => a?.[field] === b?.[field]);
+
+/** @param unwritten the record's entry, if the plan does not write it. */
+function entryOf(record: Wanted, hash: string, unwritten: Entry | undefined): Entry {
+  const { kind, body, isSeed } = record;
+  // A seed keeps the hash that it was created with. If it leaves the folder, what others wrote then counts as theirs.
+  const sown = isSeed ? unwritten : undefined;
+  const secrets = record.secrets?.length ? record.secrets : sown?.Secrets;
+  return {
+    Hashes: [sown?.Hashes.findLast((each) => each !== ABSENT) ?? hash],
+    ...(secrets ? { Secrets: secrets } : {}),
+    ...(record.secrets?.length ? { Form: formOf(record) } : {}),
+    ...(record.isOutside || sown?.Outside ? { Outside: true } : {}),
+    ...(isSeed ? { Seed: true } : {}),
+    ...(kind === "url" ? { Service: String(body["Name"]) } : {}),
+    ...(kind === "node" ? { Parts: partsIn(body) } : {}),
+  };
+}
+
+const byKindAndName = (a: Named, b: Named): number =>
+  KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1);
+
+function notesOf(
+  change: Change,
+  { live, leaving, owners }: Survey,
+  isWanted: boolean,
+  course: readonly string[],
+): string[] {
+  const { kind, name, action, isChangedByHand } = change;
+  if (action === "keep" && !isWanted) {
+    const rival = owners.rivalFor(change);
+    if (rival) return [`the stack ${quote(rival.stack)} in the datacenter ${quote(rival.datacenter)} has it too`];
+    if (leaving.has(idOf(change))) return [];
+    return [`${quote(name)} leaves the stack, but stays: it has services, checks, metadata or addresses of others`];
+  }
+  if (action === "delete")
+    return kind === "auth-method" ? ["its binding rules and the tokens of its logins are deleted with it"] : [];
+  const old = live.get(idOf(change))?.aliasOf;
+  if (old !== undefined && !isChangedByHand) return [`it is renamed from ${quote(old)}, and its tokens keep it`];
+  const isRemoved = course.slice(1, -1).includes(ABSENT);
+  return isRemoved ? ["it is removed for a moment, because no order of writes is valid with it"] : [];
+}

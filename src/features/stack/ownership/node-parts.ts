@@ -1,0 +1,36 @@
+// Many parties describe one node. A stack owns only the metadata, tagged addresses and checks that its folder names.
+import { hashOf, listIn, pruned } from "../bodies.ts";
+import type { Present } from "../kinds/kind.ts";
+import type { Entry } from "../ledger.ts";
+import type { Body } from "../types.ts";
+
+const MAPS = ["NodeMeta", "TaggedAddresses"] as const;
+const partOfCheck = ({ CheckID }: Body): string => `Checks.${CheckID}`;
+
+/** The parts of a node's body, such as "NodeMeta.rack". */
+export const partsIn = (body: Body): string[] => [
+  ...MAPS.flatMap((field) => Object.keys(body[field] ?? {}).map((key) => `${field}.${key}`)),
+  ...listIn(body, "Checks").map(partOfCheck),
+];
+
+/** The node with only the parts that the stack wants or has applied. The rest is in `others`. */
+export function ownShareOf(node: Present, wanted: Body | undefined, entry: Entry | undefined): Present {
+  // Version 0.3.0 listed no parts, and wrote the whole node.
+  const applied = entry?.Parts ?? (entry?.Hashes.includes(hashOf(node, node.body)) ? partsIn(node.body) : []);
+  const own = new Set([...applied, ...partsIn(wanted ?? {})]);
+  const checksOf = (body: Body, isOwn: boolean): Body[] =>
+    listIn(body, "Checks").filter((check) => own.has(partOfCheck(check)) === isOwn);
+  const share = (isOwn: boolean): Body => {
+    const maps = MAPS.map((field) => {
+      const pairs = Object.entries(node.body[field] ?? {}).filter(([key]) => own.has(`${field}.${key}`) === isOwn);
+      return [field, Object.fromEntries(pairs)];
+    });
+    return pruned({ ...Object.fromEntries(maps), Checks: checksOf(node.body, isOwn) });
+  };
+  return {
+    ...node,
+    body: pruned({ Address: node.body["Address"], ...share(true) }),
+    stored: { ...node.stored, Checks: checksOf(node.stored, true) },
+    others: share(false),
+  };
+}

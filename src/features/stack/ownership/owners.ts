@@ -1,0 +1,57 @@
+// Who else lists a record, in this datacenter or in another.
+import { identityOf } from "../folder/layer.ts";
+import { type Entry, isSecretEntry, type Ledger, namedBy } from "../ledger.ts";
+import { idOf, type Named } from "../types.ts";
+import { type Federation, isGlobal } from "./datacenters.ts";
+
+/** A stack in one datacenter. */
+export interface Owner {
+  readonly stack: string;
+  readonly datacenter: string;
+}
+
+/** All ledgers, as one stack sees them. */
+export class Owners {
+  readonly #me: Owner;
+  readonly #primary: string;
+  readonly #own = new Set<string>();
+  readonly #rivals = new Map<string, Owner>();
+  readonly #secrets = new Map<string, Entry>();
+
+  constructor(me: Owner, ledger: Ledger, { primary, ledgers }: Federation) {
+    this.#me = me;
+    this.#primary = primary;
+    const others = [...ledgers].sort(([a], [b]) => (this.#precedes(a, b) ? -1 : 1));
+    for (const [datacenter, each] of [[me.datacenter, ledger] as const, ...others])
+      for (const { stack, id, entry } of each.all) {
+        const [named, isHere] = [namedBy(id), datacenter === me.datacenter];
+        const key = identityOf(named);
+        // Keys may be replicated, so a secret counts wherever it was applied.
+        if (isSecretEntry(entry) && !this.#secrets.has(key)) this.#secrets.set(key, entry);
+        if (entry.Released || !(isHere || isGlobal(named))) continue;
+        if (isHere && stack === me.stack) this.#own.add(id);
+        else if (!this.#rivals.has(key)) this.#rivals.set(key, { stack, datacenter });
+      }
+  }
+
+  /** Another stack that lists the record. */
+  rivalFor(named: Named): Owner | undefined {
+    return this.#rivals.get(identityOf(named));
+  }
+
+  /** The other stack that owns the record. Version 0.3.0 let two datacenters list one, so they have an order. */
+  ownerOf(named: Named): Owner | undefined {
+    const rival = this.rivalFor(named);
+    const isMine = this.#own.has(idOf(named)) && !(rival && this.#precedes(rival.datacenter, this.#me.datacenter));
+    return isMine ? undefined : rival;
+  }
+
+  /** The entry by which any stack says that the record holds a secret. */
+  secretIn(named: Named): Entry | undefined {
+    return this.#secrets.get(identityOf(named));
+  }
+
+  #precedes(a: string, b: string): boolean {
+    return b !== this.#primary && (a === this.#primary || a < b);
+  }
+}

@@ -1,0 +1,65 @@
+// Follows a record whose name has changed, by hand or in the folder. Tokens hold policies and roles by ID, so deleting
+// one and adding it again would take it from them for good.
+import { hashOf, listIn, pruned, without } from "../bodies.ts";
+import { addTo } from "../impact/requests.ts";
+import { hasId, type Present } from "../kinds/kind.ts";
+import { type Entries, namedBy } from "../ledger.ts";
+import type { State } from "../state.ts";
+import { type Body, idOf, type Named, type StackRecord } from "../types.ts";
+
+const aliasOf = (found: Present, name: string): Present => ({
+  ...found,
+  name,
+  body: found.kind === "binding-rule" ? found.body : { ...found.body, Name: found.name },
+  aliasOf: found.name,
+});
+
+/** Is the same for two policies or roles that grant the same. @param policies the new names of renamed policies */
+function grantsOf({ kind, body }: StackRecord, policies: ReadonlyMap<string, string>): string {
+  const names = listIn(body, "Policies").map(({ Name }) => policies.get(String(Name)) ?? String(Name));
+  const rest = Object.entries(pruned(without(body, "Description", "Policies"))).map(([field, value]) => [
+    field,
+    Array.isArray(value) ? value.map((each) => hashOf({ kind, name: "" }, each as Body)).sort() : value,
+  ]);
+  return hashOf({ kind, name: "" }, { ...Object.fromEntries(rest), names: names.sort() });
+}
+
+/**
+ * Moves the entry of a policy or role to its new name, if exactly one that leaves and one that comes grant the same.
+ * @param gone the owned records that would be deleted, and `fresh` those that would be added.
+ */
+export function withRenames(owned: Entries, gone: readonly Present[], fresh: readonly StackRecord[]): Entries {
+  const [entries, policies] = [new Map(owned), new Map<string, string>()];
+  for (const kind of ["policy", "role"]) {
+    const [olds, news] = [new Map<string, Present[]>(), new Map<string, StackRecord[]>()];
+    for (const each of gone) if (each.kind === kind) addTo(olds, grantsOf(each, policies), each);
+    for (const each of fresh) if (each.kind === kind) addTo(news, grantsOf(each, new Map()), each);
+    for (const [grants, [old, ...more]] of olds) {
+      const [next, ...others] = news.get(grants) ?? [];
+      if (old === undefined || next === undefined || more.length + others.length > 0) continue;
+      const entry = owned.get(idOf(old))!;
+      const isUntouched = entry.Hashes.includes(hashOf(old, old.body));
+      const Hashes = isUntouched ? [hashOf(next, aliasOf(old, next.name).body)] : entry.Hashes;
+      entries.delete(idOf(old));
+      entries.set(idOf(next), { ...entry, Hashes, ID: String(old.stored["ID"]) });
+      if (kind === "policy") policies.set(old.name, next.name);
+    }
+  }
+  return entries;
+}
+
+/**
+ * Adds each owned record that has another name now under the name of its entry, so that a write renames it.
+ * @param isStray false for a record that is known by its present name, to this stack or to another.
+ */
+export function withAliases(live: State, owned: Entries, isStray: (named: Named) => boolean): State {
+  const strays = [...live.values()].filter((each) => hasId(each) && isStray(each));
+  const byId = new Map(strays.map((each) => [`${each.kind} ${each.stored["ID"]}`, each]));
+  const all = new Map(live);
+  for (const [id, { ID }] of owned) {
+    const { kind, name } = namedBy(id);
+    const found = live.has(id) ? undefined : byId.get(`${kind} ${ID}`);
+    if (found !== undefined) all.set(id, aliasOf(found, name));
+  }
+  return all;
+}
