@@ -144,6 +144,7 @@ const LINK = "a link to a secret";
 function randomFile(random: Random, seed: number): [path: string, content: string] {
   const [name, value] = [`s${seed}-${random.below(4)}`, `v${random.below(2)}`];
   const secret = '{ from_env = "SECRET" }';
+  const meta = name.endsWith("0") ? `NodeMeta { team = "${value}" }` : "";
   const choices: [string, string][] = [
     [`keys/${name}`, random.below(4) === 0 ? LINK : value],
     ["keys.hcl", `key "${name}" { from_env = "SECRET" }`],
@@ -152,7 +153,7 @@ function randomFile(random: Random, seed: number): [path: string, content: strin
     [`config/${name}.hcl`, defaults(name, random.below(3) === 0 ? secret : `"${value}"`)],
     [
       `services/${name}.hcl`,
-      `Node = "db${seed}"\nAddress = "10.0.0.1"\nService { Service = "${name}"\nTags = ["${value}"] }`,
+      `Node = "db${seed}"\nAddress = "10.0.0.1"\nService { Service = "${name}"\nTags = ["${value}"] }\n${meta}`,
     ],
   ];
   return choices[random.below(choices.length)]!;
@@ -191,7 +192,7 @@ test("three stacks and a person at random: no apply changes what it does not own
       for (const { Key, ModifyIndex } of (await at(dc).call("GET", "kv/s?recurse")) ?? [])
         all.set(`dc${dc} keys/${Key}`, ModifyIndex);
       const { Node, Services } = await at(dc).call("GET", `catalog/node/db${seed}`);
-      assert.deepEqual([Node.Meta, (await at(dc).call("GET", `health/node/db${seed}`)).length], [{ rack: "7" }, 1]);
+      assert.deepEqual([Node.Meta.rack, (await at(dc).call("GET", `health/node/db${seed}`)).length], ["7", 1]);
       for (const [id, { ModifyIndex }] of Object.entries<{ ModifyIndex: number }>(Services))
         all.set(`dc${dc} services/${id}`, ModifyIndex);
     }
