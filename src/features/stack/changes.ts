@@ -55,8 +55,8 @@ export function compare(stack: Stack, survey: Survey, outcome: Outcome, isTaking
     const { action, before, after, course } = found;
     const isWritten = action !== "keep";
     const isAdopted = entry === undefined && action !== "add" && course[0] !== ABSENT;
-    const isUnsure = isAdopted && isGlobal(named) && federation.unasked.size > 0 && !isTakingOver;
-    if (record !== undefined && (isUnsure || owners.ownerOf(named) !== undefined)) {
+    const isUnchecked = isAdopted && isGlobal(named) && federation.unasked.size > 0;
+    if (record !== undefined && ((isUnchecked && !isTakingOver) || owners.ownerOf(named) !== undefined)) {
       borrowed.push({ record, isSame: !isWritten || isUnknown });
       continue;
     }
@@ -69,7 +69,8 @@ export function compare(stack: Stack, survey: Survey, outcome: Outcome, isTaking
     if (isWritten && !isUnknown) written.add(id);
     // What a role's tokens gain and lose would show the rules of its policies.
     const links = kind === "role" ? [before, after].flatMap((body) => linksOf({ kind, body: body ?? {} })) : [];
-    const isSecret = [id, ...links].some(isSecretId) || isSecretEntry(entry) || hasSecretField([before, after]);
+    const isSecret =
+      isUnchecked || [id, ...links].some(isSecretId) || isSecretEntry(entry) || hasSecretField([before, after]);
     const isChangedByHand = isWritten && !isUnknown && entry !== undefined && !entry.Hashes.includes(course[0]!);
     const change = { kind, name, action, before, after, isSecret, isAdopted, isChangedByHand, notes: [] };
     // Nothing says whether the value of a key without an owner is a secret.
@@ -159,7 +160,7 @@ function notesOf(
     const rival = owners.rivalFor(change);
     if (rival) return [`the stack ${quote(rival.stack)} in the datacenter ${quote(rival.datacenter)} has it too`];
     if (leaving.has(idOf(change))) return [];
-    return [`${quote(name)} leaves the stack, but stays: it has services, checks, metadata or addresses of others`];
+    return [`${quote(name)} leaves the stack, but stays: others have something on it, or gave it its ID`];
   }
   if (action === "delete")
     return kind === "auth-method" ? ["its binding rules and the tokens of its logins are deleted with it"] : [];

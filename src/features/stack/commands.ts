@@ -33,12 +33,12 @@ const stackFlags: readonly FlagSpec[] = [
   { name: "take-over", type: "bool", usage: "Become the stack of this name, though another folder applied it." },
 ];
 
-const waiversOf = ({ flags }: Invocation, isReviewed: boolean, saved?: Waivers): Waivers => ({
+const waiversOf = ({ flags }: Invocation, isAsked: boolean, saved?: Waivers): Waivers => ({
   overwrite: flags.bool("overwrite") || !!saved?.overwrite,
   deleteAll: flags.bool("delete-all") || !!saved?.deleteAll,
   switchEnv: flags.bool("switch-env") || !!saved?.switchEnv,
   takeOver: flags.bool("take-over") || !!saved?.takeOver,
-  isReviewed,
+  isAsked,
 });
 
 /** If the folder cannot be written, its records have to show next time that it is the stack. */
@@ -82,7 +82,7 @@ stop. See docs/plan-apply.md.
     const format = FORMATS.find((each) => each === (given === "pretty" ? "text" : given));
     if (format === undefined) throw new UsageError(`Unknown format ${quote(given)}: use "text", "markdown" or "json"`);
     return running(call, async (run) => {
-      const [stack, waivers] = [await stackIn(call, dir, call.flags.bool("without-secrets")), waiversOf(call, true)];
+      const [stack, waivers] = [await stackIn(call, dir, call.flags.bool("without-secrets")), waiversOf(call, false)];
       run.hideSecretsOf(stack);
       const planned = await makePlan({ ...run, api: (await call.client()).transport }, stack, waivers);
       run.pause();
@@ -132,7 +132,7 @@ applied. If it is stopped, the same command finishes the work. A plan from
       const canMark = (await io.stat(dir))?.isDirectory && (await io.stat(`${dir}/${ID_FILE}`)) === null;
       const stack = canMark && read.marks ? { ...read, marks: { ...read.marks, spareId } } : read;
       run.hideSecretsOf(stack);
-      const waivers = waiversOf(call, saved !== null || !flags.bool("yes"), saved?.waivers);
+      const waivers = waiversOf(call, saved === null && !flags.bool("yes"), saved?.waivers);
       const lockWaitMs = flags.has("lock-wait") ? flags.number("lock-wait") / 1e6 : LOCK_WAIT_MS;
       const applier = { ...run, api: (await call.client()).transport, clock: io, lockWaitMs };
       let review = saved?.review;
@@ -175,6 +175,13 @@ as files that "plan" and "apply" read. Tokens are left out. The folder must be
 new or empty.`,
   http: true,
   flagsAnywhere: true,
+  flags: [
+    {
+      name: "unchecked",
+      type: "bool",
+      usage: "Also write global records if a datacenter cannot say which hold secrets.",
+    },
+  ],
   async run(call) {
     const { io } = call;
     const dir = call.operand("DIR");
@@ -187,7 +194,7 @@ new or empty.`,
         attempt("Failed to make a folder", async () => io.makeDir?.(path));
       await makeDir(dir);
       const { stack } = await readFolder(io, dir, { env: "", variables: {} });
-      const { records, warnings } = await dumpOf(transport, stack.name, tick);
+      const { records, warnings } = await dumpOf(transport, stack.name, tick, call.flags.bool("unchecked"));
       const files = [...filesOf(records)];
       for (const folder of new Set(files.map(([path]) => `${dir}/${path}`.replace(/\/[^/]*$/, ""))))
         await makeDir(folder);

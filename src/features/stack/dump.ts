@@ -7,7 +7,7 @@ import { listIn } from "./bodies.ts";
 import { isExpiring } from "./kinds/keys.ts";
 import { hidden, type Present } from "./kinds/kind.ts";
 import { type Entry, Ledger } from "./ledger.ts";
-import { federationOf } from "./ownership/datacenters.ts";
+import { federationOf, isGlobal } from "./ownership/datacenters.ts";
 import { Owners } from "./ownership/owners.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
 import { pathIn, secretPaths } from "./secrets.ts";
@@ -24,7 +24,7 @@ export interface Dump {
 }
 
 /** @param stack the name that the new folder will have. @throws CliError if anything is hidden. */
-export async function dumpOf(api: Transport, stack: string, tick: Tick): Promise<Dump> {
+export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnchecked = false): Promise<Dump> {
   const named = (["key", "node", "service", "intention", "query"] as const).map(toReadAll);
   const lacked = await lackedRights(api, [...named, toRead("acl"), toRead("mesh")]);
   if (lacked !== "") throw hidden(lacked);
@@ -33,8 +33,15 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick): Promise
   const owners = new Owners({ stack, datacenter }, ledger, federation);
   const owned = ledger.all.filter(({ entry }) => !entry.Released);
   const seeds = new Set(owned.filter(({ entry }) => entry.Seed).map(({ id }) => id));
-  const found = (await readState(api, null, tick)).values();
-  const all = Array.from(found, (present) => withSecrets(present, owners.secretIn(present)));
+  const listed = new Set(owned.map(({ id }) => id));
+  const isUnchecked = (each: Present): boolean =>
+    federation.unasked.size > 0 &&
+    !takesUnchecked &&
+    isGlobal(each) &&
+    !listed.has(idOf(each)) &&
+    !owners.rivalFor(each);
+  const found = [...(await readState(api, null, tick)).values()];
+  const all = found.filter((each) => !isUnchecked(each)).map((each) => withSecrets(each, owners.secretIn(each)));
   const settings = all.filter(({ objection }) => objection === undefined);
   const records = settings.map((present) => recordOf(present, seeds.has(idOf(present))));
   const leftOut = all.filter((each) => each.objection !== undefined && !isExpiring(each));
@@ -44,12 +51,17 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick): Promise
   const expiring = all.filter(isExpiring).length;
   if (expiring > 0) warnings.push(`Left out ${count(expiring, "expiring key")}.`);
   for (const other of new Set(owned.map((owner) => owner.stack)))
-    if (other !== stack)
-      warnings.push(
-        `The stack ${quote(other)} owns some of these records, so a plan here needs -stack with that name, or those files removed.`,
-      );
+    warnings.push(
+      other === stack
+        ? `A stack with this folder's name exists. Unless this folder replaces it, give it another name.`
+        : `The stack ${quote(other)} owns some of these records. Remove their files, unless this folder replaces that stack.`,
+    );
   for (const [name, why] of federation.unasked)
     warnings.push(`Not checked: which records hold secrets of the stacks in the datacenter ${quote(name)}. ${why}`);
+  if (all.length < found.length)
+    warnings.push(
+      `Left out for that reason: ${count(found.length - all.length, "policy, role or config entry", "policies, roles and config entries")}. To write them anyway, add -unchecked.`,
+    );
   const variables = new Set(records.flatMap(({ secrets = [] }) => secrets.map(({ variable }) => variable)));
   if (variables.size > 0)
     warnings.push(`Secrets are not in the files. Before a plan, set ${[...variables].join(", ")}.`);
@@ -61,7 +73,7 @@ type Found = Present & Pick<StackRecord, "secrets">;
 /** A record is left out unless each of its secrets can be found, and so replaced. */
 function withSecrets(present: Present, entry: Entry | undefined): Found {
   if (entry === undefined || present.objection !== undefined) return present;
-  if (entry.Outside) return { ...present, objection: "it comes from a file outside its stack's folder" };
+  if (entry.Outside) return { ...present, objection: "its stack took it from a link to a file that may be secret" };
   const secrets = (entry.Secrets ?? []).map((secret) => ({ ...secret, path: pathIn(present.body, secret.path) }));
   if (secrets.every((each): each is Secret => each.path !== null)) return { ...present, secrets };
   return { ...present, objection: "it holds a secret that cannot be told from the rest" };

@@ -41,7 +41,7 @@ function addEnvironment({ name, env, records }: Stack, { ledger, owned }: Survey
   const flag = (each: string): string => (each === "" ? "no -env" : `-env ${quote(each)}`);
   const change = `This datacenter was applied with ${flag(last)}, and now has ${flag(env)}.`;
   // In version 0.3.0, -overwrite switched. It still does where it can mean nothing else, and cannot harm unnoticed.
-  const isNoticed = waivers.isReviewed || plan.changes.every(({ action }) => action === "keep");
+  const isNoticed = waivers.isAsked || plan.changes.every(({ action }) => action === "keep");
   const isMeant = isNoticed && !plan.changes.some(({ isChangedByHand }) => isChangedByHand);
   // An empty folder has no environment to name.
   const isEnded = waivers.deleteAll && records.length === 0 && env === "";

@@ -124,9 +124,10 @@ class Search {
     } catch (error) {
       if (!(error instanceof ClientError || error instanceof Conflict)) throw error;
       const other = `${idOf(step)} exists in another spelling, because such names ignore case`;
+      const isTaken = step.kind === "config" || error.message.endsWith("index is stale");
       this.reasons.set(
         step,
-        error instanceof ClientError ? error.body || error.message : step.kind === "config" ? other : error.message,
+        error instanceof ClientError ? error.body || error.message : isTaken ? other : error.message,
       );
       return false;
     }

@@ -95,7 +95,8 @@ function goalsOf({ records }: Stack, { named, live, owned, leaving }: Survey): S
   const shared = new Set(
     [...live.values()].flatMap((each) => {
       if (each.kind === "service") return deleted.has(idOf(each)) ? [] : each.body["Node"];
-      return each.kind === "node" && !isZero(each.others) ? each.name : [];
+      // A stack gives a node no ID.
+      return each.kind === "node" && (!isZero(each.others) || each.stored["ID"]) ? each.name : [];
     }),
   );
   return [

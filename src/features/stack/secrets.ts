@@ -36,7 +36,8 @@ export function masker(records: readonly StackRecord[], variables: Variables): (
 
 /** Returns a function that hides these values in a text. */
 export function maskerOf(values: readonly string[]): (text: string) => string {
-  const spellings = new Set(values.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]));
+  const cases = values.flatMap((value) => [value, value.toLowerCase(), value.toUpperCase()]);
+  const spellings = new Set(cases.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]));
   const longestFirst = [...spellings].sort((a, b) => b.length - a.length);
   return (text) => longestFirst.reduce((done, secret) => done.replaceAll(secret, MASK), text);
 }

@@ -43,6 +43,26 @@ test("a folder of the same name in another repository is stopped, and a fresh ch
   assert.equal((await call("GET", "kv/two/?keys")).length, 3);
 });
 
+test("a copy of a folder does not get to delete the stack's records", async (t) => {
+  const { type, stops, write, clone, root } = await site(t, { ...keys("a", 5), "keys.hcl": 'key "k" { value = "1" }' });
+  write({ secret: "1" }, ".");
+  symlinkSync("../../secret", join(root, "infra/keys/linked"));
+  await type("apply ./infra -yes");
+  assert.match(await type("dump ./dumped/infra"), /A stack with this folder's name exists/);
+  await stops("apply ./dumped/infra -yes", /only 6 of the 7 records/);
+
+  clone("https://git.example.com/one", ".");
+  await type("apply ./infra -yes");
+  cpSync(join(root, "infra/.proconsul-stack"), join(root, "template/infra/.proconsul-stack"));
+  write({ "keys/other": "1" }, "template/infra");
+  await stops("apply ./template/infra -yes", /may be a copy from "git.example.com\/one\/\/infra"/);
+  rmSync(join(root, ".git"), { recursive: true });
+  write({ ".proconsul-stack": null });
+  await type("apply ./infra -yes");
+  write({ "keys/a/0": null });
+  await stops("apply ./infra -yes -delete-all", /only 6 of the 7 records/);
+});
+
 test("a worktree and a clone of a clone are the same repository", async (t) => {
   const { type, write, clone, root } = await site(t, {});
   clone("https://git.example.com/shop/settings", "main");
@@ -107,6 +127,35 @@ test("a node keeps the metadata, addresses and checks of others", async (t) => {
   write({ "services/pg.hcl": null });
   assert.match(await type("apply ./infra -yes -delete-all"), /"db" leaves the stack, but stays/);
   assert.deepEqual(await now(), [theirs.TaggedAddresses, { rack: "7" }, ["disk passing"], []]);
+});
+
+test("a file that contradicts somebody's node is stopped, and a node with an ID is not deleted", async (t) => {
+  const { type, stops, write, call } = await site(t, { "keys/a": "1" });
+  const ID = "11111111-2222-3333-4444-555555555555";
+  const Check = { CheckID: "disk", Name: "disk", Notes: "theirs" };
+  await call("PUT", "catalog/register", { Node: "db", Address: "10.0.0.1", NodeMeta: { rack: "1" }, Check });
+  await call("PUT", "catalog/register", { Node: "db", SkipNodeUpdate: true, Service: { Service: "theirs" } });
+  await call("PUT", "catalog/register", { ID, Node: "bare", Address: "10.0.0.1" });
+  write({ "services/a.hcl": 'Node = "db"\nAddress = "10.0.0.2"\nNodeMeta { rack = "2" }\nCheck { Name = "disk" }' });
+  await stops("apply ./infra -yes", /node "db" exists with another Address, NodeMeta.rack, Checks.disk/);
+  write({ "services/a.hcl": 'Node = "DB"\nAddress = "10.0.0.1"' });
+  await stops("apply ./infra -yes", /node DB exists in another spelling/);
+  write({ "services/a.hcl": 'Node = "bare"\nAddress = "10.0.0.1"' });
+  await type("apply ./infra -yes");
+  write({ "services/a.hcl": null });
+  await type("apply ./infra -yes");
+  assert.equal((await call("GET", "catalog/node/bare")).Node.ID, ID);
+});
+
+test("a secret that is not valid is named by its variable, in no spelling", async (t) => {
+  const { type, state } = await site(t, {
+    "services/pay.hcl": 'ID = "pay"\nURL = { from_env = "URL" }',
+    "config/a.hcl": 'Kind = "service-defaults"\nName = "a"\nProtocol = { from_env = "PROTOCOL" }',
+  });
+  Object.assign(state.env, { URL: "http://127.0.0.1:1/?key=Hush", PROTOCOL: "Hush" });
+  const said = await type("plan ./infra", 1);
+  assert.match(said, /a\.hcl[^]*pay\.hcl:2: URL: expected .* in URL, with no user and no query/);
+  assert.doesNotMatch(said, /hush/i);
 });
 
 test("a policy or role whose file is renamed stays with its tokens, also after a revert", async (t) => {
@@ -258,6 +307,7 @@ test("-overwrite does not switch the environment unnoticed", async (t) => {
   const { type, stops, state } = await site(t, { "env/live/keys/a": "live", "env/test/keys/a": "test" });
   await type("apply ./infra -env live -yes");
   await stops("apply ./infra -env test -yes -overwrite", /was applied with -env "live".*add -switch-env/);
+  await stops("plan ./infra -env test -overwrite -out ./saved", /add -switch-env/);
   state.answer = async () => true;
   assert.match(await type("apply ./infra -env test -overwrite"), /now has -env "test"\. It is switched/);
   await type("kv put a by-hand");

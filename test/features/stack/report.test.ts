@@ -44,7 +44,7 @@ describe("a plan's report", () => {
     ]);
     assert.equal(as("text", planOf([])), "No changes.");
     assert.match(as("markdown", planOf([])), /^### No changes\./);
-    assert.equal(as("text", { ...planOf([]), notes: ["n"], stops: ["s"] }), "! n\nNo changes.\nStop: s");
+    assert.equal(as("text", { ...planOf([]), notes: ["n"], stops: ["s"] }), "! n\nNothing can be applied.\nStop: s");
   });
 
   test("has colour only in text, and only if asked", () => {

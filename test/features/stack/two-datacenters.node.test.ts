@@ -75,6 +75,9 @@ test("a global record has one owner in all datacenters", async (t) => {
   await at(1).stops("apply ./one/infra -yes", /in the datacenter "dc2" owns policy "second"/);
   await groups[1]!.stop();
   await at(1).stops("apply ./one/infra -yes", /"dc2" own[^]*was not checked may own policy "second"/);
+  assert.match(await at(1).type("plan ./one/infra -take-over"), /policy second +secret, not shown/);
+  assert.match(await at(1).type("dump ./copy"), /Left out for that reason: 1 policy[^]*Wrote 3 records/);
+  assert.match(await at(1).type("dump ./whole -unchecked"), /Wrote 4 records/);
   write({ "acl/policies/second.hcl": null, "acl/policies/p.hcl": rules("d") }, "one/infra");
   await at(1).type("apply ./one/infra -yes");
 });

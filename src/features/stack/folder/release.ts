@@ -1,5 +1,5 @@
 // release.txt: the records that leave the stack without being deleted.
-import { isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
+import { CONFIG_ENTRY_KINDS, isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import { quote } from "../../../util/quote.ts";
 import { type Kind, KINDS, type Named, type Release } from "../types.ts";
 import type { Layer } from "./layer.ts";
@@ -21,7 +21,7 @@ export function readReleases(layer: Layer, file: FoundFile): void {
     if (name === "") problems.add(place, 'expected a kind and a name, such as "key flags/banner"');
     else if (isConfigEntryKind(word)) releases.push({ kind: "config", name: `${word}/${name}`, place });
     else if (KINDS.includes(word as Kind)) releases.push({ kind: word as Kind, name, place });
-    else problems.add(place, `unknown kind ${quote(word)}; ${expectedNames(word, KINDS)}`);
+    else problems.add(place, `unknown kind ${quote(word)}; ${expectedNames(word, [...KINDS, ...CONFIG_ENTRY_KINDS])}`);
   }
 }
 

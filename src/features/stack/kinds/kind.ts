@@ -50,9 +50,12 @@ export type KindApi = {
     }
 );
 
-/** The error for a token that cannot see all that is needed. */
-export const hidden = (rights: string): CliError =>
-  new CliError(
+/** A token cannot see all that is needed. */
+export class Hidden extends CliError {}
+
+/** The error that names the missing rights. */
+export const hidden = (rights: string): Hidden =>
+  new Hidden(
     `The token cannot see all that is needed, so nothing was done. It lacks ${rights}, or a rule denies a part of that.`,
   );
 

@@ -4,9 +4,9 @@ import { CliError } from "../../../cli/cli-error.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { ClientError, type ClientRequest, type Reply, Transport } from "../../../client/transport.ts";
 import { nullIfFailed } from "../impact/requests.ts";
-import { mapReads } from "../kinds/kind.ts";
+import { Hidden, mapReads } from "../kinds/kind.ts";
 import { Ledger } from "../ledger.ts";
-import type { Named } from "../types.ts";
+import { type Named, RESERVED_PREFIX } from "../types.ts";
 
 const GLOBAL_ROUTES = /^(?:config|acl\/(?:policy|policies|roles?))(?:\/|$)/;
 
@@ -79,6 +79,7 @@ export async function federationOf(api: Transport, datacenter: string): Promise<
   await mapReads([...new Set([primary, ...known])], async (other) => {
     if (other === datacenter) return;
     const ledger = await Ledger.read(new Forwarding(api, other)).catch((error: unknown) => {
+      if (error instanceof Hidden) return `The token may not read ${RESERVED_PREFIX} there.`;
       if (error instanceof ClientError || error instanceof CliError) return errorText(error);
       throw error;
     });

@@ -1,7 +1,7 @@
 // Decides whether a folder is the stack whose name it has.
 import { quote } from "../../../util/quote.ts";
 import { ID_FILE } from "../folder/marks.ts";
-import type { Entries, Known } from "../ledger.ts";
+import { type Entries, isSecretEntry, type Known } from "../ledger.ts";
 import { idOf, type Stack, type Waivers } from "../types.ts";
 
 /** The result. */
@@ -29,24 +29,35 @@ export function recognize(stack: Stack, known: Known, owned: Entries, waivers: W
     waivers.takeOver
       ? { known: own, note: `This folder takes over the stack ${name} from ${source}.` }
       : { known, stop: `${stop} ${WAYS_OUT}` };
-  // An ID goes with its folder, wherever that moves.
-  if (id !== undefined && known.ID !== undefined)
-    return id === known.ID
-      ? { known: { ...known, ...own } }
-      : refused(`The stack ${name} was applied from ${source}, with another ID in ${ID_FILE}.`);
-  if (Location !== undefined && known.Location !== undefined)
-    return Location === known.Location
-      ? { known: { ...known, ...own } }
-      : refused(`The stack ${name} was applied from ${source}, and this folder is ${quote(Location)}.`);
-
-  // No mark can be compared, as for a stack of version 0.3.0, so the records decide.
-  const kept = stack.records.filter((record) => owned.has(idOf(record))).length;
-  const isMost = 2 * kept > owned.size || (2 * kept === owned.size && kept === stack.records.length);
-  const isAlike = isMost || waivers.deleteAll || stack.records.length === 0;
+  const wanted = new Set(stack.records.map(idOf));
+  const dropped = [...owned].filter(([each]) => !wanted.has(each));
+  const kept = owned.size - dropped.length;
+  const keepsMost = kept > dropped.length || (kept === dropped.length && kept === wanted.size);
   const part = kept === 0 ? "none of the records" : `only ${kept} of the ${owned.size} records`;
-  const share = `${part} that the stack ${name} owns`;
-  if (!isAlike) return refused(`The folder has ${share}, and nothing else shows that it is that stack.`);
-  if (waivers.takeOver || (known.ID === undefined && known.Location === undefined)) return { known: own };
+  const share = `The folder has ${part} that the stack ${name} owns`;
+  const isElsewhere = Location !== undefined && known.Location !== undefined && Location !== known.Location;
+  const proven = { known: { ...known, ...own } };
+  if (id !== undefined && known.ID !== undefined) {
+    if (id !== known.ID) return refused(`The stack ${name} was applied from ${source}, with another ID in ${ID_FILE}.`);
+    // An ID goes with a folder that moves, but also with a copy that serves as a template.
+    return isElsewhere && !keepsMost ? refused(`${share}, and its ${ID_FILE} may be a copy from ${source}.`) : proven;
+  }
+  if (isElsewhere)
+    return refused(`The stack ${name} was applied from ${source}, and this folder is ${quote(Location)}.`);
+  if (Location !== undefined && known.Location !== undefined) return proven;
+
+  // No mark can be compared, so the records decide. A generated folder loses its ID, but a clone always has its remote.
+  const isMarked = known.ID !== undefined || known.Location !== undefined;
+  // A dump has all of a stack's records, except for some with secrets.
+  const dropsSecret = isMarked && dropped.some(([, entry]) => isSecretEntry(entry));
+  const isAlike =
+    known.Location === undefined ? (keepsMost && !dropsSecret) || waivers.deleteAll : dropped.length === 0;
   const proof = known.ID === undefined ? `apply it from a clone of ${source}` : `write ${known.ID} into ${ID_FILE}`;
-  return { known, note: `Only its records show that this folder is the stack ${name}. To prove it, ${proof}.` };
+  const advice = isMarked ? ` To prove it, ${proof}.` : "";
+  if (!isAlike && wanted.size > 0) return refused(`${share}, and nothing else shows that it is that stack.${advice}`);
+  if (waivers.takeOver) return { known: own };
+  return {
+    known: isMarked ? known : own,
+    note: `Only its records show that this folder is the stack ${name}.${advice}`,
+  };
 }

@@ -7,11 +7,17 @@ import type { Body } from "../types.ts";
 const MAPS = ["NodeMeta", "TaggedAddresses"] as const;
 const partOfCheck = ({ CheckID }: Body): string => `Checks.${CheckID}`;
 
-/** The parts of a node's body, such as "NodeMeta.rack". */
-export const partsIn = (body: Body): string[] => [
-  ...MAPS.flatMap((field) => Object.keys(body[field] ?? {}).map((key) => `${field}.${key}`)),
-  ...listIn(body, "Checks").map(partOfCheck),
-];
+/** The values in a node's body, by the names of its parts, such as "NodeMeta.rack". */
+export const valuesIn = (body: Body): Map<string, unknown> =>
+  new Map([
+    ...MAPS.flatMap((field) =>
+      Object.entries(body[field] ?? {}).map(([key, value]) => [`${field}.${key}`, value] as const),
+    ),
+    ...listIn(body, "Checks").map((check) => [partOfCheck(check), check] as const),
+  ]);
+
+/** The names of its parts. */
+export const partsIn = (body: Body): string[] => [...valuesIn(body).keys()];
 
 /** The node with only the parts that the stack wants or has applied. The rest is in `others`. */
 export function ownShareOf(node: Present, wanted: Body | undefined, entry: Entry | undefined): Present {

@@ -1,6 +1,7 @@
 // Keeps a plan away from what is somebody else's.
+import { sameData } from "../../../state/deep-equal.ts";
 import { quote } from "../../../util/quote.ts";
-import { listIn } from "../bodies.ts";
+import { isZero, listIn } from "../bodies.ts";
 import type { Compared } from "../changes.ts";
 import { shownPlace } from "../folder/problems.ts";
 import { isReleasedBy } from "../folder/release.ts";
@@ -12,6 +13,7 @@ import { KIND_APIS } from "../state.ts";
 import type { Survey } from "../survey.ts";
 import { idOf, type Named, type Stack, type Waivers } from "../types.ts";
 import { isGlobal } from "./datacenters.ts";
+import { valuesIn } from "./node-parts.ts";
 import type { Owner } from "./owners.ts";
 
 const LISTED_MAX = 5;
@@ -25,6 +27,7 @@ export async function addOwnership(stack: Stack, survey: Survey, compared: Compa
   addOwners(stack, survey, compared);
   addUnasked(survey, compared);
   addIdleReleases(stack, survey, compared);
+  if (!waivers.overwrite) plan.stops.push(...contradictedNodes(survey, compared).slice(0, LISTED_MAX));
   plan.stops.push(...takenChecks(stack, survey).slice(0, LISTED_MAX));
   plan.stops.push(...(await brokenDependents(survey, compared, waivers)).slice(0, LISTED_MAX));
 }
@@ -83,6 +86,23 @@ function addIdleReleases({ releases = [] }: Stack, { ledger, owners }: Survey, {
     );
   for (const line of idle.filter(({ kind }) => !deleted.has(kind)).slice(0, LISTED_MAX))
     plan.notes.push(`${words(line)} here, so the line has no effect.`);
+}
+
+/** A service's file must name its node, which does not mean that its author wants to change that. */
+function contradictedNodes({ live, owned }: Survey, { plan }: Compared): string[] {
+  const inUse = new Set([...live.values()].flatMap((each) => (owned.has(idOf(each)) ? [] : [each.body["Node"]])));
+  return plan.changes.flatMap((change) => {
+    const { kind, name, isAdopted, before, after } = change;
+    if (kind !== "node" || !isAdopted || before === null || after === null) return [];
+    const next = valuesIn(after);
+    const parts = [...valuesIn(before)]
+      .filter(([part, value]) => !sameData(next.get(part), value))
+      .map(([part]) => part);
+    const isShared = inUse.has(name) || !isZero(live.get(idOf(change))?.others);
+    if (isShared && before["Address"] !== after["Address"]) parts.unshift("Address");
+    if (parts.length === 0) return [];
+    return `${some([change])} exists with another ${parts.slice(0, LISTED_MAX).join(", ")}, which others may rely on. Make the folder agree, or add -overwrite.`;
+  });
 }
 
 /** A check's ID is unique on its node, so writing it would take the check from its present holder. */

@@ -79,7 +79,7 @@ export function totalsOf({ changes }: Plan): Record<"Add" | "Change" | "Delete" 
 
 /** "1 to add, 2 to change, 1 to delete." */
 export function summaryOf(plan: Plan): string {
-  if (plan.changes.length === 0) return "No changes.";
+  if (plan.changes.length === 0) return plan.stops.length > 0 ? "Nothing can be applied." : "No changes.";
   const parts = Object.entries(totalsOf(plan)).filter(([, amount], at) => at < 3 || amount > 0);
   const byHand = plan.changes.filter(({ isChangedByHand }) => isChangedByHand).length;
   const totals = parts.map(([verb, amount]) => `${numbers(amount)} to ${verb.toLowerCase()}`).join(", ");
