@@ -8,6 +8,7 @@ import { type Entries, type Entry, isSecretEntry, namedBy, withIds } from "./led
 import type { Done } from "./order.ts";
 import { isGlobal } from "./ownership/datacenters.ts";
 import { partsIn } from "./ownership/node-parts.ts";
+import { asPoliciesAreRenamed } from "./ownership/renames.ts";
 import { bodyWith, hasSecretField, isSecretRecord } from "./secrets.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
@@ -94,7 +95,8 @@ interface Difference extends Pick<Change, "action" | "before" | "after"> {
   readonly course: readonly string[];
 }
 
-function difference(named: Named, { live }: Survey, { start, end }: Outcome, steps: readonly Done[]): Difference {
+function difference(named: Named, { live }: Survey, outcome: Outcome, steps: readonly Done[]): Difference {
+  const { start, end } = outcome;
   const [id, isKey] = [idOf(named), named.kind === "key"];
   const before = (start.get(id) ?? live.get(id))?.body ?? null;
   let after: Body | null = before;
@@ -104,7 +106,9 @@ function difference(named: Named, { live }: Survey, { start, end }: Outcome, ste
   const interims = steps.flatMap(({ interim }) => (interim ? hashOf(named, interim.body) : []));
   const isWritten = from !== to || interims.length > 0;
   const action = !isWritten ? "keep" : before === null ? "add" : after === null ? "delete" : "change";
-  return { action, before, after, course: [from, ...interims, to] };
+  const relinked =
+    isWritten && named.kind === "role" && before ? asPoliciesAreRenamed(before, outcome.steps, live) : [];
+  return { action, before, after, course: [from, ...relinked.map((body) => hashOf(named, body)), ...interims, to] };
 }
 
 /** What the ledger alone says about a record with a secret. */
@@ -114,7 +118,7 @@ function guess(record: Wanted | undefined, entry: Entry | undefined, isLive: boo
       ? { action: "keep", before: {}, after: {}, course: [UNKNOWN] }
       : { action: "delete", before: {}, after: null, course: [UNKNOWN, ABSENT] };
   const { body } = record;
-  if (entry === undefined && !isLive) return { action: "add", before: null, after: body, course: [UNKNOWN] };
+  if (entry === undefined && !isLive) return { action: "add", before: null, after: body, course: [ABSENT, UNKNOWN] };
   const form = formOf(record);
   const isSame = entry !== undefined && record.secrets !== undefined && (entry.Form ?? form) === form;
   return { action: isSame ? "keep" : "change", before: body, after: body, course: [UNKNOWN] };

@@ -97,6 +97,12 @@ export function requireReviewed(review: Review, { survey, courses }: Planned): v
     const allowed = reviewed.get(id) ?? [];
     const isAsFound = allowed.includes(course[0]!) || allowed[0] === UNKNOWN;
     if (isAsFound && [course.at(-1), UNKNOWN].includes(allowed.at(-1))) continue;
+    if (!isAsFound && allowed.at(-1) === UNKNOWN) {
+      if (course[0] === course.at(-1)) continue;
+      throw new CliError(
+        `Nothing was written. The plan adds ${id}, but that exists with another value. Make a plan with the secrets, or remove the record.`,
+      );
+    }
     const why = isAsFound
       ? "would get another value than it showed, as from a variable"
       : "has changed since it was made";

@@ -111,9 +111,14 @@ test("a URL that another agent checks is not taken for deleted", async (t) => {
     );
 });
 
+const granting = (policy: string, role: string): Wanted[] => [
+  { kind: "policy", name: policy, body: { Rules: 'acl = "read"' }, place: { path: policy, line: 0 } },
+  { kind: "role", name: role, body: { Policies: [{ Name: policy }] }, place: { path: role, line: 0 } },
+];
 const PAIRS: [string, Wanted[], Wanted[]][] = [
   ["random stacks", randomRecords(3), randomRecords(4)],
   ["a new protocol and a new subset", routed("http", "v1"), routed("grpc", "v2")],
+  ["a renamed policy and role", granting("old", "dev"), granting("new", "ops")],
   ["many keys", [key("old", "1")], seedsFrom(0, 300).map((n) => key(`k/${n}`, "x"))],
 ];
 for (const [what, from, to] of PAIRS)

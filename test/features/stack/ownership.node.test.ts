@@ -346,6 +346,9 @@ test("a plan without secrets needs neither the variables nor the right to read t
   await type("kv put secret/changed by-hand");
   await stops("apply ./saved", /Changed by hand/);
   await type("kv put secret/changed value-a");
+  await type("kv put secret/new somebody's");
+  await stops("apply ./saved", /adds key secret\/new, but that exists with another value/);
+  await type("kv put secret/new value-b");
   await type("apply ./saved");
   assert.equal(
     await type("kv get -recurse secret/"),

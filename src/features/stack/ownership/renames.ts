@@ -63,3 +63,13 @@ export function withAliases(live: State, owned: Entries, isStray: (named: Named)
   }
   return all;
 }
+
+/** A role reads differently after each step that renames one of its policies. These are its bodies on that way. */
+export function asPoliciesAreRenamed(role: Body, steps: readonly Named[], live: State): Body[] {
+  const names = new Set(listIn(role, "Policies").map(({ Name }) => String(Name)));
+  return steps.flatMap((step) => {
+    const old = step.kind === "policy" ? live.get(idOf(step))?.aliasOf : undefined;
+    if (old === undefined || !names.delete(old)) return [];
+    return { ...role, Policies: [...names.add(step.name)].sort().map((Name) => ({ Name })) };
+  });
+}
