@@ -157,9 +157,10 @@ applied. If it is stopped, the same command finishes the work. A plan from
         show({ ...io, stdout: (text) => io.stderr(String(text)) }, first.plan, stack);
       if (asks) await confirm(call, `Apply this to the datacenter ${quote(first.plan.datacenter)}?`);
       if (!flags.bool("yes")) review ??= reviewOf(first);
-      const { plan, heading, entries } = await sparingly(call, () => apply(applier, stack, waivers, first, present));
       run.pause();
-      if (heading.ID === spareId && entries.size > 0) await saveId(call, dir, spareId);
+      if (first.heading.ID === spareId && first.entries.size > 0) await saveId(call, dir, spareId);
+      const { plan } = await sparingly(call, () => apply(applier, stack, waivers, first, present));
+      run.pause();
       if (plan.changes.length > 0) call.print(`Applied ${count(plan.changes.length, "change")}.`);
       return 0;
     });

@@ -56,7 +56,11 @@ test("a copy of a folder does not get to delete the stack's records", async (t) 
   cpSync(join(root, "infra/.proconsul-stack"), join(root, "template/infra/.proconsul-stack"));
   write({ "keys/other": "1" }, "template/infra");
   await stops("apply ./template/infra -yes", /may be a copy from "git.example.com\/one\/\/infra"/);
+  write(keys("a", 5), "template/infra");
+  await stops("apply ./template/infra -yes", /only 5 of the 7 records.* may be a copy/);
   rmSync(join(root, ".git"), { recursive: true });
+  rmSync(join(root, "template/infra/keys/a"), { recursive: true });
+  await stops("apply ./template/infra -yes -delete-all", /none of the records.* may be a copy/);
   write({ ".proconsul-stack": null });
   await type("apply ./infra -yes");
   write({ "keys/a/0": null });
@@ -138,6 +142,12 @@ test("a file that contradicts somebody's node is stopped, and a node with an ID 
   await call("PUT", "catalog/register", { ID, Node: "bare", Address: "10.0.0.1" });
   write({ "services/a.hcl": 'Node = "db"\nAddress = "10.0.0.2"\nNodeMeta { rack = "2" }\nCheck { Name = "disk" }' });
   await stops("apply ./infra -yes", /node "db" exists with another Address, NodeMeta.rack, Checks.disk/);
+  write({ "services/a.hcl": 'Node = "db"\nAddress = "10.0.0.1"' });
+  await type("apply ./infra -yes");
+  write({ "services/a.hcl": 'Node = "db"\nAddress = "10.0.0.2"' });
+  assert.match(await type("plan ./infra"), /also applies to what others have on it: service "db\/theirs"/);
+  write({ "services/a.hcl": null });
+  await type("apply ./infra -yes");
   write({ "services/a.hcl": 'Node = "DB"\nAddress = "10.0.0.1"' });
   await stops("apply ./infra -yes", /node DB exists in another spelling/);
   write({ "services/a.hcl": 'Node = "bare"\nAddress = "10.0.0.1"' });

@@ -40,7 +40,10 @@ export function recognize(stack: Stack, known: Known, owned: Entries, waivers: W
   if (id !== undefined && known.ID !== undefined) {
     if (id !== known.ID) return refused(`The stack ${name} was applied from ${source}, with another ID in ${ID_FILE}.`);
     // An ID goes with a folder that moves, but also with a copy that serves as a template.
-    return isElsewhere && !keepsMost ? refused(`${share}, and its ${ID_FILE} may be a copy from ${source}.`) : proven;
+    if (Location === known.Location) return proven;
+    if (isElsewhere ? dropped.length > 0 : !keepsMost)
+      return refused(`${share}, and its ${ID_FILE} may be a copy from ${source}.`);
+    return isElsewhere ? { ...proven, note: `The stack ${name} was last applied from ${source}.` } : proven;
   }
   if (isElsewhere)
     return refused(`The stack ${name} was applied from ${source}, and this folder is ${quote(Location)}.`);
@@ -54,7 +57,7 @@ export function recognize(stack: Stack, known: Known, owned: Entries, waivers: W
     known.Location === undefined ? (keepsMost && !dropsSecret) || waivers.deleteAll : dropped.length === 0;
   const proof = known.ID === undefined ? `apply it from a clone of ${source}` : `write ${known.ID} into ${ID_FILE}`;
   const advice = isMarked ? ` To prove it, ${proof}.` : "";
-  if (!isAlike && wanted.size > 0) return refused(`${share}, and nothing else shows that it is that stack.${advice}`);
+  if (!isAlike && wanted.size > 0) return refused(`${share}, and nothing else shows that it is that stack.`);
   if (waivers.takeOver) return { known: own };
   return {
     known: isMarked ? known : own,

@@ -27,6 +27,7 @@ export async function addOwnership(stack: Stack, survey: Survey, compared: Compa
   addOwners(stack, survey, compared);
   addUnasked(survey, compared);
   addIdleReleases(stack, survey, compared);
+  addMovedServices(survey, compared);
   if (!waivers.overwrite) plan.stops.push(...contradictedNodes(survey, compared).slice(0, LISTED_MAX));
   plan.stops.push(...takenChecks(stack, survey).slice(0, LISTED_MAX));
   plan.stops.push(...(await brokenDependents(survey, compared, waivers)).slice(0, LISTED_MAX));
@@ -86,6 +87,16 @@ function addIdleReleases({ releases = [] }: Stack, { ledger, owners }: Survey, {
     );
   for (const line of idle.filter(({ kind }) => !deleted.has(kind)).slice(0, LISTED_MAX))
     plan.notes.push(`${words(line)} here, so the line has no effect.`);
+}
+
+/** A service without an address of its own has its node's. */
+function addMovedServices({ live, owned }: Survey, { plan }: Compared): void {
+  const guests = new Map<unknown, Named[]>();
+  for (const each of live.values())
+    if (each.kind === "service" && !owned.has(idOf(each))) addTo(guests, each.body["Node"], each);
+  for (const { kind, name, before, after, notes } of plan.changes)
+    if (kind === "node" && guests.has(name) && before && after && before["Address"] !== after["Address"])
+      notes.push(`the new address also applies to what others have on it: ${some(guests.get(name)!)}`);
 }
 
 /** A service's file must name its node, which does not mean that its author wants to change that. */
