@@ -58,6 +58,11 @@ test("a copy of a folder does not get to delete the stack's records", async (t) 
   await stops("apply ./template/infra -yes", /may be a copy from "git.example.com\/one\/\/infra"/);
   write(keys("a", 5), "template/infra");
   await stops("apply ./template/infra -yes", /only 5 of the 7 records.* may be a copy/);
+  write({ "keys/other": null, "keys/k": "1", "keys/linked": "1" }, "template/infra");
+  assert.match(await type("apply ./template/infra -yes"), /only \.proconsul-stack shows that this is the same folder/);
+  write({ "keys/other": "1", "keys/k": null }, "template/infra");
+  await stops("apply ./template/infra -yes", /may be a copy/);
+  write({ "keys/linked": null }, "template/infra");
   rmSync(join(root, ".git"), { recursive: true });
   rmSync(join(root, "template/infra/keys/a"), { recursive: true });
   await stops("apply ./template/infra -yes -delete-all", /none of the records.* may be a copy/);

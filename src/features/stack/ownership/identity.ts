@@ -43,7 +43,8 @@ export function recognize(stack: Stack, known: Known, owned: Entries, waivers: W
     if (Location === known.Location) return proven;
     if (isElsewhere ? dropped.length > 0 : !keepsMost)
       return refused(`${share}, and its ${ID_FILE} may be a copy from ${source}.`);
-    return isElsewhere ? { ...proven, note: `The stack ${name} was last applied from ${source}.` } : proven;
+    const note = `The stack ${name} was applied from ${source}, and only ${ID_FILE} shows that this is the same folder.`;
+    return { known: isElsewhere && !waivers.takeOver ? known : proven.known, note };
   }
   if (isElsewhere)
     return refused(`The stack ${name} was applied from ${source}, and this folder is ${quote(Location)}.`);
