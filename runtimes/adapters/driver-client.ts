@@ -5,17 +5,17 @@ import type { ClientFetch, TokenSource } from "../../src/client/transport.ts";
 /** How the driver reaches the datacenter. */
 export interface DriverConnection {
   /** A client to use in place of the options below. `dispose` leaves it open. */
-  client?: Client;
+  client?: Client | undefined;
   /** Default: the variable CONSUL_HTTP_ADDR, or else "http://127.0.0.1:8500". */
-  address?: string;
+  address?: string | undefined;
   /** Default: the variable CONSUL_HTTP_TOKEN. Prefer that, because Nitro writes the options into its build. */
-  token?: TokenSource;
+  token?: TokenSource | undefined;
   /** Default: the agent's own. */
-  datacenter?: string;
+  datacenter?: string | undefined;
   /** As for `createClient`. */
   fetch?: ClientOptions["fetch"];
   /** A Worker's service binding, or its name. */
-  binding?: string | { fetch: ClientFetch };
+  binding?: string | { fetch: ClientFetch } | undefined;
 }
 
 interface Environments {
