@@ -41,12 +41,12 @@ function readUrl(layer: Layer, spot: Spot, fileName?: string): void {
   const Name = nameAt(spot, "Name", given["Name"] ?? fileName);
   const { URL } = given;
   if (typeof URL === "string" && !URL_PARTS.test(URL)) spotOf(spot, "URL").refuse("expected http(s)://host:port/path");
+  if (URL instanceof FromEnv && !ID) return spot.refuse("expected an ID, because the default one would show the URL");
   const secret = URL instanceof FromEnv ? layer.variables[URL.variable] : undefined;
   if (secret && !URL_PARTS.test(secret))
     spotOf(spot, "URL").refuse(
       `expected http(s)://host:port/path in ${(URL as FromEnv).variable}, with no user and no query`,
     );
-  if (URL instanceof FromEnv && !ID) return spot.refuse("expected an ID, because the default one would show the URL");
   if (Name === null || URL === undefined) return;
   const name = nameAt(spot, "ID", ID || defaultUrlId(Name, URL));
   if (name !== null) layer.add({ kind: "url", name, body: { Name, ...given }, place: spot.place });
