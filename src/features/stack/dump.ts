@@ -12,7 +12,7 @@ import { Owners } from "./ownership/owners.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
 import { pathIn, secretPaths } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
-import { identityOf } from "./survey.ts";
+import { identifyDatacenter } from "./survey.ts";
 import { idOf, type Secret, type StackRecord } from "./types.ts";
 
 const NAMED_MAX = 10;
@@ -28,7 +28,7 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
   const named = (["key", "node", "service", "intention", "query"] as const).map(toReadAll);
   const lacked = await lackedRights(api, [...named, toRead("acl"), toRead("mesh")]);
   if (lacked !== "") throw hidden(lacked);
-  const [ledger, { datacenter }] = [await Ledger.read(api), await identityOf(api)];
+  const [ledger, { datacenter }] = [await Ledger.read(api), await identifyDatacenter(api)];
   const federation = await federationOf(api, datacenter);
   const owners = new Owners({ stack, datacenter }, ledger, federation);
   const owned = ledger.all.filter(({ entry }) => !entry.Released);

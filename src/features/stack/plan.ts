@@ -107,7 +107,7 @@ function goalsOf({ records }: Stack, { named, live, owned, leaving }: Survey): S
   ];
 }
 
-/** A record that the rehearsal refuses without its secret takes those that name it along. */
+/** If the rehearsal refuses a record for lack of its secret, the records that name it cannot be compared either. */
 function withDependents(unknown: ReadonlySet<string>, refused: readonly Step[]): ReadonlySet<string> {
   const missing = new Set(refused.map(idOf).filter((id) => unknown.has(id)));
   const dependents = refused.filter(({ kind, body }) => body && linksOf({ kind, body }).some((id) => missing.has(id)));

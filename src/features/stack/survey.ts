@@ -43,8 +43,8 @@ export interface Survey extends Identity {
   readonly live: State;
 }
 
-/** Asks the agent. */
-export async function identityOf(api: Transport): Promise<Identity> {
+/** Asks the agent which datacenter it reaches. */
+export async function identifyDatacenter(api: Transport): Promise<Identity> {
   const servers = (await api.read<{ ID: string; Datacenter: string }[] | null>("catalog/service/consul")).value ?? [];
   const datacenter =
     api.identity({}).datacenter ||
@@ -55,7 +55,7 @@ export async function identityOf(api: Transport): Promise<Identity> {
 
 /** @throws CliError that names the right, if the token cannot see something. */
 export async function surveyOf(local: Transport, stack: Stack, waivers: Waivers, tick: Tick): Promise<Survey> {
-  const { datacenter, servers } = await identityOf(local);
+  const { datacenter, servers } = await identifyDatacenter(local);
   const ledger = await Ledger.read(local);
   const entries = ledger.entriesOf(stack.name);
   const isShared = stack.records.some(isGlobal) || entries.some(([id]) => isGlobal(namedBy(id)));
