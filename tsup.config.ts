@@ -67,7 +67,7 @@ async function builds(): Promise<Options[]> {
     entry: commandEntry,
     noExternal: [/./],
     // Every command needs program.ts, and starts sooner if that is one file instead of thirty.
-    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/)],
+    esbuildPlugins: [loadedAfter(["runtimes/node/cli/program.ts"], /\.ts$/)],
     esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases, lineLimit }),
   };
   return [library, command].map((own) => ({ ...shared, define, ...own }));

@@ -2,7 +2,7 @@
 import { textReply, toResponse } from "../src/http/reply.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import { HeldRequests, isWhole } from "./held-requests.ts";
-import type { DescriptorBudget } from "./node/descriptor-limit.ts";
+import type { DescriptorBudget } from "./node/sockets/descriptor-limit.ts";
 import { FULL_TEXT, type Handle } from "./node/http.ts";
 
 /** A runtime's access to a request's connection. `C` is the context that it passes with each request. */

@@ -1,7 +1,7 @@
 // The last step of scripts/archive.ts: packs the files that package.json lists into package.tgz, as `npm pack` would.
 import { globSync, writeFileSync } from "node:fs";
 import manifest from "../package.json" with { type: "json" };
-import { packFiles } from "../runtimes/node/own-package.ts";
+import { packFiles } from "../runtimes/node/cli/own-package.ts";
 
 // The copy never had the files that the list excludes.
 const listed = globSync(manifest.files.filter((pattern) => !pattern.startsWith("!")));

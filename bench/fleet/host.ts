@@ -42,8 +42,8 @@ const load = (path: string): Promise<unknown> => import(join(code, path));
 const instances = (await load("runtimes/node/agent-instance.ts")) as { AgentInstance: typeof AgentInstance };
 const { runtime } = (await load("runtimes/node/runtime.ts")) as typeof import("../../runtimes/node/runtime.ts");
 const { readConfig } = (await load(
-  "runtimes/node/config-files.ts",
-)) as typeof import("../../runtimes/node/config-files.ts");
+  "runtimes/node/config/files.ts",
+)) as typeof import("../../runtimes/node/config/files.ts");
 const { parseAgentFlags } = (await load(
   "src/config/agent-flags.ts",
 )) as typeof import("../../src/config/agent-flags.ts");

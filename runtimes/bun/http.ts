@@ -5,8 +5,8 @@ import { plainAddress } from "../../src/util/ip-address.ts";
 import { listenWithHeldLimit } from "../held-requests.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
-import { ifAvailable } from "../node/system-answers.ts";
-import { listenError } from "../node/open-port.ts";
+import { ifAvailable } from "../node/host/system-answers.ts";
+import { listenError } from "../node/sockets/open-port.ts";
 import { WebAnswers } from "../web-listener.ts";
 import { addCompressionStreams } from "./compression.ts";
 

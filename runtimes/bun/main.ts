@@ -1,5 +1,5 @@
 // The `proconsul` command on Bun.
-import { run } from "../node/program.ts";
+import { run } from "../node/cli/program.ts";
 import { addCompressionStreams } from "./compression.ts";
 
 /** Runs a command, then exits the process. @param args the arguments after the program name */

@@ -1,16 +1,16 @@
 // Calls between agents on Bun, which use Node's code. `Bun.serve` has no TCP keep-alive, and Bun's `fetch` would send
 // calls to the environment's proxy. Before Bun 1.4, `node:http` cannot use our sockets, so `Bun.serve` listens.
-import type { CallListenerOptions, PeerListener } from "../node/peer-listener.ts";
-import { listenError } from "../node/open-port.ts";
-import { openPeerSocket } from "../node/peer-sockets.ts";
+import type { CallListenerOptions, PeerListener } from "../node/peers/listener.ts";
+import { listenError } from "../node/sockets/open-port.ts";
+import { openPeerSocket } from "../node/peers/sockets.ts";
 import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import type { BunGlobal } from "./http.ts";
-import { dial } from "../node/dialler.ts";
+import { dial } from "../node/peers/dialler.ts";
 import { isOldBun } from "../node/old-bun.ts";
 import { dialledPeers, listenPeersOnSockets } from "../node/peers.ts";
-import { servePeer } from "../node/old-bun-answers.ts";
-import { singleCalls } from "../node/old-bun-calls.ts";
+import { servePeer } from "../node/peers/old-bun-answers.ts";
+import { singleCalls } from "../node/peers/old-bun-calls.ts";
 
 declare const Bun: BunGlobal;
 

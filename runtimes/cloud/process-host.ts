@@ -7,9 +7,9 @@ import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { withoutOwnSecret } from "../../src/util/shown-path.ts";
 import { checkTlsOptions } from "../node/checks/check-tls.ts";
 import { proxyFor } from "../node/checks/proxy-environment.ts";
-import { type HttpCall, httpCall, readReply } from "../node/http-client.ts";
+import { type HttpCall, httpCall, readReply } from "../node/http/client.ts";
 import { type CloudHost, type CloudRequest, fail } from "./cloud-host.ts";
-import { launchOf } from "../node/launch.ts";
+import { launchOf } from "../node/host/launch.ts";
 
 const TIMEOUT_MS = 30_000;
 const METADATA_TIMEOUT_MS = 5000;

@@ -1,12 +1,12 @@
 // The DNS listener on Deno. UDP uses Deno.listenDatagram if `--unstable-net` enables it (60,000 answers per second),
 // and node:dgram otherwise (3,000). TCP works as on Node.
 
-import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
-import type { OpenUdp, Send } from "../node/dns-udp.ts";
+import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
+import type { OpenUdp, Send } from "../node/dns/udp.ts";
 import { listenBoth, openDgram } from "../node/dns.ts";
 
 export { recurse } from "../node/dns.ts";
-export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
+export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
 
 interface NetAddress {
   transport: "udp";

@@ -1,5 +1,5 @@
 // The `proconsul` command on Deno.
-import { run } from "../node/program.ts";
+import { run } from "../node/cli/program.ts";
 
 /** Runs a command, then exits the process. @param args the arguments after the program name */
 export const main = (args: readonly string[]): Promise<void> => run(args, () => import("./runtime.ts"));

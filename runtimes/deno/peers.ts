@@ -1,6 +1,6 @@
 // Calls between agents on Deno, which use Node's code. `Deno.serve` has no TCP keep-alive, and Deno's `fetch` would
 // send calls to the environment's proxy.
-import { dial } from "../node/dialler.ts";
+import { dial } from "../node/peers/dialler.ts";
 import { dialledPeers } from "../node/peers.ts";
 import type { StreamPeers } from "../peer-streams.ts";
 

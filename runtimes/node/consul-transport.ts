@@ -9,8 +9,8 @@ import type { ConsulTransport } from "../../src/features/migration/live/consul-a
 import { startMigration } from "../../src/features/migration/live/index.ts";
 import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { tlsOptions } from "./cli-tls.ts";
-import { httpCall, readReply } from "./http-client.ts";
+import { tlsOptions } from "./cli/tls.ts";
+import { httpCall, readReply } from "./http/client.ts";
 import { readableError } from "./file-error.ts";
 import { IS_DENO } from "./tls/deno-chain.ts";
 import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";

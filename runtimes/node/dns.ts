@@ -3,10 +3,10 @@
 
 import { createSocket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns-tcp.ts";
-import { listenDnsUdp, type OpenUdp } from "./dns-udp.ts";
+import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns/tcp.ts";
+import { listenDnsUdp, type OpenUdp } from "./dns/udp.ts";
 
-export { recurse } from "./recursor-sockets.ts";
+export { recurse } from "./dns/recursor-sockets.ts";
 
 /** The requested receive buffer size. The kernel may cap it. */
 const RECEIVE_BYTES = 4 * 1024 * 1024;

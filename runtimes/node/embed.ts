@@ -9,8 +9,8 @@ import { invalid, OperationalError } from "../../src/types/error.ts";
 import { deferred } from "../../src/util/deferred.ts";
 import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
-import { readConfig } from "./config-files.ts";
-import { refuseUnprotected } from "./invited-start.ts";
+import { readConfig } from "./config/files.ts";
+import { refuseUnprotected } from "./config/invited-start.ts";
 
 /** Options for `startAgent`. */
 export interface EmbedOptions {

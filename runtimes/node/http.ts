@@ -6,16 +6,16 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
-import { bodyChunks, endedEarly } from "./stream-request.ts";
-import { ConnectionCounts, WriteTimeout } from "./connection-limits.ts";
-import type { DescriptorBudget } from "./descriptor-limit.ts";
-import { addressOf, listen, type TlsAcceptor, withoutHandshake } from "./open-port.ts";
-import { HEAD_SLACK_BYTES, PlainConnection } from "./http-fast-path.ts";
-import { LastLines } from "./http-fast-reply.ts";
-import { pump } from "./stream-reply.ts";
-import { encodeTargets } from "./non-ascii-urls.ts";
-import { httpServer } from "./http-server.ts";
-import type { UnixSocket } from "./unix-socket.ts";
+import { bodyChunks, endedEarly } from "./http/stream-request.ts";
+import { ConnectionCounts, WriteTimeout } from "./sockets/connection-limits.ts";
+import type { DescriptorBudget } from "./sockets/descriptor-limit.ts";
+import { addressOf, listen, type TlsAcceptor, withoutHandshake } from "./sockets/open-port.ts";
+import { HEAD_SLACK_BYTES, PlainConnection } from "./http/fast-path.ts";
+import { LastLines } from "./http/fast-reply.ts";
+import { pump } from "./http/stream-reply.ts";
+import { encodeTargets } from "./http/non-ascii-urls.ts";
+import { httpServer } from "./http/server.ts";
+import type { UnixSocket } from "./sockets/unix-socket.ts";
 
 export interface HttpListenerOptions {
   address: string;

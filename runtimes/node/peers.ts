@@ -1,4 +1,4 @@
-// Calls between agents. Frequent calls use streams (peer-sockets.ts), and the rest are `node:http` POSTs on
+// Calls between agents. Frequent calls use streams (peers/sockets.ts), and the rest are `node:http` POSTs on
 // pooled connections. The server port accepts both. Raft has its own connections, so forwarded requests cannot delay
 // its messages.
 import { Agent, type AgentOptions, type IncomingMessage, request, type ServerResponse } from "node:http";
@@ -9,7 +9,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
 import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
-import { readBody } from "./peer-call-body.ts";
+import { readBody } from "./peers/call-body.ts";
 import {
   admitCall,
   type CallListenerOptions,
@@ -19,11 +19,11 @@ import {
   refuseCall,
   refuseOther,
   serveCall,
-} from "./peer-listener.ts";
-import { type Dial, splitAddress } from "./dialler.ts";
-import { httpServer } from "./http-server.ts";
-import { openPeerSocket, peerSocketOpener, takeStreams } from "./peer-sockets.ts";
-import { keepAlive } from "./keep-alive.ts";
+} from "./peers/listener.ts";
+import { type Dial, splitAddress } from "./peers/dialler.ts";
+import { httpServer } from "./http/server.ts";
+import { openPeerSocket, peerSocketOpener, takeStreams } from "./peers/sockets.ts";
+import { keepAlive } from "./sockets/keep-alive.ts";
 import { lookup } from "./lookup/look-up.ts";
 import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
 

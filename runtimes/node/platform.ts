@@ -24,33 +24,33 @@ import type {
   TcpProbe,
 } from "../../src/platform.ts";
 import { readableError } from "./file-error.ts";
-import { hostFacts, ownAddresses, runtimeFacts } from "./host-facts.ts";
+import { hostFacts, ownAddresses, runtimeFacts } from "./host/facts.ts";
 import { dialCheck } from "./checks/check-dial.ts";
 import { checkTlsOptions, widened } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
 import { compression, gzip } from "./compression.ts";
-import { dialError, dialTimeout } from "./dial-error.ts";
-import { withGossip } from "./gossip-client.ts";
+import { dialError, dialTimeout } from "./sockets/dial-error.ts";
+import { withGossip } from "./peers/gossip-client.ts";
 import { http2ProbeBy } from "./checks/http2-transport.ts";
 import { httpProbeBy } from "./checks/http-transport.ts";
-import { knock } from "./dialler.ts";
-import { descriptorLimit } from "./descriptor-limit.ts";
+import { knock } from "./peers/dialler.ts";
+import { descriptorLimit } from "./sockets/descriptor-limit.ts";
 import { recurse } from "./dns.ts";
-import { forwardingAddresses } from "./forwarding-addresses.ts";
-import { cacheBytes, heapUse } from "./heap-watch.ts";
+import { forwardingAddresses } from "./host/forwarding-addresses.ts";
+import { cacheBytes, heapUse } from "./host/heap-watch.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { portNamed } from "./checks/service-ports.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
-import { engineFacts, hostUsage } from "./host-usage.ts";
-import { acceptedCount } from "./open-port.ts";
-import { LogFile } from "./log-file.ts";
+import { engineFacts, hostUsage } from "./host/usage.ts";
+import { acceptedCount } from "./sockets/open-port.ts";
+import { LogFile } from "./telemetry/log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { verifiedFetch } from "./tls/outside-fetch.ts";
-import { openWebSocket } from "./web-socket.ts";
+import { openWebSocket } from "./sockets/web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { hostname } from "./system-answers.ts";
+import { hostname } from "./host/system-answers.ts";
 import { lookUp } from "./lookup/look-up.ts";
 
 /** Options for `NodePlatform`. */
@@ -115,7 +115,7 @@ export class NodePlatform implements Platform {
   readonly checkRefusal: typeof checkRefusal = checkRefusal;
   readonly discover: NonNullable<Platform["discover"]> = cloudLookup;
   readonly sendStatsd: NonNullable<Platform["sendStatsd"]> = async (...args) =>
-    (await import("./statsd-sender.ts")).sendStatsd(...args);
+    (await import("./telemetry/statsd-sender.ts")).sendStatsd(...args);
   readonly compression: Compression = compression;
   readonly gzip: typeof gzip = gzip;
   readonly cipher: Cipher = cipher;

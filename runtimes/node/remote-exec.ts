@@ -14,7 +14,7 @@ import { bytes, decode, type Decoded, int, list, object, string } from "../../sr
 import { nsPerMs, TIMER_MS_MAX } from "../../src/util/duration.ts";
 import { parseJsonBody } from "../../src/util/json.ts";
 import { runProgram } from "./checks/run-program.ts";
-import { shellWords } from "./launch.ts";
+import { shellWords } from "./host/launch.ts";
 
 const EVENT = "_rexec";
 const FLUSH_MS = 250;

@@ -10,13 +10,13 @@ import { whenShellEnds } from "../exit-with-npm.ts";
 import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
-import { interfaceAddresses, readConfig } from "./config-files.ts";
-import { heapWatch } from "./heap-watch.ts";
-import { consulsDataFault, imageDataDir } from "./image-data-dir.ts";
-import { imageWarnings, withLocalConfig } from "./image-variables.ts";
-import { invitedConfigDir, takeInvitation } from "./invited-start.ts";
-import { print } from "./log-output.ts";
-import { selfCommand } from "./self-command.ts";
+import { interfaceAddresses, readConfig } from "./config/files.ts";
+import { heapWatch } from "./host/heap-watch.ts";
+import { consulsDataFault, imageDataDir } from "./config/image-data-dir.ts";
+import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
+import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
+import { print } from "./telemetry/log-output.ts";
+import { selfCommand } from "./cli/self-command.ts";
 
 /** Interval between heap usage checks. */
 const HEAP_CHECK_MS = 1000;

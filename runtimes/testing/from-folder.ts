@@ -8,7 +8,7 @@ import { FolderError } from "../../src/features/stack/plan.ts";
 import { masker } from "../../src/features/stack/secrets.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { builtin } from "../node/builtin.ts";
-import { importModule } from "../node/import-module.ts";
+import { importModule } from "../node/cli/import-module.ts";
 import { type EmptyAgentOptions, startEmptyAgent, type TestAgent } from "./empty-agent.ts";
 import { startMemoryAgent } from "./memory-agent.ts";
 

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { listen } from "../../runtimes/node/open-port.ts";
+import { listen } from "../../runtimes/node/sockets/open-port.ts";
 import { childEnvironment } from "../system/conformance/agent-process.ts";
 
 /** Scripts run `kv get` in loops, and each file costs time. This keeps it within 2.5 times an empty Node program. */

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { unstable_readConfig as readConfig } from "wrangler";
-import { nodeCliIo } from "../../runtimes/node/cli-io.ts";
-import { ownPackage } from "../../runtimes/node/own-package.ts";
+import { nodeCliIo } from "../../runtimes/node/cli/io.ts";
+import { ownPackage } from "../../runtimes/node/cli/own-package.ts";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
 import type { PackageSource } from "../../src/cli/io.ts";
 import "../support/environment.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkRefusal } from "../../runtimes/node/checks/system-checks.ts";
-import { readConfig } from "../../runtimes/node/config-files.ts";
+import { readConfig } from "../../runtimes/node/config/files.ts";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { configKeys, type KeyType } from "../../src/config/schema.ts";
 import { tlsSettingInUse } from "../../src/config/tls-config.ts";

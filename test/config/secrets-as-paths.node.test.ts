@@ -8,7 +8,7 @@ import { after, test } from "node:test";
 import { inspect } from "node:util";
 import { readRequired } from "../../runtimes/cloud/cloud-host.ts";
 import { processHost } from "../../runtimes/cloud/process-host.ts";
-import { nodeCliIo } from "../../runtimes/node/cli-io.ts";
+import { nodeCliIo } from "../../runtimes/node/cli/io.ts";
 import { consulTransport } from "../../runtimes/node/consul-transport.ts";
 import { readableError } from "../../runtimes/node/file-error.ts";
 import { readTlsFiles } from "../../runtimes/node/tls/pem-files.ts";

@@ -5,7 +5,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
-import type { DnsHandle, DnsListener, DnsListenOptions } from "../../runtimes/node/dns-tcp.ts";
+import type { DnsHandle, DnsListener, DnsListenOptions } from "../../runtimes/node/dns/tcp.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { eventually } from "../support/eventually.ts";
 import { decode, queryPacket, serviceFor } from "./ask.ts";

@@ -1,7 +1,7 @@
 // Small behaviours that a comparison with a running Consul showed, and that no recording covers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hostFacts, runtimeFacts } from "../../runtimes/node/host-facts.ts";
+import { hostFacts, runtimeFacts } from "../../runtimes/node/host/facts.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../support/agent.ts";
 
 function withAgent(name: string, options: TestAgentOptions, run: (agent: TestAgent) => Promise<void>) {

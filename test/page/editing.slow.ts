@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { serveLocally } from "../../runtimes/node/ui-command-server.ts";
+import { serveLocally } from "../../runtimes/node/cli/ui-command-server.ts";
 import { eventually } from "../support/eventually.ts";
 import { type AgentProcess, childEnvironment, toolCommand } from "../system/conformance/agent-process.ts";
 import { launchBrowser, Visitor } from "./browser.ts";

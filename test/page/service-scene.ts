@@ -1,5 +1,5 @@
 // A service with five days of history, and intentions. Its agent runs in this process, so that its clock can be set.
-import { serveLocally } from "../../runtimes/node/ui-command-server.ts";
+import { serveLocally } from "../../runtimes/node/cli/ui-command-server.ts";
 import { buildPage } from "../../scripts/page.ts";
 import { database, fillCatalog, ROOT_TOKEN, type Scene, send } from "./scene.ts";
 

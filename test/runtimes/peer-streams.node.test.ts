@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { openCallListener } from "../../runtimes/node/peer-listener.ts";
+import { openCallListener } from "../../runtimes/node/peers/listener.ts";
 import { httpPeers, listenPeers } from "../../runtimes/node/peers.ts";
 import { PeerLink } from "../../runtimes/peer-link.ts";
 import { serveStream } from "../../runtimes/peer-stream-server.ts";

@@ -1,5 +1,5 @@
 // A program that runs two HTTP/2 echo servers, plain and TLS, and prints their ports. Replies have a trailer. It always
-// runs on Node, because a GOAWAY can crash a plain Deno 2.9 server: see runtimes/node/deno-goaway.ts.
+// runs on Node, because a GOAWAY can crash a plain Deno 2.9 server: see runtimes/node/grpc/deno-goaway.ts.
 import { createSecureServer, createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { certificate } from "./certificate.ts";

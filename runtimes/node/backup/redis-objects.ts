@@ -8,7 +8,7 @@ import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
 import { connectTrusted, inTime } from "../tls/outside-connections.ts";
-import { keepAlive } from "../keep-alive.ts";
+import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
 
 type Reply = Uint8Array | string | null | Reply[];

@@ -7,8 +7,8 @@ import { scriptOutcome, scriptTimeout, splitAddress } from "../../../src/check/p
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
 import { text } from "../../../src/util/bytes.ts";
-import { dialReason } from "../dial-error.ts";
-import { httpCall } from "../http-client.ts";
+import { dialReason } from "../sockets/dial-error.ts";
+import { httpCall } from "../http/client.ts";
 import { Tail } from "./run-program.ts";
 
 type DockerSpec = CheckSpec & { kind: "docker" };

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
 import { openTrusted, withTrust } from "../tls/trust.ts";
 import { checkTlsOptions } from "./check-tls.ts";
-import { keepAlive } from "../keep-alive.ts";
+import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
 import { NO_RUNTIME_PROXY } from "./proxy-environment.ts";
 

@@ -2,7 +2,7 @@
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
-import { surviveGoaway } from "../deno-goaway.ts";
+import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import type { Incoming, Outgoing } from "./http1-request.ts";
 import { HTTP2_LIMITS } from "./http2-transport.ts";
 import { originOf } from "./request-target.ts";

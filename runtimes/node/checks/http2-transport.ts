@@ -3,7 +3,7 @@ import { type ClientHttp2Session, type ClientSessionOptions, connect } from "nod
 import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
-import { surviveGoaway } from "../deno-goaway.ts";
+import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { isOldBun } from "../old-bun.ts";
 import { dialCheck } from "./check-dial.ts";
 import { type CheckTlsOptions, checkTlsOptions, widened } from "./check-tls.ts";

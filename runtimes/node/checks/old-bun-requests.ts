@@ -2,7 +2,7 @@
 import { type ClientHttp2Session, connect } from "node:http2";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
-import { httpCall } from "../http-client.ts";
+import { httpCall } from "../http/client.ts";
 import { openTrusted } from "../tls/trust.ts";
 import type { Incoming, Outgoing } from "./http1-request.ts";
 import { originOf } from "./request-target.ts";

@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { ExecOptions, ExecResult } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { killChild, launchOf } from "../launch.ts";
+import { killChild, launchOf } from "../host/launch.ts";
 
 /** How long to wait for output after the program exits. One of its children may hold the pipe open forever. */
 const OUTPUT_GRACE_MS = 200;

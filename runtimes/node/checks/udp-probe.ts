@@ -4,8 +4,8 @@ import { once } from "node:events";
 import type { CheckOutcome } from "../../../src/check/alias.ts";
 import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
-import { dialReason } from "../dial-error.ts";
-import { sendDatagram, withUdpSocket } from "../udp-socket.ts";
+import { dialReason } from "../sockets/dial-error.ts";
+import { sendDatagram, withUdpSocket } from "../sockets/udp-socket.ts";
 import { portNamed } from "./service-ports.ts";
 
 /** Runs the check once. */

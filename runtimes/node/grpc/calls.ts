@@ -9,8 +9,8 @@ import {
 import type { Socket } from "node:net";
 import { GRPC_STATUS, type GrpcCall, type GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
 import { wellFormed } from "../../../src/util/bytes.ts";
-import { surviveGoaway } from "../deno-goaway.ts";
-import { addressOf } from "../open-port.ts";
+import { surviveGoaway } from "./deno-goaway.ts";
+import { addressOf } from "../sockets/open-port.ts";
 import { framed, type GrpcEnd, GrpcFrames } from "./frames.ts";
 
 const SERVICE = "/envoy.service.discovery.v3.AggregatedDiscoveryService/";

@@ -7,10 +7,10 @@ import { type GrpcPort, grpcSetting, grpcVerdict, isDefaultGrpcPort } from "../.
 import type { GrpcCall, GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
 import { RefusalLog } from "../../../src/rpc/refusal-log.ts";
 import { joinHostPort } from "../../../src/util/ip-address.ts";
-import { ConnectionCounts } from "../connection-limits.ts";
-import type { DescriptorBudget } from "../descriptor-limit.ts";
+import { ConnectionCounts } from "../sockets/connection-limits.ts";
+import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";
 import { refuseOnOldBun } from "../old-bun.ts";
-import { type Listener, listen, type TlsAcceptor, withoutHandshake } from "../open-port.ts";
+import { type Listener, listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
 import type { NodeTls } from "../tls/agent-tls.ts";
 import type { GrpcCalls } from "./calls.ts";
 

@@ -1,7 +1,7 @@
 // Every name that an agent resolves goes through here, so that names without an answer hold up nothing else.
 import dns, { type LookupAddress, type LookupOptions } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";
-import { availableParallelism } from "../system-answers.ts";
+import { availableParallelism } from "../host/system-answers.ts";
 import { forecast } from "./forecast.ts";
 import { LookupQueue, type Question } from "./lookup-queue.ts";
 

@@ -1,7 +1,7 @@
 // Reads the settings of the system's resolver: hosts(5), resolv.conf(5) and nsswitch.conf(5).
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
-import { hostname } from "../system-answers.ts";
+import { hostname } from "../host/system-answers.ts";
 
 /** What is known of the system's resolver. */
 export interface ResolverFiles {

@@ -8,7 +8,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { errorCode, isDiskFull, nodeFileSystem, storageError } from "./file-system.ts";
 import { type KernelLock, lockInKernel } from "./kernel-lock.ts";
 import { describeSelf, type Holder, judgeHolder, parseHolder, type Verdict } from "./lock-holder.ts";
-import { ifAvailable } from "../system-answers.ts";
+import { ifAvailable } from "../host/system-answers.ts";
 
 /** A held lock on a data directory. */
 export interface DataDirLock {

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { dirname } from "node:path";
 import { OperationalError } from "../../../src/types/error.ts";
 import { messageOf } from "../../../src/util/error-reason.ts";
-import { refillSpare, withSpare } from "../spare-descriptors.ts";
+import { refillSpare, withSpare } from "../sockets/spare-descriptors.ts";
 
 /** An open file with positional I/O only. Any method may fail with a `code` such as `EIO` or `ENOSPC`. */
 export interface OpenFile {

@@ -1,7 +1,7 @@
 // Who holds a data directory's lock, and whether it still lives. With `/proc`, its process ID and start time tell.
 // Otherwise the kernel's lock does: in another container, on Windows and macOS, and on Deno without all permissions.
 import fs from "node:fs";
-import { hostname, ifAvailable } from "../system-answers.ts";
+import { hostname, ifAvailable } from "../host/system-answers.ts";
 import { errorCode } from "./file-system.ts";
 import { lockInKernel } from "./kernel-lock.ts";
 

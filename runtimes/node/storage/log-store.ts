@@ -8,7 +8,7 @@ import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { messageOf } from "../../../src/util/error-reason.ts";
-import { isOutOfDescriptors } from "../spare-descriptors.ts";
+import { isOutOfDescriptors } from "../sockets/spare-descriptors.ts";
 import {
   errorCode,
   type FileSystem,

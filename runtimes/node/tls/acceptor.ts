@@ -2,8 +2,8 @@
 // both while a datacenter migrates.
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
-import { tlsReason } from "../dialler.ts";
-import type { TlsAcceptor } from "../open-port.ts";
+import { tlsReason } from "../peers/dialler.ts";
+import type { TlsAcceptor } from "../sockets/open-port.ts";
 import type { Certificates, TlsBlock, TlsState } from "./certificate-holder.ts";
 
 /** The first byte of a TLS connection. */

@@ -13,9 +13,9 @@ import {
 import { OperationalError } from "../../../src/types/error.ts";
 import { handshakeByProxy } from "../checks/http-proxy.ts";
 import { proxyFor } from "../checks/proxy-environment.ts";
-import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from "../dialler.ts";
-import { GossipPeers } from "../gossip-client.ts";
-import { readBody } from "../peer-call-body.ts";
+import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from "../peers/dialler.ts";
+import { GossipPeers } from "../peers/gossip-client.ts";
+import { readBody } from "../peers/call-body.ts";
 import { connectionPool, dialledPeers } from "../peers.ts";
 import type { TlsState } from "./certificate-holder.ts";
 import { connectToUrl, inTime } from "./outside-connections.ts";

@@ -6,7 +6,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import type { AgentConfig, TlsListener } from "../../../src/config/config-types.ts";
 import type { AgentTrust, CertificateExpiry } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { tlsReason } from "../dialler.ts";
+import { tlsReason } from "../peers/dialler.ts";
 import { LACKS_SIGNATURE, maySignHandshakes } from "./chain-rules.ts";
 import { type KeyPair, keyPair, parseCertificates, readTlsFiles, type TlsFiles } from "./pem-files.ts";
 import { AS_CONFIGURED, isRetired, type Revocations, trustedRoots } from "./revocations.ts";

@@ -4,7 +4,7 @@ import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { createSecureContext, createServer, type TLSSocket } from "node:tls";
-import { dial, HandshakeError, tlsReason } from "../dialler.ts";
+import { dial, HandshakeError, tlsReason } from "../peers/dialler.ts";
 import { trustingIntermediates } from "./acceptor.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
 import { isCurrent, LACKS_SIGNATURE, maySignHandshakes } from "./chain-rules.ts";

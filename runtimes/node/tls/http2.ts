@@ -6,13 +6,13 @@ import type { Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
-import { bodyChunks, endedEarly } from "../stream-request.ts";
-import { WriteTimeout } from "../connection-limits.ts";
-import { surviveGoaway } from "../deno-goaway.ts";
-import { addressOf } from "../open-port.ts";
+import { bodyChunks, endedEarly } from "../http/stream-request.ts";
+import { WriteTimeout } from "../sockets/connection-limits.ts";
+import { surviveGoaway } from "../grpc/deno-goaway.ts";
+import { addressOf } from "../sockets/open-port.ts";
 import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
-import { percentEncoded } from "../non-ascii-urls.ts";
-import { pump } from "../stream-reply.ts";
+import { percentEncoded } from "../http/non-ascii-urls.ts";
+import { pump } from "../http/stream-reply.ts";
 
 /** Concurrent requests per connection, as in Go. */
 const STREAMS_MAX = 250;

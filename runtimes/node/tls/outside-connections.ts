@@ -5,7 +5,7 @@ import { checkTlsOptions } from "../checks/check-tls.ts";
 import { tunnel } from "../checks/http-proxy.ts";
 import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { openTrusted } from "./trust.ts";
-import { keepAlive } from "../keep-alive.ts";
+import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
 
 /** The time in which a pool's connection must open. No request's signal reaches it before that. */

@@ -2,9 +2,9 @@
 // proxies, and Deno's has the flaw that `deno-chain.ts` describes. So HTTPS requests use `node:https`.
 import { Agent } from "node:http";
 import { isIP } from "node:net";
-import { readBody } from "../peer-call-body.ts";
+import { readBody } from "../peers/call-body.ts";
 import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
-import { httpCall } from "../http-client.ts";
+import { httpCall } from "../http/client.ts";
 import { proxiedPool } from "./outside-connections.ts";
 import { IS_NODE } from "./deno-chain.ts";
 

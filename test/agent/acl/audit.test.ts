@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import { LogFile } from "../../../runtimes/node/log-file.ts";
+import { LogFile } from "../../../runtimes/node/telemetry/log-file.ts";
 import { type TestAgentOptions, testConfig } from "../../support/agent.ts";
 import { as, manage, newToken, readKeys, RECOVERY, ROOT, statusOf, withServer } from "./fixture.ts";
 

@@ -14,7 +14,7 @@ import { releasedTool } from "../../system/upgrades/released.ts";
 import { names } from "./world.ts";
 
 const CLIENT = new URL("../../../src/client/routing/index.ts", import.meta.url);
-const CLI_IO = new URL("../../../runtimes/node/cli-io.ts", import.meta.url);
+const CLI_IO = new URL("../../../runtimes/node/cli/io.ts", import.meta.url);
 
 describe("a process with watches", () => {
   let agent: AgentProcess;

@@ -2,7 +2,7 @@
 // Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { nodeCliIo } from "../../../runtimes/node/cli/io.ts";
 import type { CliIo } from "../../../src/cli/io.ts";
 import { withoutSecrets } from "../../../src/features/setup/try/without-secrets.ts";
 import { AclWorker, SECRET } from "../../runtimes/cloudflare/acl-worker.ts";

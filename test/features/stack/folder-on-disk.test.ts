@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { nodeCliIo } from "../../../runtimes/node/cli/io.ts";
 import { readFolder } from "../../../src/features/stack/folder/read.ts";
 
 async function inFolder(act: (dir: string, read: (env?: string) => ReturnType<typeof readFolder>) => Promise<void>) {

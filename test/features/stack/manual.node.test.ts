@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { nodeCliIo } from "../../../runtimes/node/cli/io.ts";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { runCli } from "../../support/commands.ts";
 import "../../support/environment.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
-import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { nodeCliIo } from "../../../runtimes/node/cli/io.ts";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { runCli } from "../../support/commands.ts";
 import { temporaryDir } from "../../support/eventually.ts";

@@ -2,7 +2,7 @@
 // area's 160 commands would cost 30 s of CPU time. Other tests check that the program starts.
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
-import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { nodeCliIo } from "../../../runtimes/node/cli/io.ts";
 import type { ChildExit, ChildHandle, SpawnOptions } from "../../../src/cli/io.ts";
 import { VERSION } from "../../../src/version.ts";
 import { type Ended } from "../../system/conformance/cli-step.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { banner } from "../../../runtimes/node/banner.ts";
-import { readConfig } from "../../../runtimes/node/config-files.ts";
+import { readConfig } from "../../../runtimes/node/config/files.ts";
 import { parseAgentFlags } from "../../../src/config/agent-flags.ts";
 
 function row(name, ...args) {

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { createServer } from "node:http";
 import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
-import { listen } from "../../../runtimes/node/open-port.ts";
+import { listen } from "../../../runtimes/node/sockets/open-port.ts";
 import { childEnvironment, RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
 
 /** Starts a server at which every key has this value. @returns its URL */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
+import { nodeCliIo } from "../../../runtimes/node/cli/io.ts";
 
 test("a command learns of each stream whether it is a terminal", (t) => {
   const io = nodeCliIo([], { version: "", revision: "", buildDate: "" }, () => Promise.resolve(0));

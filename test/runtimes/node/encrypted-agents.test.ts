@@ -1,8 +1,8 @@
 // Whole agents with listeners of this runtime, in one process: those with the same key form a group, others are refused.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PeerListener } from "../../../runtimes/node/peer-listener.ts";
-import { listenGossip } from "../../../runtimes/node/gossip-listener.ts";
+import type { PeerListener } from "../../../runtimes/node/peers/listener.ts";
+import { listenGossip } from "../../../runtimes/node/peers/gossip-listener.ts";
 import { NodePlatform } from "../../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../../src/index.ts";

@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { BodyBudget } from "../../../runtimes/peer-body-budget.ts";
-import { readBody } from "../../../runtimes/node/peer-call-body.ts";
+import { readBody } from "../../../runtimes/node/peers/call-body.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { BEFORE_IDLE_MS, eventually } from "../../support/eventually.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";
-import { listen } from "../../../runtimes/node/open-port.ts";
+import { listen } from "../../../runtimes/node/sockets/open-port.ts";
 import { type AgentProcess, RUNTIMES, startAgent } from "../../support/process.ts";
 import { findChromium, page, reporting, visit } from "./chromium.ts";
 import { bundle } from "./harness.ts";

@@ -1,7 +1,7 @@
 // What a released version accepted is still accepted, unless that version got it wrong.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hostFacts, runtimeFacts } from "../../../runtimes/node/host-facts.ts";
+import { hostFacts, runtimeFacts } from "../../../runtimes/node/host/facts.ts";
 import { startTestAgent } from "../../support/agent.ts";
 import { HEADERS, type Recorded, recordedRequests, settingsOf } from "./recorded-requests.ts";
 

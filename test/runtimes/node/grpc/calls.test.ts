@@ -4,7 +4,7 @@ import { connect as connectTcp, createServer } from "node:net";
 import { test } from "node:test";
 import { GrpcCalls, type GrpcOptions } from "../../../../runtimes/node/grpc/calls.ts";
 import { GrpcFrames, MESSAGE_BYTES_MAX } from "../../../../runtimes/node/grpc/frames.ts";
-import { listen } from "../../../../runtimes/node/open-port.ts";
+import { listen } from "../../../../runtimes/node/sockets/open-port.ts";
 import type { GrpcCall } from "../../../../src/features/mesh/xds/grpc-call.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { ADS, bareCall, frame } from "./client.ts";

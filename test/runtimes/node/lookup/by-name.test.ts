@@ -4,9 +4,9 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
-import { recurse } from "../../../../runtimes/node/recursor-sockets.ts";
+import { recurse } from "../../../../runtimes/node/dns/recursor-sockets.ts";
 import { verifiedFetch } from "../../../../runtimes/node/tls/outside-fetch.ts";
-import { openWebSocket } from "../../../../runtimes/node/web-socket.ts";
+import { openWebSocket } from "../../../../runtimes/node/sockets/web-socket.ts";
 import { eventually } from "../../../support/eventually.ts";
 
 test("a recursor is reached by its name", async (t) => {

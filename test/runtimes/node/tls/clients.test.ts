@@ -5,7 +5,7 @@ import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import { connect as connectTcp, type Socket } from "node:net";
 import { test } from "node:test";
 import { connect, type ConnectionOptions } from "node:tls";
-import { listenDnsTcp } from "../../../../runtimes/node/dns-tcp.ts";
+import { listenDnsTcp } from "../../../../runtimes/node/dns/tcp.ts";
 import type { Handle } from "../../../../runtimes/node/http.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import type { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";

@@ -9,7 +9,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { cliFetch } from "../../../../runtimes/node/cli-fetch.ts";
+import { cliFetch } from "../../../../runtimes/node/cli/fetch.ts";
 import { listenPeers } from "../../../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import { chainFault, IS_DENO, isPlainVersion3 } from "../../../../runtimes/node/tls/deno-chain.ts";

@@ -1,11 +1,11 @@
 // Sends one request with each kind of client to the host and port in its arguments, and prints those that got through.
 import { processHost } from "../../../../runtimes/cloud/process-host.ts";
 import { redisObjects } from "../../../../runtimes/node/backup/redis-objects.ts";
-import { cliFetch } from "../../../../runtimes/node/cli-fetch.ts";
+import { cliFetch } from "../../../../runtimes/node/cli/fetch.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
-import { snapshotStorage } from "../../../../runtimes/node/snapshot-storage.ts";
+import { snapshotStorage } from "../../../../runtimes/node/cli/snapshot-storage.ts";
 import { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";
-import { openWebSocket } from "../../../../runtimes/node/web-socket.ts";
+import { openWebSocket } from "../../../../runtimes/node/sockets/web-socket.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import { testConfig } from "../../../support/agent.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ConfigWatch } from "../../../../runtimes/node/config-watch.ts";
+import { ConfigWatch } from "../../../../runtimes/node/config/watch.ts";
 import { startTestAgent } from "../../../support/agent.ts";
 import { DAY_MS } from "../../../support/test-authority.ts";
 import { fixture, holder } from "./support.ts";

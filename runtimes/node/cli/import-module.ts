@@ -1,0 +1,28 @@
+// Runs a user's module, which may be TypeScript.
+import { builtin } from "../builtin.ts";
+
+/** Returns the module's exports. @throws Error from the module, or one that says why this runtime cannot load it. */
+export async function importModule(path: string): Promise<Record<string, unknown>> {
+  const [{ stat }, { resolve }, { pathToFileURL }] = await Promise.all([
+    builtin("fs/promises"),
+    builtin("path"),
+    builtin("url"),
+  ]);
+  const { mtimeMs, size } = await stat(path);
+  // A runtime loads an address only once, but the file may change while a process runs. Bun heeds a query only in a
+  // path.
+  const address = process.versions["bun"] ? resolve(path) : pathToFileURL(path).href;
+  try {
+    return (await import(`${address}?${mtimeMs}-${size}`)) as Record<string, unknown>;
+  } catch (error) {
+    const { code, message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
+    if (code === "ERR_UNKNOWN_FILE_EXTENSION" && /"\.m?ts"/.test(message))
+      throw new Error(
+        `Node ${process.versions.node} does not run TypeScript here: use Node 22.18 or later, Bun or Deno, or write the file as .mjs`,
+        { cause: error },
+      );
+    if (/^Unexpected token 'export'|^Cannot use import statement outside/.test(message))
+      throw new Error(`Node takes this file for CommonJS: let its name end in .m${path.slice(-2)}`, { cause: error });
+    throw error;
+  }
+}

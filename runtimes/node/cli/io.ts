@@ -1,0 +1,222 @@
+// The CLI's I/O, using the `node:*` modules available on Node, Bun and Deno.
+import { type ChildProcess, spawn } from "node:child_process";
+import { createWriteStream, fsyncSync } from "node:fs";
+import { mkdir, open, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import type { ConnectionIo, ConnectionSettings } from "../../../src/cli/agent-address-and-token.ts";
+import { resolveConnection } from "../../../src/cli/agent-address-and-token.ts";
+import { systemClock } from "../../../src/client/clock.ts";
+import type { ClientOptions } from "../../../src/client/app-client.ts";
+import { checkedFetch, cliFetch } from "./fetch.ts";
+import { readableError } from "../file-error.ts";
+import type {
+  ChildExit,
+  ChildHandle,
+  CliIo,
+  CliSignal,
+  FileInfo,
+  SpawnOptions,
+  VersionInfo,
+} from "../../../src/cli/io.ts";
+import { CommandOutput } from "./command-output.ts";
+import { killChild, launchOf } from "../host/launch.ts";
+import { ifAvailable } from "../host/system-answers.ts";
+
+const SIGNALS: readonly CliSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
+
+/** @param args the arguments after the program name */
+export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgent: CliIo["runAgent"]): CliIo {
+  const { stdout, stderr } = outputs();
+  return {
+    ...connectionIo(),
+    args,
+    version,
+    stdout: (chunk) => stdout.write(chunk),
+    stderr: (text) => stderr.write(text),
+    endWithReader: () => void stdout.closed.then(() => exitWith(0)),
+    isTerminal: (stream) => process[stream].isTTY === true,
+    drain,
+    stdin: readStdin,
+    async prompt(question, isEnough) {
+      if (!process.stdin.isTTY) return null;
+      return isEnough ? (await import("./pasted-lines.ts")).askPasted(question, isEnough) : askLine(question);
+    },
+    confirm,
+    writeFile: writeWhole,
+    makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),
+    realPath: (path) => readable(path, () => realpath(path)),
+    importModule: async (path) => (await import("./import-module.ts")).importModule(path),
+    storage: async (url) => (await import("./snapshot-storage.ts")).snapshotStorage(url),
+    archive: async (url, keyFile, keyLines) =>
+      (await import("../backup/open-archive.ts")).archiveAccess(url, keyFile, process.env, keyLines),
+    spawn: spawnChild,
+    programs: async () => (await import("./other-programs.ts")).otherPrograms,
+    serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),
+    browse,
+    ownPackage: async () => (await import("./own-package.ts")).ownPackage(),
+    isInWorkspace: async (dir) => (await import("./workspace.ts")).isInWorkspace(dir),
+    installer: async () => (await import("./init-installer.ts")).nodeInstaller(),
+    machine: async () => (await import("../config/files.ts")).machineInfo(),
+    random: (length) => crypto.getRandomValues(new Uint8Array(length)),
+    now: () => performance.now(),
+    wall: () => Date.now(),
+    sleep: systemClock.sleep,
+    onSignal(listener) {
+      const offs = SIGNALS.map((signal) => {
+        const heard = (): void => listener(signal);
+        process.on(signal, heard);
+        return () => process.off(signal, heard);
+      });
+      return () => {
+        for (const off of offs) off();
+      };
+    },
+    async checkCertificates(config) {
+      const { Certificates } = await import("../tls/certificate-holder.ts");
+      const { certificateWarnings } = await import("../tls/certificate-self-test.ts");
+      return certificateWarnings(new Certificates(config).state);
+    },
+    checkRuntime: async (config) => (await import("../old-bun.ts")).checkOldBun(config),
+    checkRefusal: async (spec) => (await import("../checks/system-checks.ts")).checkRefusal(spec),
+    memoryAgent: async (datacenter) => (await import("../../testing/memory-agent.ts")).startMemoryAgent(datacenter),
+    runAgent,
+  };
+}
+
+/**
+ * Returns options for `createClient` that reach the agent as the command line does: from `settings`, then from the
+ * `CONSUL_*` variables in `env`. TLS settings apply if the address starts with `https://`, or if
+ * `CONSUL_HTTP_SSL` is true. Files are read once.
+ *
+ * ```ts
+ * import { createClient } from "proconsul/client";
+ * import { loadClientOptions } from "proconsul/node"; // or "proconsul/bun", "proconsul/deno"
+ *
+ * const client = createClient(await loadClientOptions({ address: "https://127.0.0.1:8501", caFile: "ca.pem" }));
+ * ```
+ * @throws Error if an address, file or variable is invalid.
+ */
+export function loadClientOptions(
+  settings: ConnectionSettings = {},
+  env: ConnectionIo["env"] = process.env,
+): Promise<ClientOptions> {
+  return resolveConnection({ ...connectionIo(), env }, settings);
+}
+
+function connectionIo(): ConnectionIo {
+  return {
+    env: process.env,
+    readFile: (path) => readable(path, () => readFile(path)),
+    listDir: (path) => readable(path, async () => (await readdir(path)).sort()),
+    stat: fileInfo,
+    // The built-in `fetch` blocks some ports and times out after five minutes of silence.
+    fetch: cliFetch({}),
+    transport: checkedFetch,
+  };
+}
+
+let opened: Record<"stdout" | "stderr", CommandOutput> | undefined;
+
+/** Opened on first use, because a program that imports this file for `loadClientOptions` owns its streams. */
+function outputs(): NonNullable<typeof opened> {
+  return (opened ??= { stdout: new CommandOutput(process.stdout), stderr: new CommandOutput(process.stderr) });
+}
+
+async function drain(): Promise<void> {
+  await outputs().stdout.drain();
+  await outputs().stderr.drain();
+}
+
+/** Flushes the output and ends the process. Output that could not be stored turns success into failure. */
+export async function exitWith(code: number): Promise<never> {
+  const { stdout, stderr } = outputs();
+  await stdout.drain();
+  const { failure } = stdout;
+  if (failure !== null) stderr.write(`The command has run, but its output is incomplete: ${failure.message}\n`);
+  await stderr.drain();
+  process.exit(failure === null ? code : code || 1);
+}
+
+async function readStdin(): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of process.stdin) chunks.push(chunk as Uint8Array);
+  return new Uint8Array(Buffer.concat(chunks));
+}
+
+async function askLine(question: string): Promise<string> {
+  outputs().stderr.write(`${question} `);
+  let typed = "";
+  for await (const chunk of process.stdin) if ((typed += String(chunk)).includes("\n")) break;
+  return typed;
+}
+
+async function confirm(question: string): Promise<boolean> {
+  const typed = await askLine(`${question} [y/N]`);
+  if (!process.stdin.isTTY) outputs().stderr.write("\n");
+  return /^y(?:es)?\s*(?:\n|$)/i.test(typed);
+}
+
+/** Rethrows a system error with a readable message. */
+async function readable<T>(path: string, act: () => Promise<T>): Promise<T> {
+  try {
+    return await act();
+  } catch (error) {
+    throw readableError(path, error);
+  }
+}
+
+async function writeWhole(path: string, content: Uint8Array | ReadableStream<Uint8Array>, mode = 0o666): Promise<void> {
+  const temporary = join(dirname(path), `.${process.pid}-${Date.now()}.tmp`);
+  try {
+    await readable(path, async () => {
+      if (content instanceof Uint8Array) await writeFile(temporary, content, { mode });
+      else await pipeline(Readable.fromWeb(content as never), createWriteStream(temporary, { mode }));
+      const file = await open(temporary, "r+");
+      // Under Yarn's Plug'n'Play, a file handle has no `sync`.
+      fsyncSync(file.fd);
+      await file.close();
+      await rename(temporary, path);
+    });
+  } catch (error) {
+    // This fails too if the folder cannot be used, and its error would show the path.
+    await rm(temporary, { force: true }).catch(() => {});
+    throw error;
+  }
+}
+
+async function fileInfo(path: string): Promise<FileInfo | null> {
+  try {
+    const found = await stat(path);
+    const isDirectory = found.isDirectory();
+    return { isDirectory, size: found.size, ...(!isDirectory && !found.isFile() && { isSpecial: true }) };
+  } catch {
+    return null;
+  }
+}
+
+function spawnChild(args: readonly string[], options: SpawnOptions): ChildHandle {
+  const { stdin, env } = options;
+  let child: ChildProcess | undefined;
+  const exit = new Promise<ChildExit>((resolve, reject) => {
+    const input = stdin === "inherit" ? "inherit" : stdin === "none" ? "ignore" : "pipe";
+    child = spawn(...launchOf(args, { env, stdio: [input, "inherit", "inherit"] }));
+    child.once("error", reject).once("close", (code, signal) => resolve({ code, signal }));
+    if (stdin instanceof Uint8Array) child.stdin?.on("error", () => {}).end(stdin);
+  }).catch((error: NodeJS.ErrnoException) => {
+    const why = error.code === "ENOENT" ? "executable file not found in $PATH" : error.message;
+    throw new Error(`exec: ${JSON.stringify(args[0])}: ${why}`, { cause: error });
+  });
+  return { exit, kill: (signal) => child && killChild(child, signal) };
+}
+
+function browse(url: string): void {
+  const usual = process.platform === "darwin" ? "open" : process.platform === "win32" ? "explorer" : "xdg-open";
+  // The command has printed the address, so a missing browser is not an error.
+  ifAvailable(() =>
+    spawn(process.env.BROWSER || usual, [url], { stdio: "ignore", detached: true })
+      .on("error", () => {})
+      .unref(),
+  );
+}

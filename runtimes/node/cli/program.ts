@@ -1,0 +1,18 @@
+// Connects the CLI to the process on Node, Bun and Deno: arguments in, exit code out.
+import { runCli } from "../../../src/cli/run.ts";
+import { cliFeatures } from "../../../src/features/commands.ts";
+import { COMMIT, VERSION } from "../../../src/version.ts";
+import type { Runtime } from "../agent-instance.ts";
+import { exitWith, nodeCliIo } from "./io.ts";
+
+/** Runs one command line and ends the process with its exit code. Only a command that runs an agent loads one. */
+export async function run(args: readonly string[], load: () => Promise<{ runtime: Runtime }>): Promise<void> {
+  const version = { version: VERSION, revision: COMMIT, buildDate: "" };
+  const io = nodeCliIo(args, version, async (words, backupStore) => {
+    // One after the other: Deno 2.8.0 fails to resolve `node:` modules in two imports at once.
+    const { runAgent } = await import("../run-agent.ts");
+    const { runtime } = await load();
+    return runAgent(words, runtime, backupStore);
+  });
+  await exitWith(await runCli(io, cliFeatures));
+}

@@ -1,0 +1,75 @@
+// The data directory in the container image, as far as packaging/docker-entrypoint.sh cannot decide it.
+import { accessSync, constants, existsSync, readdirSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import type { ConfigResult } from "../../../src/config/agent-config.ts";
+import type { AgentFlags } from "../../../src/config/agent-flags.ts";
+import type { ConfigSource } from "../../../src/config/merge.ts";
+import { FILES } from "../../../src/features/setup/init-files.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+const CONSULS_FILES = ["serf/local.snapshot", "raft/raft.db"];
+
+/**
+ * Chooses between the image's folder and a `data_dir` in files that the command names. Consul's image overrides that
+ * setting, but not here if it has data, or is usable while the user has not mounted or named the image's.
+ * @returns the value for `-data-dir`, or null if there is nothing to choose
+ */
+export function imageDataDir(
+  flags: AgentFlags,
+  env: Environment,
+  read: (flags: AgentFlags, defaults: readonly ConfigSource[]) => ConfigResult,
+): string | null {
+  const ofImage = env.PROCONSUL_IMAGE_DATA_DIR;
+  if (!ofImage || flags.dev || flags.values.has("data-dir")) return null;
+  const result = read(flags, [{ name: "the image", format: "json", text: JSON.stringify({ data_dir: ofImage }) }]);
+  if ("errors" in result) return ofImage;
+  const { dataDir } = result.config;
+  if (holdsOwnData(dataDir)) return dataDir;
+  const isImagesInUse = env.PROCONSUL_IMAGE_DATA_IS_CHOSEN || namesIn(ofImage).includes("node-id");
+  return !isImagesInUse && canCreate(resolve(dataDir)) ? dataDir : ofImage;
+}
+
+/** In the image, a changed `image:` must not look like lost data. Returns why the agent may not start, or null. */
+export function consulsDataFault(dataDir: string, env: Environment): string | null {
+  if (!env.PROCONSUL_IMAGE_CONFIG_DIR || dataDir === "") return null;
+  if (!CONSULS_FILES.some((name) => existsSync(`${dataDir}/${name}`)) || holdsOwnData(dataDir)) return null;
+  const lines = [
+    `${dataDir} holds the data of a Consul agent, which has another format. Nothing in it was changed.`,
+    "To keep that agent's services, checks and tokens, mount a new volume at /var/lib/proconsul as well,",
+    `and add -data-dir=/var/lib/proconsul -take-over=${dataDir} to the command. To start empty, replace the volume.`,
+  ];
+  if (existsSync(`${dataDir}/raft`))
+    lines.push(
+      'It was a server. For its keys, catalog and ACLs, first run "consul snapshot save FILE" with Consul\'s image,',
+      'and afterwards "consul snapshot restore FILE" with this one.',
+    );
+  return lines.join("\n    ");
+}
+
+/** The names in a folder; none if it cannot be read. */
+export function namesIn(dir: string): string[] {
+  try {
+    return readdirSync(dir);
+  } catch {
+    return [];
+  }
+}
+
+/** The entry point has the same rule. People delete lock files, so the log counts too. */
+function holdsOwnData(dir: string): boolean {
+  return (
+    namesIn(dir).some((name) => name.startsWith("agent.lock.") || name === FILES.settings) ||
+    namesIn(`${dir}/raft`).some((name) => /^0.*\.log$/.test(name))
+  );
+}
+
+function canCreate(path: string): boolean {
+  if (!existsSync(path)) return canCreate(dirname(path));
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}

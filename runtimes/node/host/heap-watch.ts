@@ -1,0 +1,58 @@
+// Warns when the heap is nearly full. Garbage collection then dominates, and a start can take a minute, not seconds.
+import { totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
+import type { HeapUse } from "../../../src/platform.ts";
+import { cacheBytesFor } from "../../../src/util/memory-budget.ts";
+import { ifAvailable } from "./system-answers.ts";
+
+/** The heap usage that triggers the warning, and the usage below which it is re-armed. From 80%, V8 may give up. */
+const FULL = 0.7;
+const ROOM_AGAIN = 0.6;
+const MIB = 1024 * 1024;
+/** Deno ignores this flag in NODE_OPTIONS. */
+const FLAGS_VARIABLE = "Deno" in globalThis ? "DENO_V8_FLAGS" : "NODE_OPTIONS";
+
+/** V8's limit includes 3 × 64 MiB for the young generation, but only the old generation fills up. */
+const YOUNG_BYTES = 192 * MIB;
+
+/** The heap's usage and limit, in bytes. */
+export type HeapFacts = Pick<ReturnType<typeof getHeapStatistics>, "used_heap_size" | "heap_size_limit">;
+
+const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFacts): HeapUse => ({
+  used,
+  limit: Math.max(whole - YOUNG_BYTES, whole / 8),
+});
+
+/** Implements `HostFacts.heap`. Bun's heap has no limit, so there it compares the process with the machine. */
+export function heapUse(): HeapUse {
+  if (!("Bun" in globalThis)) return oldGeneration(getHeapStatistics());
+  return { used: ifAvailable(() => process.memoryUsage.rss()) ?? 0, limit: memoryLimit() };
+}
+
+/** The memory of the machine, or of the container. Infinity if Deno may not ask. */
+function memoryLimit(): number {
+  try {
+    return Math.min(totalmem(), process.constrainedMemory?.() || Infinity);
+  } catch {
+    return Infinity;
+  }
+}
+
+/** Implements `Platform.cacheBytes`. */
+export const cacheBytes = (): number => cacheBytesFor(memoryLimit(), heapUse().limit);
+
+/** Returns a function to call periodically. @param warn called once each time the heap becomes nearly full */
+export function heapWatch(warn: (message: string) => void, facts: () => HeapFacts = getHeapStatistics): () => void {
+  let isSaid = false;
+  return () => {
+    const { used, limit } = oldGeneration(facts());
+    const part = used / limit;
+    if (part < ROOM_AGAIN) isSaid = false;
+    if (isSaid || part < FULL) return;
+    isSaid = true;
+    warn(
+      `The heap is nearly full: ${Math.round(used / MIB)} of ${Math.round(limit / MIB)} MiB. Everything takes much longer, and the agent may run out of memory. ` +
+        `Raise the limit, for example with ${FLAGS_VARIABLE}=--max-old-space-size=4096 (MiB), or store less data`,
+    );
+  };
+}

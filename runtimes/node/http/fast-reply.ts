@@ -1,0 +1,107 @@
+// Writes HTTP/1.1 replies for `fast-path.ts`. Many clients can share one reply, so its bytes are prepared once.
+import { STATUS_CODES, validateHeaderValue } from "node:http";
+import type { Socket } from "node:net";
+import { AgedReply, type Reply } from "../../../src/http/reply.ts";
+
+/** A body up to this length is copied into one buffer with the headers. A longer body is written without a copy. */
+const PREPARED_BYTES_MAX = 64 * 1024;
+
+/** The most recently written reply. Blocking queries that wake together get the same reply and share its buffer. */
+const last: { head: Head | null; lastLines: string; bytes: Buffer | null } = { head: null, lastLines: "", bytes: null };
+
+/** Writes a reply whose body is not a stream. @param sentBytes how much of its status line has gone ahead */
+export function writeReply(socket: Socket, reply: Reply, lastLines: string, sentBytes: number): void {
+  const head = wholeHeadOf(reply);
+  const body = (reply.body as Whole) ?? "";
+  if (sentBytes === 0 && head === last.head && lastLines === last.lastLines && body.length <= PREPARED_BYTES_MAX) {
+    last.bytes ??= Buffer.concat([Buffer.from(head.text + lastLines, "latin1"), Buffer.from(body)]);
+    socket.write(last.bytes);
+    return;
+  }
+  last.head = head;
+  last.lastLines = lastLines;
+  last.bytes = null;
+  const lines = head.text.slice(sentBytes) + lastLines;
+  if (body.length === 0) socket.write(lines, "latin1");
+  else if (typeof body === "string" && head.isAscii) socket.write(lines + body, head.encoding);
+  else {
+    socket.cork();
+    socket.write(lines, "latin1");
+    socket.write(body);
+    socket.uncork();
+  }
+}
+
+/** The final header lines of every reply, cached for one second. */
+export class LastLines {
+  readonly #kept: string;
+  #second = 0;
+  #keeping = "";
+  #closing = "";
+
+  /** @param idleMs the idle timeout to advertise to clients */
+  constructor(idleMs: number) {
+    this.#kept = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1000)}\r\n\r\n`;
+  }
+
+  /** @param isLast the connection is closed after this reply. */
+  text(isLast: boolean): string {
+    const nowMs = Date.now();
+    const second = Math.floor(nowMs / 1000);
+    if (second !== this.#second) {
+      this.#second = second;
+      const date = `Date: ${new Date(nowMs).toUTCString()}\r\n`;
+      this.#keeping = date + this.#kept;
+      this.#closing = `${date}Connection: close\r\n\r\n`;
+    }
+    return isLast ? this.#closing : this.#keeping;
+  }
+}
+
+/** A body that is not a stream. */
+type Whole = string | Uint8Array | null;
+
+/** The status line and headers, without `LastLines`. */
+interface Head {
+  readonly text: string;
+  readonly isAscii: boolean;
+  /** For a body that is a string. Node copies ASCII as Latin-1, but would measure and convert it as UTF-8. */
+  readonly encoding: "latin1" | "utf8";
+}
+
+/** Cached, because many requests can share one reply. */
+const heads = new WeakMap<Reply, Head>();
+
+function wholeHeadOf(reply: Reply): Head {
+  if (reply instanceof AgedReply) return agedHeadOf(reply);
+  let head = heads.get(reply);
+  if (head === undefined) heads.set(reply, (head = newHeadOf(reply)));
+  return head;
+}
+
+/** Reuses the original reply's head, replacing the one value that differs. */
+function agedHeadOf({ origin, at, headers }: AgedReply): Head {
+  const { text, isAscii, encoding } = wholeHeadOf(origin);
+  const line = `\r\n${headers[at - 1]}: `;
+  const from = text.indexOf(line) + line.length;
+  return { text: text.slice(0, from) + headers[at] + text.slice(text.indexOf("\r\n", from)), isAscii, encoding };
+}
+
+function newHeadOf(reply: Reply): Head {
+  const body = reply.body as Whole;
+  const length = body === null ? 0 : typeof body === "string" ? Buffer.byteLength(body) : body.length;
+  const text = `${headOf(reply)}Content-Length: ${length}\r\n`;
+  const encoding = length === body?.length && !("Bun" in globalThis) ? "latin1" : "utf8";
+  return { text, isAscii: Buffer.byteLength(text) === text.length, encoding };
+}
+
+/** The status line and the reply's own headers. */
+export function headOf({ status, headers }: Reply): string {
+  let text = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "unknown"}\r\n`;
+  for (let at = 0; at < headers.length; at += 2) {
+    const [name, value] = [headers[at] as string, headers[at + 1] as string];
+    validateHeaderValue(name, value);
+    text += `${name}: ${value}\r\n`;
+  }
+  return text;
+}

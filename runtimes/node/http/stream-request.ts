@@ -1,0 +1,51 @@
+// Streams the body of a request, and reads from its connection only as fast as the chunks are taken.
+import type { Readable } from "node:stream";
+import { tooLarge } from "../../../src/http/web-request.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+
+/** The error for a body that was cut short. */
+export const endedEarly = (): OperationalError =>
+  new OperationalError("invalid-request", "The request ended early: its connection was closed");
+
+/**
+ * @param declared its Content-Length, or 0.
+ * @param isCut tells a stream that was reset from one that has ended.
+ */
+export async function* bodyChunks(
+  stream: Readable,
+  declared: number,
+  limitBytes: number,
+  isCut: () => boolean,
+): AsyncGenerator<Uint8Array> {
+  if (declared > limitBytes) throw tooLarge(declared, limitBytes);
+  const waiting: Uint8Array[] = [];
+  let [total, wake] = [0, (): void => {}];
+  /** Undefined until the stream is over. */
+  let isWhole = (stream.destroyed ? false : undefined) as boolean | undefined;
+  const take = (chunk: Uint8Array): void => {
+    total += chunk.length;
+    waiting.push(chunk);
+    stream.pause();
+    wake();
+  };
+  const over = (hasEnded: boolean) => (): void => {
+    isWhole ??= hasEnded && !isCut() && total >= declared;
+    wake();
+  };
+  stream.on("data", take).on("end", over(true)).on("close", over(false)).on("error", over(false));
+  try {
+    for (;;) {
+      if (total > limitBytes) throw tooLarge(total, limitBytes);
+      if (waiting.length > 0) yield waiting.shift()!;
+      else if (isWhole === true) return;
+      else if (isWhole === false) throw endedEarly();
+      else
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+          stream.resume();
+        });
+    }
+  } finally {
+    stream.off("data", take).resume();
+  }
+}

@@ -1,0 +1,136 @@
+// Code shared by the server, gossip and gateway listeners: opening and closing, and refusing or answering a call.
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { CERTIFICATE_REQUIRED } from "../../../src/rpc/tls-policy.ts";
+import { apiIsElsewhere, type PeerHandle } from "../../peer-call-limits.ts";
+import { callBodies } from "./call-body.ts";
+import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";
+import { listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
+import { isOldBun } from "../old-bun.ts";
+
+/**
+ * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
+ * old ones linger. Versions up to 0.2.0 open one for each call until their stream is open.
+ */
+const CONNECTIONS_MAX = 32_768;
+const BACKLOG = 1024;
+
+/** TLS on a port for calls between agents. */
+export interface CallSecurity {
+  readonly accept: TlsAcceptor;
+  /** Returns why this connection may not call `path`, or null. */
+  refusal(socket: Socket, path: string): string | null;
+  /** Logs a refused call. */
+  refused(socket: Socket, why: string): void;
+}
+
+/** Options for a listener that accepts calls from other agents. */
+export interface CallListenerOptions {
+  address: string;
+  port: number;
+  /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
+  room?: DescriptorBudget;
+  security?: CallSecurity | undefined;
+  /** Returns false for a new connection that must be closed. Bun before 1.4 ignores it. */
+  admit?(socket: Socket): boolean;
+  /** True if the agent refuses every call that begins with these bytes. The rest of such a call is not kept. */
+  refuses?: (start: Uint8Array) => boolean;
+}
+
+/** Bun's `node:http` ignores keep-alive on the connections that it accepts itself. */
+const NEEDS_SOCKETS = "Bun" in globalThis && !isOldBun;
+
+/** True if `node:net` will own the port, and hand its connections to the HTTP server. */
+export const isHandedSockets = ({ security, admit }: CallListenerOptions): boolean =>
+  NEEDS_SOCKETS || security !== undefined || admit !== undefined;
+
+/**
+ * Starts the listener.
+ * @param closed called when it is closed
+ * @throws OperationalError with the address if it cannot be bound.
+ */
+export async function openCallListener(
+  server: Server,
+  options: CallListenerOptions,
+  closed: () => void = () => {},
+): Promise<PeerListener> {
+  const { address, port, room, security, admit } = options;
+  const listener = await listen(server, {
+    address,
+    port,
+    backlog: BACKLOG,
+    tls: security?.accept ?? (isHandedSockets(options) ? withoutHandshake : undefined),
+    guard: (owner) => {
+      owner.maxConnections = CONNECTIONS_MAX;
+      room?.guard(owner, "agent");
+      if (admit !== undefined) owner.on("connection", (socket) => admit(socket) || socket.destroy());
+    },
+  });
+  return {
+    port: listener.port,
+    close: () => {
+      const closing = listener.close();
+      server.closeAllConnections();
+      closed();
+      return closing;
+    },
+  };
+}
+
+/** Checks the caller's certificate before the body is read. If this returns false, the call has been refused. */
+export function admitCall(
+  security: CallSecurity | undefined,
+  message: IncomingMessage,
+  response: ServerResponse,
+): boolean {
+  const why = security?.refusal(message.socket, message.url as string) ?? null;
+  if (why === null) return true;
+  security?.refused(message.socket, why);
+  const headers = { "Content-Type": "text/plain", "Content-Length": Buffer.byteLength(why), Connection: "close" };
+  response.writeHead(CERTIFICATE_REQUIRED, headers).end(why);
+  return false;
+}
+
+/** Refuses a call and closes its connection. */
+export function refuseCall(response: ServerResponse, status: number): void {
+  response.writeHead(status, { "Content-Length": 0, Connection: "close" }).end();
+}
+
+/** Refuses a request that is not a call. API requests get a hint about the right port. */
+export function refuseOther(response: ServerResponse, path: string): void {
+  const why = apiIsElsewhere(path);
+  if (why === "") return refuseCall(response, 404);
+  response.writeHead(400, { "Content-Type": "text/plain; charset=utf-8", Connection: "close" }).end(why);
+}
+
+/** Reads a call within its limits, and answers it. Never rejects. */
+export async function serveCall(
+  handle: PeerHandle,
+  message: IncomingMessage,
+  response: ServerResponse,
+  refuses?: CallListenerOptions["refuses"],
+): Promise<void> {
+  try {
+    const call = { path: message.url ?? "", bytes: Number(message.headers["content-length"]), refuses };
+    const from = message.socket.remoteAddress ?? "";
+    const answer = await callBodies.answer(message, call, (body) => handle(call.path, body, from));
+    if (typeof answer === "number") refuseCall(response, answer);
+    else answerCall(response, answer);
+  } catch {
+    // The caller disconnected or exceeded a limit.
+    response.destroy();
+  }
+}
+
+/** Sends the reply to a call. */
+export function answerCall(response: ServerResponse, answer: Uint8Array): void {
+  response.writeHead(200, { "Content-Type": "application/octet-stream", "Content-Length": answer.length });
+  response.end(answer);
+}
+
+/** A listener for calls from other agents. */
+export interface PeerListener {
+  readonly port: number;
+  /** Stops listening and closes all connections. */
+  close(): Promise<void>;
+}

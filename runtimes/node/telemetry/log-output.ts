@@ -1,0 +1,107 @@
+// Writes log lines to standard output, syslog and a file rotated by size and age (Consul: log_file, log_rotate_*).
+import { fstatSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { isatty } from "node:tty";
+import type { SyslogConfig } from "../../../src/config/syslog.ts";
+import type { LogEvent, LogLevel, ReportEvent } from "../../../src/platform.ts";
+import { atLeast, formatJson, formatText } from "../../../src/agent/telemetry/logger.ts";
+import { LogFile } from "./log-file.ts";
+import type { Syslog } from "./syslog.ts";
+import { ifAvailable } from "../host/system-answers.ts";
+
+/** Where the log goes, and in which form. */
+export interface LogSinkOptions {
+  level: LogLevel;
+  json: boolean;
+  /** "" for none; a directory (ending in a slash) gets a file `consul.log`. */
+  file: string;
+  /** 0 for no limit. */
+  rotateBytes: number;
+  /** 0 for 24 hours. */
+  rotateDurationMs: number;
+  /** 0 keeps all rotated files, and a negative number keeps none. */
+  rotateMaxFiles: number;
+}
+
+const STDOUT = 1;
+/** Deno for Windows cannot describe a console or a pipe. */
+const stdoutStats = ifAvailable(() => fstatSync(STDOUT));
+const isStdoutStream = stdoutStats === null || stdoutStats.isFIFO() || stdoutStats.isSocket() || isatty(STDOUT);
+let isReaderGone = false;
+
+/** An agent outlives the reader of its log. The stream's error follows, and would end a program that embeds one. */
+function afterWrite(error?: Error | null): void {
+  if (!error || isReaderGone) return;
+  isReaderGone = true;
+  process.stdout.on("error", () => {});
+}
+
+/**
+ * Writes to standard output. If that is a file on a full disk, the text is simply dropped. `process.stdout` would crash
+ * the agent, or on Deno buffer all later output in memory.
+ */
+export function print(text: string): void {
+  if (isReaderGone) return;
+  try {
+    if (isStdoutStream) process.stdout.write(text, afterWrite);
+    else writeSync(STDOUT, text);
+  } catch {
+    // There is nowhere to report the error.
+  }
+}
+
+export class LogSink {
+  #options: LogSinkOptions;
+  #file: LogFile | null;
+  #syslog: Syslog | null = null;
+
+  /** @throws OperationalError when the file cannot be written to. */
+  constructor(options: LogSinkOptions) {
+    this.#options = options;
+    const path = options.file.endsWith("/") ? join(options.file, "consul.log") : options.file;
+    this.#file = path === "" ? null : new LogFile({ ...options, path, mode: 0o640 });
+  }
+
+  /** Also sends the lines to syslog from now on. */
+  async openSyslog(config: SyslogConfig): Promise<Syslog> {
+    const { Syslog } = await import("./syslog.ts");
+    return (this.#syslog = new Syslog(config, (error) =>
+      this.report({
+        type: "log",
+        level: "error",
+        module: "agent",
+        message: "cannot write to syslog",
+        fields: { error },
+      }),
+    ));
+  }
+
+  /** Closes the file. Later lines go only to standard output. */
+  close(): void {
+    this.#file?.close();
+    this.#file = null;
+    this.#syslog = null;
+  }
+
+  /** A reload may change the level. */
+  set level(level: LogLevel) {
+    this.#options = { ...this.#options, level };
+  }
+
+  readonly report = (event: ReportEvent): void => {
+    if (event.type === "log" && atLeast(event.level, this.#options.level)) this.#write(event);
+  };
+
+  #write(event: LogEvent): void {
+    const now = Date.now();
+    const line = `${this.#options.json ? formatJson(event, now) : formatText(event, now)}\n`;
+    print(line);
+    // Syslog has its own fields for the time and the level.
+    this.#syslog?.write(event.level, line.slice(this.#options.json ? 0 : line.indexOf("]") + 1).trim());
+    try {
+      this.#file?.write(line);
+    } catch {
+      // A log that cannot be written must not stop the agent: standard output still has the line.
+    }
+  }
+}

@@ -1,0 +1,40 @@
+// The command line's connection to an agent, directly or through a proxy. Passes on Node, Bun and Deno.
+import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import { after, before, test } from "node:test";
+import { cliFetch } from "../../../../runtimes/node/cli/fetch.ts";
+import { listen } from "../../../../runtimes/node/sockets/open-port.ts";
+
+const server = createServer((request, response) => {
+  const [, status, location = ""] = /^\/(\d{3})\/(.*)$/.exec(request.url ?? "") ?? [];
+  if (status !== undefined) {
+    response.writeHead(Number(status), { Location: decodeURIComponent(location) }).end("elsewhere");
+    return;
+  }
+  let body = "";
+  request.on("data", (chunk: Buffer) => (body += chunk.toString()));
+  request.on("end", () => response.end([request.method, request.url, request.headers["x-consul-token"], body].join()));
+});
+let base = "";
+before(async () => {
+  base = `http://127.0.0.1:${(await listen(server, { address: "127.0.0.1", port: 0 })).port}`;
+});
+after(() => server.close());
+
+const fetch = cliFetch({});
+const asked = { method: "PUT", body: "value", headers: { "X-Consul-Token": "t" } };
+
+for (const status of [301, 302, 307, 308])
+  test(`CLI fetch: a ${status} redirect keeps the method, headers and body`, async () => {
+    const answer = await fetch(`${base}/${status}/${encodeURIComponent("/a?b=c")}`, asked);
+    assert.deepEqual([answer.status, await answer.text()], [200, "PUT,/a?b=c,t,value"]);
+  });
+
+test("CLI fetch: cross-origin, streamed and endless redirects are returned, not followed", async () => {
+  const elsewhere = await fetch(`${base}/307/${encodeURIComponent("http://127.0.0.1:1/a")}`, asked);
+  assert.deepEqual([elsewhere.status, await elsewhere.text()], [307, "elsewhere"]);
+  const streamed = await fetch(`${base}/307/a`, { ...asked, body: new Blob(["value"]).stream() });
+  assert.deepEqual([streamed.status, await streamed.text()], [307, "elsewhere"]);
+  const round = await fetch(`${base}/307/`, asked);
+  assert.deepEqual([round.status, await round.text()], [307, "elsewhere"]);
+});
