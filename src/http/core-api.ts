@@ -1,18 +1,18 @@
 // The API of the core, and how it is joined with that of the features.
 import { commonEndpoints } from "../endpoint/endpoint-list.ts";
 import { lazy } from "../util/lazy.ts";
-import { agentCheckRoutes } from "./agent-checks.ts";
-import { agentServiceRoutes } from "./agent-services.ts";
-import { batchRoutes } from "./batch.ts";
-import { catalogRoutes } from "./catalog.ts";
+import { agentCheckRoutes } from "./routes/agent-checks.ts";
+import { agentServiceRoutes } from "./routes/agent-services.ts";
+import { batchRoutes } from "./routes/batch.ts";
+import { catalogRoutes } from "./routes/catalog.ts";
 import type { Api, Feature } from "./feature.ts";
-import { healthRoutes } from "./health.ts";
-import { kvRoutes } from "./kv.ts";
+import { healthRoutes } from "./routes/health.ts";
+import { kvRoutes } from "./routes/kv.ts";
 import type { RouteRow } from "./route-table.ts";
-import { sessionRoutes } from "./session.ts";
-import { statusRoutes } from "./status.ts";
-import { txnRoutes } from "./txn.ts";
-import { coreWatches, watchRoutes } from "./watch.ts";
+import { sessionRoutes } from "./routes/session.ts";
+import { statusRoutes } from "./routes/status.ts";
+import { txnRoutes } from "./routes/txn.ts";
+import { coreWatches, watchRoutes } from "./watch/routes.ts";
 
 /** Keys, services, health and sessions are there from the start. */
 export const core: Feature = {

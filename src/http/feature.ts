@@ -7,7 +7,7 @@ import type { GuardedFeature } from "./gateway-guard.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
-import type { Watch } from "./watch.ts";
+import type { Watch } from "./watch/routes.ts";
 
 /** What the core or a feature serves. */
 export interface Api {

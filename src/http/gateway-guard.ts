@@ -5,7 +5,7 @@ import type { GatewayGuard } from "../rpc/gateway-incoming.ts";
 import type { AnyRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { BLOCKED, isBlocked, mayWriteFrom, refuseBlocked, RESTRICTED } from "./access-guard.ts";
-import { BODY_FACTOR, checkValueSize } from "./txn.ts";
+import { BODY_FACTOR, checkValueSize } from "./routes/txn.ts";
 
 /** A call's arguments are not checked yet, so any field may hold anything. */
 export type CallArgs = Partial<Record<string, unknown>>;

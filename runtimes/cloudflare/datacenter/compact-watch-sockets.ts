@@ -1,9 +1,9 @@
 // Compact streams over WebSockets. They work like the watches of `watch-sockets.ts`, but the socket stores what its
 // client knows of each watch. After a sleep, only the watches with news send a message.
 import { toResponse } from "../../../src/http/reply.ts";
-import { compactStreamOf } from "../../../src/http/watch-compact.ts";
-import type { CompactStream } from "../../../src/http/watch-compact-stream.ts";
-import { PART_CHARS } from "../../../src/http/watch-feed.ts";
+import { compactStreamOf } from "../../../src/http/watch/compact.ts";
+import type { CompactStream } from "../../../src/http/watch/compact-stream.ts";
+import { PART_CHARS } from "../../../src/http/watch/feed.ts";
 import { LINES_HEADER, NEXT, PROBE, SETTLED, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { STATE_COPIES, streamBytes } from "./client-memory.ts";

@@ -1,7 +1,7 @@
 // WebSockets that stay open while their object sleeps. Cloudflare answers pings itself and wakes the object for other
 // messages. A socket's tag selects its handler, and its attachment holds its state.
 // https://developers.cloudflare.com/durable-objects/best-practices/websockets/
-import { Room } from "../../../src/http/watch-room.ts";
+import { Room } from "../../../src/http/watch/room.ts";
 import type { RunningAgent } from "../../../src/index.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { givenToken } from "../acl-mismatch.ts";

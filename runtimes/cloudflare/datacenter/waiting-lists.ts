@@ -2,7 +2,7 @@
 import type { Agent } from "../../../src/agent/agent.ts";
 import { turnsOf } from "../../../src/host/long-work-turns.ts";
 import type { Reply } from "../../../src/http/reply.ts";
-import { Room } from "../../../src/http/watch-room.ts";
+import { Room } from "../../../src/http/watch/room.ts";
 
 const WAITING_MAX = 256;
 /** Clients give up after 20 s of silence. */

@@ -1,8 +1,8 @@
 // Watches over WebSockets (docs/watching.md). Each frame carries one /v1/watch message and is sent only after the
 // client's `next`, so nothing piles up for a slow client. A watch's position is stored with its socket. The object
 // sleeps while nothing changes, and watches resume when a write or an alarm wakes it.
-import type { Feed } from "../../../src/http/watch-feed.ts";
-import { feedOf } from "../../../src/http/watch-sse.ts";
+import type { Feed } from "../../../src/http/watch/feed.ts";
+import { feedOf } from "../../../src/http/watch/sse.ts";
 import { toResponse } from "../../../src/http/reply.ts";
 import type { RunningAgent } from "../../../src/http/running-agent.ts";
 import { NEXT, WATCH_PATH } from "../object-protocol.ts";

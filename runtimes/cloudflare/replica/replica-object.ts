@@ -12,7 +12,7 @@ import { openLink, SILENT_MS } from "./replica-link.ts";
 import { type Environment, objectOf } from "../worker-variables.ts";
 import { addressOf } from "../datacenter/socket-request.ts";
 import { isStaleBatch, staleQuestionOf } from "../worker/stale-reads.ts";
-import { BATCH_READS_MAX, batchAnswers } from "../../../src/http/batch-answers.ts";
+import { BATCH_READS_MAX, batchAnswers } from "../../../src/http/routes/batch-answers.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
 import { givenToken, marking, TOKEN_HEADER, unmarked } from "../acl-mismatch.ts";

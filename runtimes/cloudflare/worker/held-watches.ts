@@ -1,7 +1,7 @@
 // Holds event streams and blocking queries in the Worker, so that the datacenter object can sleep. Each has one
 // WebSocket to the object that stays open during sleep (sockets.ts). Cloudflare answers its pings.
-import type { FeedEvent } from "../../../src/http/watch-feed.ts";
-import { EVENT_STREAM, eventText } from "../../../src/http/watch-sse.ts";
+import type { FeedEvent } from "../../../src/http/watch/feed.ts";
+import { EVENT_STREAM, eventText } from "../../../src/http/watch/sse.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import {
   LINES_HEADER,

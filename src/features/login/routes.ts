@@ -1,7 +1,7 @@
 // The routes of /v1/acl for auth methods, binding rules, login and logout.
-import { type BodyOf, stored, variablesBody } from "../../http/acl-body.ts";
-import { aclReadRoute, aclRoute, agreedId, recordRoutes } from "../../http/acl-shared.ts";
-import { tokenShape } from "../../http/acl-tokens.ts";
+import { type BodyOf, stored, variablesBody } from "../../http/routes/acl-body.ts";
+import { aclReadRoute, aclRoute, agreedId, recordRoutes } from "../../http/routes/acl-shared.ts";
+import { tokenShape } from "../../http/routes/acl-tokens.ts";
 import { record, tenancy } from "../../http/body-decoders.ts";
 import type { Context } from "../../http/handler-context.ts";
 import { jsonEncoding } from "../../http/json-encoding.ts";

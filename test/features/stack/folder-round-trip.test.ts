@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { filesOf } from "../../../src/features/stack/folder/write.ts";
 import { bindingRuleName, idOf, type StackRecord } from "../../../src/features/stack/types.ts";
-import { kvKeyProblem } from "../../../src/http/kv.ts";
+import { kvKeyProblem } from "../../../src/http/routes/kv.ts";
 import { encodeBase64 } from "../../../src/util/base64.ts";
 import { concat, text, utf8 } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";

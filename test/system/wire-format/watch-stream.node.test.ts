@@ -1,5 +1,5 @@
 // Streams changes over real connections on each runtime. They must arrive promptly and one by one, and the stream must
-// outlast the idle timeout. Heartbeats on a quiet stream are tested in test/http/watch.test.ts, with a manual clock.
+// outlast the idle timeout. Heartbeats on a quiet stream are tested in test/http/watch/routes.test.ts, with a manual clock.
 // Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { once } from "node:events";

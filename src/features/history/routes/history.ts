@@ -1,5 +1,5 @@
 // /v1/history: searches the journal, undoes changes and forgets values (docs/history.md). Consul has no such routes.
-import { accessIn } from "../../../http/snapshot.ts";
+import { accessIn } from "../../../http/routes/snapshot.ts";
 import { kvGet, kvList } from "../../../endpoint/kv.ts";
 import { soon } from "../../../host/inline-or-in-turns.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";

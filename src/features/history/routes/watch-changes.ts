@@ -1,8 +1,8 @@
 // /v1/watch/changes: the journal as a stream. Its state is the most recent rows, and each change adds more.
-import { type FeedState, type FeedStep, type Followed, type Place, putRow } from "../../../http/watch-feed.ts";
+import { type FeedState, type FeedStep, type Followed, type Place, putRow } from "../../../http/watch/feed.ts";
 import type { Context } from "../../../http/handler-context.ts";
-import { continues, ensureHistoryId, Querier } from "../../../http/watch-querier.ts";
-import { batches, textsOf, worked } from "../../../http/watch-rows.ts";
+import { continues, ensureHistoryId, Querier } from "../../../http/watch/querier.ts";
+import { batches, textsOf, worked } from "../../../http/watch/rows.ts";
 import type { Answer } from "../../../rpc/answer.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { JournalRow } from "../../../types/journal.ts";

@@ -1,6 +1,6 @@
 // The feature's routes below /v1/watch.
-import { checkRows, followList } from "../../../http/watch-sources.ts";
-import { type Watch, WATCH_PARAMS } from "../../../http/watch.ts";
+import { checkRows, followList } from "../../../http/watch/sources.ts";
+import { type Watch, WATCH_PARAMS } from "../../../http/watch/routes.ts";
 import { journalSince } from "../endpoints/journal-stream.ts";
 import { FollowedJournal } from "./watch-changes.ts";
 

@@ -1,7 +1,7 @@
 // The federation states of mesh gateways. There are none, but tools that list them must work.
 import { toRead } from "../../../acl/rights.ts";
 import { authorize } from "../../../agent/actions/action.ts";
-import { forOperators } from "../../../http/pprof.ts";
+import { forOperators } from "../../../http/routes/pprof.ts";
 import { PRESENT_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
 

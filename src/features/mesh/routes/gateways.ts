@@ -1,5 +1,5 @@
 // The routes of /v1/catalog and /v1/health that read the entries of gateways.
-import { healthReply, SERVICE_PARAMS } from "../../../http/health.ts";
+import { healthReply, SERVICE_PARAMS } from "../../../http/routes/health.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { catalogGatewayServices, healthIngress } from "../endpoints/gateways.ts";
 

@@ -1,9 +1,9 @@
 // /v1/routes/health and its watch. Not in Consul.
 import type { Context } from "../../../http/handler-context.ts";
 import { PRESENT_PARAMS, type RouteRow } from "../../../http/route-table.ts";
-import type { Followed } from "../../../http/watch-feed.ts";
-import { followList, keyedBy } from "../../../http/watch-sources.ts";
-import { type Watch, WATCH_PARAMS } from "../../../http/watch.ts";
+import type { Followed } from "../../../http/watch/feed.ts";
+import { followList, keyedBy } from "../../../http/watch/sources.ts";
+import { type Watch, WATCH_PARAMS } from "../../../http/watch/routes.ts";
 import { isUnknownEndpoint } from "../../../rpc/forward-request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { RouteHealth, RouteProblem } from "../../../types/route-health.ts";

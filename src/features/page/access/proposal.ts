@@ -1,6 +1,6 @@
 // Turns the request for a preview into the records before and after the change.
 import { resolveGrants } from "../../../endpoint/acl/links.ts";
-import { grantFields, linkList } from "../../../http/acl-body.ts";
+import { grantFields, linkList } from "../../../http/routes/acl-body.ts";
 import { record } from "../../../http/body-decoders.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";

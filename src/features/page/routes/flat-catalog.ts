@@ -1,6 +1,6 @@
 // The catalog as the web page watches it: one short row for each node, instance and check. A changed check then costs
 // one small message, instead of its whole node.
-import { type Row, rowOf } from "../../../http/watch-diff.ts";
+import { type Row, rowOf } from "../../../http/watch/diff.ts";
 import type { NodeInfo } from "../endpoints/catalog.ts";
 
 /** Records are immutable, so on a server only changed ones are encoded again. Their text is not kept. */

@@ -3,7 +3,7 @@ import { toRead } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import { inTime } from "../../../host/unless-aborted.ts";
 import type { Context } from "../../../http/handler-context.ts";
-import { untilGone } from "../../../http/pprof.ts";
+import { untilGone } from "../../../http/routes/pprof.ts";
 import { reply, type Reply, TEXT } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";

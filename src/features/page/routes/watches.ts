@@ -1,6 +1,6 @@
 // /v1/watch/internal/ui: the streams that keep the page up to date.
-import { eachRow, followList, keyedBy } from "../../../http/watch-sources.ts";
-import { type Watch, WATCH_PARAMS } from "../../../http/watch.ts";
+import { eachRow, followList, keyedBy } from "../../../http/watch/sources.ts";
+import { type Watch, WATCH_PARAMS } from "../../../http/watch/routes.ts";
 import type { Lock } from "../../../state/reads/kv.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { type ListedService, type NodeInfo, nodeInfoShape, uiNodes, uiServices } from "../endpoints/catalog.ts";

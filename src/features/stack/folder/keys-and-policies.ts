@@ -1,6 +1,6 @@
 // Keys and policies. A file holds the value or the rules, and a labelled block holds what a file cannot say.
 import { parsePolicy } from "../../../acl/policy.ts";
-import { kvKeyProblem } from "../../../http/kv.ts";
+import { kvKeyProblem } from "../../../http/routes/kv.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { utf8, wellFormed } from "../../../util/bytes.ts";
 import { bool, list, object, raw, string, uint64 } from "../../../util/decode-json.ts";

@@ -1,6 +1,6 @@
 // Roles, auth methods, binding rules and prepared queries, each as its route takes it.
-import { roleBody } from "../../../http/acl-body.ts";
-import { queryBody } from "../../../http/prepared-query.ts";
+import { roleBody } from "../../../http/routes/acl-body.ts";
+import { queryBody } from "../../../http/routes/prepared-query.ts";
 import { foldSnake, partsOf } from "../../../util/decode-json.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { CONFIG_DECODERS, parseMethodConfig } from "../../login/config-and-algorithms.ts";

@@ -1,6 +1,6 @@
 // Services outside any agent: a URL, or a registration in the catalog.
 import { URL_PARTS } from "../../../client/instance.ts";
-import { registerBody } from "../../../http/catalog-body.ts";
+import { registerBody } from "../../../http/routes/catalog-body.ts";
 import { durationText, list, map, object, string } from "../../../util/decode-json.ts";
 import { quote } from "../../../util/quote.ts";
 import { fieldsAt, hasField, nameAt, type Refusals, spotOf } from "./fields.ts";

@@ -1,0 +1,243 @@
+// The messages of a compact stream (docs/watching.md). Unlike in `merged-feed.ts`, neither their size nor, while
+// nothing changes, their number grows with the number of watches.
+import type { Timer, Timers } from "../../host/timers.ts";
+import { stringifyJson } from "../../util/json.ts";
+import { type Feed, type FeedMessage, message } from "./feed.ts";
+import { PROGRESS_MS } from "./querier.ts";
+
+/** So many watches start in one turn of the event loop, and the next ones wait for their first messages. */
+const STARTS_MAX = 32;
+/** They wait no longer than this, so that a slow watch delays no other. */
+const START_WAIT_MS = 250;
+/** A watch that has had no answer for this long hangs. */
+const OVERDUE_MS = PROGRESS_MS + 5000;
+/** These fields come before any text that a user has chosen. */
+const HEAD = /^"Index":\d+(?:,"LastContact":(\d+))?(?:,"Filtered":(true|false))?/;
+
+/** What the reader knows of one watch. */
+export interface Mark {
+  /** The position to resume from, or "". */
+  id: string;
+  /** `new` lasts until its first message. `filtered` means that ACLs leave out rows. */
+  told: "new" | "whole" | "filtered" | "failed";
+}
+
+/** Why a watch cannot go on. */
+export interface Refusal {
+  readonly status: number;
+  readonly reason: string;
+  /** The request is at fault, although Consul's status for that is 500. */
+  readonly isOwnFault?: boolean;
+}
+
+/** One watch of a compact stream. */
+export interface Member {
+  readonly name: string;
+  /** Starts the watch, and returns its first message. */
+  start(since: string): Promise<FeedMessage | Refusal>;
+  /** Returns its next message. It rejects only for a bug. */
+  next(): Promise<FeedMessage | Refusal>;
+  stop(): void;
+}
+
+interface Running extends Mark {
+  readonly member: Member;
+  isStarting: boolean;
+  answeredMs: number;
+  lastContactMs: number;
+}
+
+/** True if asking again would not help. */
+const isLasting = ({ status, isOwnFault = false }: Refusal): boolean =>
+  isOwnFault || (status < 500 && status !== 429) || status === 501;
+
+/** Runs the watches of one stream. It starts them when it is first read. */
+export class CompactStream {
+  /** Called when all watches have started. `marks` may have moved on by then, without any message. */
+  onSettled: (() => void) | undefined;
+  readonly #timers: Timers;
+  readonly #watches: Running[];
+  readonly #closed: () => void;
+  readonly #unsent: { watch: Running; own: FeedMessage | Refusal }[] = [];
+  /** The watches that have had no answer since their start, or since the last `progress`. */
+  readonly #unheard = new Set<Running>();
+  #unstarted: Running[] | null = null;
+  #starting = 0;
+  #startTimer: Timer | null = null;
+  #progressTimer: Timer | null = null;
+  #wake: (() => void) | undefined;
+  #bug: { error: unknown } | null = null;
+  #isClosed = false;
+
+  constructor(timers: Timers, members: readonly Member[], ids: readonly string[], closed: () => void) {
+    this.#timers = timers;
+    this.#closed = closed;
+    this.#watches = members.map((member, at) => ({
+      member,
+      id: ids[at] ?? "",
+      told: "new",
+      isStarting: true,
+      answeredMs: 0,
+      lastContactMs: 0,
+    }));
+  }
+
+  /** What a reader knows who has every message that was taken. Set it, before any read, to go on for that reader. */
+  get marks(): readonly Readonly<Mark>[] {
+    return this.#watches;
+  }
+
+  set marks(marks: readonly Readonly<Mark>[]) {
+    for (const [at, { id, told }] of marks.entries()) Object.assign(this.#watches[at] as Running, { id, told });
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Waits until `take` has a message. Returns false if the stream has ended. */
+  async ready(): Promise<boolean> {
+    if (this.#unstarted === null && !this.#isClosed) {
+      this.#unstarted = this.#live();
+      this.#newRound();
+      this.#startSome();
+    }
+    while (!this.#isClosed && this.#unsent.length === 0 && !this.#isConfirmed() && !this.#hasFailed())
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    if (this.#bug !== null) throw this.#bug.error;
+    return !this.#isClosed;
+  }
+
+  /** The next message, if there is one. Its watch goes on only now. */
+  take(): FeedMessage | undefined {
+    if (this.#isClosed) return undefined;
+    if (this.#hasFailed()) return this.#end("every watch of this stream has failed");
+    if (this.#isConfirmed()) return this.#progress();
+    const next = this.#unsent.shift();
+    if (next === undefined) return undefined;
+    if (this.#startTimer?.pending === false) this.#startAfter(0);
+    const { watch, own } = next;
+    const of = `"Of":${stringifyJson(watch.member.name, false)}`;
+    if ("event" in own) {
+      this.#goOn(watch, own);
+      return message(own.event, own.id, `${of},${own.body}`);
+    }
+    if (watch.told !== "new" && !isLasting(own)) return this.#end(own.reason);
+    watch.told = "failed";
+    watch.id = "";
+    watch.member.stop();
+    this.#unheard.delete(watch);
+    if (watch.isStarting) this.#started(watch);
+    return message("failed", "", `${of},"Status":${own.status},"Reason":${stringifyJson(own.reason, false)}`);
+  }
+
+  /** The messages, one by one. */
+  async *feed(): Feed {
+    try {
+      while (await this.ready()) for (let next; (next = this.take()) !== undefined;) yield next;
+    } finally {
+      this.close();
+    }
+  }
+
+  /** Ends all watches. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#timers.cancel(this.#startTimer);
+    this.#timers.cancel(this.#progressTimer);
+    this.#unsent.length = 0;
+    this.#closed();
+    for (const { member } of this.#watches) member.stop();
+    this.#wake?.();
+  }
+
+  #live(): Running[] {
+    return this.#watches.filter(({ told }) => told !== "failed");
+  }
+
+  #hasFailed(): boolean {
+    return this.#watches.every(({ told }) => told === "failed");
+  }
+
+  #startSome(): void {
+    // The reader is behind. Taking a message brings us back here.
+    if (this.#unsent.length >= STARTS_MAX) return;
+    for (const watch of this.#unstarted!.splice(0, STARTS_MAX)) {
+      this.#starting++;
+      this.#await(watch, watch.member.start(watch.id));
+    }
+    this.#startAfter(START_WAIT_MS);
+  }
+
+  #startAfter(delayMs: number): void {
+    this.#timers.cancel(this.#startTimer);
+    if (this.#unstarted!.length > 0) this.#startTimer = this.#timers.after(delayMs, () => this.#startSome());
+  }
+
+  #started(watch: Running): void {
+    watch.isStarting = false;
+    if (--this.#starting > 0) return;
+    if (this.#unstarted!.length === 0) this.onSettled?.();
+    else this.#startAfter(0);
+  }
+
+  #await(watch: Running, next: Promise<FeedMessage | Refusal>): void {
+    next
+      .then((own) => this.#arrived(watch, own))
+      .catch((error: unknown) => {
+        if (!this.#isClosed) this.#bug = { error };
+        this.close();
+      });
+  }
+
+  #arrived(watch: Running, own: FeedMessage | Refusal): void {
+    if (this.#isClosed) return;
+    watch.answeredMs = this.#timers.now;
+    if ("event" in own && own.event === "progress" && toldAfter(watch, own) === watch.told) this.#goOn(watch, own);
+    else {
+      // A watch that has failed must not be confirmed.
+      if (!("event" in own)) this.#unheard.add(watch);
+      this.#unsent.push({ watch, own });
+    }
+    this.#wake?.();
+  }
+
+  /** Records a message that the reader has taken or does not need, and asks for the next. */
+  #goOn(watch: Running, own: FeedMessage): void {
+    watch.id = own.id;
+    if (own.event !== "compacted") {
+      watch.told = toldAfter(watch, own);
+      watch.lastContactMs = Number(HEAD.exec(own.body)?.[1] ?? 0);
+      if (watch.isStarting) this.#started(watch);
+      else this.#unheard.delete(watch);
+    }
+    this.#await(watch, watch.member.next());
+  }
+
+  #isConfirmed(): boolean {
+    if (this.#unheard.size > 0 || this.#progressTimer?.pending !== false) return false;
+    const earliestMs = this.#timers.now - OVERDUE_MS;
+    return this.#live().every(({ answeredMs }) => answeredMs >= earliestMs);
+  }
+
+  #progress(): FeedMessage {
+    this.#newRound();
+    return message("progress", "", `"LastContact":${Math.max(...this.#live().map((watch) => watch.lastContactMs))}`);
+  }
+
+  #newRound(): void {
+    for (const watch of this.#live()) this.#unheard.add(watch);
+    this.#progressTimer = this.#timers.after(PROGRESS_MS, () => this.#wake?.());
+  }
+
+  #end(reason: string): FeedMessage {
+    this.close();
+    return message("end", "", `"Reason":${stringifyJson(reason, false)}`);
+  }
+}
+
+function toldAfter({ told }: Mark, { event, body }: FeedMessage): Mark["told"] {
+  const filtered = HEAD.exec(body)?.[2] ?? String(told === "filtered" && event !== "state");
+  return filtered === "true" ? "filtered" : "whole";
+}
