@@ -10,14 +10,14 @@ import type { BackupConfig } from "./config/backup.ts";
 import type { CloudQuery } from "./config/cloud-join.ts";
 import type { ListenAddress, StatsdAddress } from "./config/config-types.ts";
 import type { Entry, HardState } from "./raft/types.ts";
-import type { TableStorage } from "./state/stored-tables.ts";
+import type { TableStorage } from "./state/storage/stored-tables.ts";
 import type { HostFacts } from "./types/host-facts.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
 import type { QuotaReport } from "./types/usage.ts";
 import type { MemoryBudget } from "./util/memory-budget.ts";
 
 export type { RotatedFileOptions } from "./config/audit.ts";
-export type { StoredTable, TableStorage } from "./state/stored-tables.ts";
+export type { StoredTable, TableStorage } from "./state/storage/stored-tables.ts";
 export type { EngineFacts, HeapUse, HostFacts, HostUsage } from "./types/host-facts.ts";
 
 /** Everything outside an agent. Times are milliseconds. */

@@ -143,7 +143,7 @@ function importsOf(from: string): Import[] {
   });
 }
 
-/** Returns "state" for src/state/kv.ts, "index" for src/index.ts, "runtimes" for any runtime, and otherwise null. */
+/** Returns "state" for src/state/commands/kv.ts, "index" for src/index.ts, "runtimes" for any runtime, and otherwise null. */
 function layerOf(path: string): string | null {
   if (path.startsWith("runtimes/")) return "runtimes";
   return /^src\/([\w-]+)/.exec(path)?.[1] ?? null;

@@ -3,7 +3,7 @@
 //   node --expose-gc bench/state/main.ts [keys, default 1000000]      (bun and deno run it too)
 
 import process from "node:process";
-import { createOrderedMap } from "../../src/state/ordered-map.ts";
+import { createOrderedMap } from "../../src/state/storage/ordered-map.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck, Node, NodeService, Session, Unindexed } from "../../src/types/records.ts";

@@ -1,7 +1,7 @@
 // Filters for the `visible` of endpoints. Each returns its input unchanged if nothing is hidden, so that the answer and
 // its encodings stay shared.
 import { type Rights, toRead } from "../acl/rights.ts";
-import type { ServiceInstance } from "../state/read-results.ts";
+import type { ServiceInstance } from "../state/reads/results.ts";
 import type { HealthCheck } from "../types/records.ts";
 
 /** The rows that pass a test. Returns `rows` itself if all of them pass. */

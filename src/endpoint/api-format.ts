@@ -1,6 +1,6 @@
 // Converts stored records to the API's format where the two differ. Consul flattens an instance and its node into one
 // row, and omits empty fields from a service that is nested under its node.
-import type { ServiceInstance } from "../state/read-results.ts";
+import type { ServiceInstance } from "../state/reads/results.ts";
 import { defaultPort } from "../types/default-port.ts";
 import type { NodeService, UserMap } from "../types/records.ts";
 import { userMap } from "../util/user-map.ts";

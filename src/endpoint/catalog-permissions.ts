@@ -1,7 +1,7 @@
 // The permissions that changes to the catalog need. They depend on what is stored: replacing a service also needs
 // write access to the service that had its ID.
 import { type Need, type Rights, toWrite } from "../acl/rights.ts";
-import type { CatalogDeregister, CatalogRegister } from "../state/catalog.ts";
+import type { CatalogDeregister, CatalogRegister } from "../state/commands/catalog.ts";
 import { sameData } from "../state/deep-equal.ts";
 import { fold } from "../state/row-key.ts";
 import type { StateStore } from "../state/store.ts";

@@ -1,6 +1,6 @@
 // As in Consul, an empty prefix has the index of all keys. Spring Cloud Consul relies on that. It polls its prefixes in
 // turn, and never updates the index of an empty one, which therefore must not block.
-import type { Read } from "../state/read-results.ts";
+import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { kvPrefixTopic } from "../state/topic.ts";
 

@@ -1,5 +1,5 @@
 // Lists the queries and commands that can be forwarded, and converts their results to plain data.
-import type { Usage } from "../state/read-results.ts";
+import type { Usage } from "../state/reads/results.ts";
 import * as catalog from "./catalog.ts";
 import * as coordinate from "./coordinate.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";

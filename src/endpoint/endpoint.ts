@@ -2,7 +2,7 @@
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { Asker, Need, Rights } from "../acl/rights.ts";
 import type { Author, Command, CommandResult, WriteName } from "../state/command.ts";
-import type { Read } from "../state/read-results.ts";
+import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
 import type { Work } from "../util/interruptible-work.ts";

@@ -1,5 +1,5 @@
 // The arguments and the result of a prepared query's failover to other datacenters.
-import type { InstanceHealth } from "../state/read-results.ts";
+import type { InstanceHealth } from "../state/reads/results.ts";
 import type { PreparedQuery } from "../types/records.ts";
 
 /** A query that found no instances in its own datacenter. */

@@ -1,6 +1,6 @@
 // Health: https://developer.hashicorp.com/consul/api-docs/health.
 import { checkFields, checkServiceNodeFields } from "../filter/record-fields.ts";
-import type { InstanceHealth, Read } from "../state/read-results.ts";
+import type { InstanceHealth, Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
 import { nodeRecordTopic, NODES_TOPIC } from "../state/tables/nodes.ts";

@@ -1,9 +1,9 @@
 // Endpoints for following the key-value store. Replication pages through a prefix, then reads the changes since an
 // index. A watch follows one key or a prefix. Only the watch is exposed over HTTP, as the events of /v1/watch/kv.
 import { type Need, type Rights, toList, toRead } from "../acl/rights.ts";
-import type { ChangesArgs, Feed, RangeArgs } from "../state/kv-replication-feed.ts";
-import { byIndex, type KVChange, type KVSince, type SinceArgs } from "../state/kv-changes-since.ts";
-import type { Read } from "../state/read-results.ts";
+import type { ChangesArgs, Feed, RangeArgs } from "../state/reads/kv-replication-feed.ts";
+import { byIndex, type KVChange, type KVSince, type SinceArgs } from "../state/reads/kv-changes-since.ts";
+import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { kvPrefixTopic, kvTopic } from "../state/topic.ts";
 import { OperationalError } from "../types/error.ts";

@@ -1,8 +1,8 @@
 // Lists of keys that are read from a snapshot row by row, so that they can be sent without being held whole.
 import type { Rights } from "../acl/rights.ts";
 import { prefixEnd } from "../state/row-key.ts";
-import { keysOf, type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
-import type { Read } from "../state/read-results.ts";
+import { keysOf, type OrderedMapView, valuesOf } from "../state/storage/ordered-map.ts";
+import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import type { KVEntry } from "../types/records.ts";
 import { withList } from "../util/list-in-answer.ts";

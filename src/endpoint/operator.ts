@@ -1,7 +1,7 @@
 // Operator endpoints: https://developer.hashicorp.com/consul/api-docs/operator. The Raft configuration and server
 // health are not in the store. They are read through command endpoints, because those run on the leader.
 import { toRead, toWrite } from "../acl/rights.ts";
-import type { Usage } from "../state/read-results.ts";
+import type { Usage } from "../state/reads/results.ts";
 import { refused } from "../types/error.ts";
 import type { AutopilotConfig, Uint64, Unindexed, UserMap } from "../types/records.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/docs/manage-traffic/failover/prepared-query. A server tries the query's
 // datacenters in turn, and each returns only its own instances. The loop and its timeouts are in
 // `agent/serving/prepared-query-failover.ts`.
-import type { InstanceHealth } from "../state/read-results.ts";
+import type { InstanceHealth } from "../state/reads/results.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { anyToken, type QueryEndpoint } from "./endpoint.ts";
 import type { FailoverArgs } from "./failover-messages.ts";

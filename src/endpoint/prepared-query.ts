@@ -1,5 +1,5 @@
 // Prepared queries: https://developer.hashicorp.com/consul/api-docs/query.
-import type { InstanceHealth, Read } from "../state/read-results.ts";
+import type { InstanceHealth, Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { coordinateTopic } from "../state/tables/coordinates.ts";
 import { OperationalError, refused } from "../types/error.ts";

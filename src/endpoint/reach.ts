@@ -2,7 +2,7 @@
 // the work. It only saves work: `needs` and `visible` still decide every request.
 import { RESOURCES } from "../acl/policy.ts";
 import { type Resource, type Rights, toRead } from "../acl/rights.ts";
-import type { KeySpan } from "../state/narrowed-map.ts";
+import type { KeySpan } from "../state/storage/narrowed-map.ts";
 import { prefixEnd } from "../state/row-key.ts";
 import { seesKey } from "./acl-filter.ts";
 

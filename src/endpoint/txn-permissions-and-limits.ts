@@ -2,7 +2,7 @@
 // is refused, nothing is done and each refused operation gets an error.
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { StateStore } from "../state/store.ts";
-import type { TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
+import type { TxnOperation, TxnOutcome, TxnResult } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-permissions.ts";
 import type { Guarded } from "./endpoint.ts";

@@ -2,9 +2,9 @@
 // others would reveal how many there are.
 import type { Rights } from "../acl/rights.ts";
 import { isOverdue } from "../state/kv-deadlines.ts";
-import { NarrowedMap } from "../state/narrowed-map.ts";
-import { valuesOf } from "../state/ordered-map.ts";
-import type { TxnOutcome, TxnResult } from "../state/txn.ts";
+import { NarrowedMap } from "../state/storage/narrowed-map.ts";
+import { valuesOf } from "../state/storage/ordered-map.ts";
+import type { TxnOutcome, TxnResult } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { reachOf } from "./reach.ts";

@@ -1,6 +1,6 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
 import type { StateStore } from "../state/store.ts";
-import { type TxnError, txnLevel, type TxnOperation, type TxnOutcome } from "../state/txn.ts";
+import { type TxnError, txnLevel, type TxnOperation, type TxnOutcome } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import { ADDED_KV_VERBS, isAddedVerb } from "../types/txn-verbs.ts";
 import type { Work } from "../util/interruptible-work.ts";

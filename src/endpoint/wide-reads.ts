@@ -1,7 +1,7 @@
 // Queries whose work grows with the store. Each takes a snapshot, and then authorizes, narrows and sums up its rows in
 // steps. Rights come first, so a filter expression never runs on a hidden row.
 import { ALL_RIGHTS, type Rights } from "../acl/rights.ts";
-import type { Read } from "../state/read-results.ts";
+import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { filtered, finish, type Work } from "../util/interruptible-work.ts";
 

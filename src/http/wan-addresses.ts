@@ -1,7 +1,7 @@
 // With `translate_wan_addrs`, nodes and services in other datacenters are returned with their WAN addresses and ports,
 // if they have any. See
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#translate_wan_addrs
-import type { NodeServices, ServiceInstance } from "../state/read-results.ts";
+import type { NodeServices, ServiceInstance } from "../state/reads/results.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import type { Context } from "./handler-context.ts";
 import type { Encoding } from "./json-encoding.ts";

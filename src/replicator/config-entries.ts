@@ -1,7 +1,7 @@
 // Replicates configuration entries, so that a secondary has exactly the primary's. Entries are compared by content,
 // because indexes are local to a datacenter. https://developer.hashicorp.com/consul/docs/fundamentals/config-entry
 import { type ConfigEntriesArgs, configEntryList } from "../endpoint/config-entries.ts";
-import type { ConfigDelete, ConfigSet } from "../state/config-entry.ts";
+import type { ConfigDelete, ConfigSet } from "../state/commands/config-entry.ts";
 import { sameRecord } from "../state/deep-equal.ts";
 import { configKey } from "../state/row-key.ts";
 import type { ConfigEntry, ConfigEntryInput } from "../types/records.ts";

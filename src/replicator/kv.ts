@@ -5,9 +5,9 @@
 // never replicated.
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
 import { sameData } from "../state/deep-equal.ts";
-import { linkKey } from "../state/federation.ts";
-import type { Feed } from "../state/kv-replication-feed.ts";
-import type { KVReplicate, KVVersion } from "../state/kv-replication-apply.ts";
+import { linkKey } from "../state/commands/federation.ts";
+import type { Feed } from "../state/reads/kv-replication-feed.ts";
+import type { KVReplicate, KVVersion } from "../state/commands/kv-replication-apply.ts";
 import type { StateStore } from "../state/store.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";

@@ -6,7 +6,7 @@ import { seesTree } from "../endpoint/acl-filter.ts";
 import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import { isOutOfReach, reachOf } from "../endpoint/reach.ts";
 import type { Shown } from "../endpoint/wide-reads.ts";
-import type { Read } from "../state/read-results.ts";
+import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import { type SharedRead, unshared } from "./answer.ts";

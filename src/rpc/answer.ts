@@ -1,6 +1,6 @@
 // The read options of a query, and the type of its answer.
 import type { Rights } from "../acl/rights.ts";
-import type { Read, WaitIndexes } from "../state/read-results.ts";
+import type { Read, WaitIndexes } from "../state/reads/results.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
 import type { SharedWork } from "../util/interruptible-work.ts";
 

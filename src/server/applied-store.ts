@@ -5,7 +5,7 @@ import { reconcileLog } from "../raft/options.ts";
 import type { Entry, SnapshotPoint } from "../raft/types.ts";
 import type { Change } from "../state/change.ts";
 import type { Command, CommandResult } from "../state/command.ts";
-import { fenceMove } from "../state/source-of-truth-fence.ts";
+import { fenceMove } from "../state/commands/source-of-truth-fence.ts";
 import { StateStore } from "../state/store.ts";
 import { isOverQuota } from "../types/error.ts";
 import type { PendingWrite } from "./consensus/pending-write.ts";

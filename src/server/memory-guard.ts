@@ -1,8 +1,8 @@
 // Keeps a server with little memory from filling itself until it dies: it warns early, and refuses what would grow the
 // held tables beyond the platform's budget. It decides before a command enters the log, so the log is the same for all.
-import { type Written, writtenBy } from "../state/command-growth.ts";
+import { type Written, writtenBy } from "../state/commands/growth.ts";
 import type { Command } from "../state/command.ts";
-import { RESERVE, rowBytes } from "../state/held-rows.ts";
+import { RESERVE, rowBytes } from "../state/storage/held-rows.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import { HELD_WARNING, type HeldMemory, heldText, MAKE_ROOM } from "../types/held-memory.ts";

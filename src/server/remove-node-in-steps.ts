@@ -1,6 +1,6 @@
 // A command holds every row that it deletes. So a store whose rows do not fit in memory empties a node in steps.
 import type { Timers } from "../host/timers.ts";
-import type { CatalogDeregister } from "../state/catalog.ts";
+import type { CatalogDeregister } from "../state/commands/catalog.ts";
 import type { StateStore } from "../state/store.ts";
 
 /** Other requests get a turn after this many removals. */

@@ -7,7 +7,7 @@ import type { SnapshotPoint } from "../raft/types.ts";
 import { STATE_TABLES } from "../state/schema.ts";
 import type { StateMark } from "../state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
-import type { StagedTables, StateStorage, StoredTable, TableStorage } from "../state/stored-tables.ts";
+import type { StagedTables, StateStorage, StoredTable, TableStorage } from "../state/storage/stored-tables.ts";
 import { isOverQuota } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import type { Chunks } from "../util/chunks.ts";

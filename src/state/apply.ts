@@ -1,14 +1,14 @@
 // Applies a command through its descriptor, and then does what follows from any command's changes.
 
 import { fromNewerVersion } from "../version.ts";
-import { isRefusal } from "./command-descriptor.ts";
+import { isRefusal } from "./commands/descriptor.ts";
 import { type Command, type CommandResult, COMMANDS } from "./command.ts";
-import { FENCED, isFrozen } from "./source-of-truth-fence.ts";
+import { FENCED, isFrozen } from "./commands/source-of-truth-fence.ts";
 import type { IndexTable } from "./index-table.ts";
 import { stampWrites } from "./kv-version-stamp.ts";
-import { endSessions } from "./session.ts";
-import type { Transaction } from "./command-in-progress.ts";
-import { settleVirtualIps } from "./virtual-ip.ts";
+import { endSessions } from "./commands/session.ts";
+import type { Transaction } from "./commands/in-progress.ts";
+import { settleVirtualIps } from "./commands/virtual-ip.ts";
 
 /**
  * Applies a command; a refusal or a failed transaction leaves no change.

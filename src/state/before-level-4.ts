@@ -8,7 +8,7 @@ import type { AclToken } from "../types/acl.ts";
 import type { Invitation } from "../types/invitation.ts";
 import type { Indexed, Unindexed } from "../types/records.ts";
 import { utf8, uuid } from "../util/bytes.ts";
-import type { Transaction } from "./command-in-progress.ts";
+import type { Transaction } from "./commands/in-progress.ts";
 import { fold } from "./row-key.ts";
 import { alertKey, type StoredAlert } from "./tables/alerts.ts";
 import type { SavedMark } from "./tables/datacenter-facts.ts";

@@ -2,8 +2,8 @@
 // The leader puts IDs and times into the command, so apply needs no clock or randomness.
 // Verbs follow https://developer.hashicorp.com/consul/api-docs (kv, txn, catalog, session, query, config, coordinate).
 
-import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
-import * as descriptors from "./command-list.ts";
+import type { CommandDescriptor, Refusal } from "./commands/descriptor.ts";
+import * as descriptors from "./commands/list.ts";
 
 type Descriptor = (typeof descriptors)[keyof typeof descriptors];
 

@@ -1,10 +1,10 @@
 // Holds the index of the last change to each topic, except KV topics. When a topic's subject is deleted, its entry
 // remains as a tombstone until it is reaped.
 
-import { createOrderedMap, type OrderedMap, type OrderedMapSnapshot } from "./ordered-map.ts";
-import { StoredQueue } from "./stored-indexes.ts";
-import { StoredMap } from "./stored-map.ts";
-import type { StateStorage } from "./stored-tables.ts";
+import { createOrderedMap, type OrderedMap, type OrderedMapSnapshot } from "./storage/ordered-map.ts";
+import { StoredQueue } from "./storage/stored-indexes.ts";
+import { StoredMap } from "./storage/stored-map.ts";
+import type { StateStorage } from "./storage/stored-tables.ts";
 import { type Floor, type Queue, ReapQueue } from "./tombstone.ts";
 
 /** Topics and their indexes. */

@@ -1,9 +1,9 @@
 // The deadlines of expiring keys: their index, and how reads and writes leave overdue keys out.
 
 import type { KVEntry } from "../types/records.ts";
-import { createOrderedMap } from "./ordered-map.ts";
-import type { Read } from "./read-results.ts";
-import type { StateStorage, StoredTable } from "./stored-tables.ts";
+import { createOrderedMap } from "./storage/ordered-map.ts";
+import type { Read } from "./reads/results.ts";
+import type { StateStorage, StoredTable } from "./storage/stored-tables.ts";
 
 /** The last time that a `Date` can hold. */
 export const DEADLINE_MS_MAX = 8.64e15;

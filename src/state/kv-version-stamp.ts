@@ -10,7 +10,7 @@ import { equal } from "../util/bytes.ts";
 import { toUserMap } from "../util/user-map.ts";
 import { ifLasting } from "./kv-deadlines.ts";
 import type { Tables } from "./tables.ts";
-import type { Transaction } from "./command-in-progress.ts";
+import type { Transaction } from "./commands/in-progress.ts";
 
 /** The fields that order two versions and show whether one has seen the other. */
 export type Version = Pick<KVStamp, "Ms" | "Origin" | "Seen">;

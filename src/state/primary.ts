@@ -1,8 +1,8 @@
 // The rules about the primary datacenter: which of two claims wins, and which writes a store may still apply.
 
 import type { Primary } from "../types/records.ts";
-import type { Refusal } from "./command-descriptor.ts";
-import type { Transaction } from "./command-in-progress.ts";
+import type { Refusal } from "./commands/descriptor.ts";
+import type { Transaction } from "./commands/in-progress.ts";
 
 /** True if `primary` supersedes `than`. The higher epoch wins, and the greater name breaks a tie. */
 export function isNewer(primary: Primary, than: Primary | null): boolean {

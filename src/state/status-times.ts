@@ -3,7 +3,7 @@
 import type { HealthCheck } from "../types/records.ts";
 import type { Change } from "./change.ts";
 import { keyOf } from "./row-key.ts";
-import type { StateStorage } from "./stored-tables.ts";
+import type { StateStorage } from "./storage/stored-tables.ts";
 
 const TABLE = "status-times";
 

@@ -2,8 +2,8 @@
 import type { Migration } from "../types/migration.ts";
 import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
-import type { HeldMark } from "./held-rows.ts";
-import type { SavedKeySummary } from "./key-summary.ts";
+import type { HeldMark } from "./storage/held-rows.ts";
+import type { SavedKeySummary } from "./storage/key-summary.ts";
 import type { SavedDeadlines } from "./kv-deadlines.ts";
 import type { QueuedMessage } from "./tables/alert-messages.ts";
 import type { StoredAlert } from "./tables/alerts.ts";

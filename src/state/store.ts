@@ -13,26 +13,26 @@ import type {
 } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import { readableLevel, RECORDS_LEVEL } from "../version.ts";
-import { alertsRestored } from "./alert.ts";
+import { alertsRestored } from "./commands/alert.ts";
 import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
 import { convertToLevel4 } from "./before-level-4.ts";
 import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
-import { growthOf, type Written } from "./command-growth.ts";
-import type { HeldRows } from "./held-rows.ts";
-import { federationRestored } from "./federation.ts";
-import { isFrozen } from "./source-of-truth-fence.ts";
-import { KeySummary } from "./key-summary.ts";
+import { growthOf, type Written } from "./commands/growth.ts";
+import type { HeldRows } from "./storage/held-rows.ts";
+import { federationRestored } from "./commands/federation.ts";
+import { isFrozen } from "./commands/source-of-truth-fence.ts";
+import { KeySummary } from "./storage/key-summary.ts";
 import { configKey, fold } from "./row-key.ts";
-import type { OrderedMapSnapshot } from "./ordered-map.ts";
-import type { Read, ResolvedQuery, Usage } from "./read-results.ts";
+import type { OrderedMapSnapshot } from "./storage/ordered-map.ts";
+import type { Read, ResolvedQuery, Usage } from "./reads/results.ts";
 import { AclReads } from "./reads/acl.ts";
 import { TABLE_BY_NAME, type TableName } from "./schema.ts";
 import { SnapshotLoader, type SnapshotRecord, type StateSnapshot, takeSnapshot } from "./snapshot.ts";
 import { StatusTimes } from "./status-times.ts";
 import type { Lasting, StateMark } from "./store-metadata.ts";
-import type { StateStorage } from "./stored-tables.ts";
+import type { StateStorage } from "./storage/stored-tables.ts";
 import type { Tables } from "./tables.ts";
 import type { QueuedMessage } from "./tables/alert-messages.ts";
 import type { StoredAlert } from "./tables/alerts.ts";
@@ -48,11 +48,11 @@ import { nodeSessionsTopic, SESSIONS_TOPIC, sessionTopic } from "./tables/sessio
 import type { Timeline } from "./tables/timeline.ts";
 import { VIRTUAL_IP_RANGE_TOPIC } from "./tables/virtual-ip-range.ts";
 import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
-import { timelineRestored } from "./backup-timeline.ts";
+import { timelineRestored } from "./commands/backup-timeline.ts";
 import { COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic, wholeOf } from "./topic.ts";
-import { Transaction } from "./command-in-progress.ts";
-import { runTxn, type TxnOperation, type TxnOutcome } from "./txn.ts";
-import { inMeshTopics, isInMesh } from "./virtual-ip.ts";
+import { Transaction } from "./commands/in-progress.ts";
+import { runTxn, type TxnOperation, type TxnOutcome } from "./commands/txn.ts";
+import { inMeshTopics, isInMesh } from "./commands/virtual-ip.ts";
 
 /** The outcome of applying a command. */
 export interface Applied<V = CommandValues[Command["type"]]> {

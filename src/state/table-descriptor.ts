@@ -4,7 +4,7 @@
 import type { Indexed, Unindexed } from "../types/records.ts";
 import { type Fields, type Form, integer, record } from "../util/shape-check.ts";
 import type { HashFields } from "./state-hash.ts";
-import type { StateStorage } from "./stored-tables.ts";
+import type { StateStorage } from "./storage/stored-tables.ts";
 import type { Floor } from "./tombstone.ts";
 
 /** Describes a table of type `T` with rows of type `Row`. `Extra` holds any additional fields of its changes. */

@@ -4,13 +4,13 @@
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import type { Change } from "./change.ts";
-import { HeldRows } from "./held-rows.ts";
+import { HeldRows } from "./storage/held-rows.ts";
 import { configKey, fold, keyOf, prefixEnd, under } from "./row-key.ts";
-import { nameWeight, RowCache } from "./row-cache.ts";
+import { nameWeight, RowCache } from "./storage/row-cache.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES, type TablesByName } from "./schema.ts";
-import { StandIns } from "./stand-ins.ts";
+import { StandIns } from "./storage/stand-ins.ts";
 import { StateHash } from "./state-hash.ts";
-import type { StateStorage } from "./stored-tables.ts";
+import type { StateStorage } from "./storage/stored-tables.ts";
 import type { Table } from "./table-descriptor.ts";
 import { kv } from "./tables/kv.ts";
 import { Floor } from "./tombstone.ts";

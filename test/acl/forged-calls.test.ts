@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { PeerNetwork } from "../../src/agent/peer-network.ts";
 import { kvList } from "../../src/endpoint/kv.ts";
 import { ReadCache } from "../../src/server/reads/read-cache.ts";
-import type { Feed } from "../../src/state/kv-replication-feed.ts";
+import type { Feed } from "../../src/state/reads/kv-replication-feed.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import { decodeBase64 } from "../../src/util/base64.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HEADERS, populate, SETTINGS } from "../../scripts/reference/sample-requests.ts";
-import { BPlusTree } from "../../src/state/bplus-tree.ts";
+import { BPlusTree } from "../../src/state/storage/bplus-tree.ts";
 import { startTestAgent } from "../support/agent.ts";
 import { askInTurns, everyRead, fill } from "../support/every-read.ts";
 

@@ -1,5 +1,5 @@
 // One valid command of each kind that writes alerts, in an order in which they apply.
-import type { AlertRecord, AlertSent } from "../../src/state/alert.ts";
+import type { AlertRecord, AlertSent } from "../../src/state/commands/alert.ts";
 import type { AlertMessage } from "../../src/state/tables/alert-messages.ts";
 import type { StoredAlert } from "../../src/state/tables/alerts.ts";
 

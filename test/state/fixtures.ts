@@ -1,9 +1,9 @@
 // Builds records and commands with default values, for tests of the store.
 
-import type { CatalogRegister } from "../../src/state/catalog.ts";
+import type { CatalogRegister } from "../../src/state/commands/catalog.ts";
 import type { Command, CommandResult, CommandValue } from "../../src/state/command.ts";
 import { type Applied, StateStore } from "../../src/state/store.ts";
-import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/txn.ts";
+import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/commands/txn.ts";
 import type {
   HealthCheck,
   Node,

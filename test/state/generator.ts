@@ -1,7 +1,7 @@
 // Generates random store commands. They use only a few names, so that they often affect the same records.
 import type { Command } from "../../src/state/command.ts";
 import type { StateStore } from "../../src/state/store.ts";
-import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/txn.ts";
+import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/commands/txn.ts";
 import { ADDED_KV_VERBS } from "../../src/types/txn-verbs.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
 

@@ -1,9 +1,9 @@
 // A large tree is deleted in bulk. That must leave the state that deleting it key by key leaves, as older servers do.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BPlusTree } from "../../src/state/bplus-tree.ts";
+import { BPlusTree } from "../../src/state/storage/bplus-tree.ts";
 import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
-import type { TxnOperation } from "../../src/state/txn.ts";
+import type { TxnOperation } from "../../src/state/commands/txn.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import { kv, Log, op, register, session } from "./fixtures.ts";
 

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Change, topicsOf } from "../../src/state/change.ts";
-import type { Read } from "../../src/state/read-results.ts";
+import type { Read } from "../../src/state/reads/results.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { wholeOf } from "../../src/state/topic.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";

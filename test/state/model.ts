@@ -2,7 +2,7 @@
 // tracks only the records' own indexes. The random test compares the store with it.
 
 import type { Command } from "../../src/state/command.ts";
-import type { TxnOperation, TxnOutcome, TxnResult } from "../../src/state/txn.ts";
+import type { TxnOperation, TxnOutcome, TxnResult } from "../../src/state/commands/txn.ts";
 import type {
   ConfigEntry,
   HealthCheck,

@@ -1,6 +1,6 @@
 // A table whose writes outside a transaction wait while a quota is used up. They are an agent's notes to itself, such
 // as deadlines, and come from timers and renewals that have nobody to tell of a refusal.
-import type { StoredTable } from "../../../src/state/stored-tables.ts";
+import type { StoredTable } from "../../../src/state/storage/stored-tables.ts";
 import { isOverQuota } from "../../../src/types/error.ts";
 
 /** See `GuardedStorage.later`. */

@@ -1,7 +1,7 @@
 // The store's tables in an object's SQLite. They share one SQL table, to keep wake-ups cheap. Keys are bytes that sort
 // like UTF-16 code units. An oversized record continues in another row. It cannot be refused, because other datacenters
 // may accept such values, and a log entry that cannot be applied would make every start fail.
-import type { StagedTables, StoredTable, TableStorage } from "../../../src/state/stored-tables.ts";
+import type { StagedTables, StoredTable, TableStorage } from "../../../src/state/storage/stored-tables.ts";
 import { concat, text, utf8 } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";

@@ -3,7 +3,7 @@
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import { ChangeSignal } from "../../rpc/change-signal.ts";
 import type { Server } from "../../server/server.ts";
-import type { Read } from "../../state/read-results.ts";
+import type { Read } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { aclTokenTopic } from "../../state/tables/acl-tokens.ts";
 import { FEDERATION_TOPIC } from "../../state/tables/federation.ts";

@@ -4,7 +4,7 @@
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import type { CatalogDeregister, CatalogRegister } from "../../state/catalog.ts";
+import type { CatalogDeregister, CatalogRegister } from "../../state/commands/catalog.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { HealthCheck } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";

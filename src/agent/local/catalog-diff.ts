@@ -2,7 +2,7 @@
 // The agent is authoritative for its services, checks and node information. The servers own the exceptions: the
 // `consul` service, the `serfHealth` check, and the tags of a service with EnableTagOverride.
 // https://developer.hashicorp.com/consul/docs/concept/consistency (anti-entropy)
-import type { CatalogDeregister, CatalogRegister } from "../../state/catalog.ts";
+import type { CatalogDeregister, CatalogRegister } from "../../state/commands/catalog.ts";
 import { sameData } from "../../state/deep-equal.ts";
 import type { HealthCheck, Node, NodeService, ServiceAddress } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";

@@ -4,7 +4,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform, StoredTable, TableStorage } from "../../platform.ts";
 import type { MemoryGuard } from "../../server/memory-guard.ts";
-import { nameWeight } from "../../state/row-cache.ts";
+import { nameWeight } from "../../state/storage/row-cache.ts";
 import type { StateStore } from "../../state/store.ts";
 import { nodeChecksTopic } from "../../state/tables/checks.ts";
 import { nodeTopic } from "../../state/topic.ts";

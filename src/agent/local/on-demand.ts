@@ -2,7 +2,7 @@
 import { nestedTimers } from "../../host/nested-timers.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
-import { RESERVE } from "../../state/held-rows.ts";
+import { RESERVE } from "../../state/storage/held-rows.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import type { CatalogClient } from "./anti-entropy.ts";

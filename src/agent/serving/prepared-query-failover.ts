@@ -10,7 +10,7 @@ import { type Answer, unshared } from "../../rpc/answer.ts";
 import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import { newRequest, type QueryRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { InstanceHealth } from "../../state/read-results.ts";
+import type { InstanceHealth } from "../../state/reads/results.ts";
 import { andThen } from "../../util/and-then.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { type Failover, queryFailover } from "./failover-call.ts";

@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Asker, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { AclAction, CommandResult } from "../../state/command.ts";
-import type { Read } from "../../state/read-results.ts";
+import type { Read } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError, refused } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";

@@ -1,7 +1,7 @@
 // The links from tokens and roles to policies and roles. A write resolves them to IDs. A read fills in the current
 // names and leaves out the links whose target was deleted.
 import { normalizeIdentities } from "../../acl/identities.ts";
-import type { Read } from "../../state/read-results.ts";
+import type { Read } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../../state/tables/acl-policies.ts";
 import { ACL_ROLES_TOPIC, aclRoleTopic } from "../../state/tables/acl-roles.ts";

@@ -6,7 +6,7 @@ import { identityCount } from "../../acl/many-identities.ts";
 import type { Rights } from "../../acl/rights.ts";
 import { previewTemplate } from "../../acl/template-preview.ts";
 import { aclPartTopic } from "../../state/acl/grant-form.ts";
-import type { Read } from "../../state/read-results.ts";
+import type { Read } from "../../state/reads/results.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import { ACL_TOKENS_TOPIC } from "../../state/tables/acl-tokens.ts";

@@ -3,7 +3,7 @@ import { toRead, toWrite } from "../../acl/rights.ts";
 import type { AgentAction } from "../../agent/actions/action.ts";
 import { type CommandEndpoint, everything, keyOf, noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { refused, valueOf } from "../../server/consensus/proposal-errors.ts";
-import { noInvitation } from "../../state/invitation.ts";
+import { noInvitation } from "../../state/commands/invitation.ts";
 import { fold } from "../../state/row-key.ts";
 import { type ErrorCode, invalid, OperationalError } from "../../types/error.ts";
 import type { Invitation, InvitationTerms } from "../../types/invitation.ts";

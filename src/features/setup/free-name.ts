@@ -3,7 +3,7 @@
 import type { Agent } from "../../agent/agent.ts";
 import { forShell } from "../../client/doctor/finding.ts";
 import { SERF_HEALTH } from "../../server/leader/member-to-catalog.ts";
-import { holdsName, type Joiner, NAME_HELD_MS } from "../../state/invitation.ts";
+import { holdsName, type Joiner, NAME_HELD_MS } from "../../state/commands/invitation.ts";
 import { fold } from "../../state/row-key.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Invitation } from "../../types/invitation.ts";

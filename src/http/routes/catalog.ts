@@ -9,7 +9,7 @@ import {
   tagsByService,
 } from "../../endpoint/catalog.ts";
 import { nodeServiceShape, serviceNodeShape } from "../../endpoint/api-format.ts";
-import type { NodeServices, ServiceInstance } from "../../state/read-results.ts";
+import type { NodeServices, ServiceInstance } from "../../state/reads/results.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { mapInSteps } from "../../util/resumable.ts";
 import { userMap } from "../../util/user-map.ts";

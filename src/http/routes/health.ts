@@ -8,7 +8,7 @@ import {
   healthShape,
   healthState,
 } from "../../endpoint/health.ts";
-import type { InstanceHealth } from "../../state/read-results.ts";
+import type { InstanceHealth } from "../../state/reads/results.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { HealthCheck } from "../../types/records.ts";
 import { stringifyJson, stringifyWithoutBytes } from "../../util/json.ts";

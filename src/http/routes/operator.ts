@@ -19,7 +19,7 @@ import {
   usageShape,
 } from "../../endpoint/operator.ts";
 import { newRequest, READ_STALE } from "../../rpc/request.ts";
-import type { Usage } from "../../state/read-results.ts";
+import type { Usage } from "../../state/reads/results.ts";
 import { enterpriseSettings } from "../../state/tables/autopilot.ts";
 import { OperationalError } from "../../types/error.ts";
 import { bool, duration, int, string, withDefault } from "../../util/decode-json.ts";

@@ -3,7 +3,14 @@ import { storedServiceFault } from "../../config/definitions/service-definition.
 import { expiresAtField, nodeServiceShape } from "../../endpoint/api-format.ts";
 import { checkOverlap, checkTxnLength } from "../../endpoint/txn-permissions-and-limits.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead } from "../../endpoint/txn.ts";
-import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome, TxnResult } from "../../state/txn.ts";
+import type {
+  TxnCatalogVerb,
+  TxnError,
+  TxnKVVerb,
+  TxnOperation,
+  TxnOutcome,
+  TxnResult,
+} from "../../state/commands/txn.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
 import { isAddedVerb } from "../../types/txn-verbs.ts";
 import { encodeBase64 } from "../../util/base64.ts";

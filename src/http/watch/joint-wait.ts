@@ -4,7 +4,7 @@ import { kvSince, type KVTouched, kvTouched } from "../../endpoint/kv-feed.ts";
 import type { Timer } from "../../host/timers.ts";
 import { type Answer, unshared } from "../../rpc/answer.ts";
 import { callerGone, onAbort, type QueryRequest } from "../../rpc/request.ts";
-import type { KVSince, SinceArgs } from "../../state/kv-changes-since.ts";
+import type { KVSince, SinceArgs } from "../../state/reads/kv-changes-since.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { HandlerAgent } from "../handler-context.ts";
 import { Room } from "./room.ts";

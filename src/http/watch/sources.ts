@@ -6,8 +6,8 @@ import { healthService, healthShape, healthState } from "../../endpoint/health.t
 import { kvSince } from "../../endpoint/kv-feed.ts";
 import { sessionList } from "../../endpoint/session.ts";
 import type { Answer } from "../../rpc/answer.ts";
-import { identityOf, type KVChange } from "../../state/kv-changes-since.ts";
-import type { InstanceHealth } from "../../state/read-results.ts";
+import { identityOf, type KVChange } from "../../state/reads/kv-changes-since.ts";
+import type { InstanceHealth } from "../../state/reads/results.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Node } from "../../types/records.ts";
 import { stringifyJson } from "../../util/json.ts";

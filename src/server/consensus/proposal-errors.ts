@@ -1,6 +1,6 @@
 // Errors for proposals that were not committed, or whose outcome is unknown.
 import type { RejectReason } from "../../raft/types.ts";
-import type { Refusal } from "../../state/command-descriptor.ts";
+import type { Refusal } from "../../state/commands/descriptor.ts";
 import type { CommandResult, CommandValue } from "../../state/command.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 

@@ -2,7 +2,7 @@
 import { federationIdentify } from "../../endpoint/federation.ts";
 import { KVKind } from "../../replicator/kv.ts";
 import { newRequest } from "../../rpc/request.ts";
-import type { KVReplicated } from "../../state/kv-replication-apply.ts";
+import type { KVReplicated } from "../../state/commands/kv-replication-apply.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { KVRule } from "../../types/records.ts";
 import { DatacenterLink, type Link, type Pace, replicationOrigin, type StoringHost } from "./datacenter-link.ts";

@@ -2,7 +2,7 @@
 // server's disk, and wake all who watch coordinates. They are hints, and an agent sends a lost one again.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Source } from "../../rpc/request.ts";
-import { checkCommand } from "../../state/command-form.ts";
+import { checkCommand } from "../../state/commands/form.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { NodeCoordinate } from "../../types/records.ts";

@@ -1,6 +1,6 @@
 // Pure functions that compare a member of the LAN pool with the store, and return a command if the catalog must change.
 // Only this file turns a gossip member into a catalog node (Consul: leader reconciliation, `serfHealth`).
-import type { CatalogRegister } from "../../state/catalog.ts";
+import type { CatalogRegister } from "../../state/commands/catalog.ts";
 import type { Command } from "../../state/command.ts";
 import { sameData } from "../../state/deep-equal.ts";
 import type { StateStore } from "../../state/store.ts";

@@ -8,7 +8,7 @@ import type { TurnScheduler } from "../../host/long-work-turns.ts";
 import { answerWeight, BYTES_AN_ANSWER, measuredWeight, weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
-import type { Read } from "../../state/read-results.ts";
+import type { Read } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { wholeOf } from "../../state/topic.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";

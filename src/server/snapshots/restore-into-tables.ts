@@ -1,12 +1,12 @@
 // Streams a snapshot into staged tables, on a platform that has table storage and little memory. The log gets only one
 // small entry, at which the staged tables replace those in use (stored-state.ts).
 import type { Timers } from "../../host/timers.ts";
-import { RESERVE, rowBytes } from "../../state/held-rows.ts";
+import { RESERVE, rowBytes } from "../../state/storage/held-rows.ts";
 import { checkSnapshotRecord } from "../../state/record-form.ts";
 import { TABLE_BY_NAME } from "../../state/schema.ts";
 import type { SnapshotRecord } from "../../state/snapshot.ts";
 import type { StateMark } from "../../state/store-metadata.ts";
-import type { StateStorage } from "../../state/stored-tables.ts";
+import type { StateStorage } from "../../state/storage/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Chunks, slicesOf } from "../../util/chunks.ts";
 import type { AccessRewrite } from "../acl/rewrite-restored-access.ts";

@@ -11,7 +11,7 @@ import type { SnapshotPoint } from "../../raft/types.ts";
 import { checkSnapshotRecord } from "../../state/record-form.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../state/store.ts";
-import type { StateStorage } from "../../state/stored-tables.ts";
+import type { StateStorage } from "../../state/storage/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-file-names.ts";

@@ -12,7 +12,7 @@ import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
 import type { StateStore } from "../store.ts";
 import type { TokenPurpose } from "../tables/token-purposes.ts";
-import { isBeforeLockOut } from "../token-purpose.ts";
+import { isBeforeLockOut } from "../commands/token-purpose.ts";
 
 const GRANTING = ["aclPolicies", "aclRoles", "aclAuthMethods", "aclBindingRules", "aclTokens"] as const;
 const OTHERS = ["aclBootstrap", "invitations", "tokenPurposes", "datacenterFacts"] as const;

@@ -5,14 +5,14 @@
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { flag, integer, list, nullable, number, oneOf, text } from "../../util/shape-check.ts";
-import { type CommandDescriptor, refuse } from "../command-descriptor.ts";
+import { type CommandDescriptor, refuse } from "../commands/descriptor.ts";
 import { followsEpoch, notPrimary } from "../primary.ts";
 import { aclAuthMethodForm } from "../tables/acl-auth-methods.ts";
 import { aclBindingRuleForm } from "../tables/acl-binding-rules.ts";
 import { aclPolicyForm } from "../tables/acl-policies.ts";
 import { aclRoleForm } from "../tables/acl-roles.ts";
 import { aclTokenForm } from "../tables/acl-tokens.ts";
-import { tokenCreated } from "../token-purpose.ts";
+import { tokenCreated } from "../commands/token-purpose.ts";
 import type { AclChanges } from "./ranges.ts";
 import { dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";
 import { bootstrapRefusal, isStorableSecret, markBootstrapped, tokenSet } from "./tokens.ts";

@@ -2,11 +2,11 @@
 
 import type { Unindexed } from "../../types/records.ts";
 import type { Change } from "../change.ts";
-import type { Refusal } from "../command-descriptor.ts";
+import type { Refusal } from "../commands/descriptor.ts";
 import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
-import type { Transaction } from "../command-in-progress.ts";
-import { setPurpose } from "../token-purpose.ts";
+import type { Transaction } from "../commands/in-progress.ts";
+import { setPurpose } from "../commands/token-purpose.ts";
 
 type AclTable = "aclTokens" | "aclPolicies" | "aclRoles" | "aclAuthMethods" | "aclBindingRules";
 

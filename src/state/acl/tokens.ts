@@ -3,10 +3,10 @@
 import { HIDDEN_SECRET } from "../../acl/builtin.ts";
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { type Refusal, refuse } from "../command-descriptor.ts";
+import { type Refusal, refuse } from "../commands/descriptor.ts";
 import { notPrimary } from "../primary.ts";
-import type { Transaction } from "../command-in-progress.ts";
-import { tokenCreated } from "../token-purpose.ts";
+import type { Transaction } from "../commands/in-progress.ts";
+import { tokenCreated } from "../commands/token-purpose.ts";
 import { putAclRow } from "./rows.ts";
 
 /** False for values that would let anybody in if they were stored as a secret (CVE-2019-8336). */

@@ -14,7 +14,7 @@ import {
   REPLICATED_ACL_TABLES,
 } from "../acl/ranges.ts";
 import { derivedPurposes } from "../before-level-4.ts";
-import type { Read } from "../read-results.ts";
+import type { Read } from "./results.ts";
 import { ACL_AUTH_METHODS_TOPIC, aclAuthMethodTopic } from "../tables/acl-auth-methods.ts";
 import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-binding-rules.ts";
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../tables/acl-policies.ts";

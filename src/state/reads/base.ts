@@ -2,8 +2,8 @@
 // callers see one flat interface: BaseReads, KVReads, CatalogReads, FederationReads, AclReads, then StateStore.
 
 import { IndexTable } from "../index-table.ts";
-import type { Read } from "../read-results.ts";
-import type { StateStorage } from "../stored-tables.ts";
+import type { Read } from "./results.ts";
+import type { StateStorage } from "../storage/stored-tables.ts";
 import { Tables } from "../tables.ts";
 import { topicExists } from "../topic-exists.ts";
 import { KV_PREFIX_TOPIC, KV_TOPIC, wholeOf } from "../topic.ts";

@@ -2,9 +2,9 @@
 
 import type { HealthCheck, Node, NodeService } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
-import { CatalogSnapshot } from "../catalog-snapshot.ts";
+import { CatalogSnapshot } from "./catalog-snapshot.ts";
 import { fold } from "../row-key.ts";
-import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "../read-results.ts";
+import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "./results.ts";
 import type { Tables } from "../tables.ts";
 import { CHECKS_TOPIC, checkStateTopic, nodeChecksTopic } from "../tables/checks.ts";
 import { configTermTopic, linkedServices, linkTerm } from "../tables/config.ts";

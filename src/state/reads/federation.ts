@@ -1,9 +1,9 @@
 // The store's reads of the federation state, replication links and version stamps.
 
 import type { Federation, KVRule, ReplicationLink } from "../../types/records.ts";
-import type { KVVersion } from "../kv-replication-apply.ts";
+import type { KVVersion } from "../commands/kv-replication-apply.ts";
 import { hasSeen, isStamped, versionOf } from "../kv-version-stamp.ts";
-import type { Read } from "../read-results.ts";
+import type { Read } from "./results.ts";
 import { FEDERATION_TOPIC } from "../tables/federation.ts";
 import { LINKS_TOPIC } from "../tables/links.ts";
 import { CatalogReads } from "./catalog.ts";

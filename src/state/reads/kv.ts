@@ -2,13 +2,13 @@
 
 import type { KVEntry } from "../../types/records.ts";
 import { Expiry } from "../kv-deadlines.ts";
-import type { KeySpan } from "../narrowed-map.ts";
+import type { KeySpan } from "../storage/narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
-import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-replication-feed.ts";
-import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "../kv-changes-since.ts";
-import type { OrderedMapSnapshot } from "../ordered-map.ts";
-import type { Read } from "../read-results.ts";
-import { StoredMap } from "../stored-map.ts";
+import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "./kv-replication-feed.ts";
+import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "./kv-changes-since.ts";
+import type { OrderedMapSnapshot } from "../storage/ordered-map.ts";
+import type { Read } from "./results.ts";
+import { StoredMap } from "../storage/stored-map.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 import { BaseReads } from "./base.ts";
 

@@ -4,7 +4,7 @@ import type { AclAuthMethod } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anyMap, type Form, nullable, number, optional, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
 /** The whole table. */

@@ -5,7 +5,7 @@ import type { Unindexed } from "../../types/records.ts";
 import { type Form, record, text } from "../../util/shape-check.ts";
 import { aclPartTopic, GRANT_FIELDS, linkTopics } from "../acl/grant-form.ts";
 import { fold } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
 /** The whole table. */

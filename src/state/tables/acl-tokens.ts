@@ -8,9 +8,9 @@ import { utf8 } from "../../util/bytes.ts";
 import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import { aclPartTopic, GRANT_FIELDS, linksForm, linkTopics } from "../acl/grant-form.ts";
 import { fold, join, prefixEnd, under } from "../row-key.ts";
-import { collect, createOrderedMap, type OrderedMap } from "../ordered-map.ts";
-import { StoredMap } from "../stored-map.ts";
-import type { StateStorage } from "../stored-tables.ts";
+import { collect, createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
+import { StoredMap } from "../storage/stored-map.ts";
+import type { StateStorage } from "../storage/stored-tables.ts";
 import { type Table, type TableDescriptor, type TableSnapshot, withIndexes } from "../table-descriptor.ts";
 
 /** The whole table. */

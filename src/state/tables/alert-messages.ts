@@ -2,9 +2,9 @@
 
 import type { AlertSeverity } from "../../types/alerts.ts";
 import { type Form, integer, record, text } from "../../util/shape-check.ts";
-import { collect } from "../ordered-map.ts";
+import { collect } from "../storage/ordered-map.ts";
 import { exact, join, under } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 import { type AlertFacts, FACTS } from "./alerts.ts";
 

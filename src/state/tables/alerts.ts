@@ -3,7 +3,7 @@
 import type { AlertKind, AlertSeverity } from "../../types/alerts.ts";
 import { type Fields, type Form, integer, list, optional, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 
 /** What alerts and their messages have in common. */

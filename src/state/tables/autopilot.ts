@@ -2,7 +2,7 @@
 
 import type { AutopilotConfig, Unindexed } from "../../types/records.ts";
 import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
-import { SingleRowTable } from "../row-table.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
 /** The autopilot configuration. */

@@ -3,7 +3,7 @@
 import type { CaRecord, RetiredRoot, StoredRoot, WrappedKey } from "../../types/ca.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anyMap, bytes, type Form, integer, list, number, record, text } from "../../util/shape-check.ts";
-import { SingleRowTable } from "../row-table.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
 /** The authority's roots and configuration. */

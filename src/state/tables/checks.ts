@@ -4,10 +4,10 @@ import type { CheckStatus, HealthCheck, Unindexed } from "../../types/records.ts
 import { CHECK_FIELDS } from "../../util/catalog-fields.ts";
 import type { Form } from "../../util/shape-check.ts";
 import { formOf } from "../form-from-fields.ts";
-import { GroupIndex } from "../group-index.ts";
+import { GroupIndex } from "../storage/group-index.ts";
 import { exact, fold, join, keyOf, prefixEnd, under } from "../row-key.ts";
-import { collect, createOrderedMap, hasPrefix, type OrderedMap, valuesOf } from "../ordered-map.ts";
-import { RowTable } from "../row-table.ts";
+import { collect, createOrderedMap, hasPrefix, type OrderedMap, valuesOf } from "../storage/ordered-map.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { type AffectsServices, serviceTopic } from "../topic.ts";
 

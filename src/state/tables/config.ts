@@ -2,10 +2,10 @@
 
 import type { ConfigEntry, Indexed } from "../../types/records.ts";
 import { record, text } from "../../util/shape-check.ts";
-import { GroupIndex } from "../group-index.ts";
+import { GroupIndex } from "../storage/group-index.ts";
 import { configKey, exact, fold, under } from "../row-key.ts";
-import { collect } from "../ordered-map.ts";
-import { RowTable } from "../row-table.ts";
+import { collect } from "../storage/ordered-map.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 import { partOf } from "../topic.ts";
 

@@ -3,8 +3,8 @@
 import type { Coordinate, NodeCoordinate } from "../../types/records.ts";
 import { type Form, list, number, record, text } from "../../util/shape-check.ts";
 import { fold, keyOf, under } from "../row-key.ts";
-import { collect } from "../ordered-map.ts";
-import { RowTable } from "../row-table.ts";
+import { collect } from "../storage/ordered-map.ts";
+import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 import { COORDINATES_TOPIC } from "../topic.ts";
 

@@ -1,7 +1,7 @@
 // The table of facts about this datacenter. From level 4, it always has its single row.
 
 import { flag, type Form, integer, nullable, record, text } from "../../util/shape-check.ts";
-import { SingleRowTable } from "../row-table.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 
 /** Which recovery file was saved last. */

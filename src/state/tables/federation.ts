@@ -2,7 +2,7 @@
 
 import type { Federation, KVRule, Primary } from "../../types/records.ts";
 import { type Form, integer, list, nullable, record, text } from "../../util/shape-check.ts";
-import { SingleRowTable } from "../row-table.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
 /** This datacenter's federation state. */

@@ -2,17 +2,17 @@
 
 import type { KVEntry } from "../../types/records.ts";
 import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts";
-import type { BPlusTree } from "../bplus-tree.ts";
-import { GroupIndex } from "../group-index.ts";
-import { KeySummary } from "../key-summary.ts";
+import type { BPlusTree } from "../storage/bplus-tree.ts";
+import { GroupIndex } from "../storage/group-index.ts";
+import { KeySummary } from "../storage/key-summary.ts";
 import { DEADLINE_MS_MAX, Deadlines, type Expiry } from "../kv-deadlines.ts";
-import { type KeySpan, NarrowedMap } from "../narrowed-map.ts";
+import { type KeySpan, NarrowedMap } from "../storage/narrowed-map.ts";
 import { prefixEnd } from "../row-key.ts";
-import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
-import type { Read } from "../read-results.ts";
-import { StoredGroups, StoredQueue } from "../stored-indexes.ts";
-import { StoredMap } from "../stored-map.ts";
-import type { StateStorage } from "../stored-tables.ts";
+import { createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
+import type { Read } from "../reads/results.ts";
+import { StoredGroups, StoredQueue } from "../storage/stored-indexes.ts";
+import { StoredMap } from "../storage/stored-map.ts";
+import type { StateStorage } from "../storage/stored-tables.ts";
 import { INDEX_FIELDS, type Table, type TableDescriptor, type TableSnapshot } from "../table-descriptor.ts";
 import { type Floor, type Queue, ReapQueue } from "../tombstone.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";

@@ -2,7 +2,7 @@
 
 import type { ReplicationLink } from "../../types/records.ts";
 import { integer, list, record, text } from "../../util/shape-check.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
 /** The progress of KV replication. */

@@ -2,7 +2,7 @@
 
 import type { Migration } from "../../types/migration.ts";
 import { integer, list, number, record, text } from "../../util/shape-check.ts";
-import { SingleRowTable } from "../row-table.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 
 /** The state of the migration. */

@@ -2,9 +2,9 @@
 
 import type { PreparedQuery, Unindexed } from "../../types/records.ts";
 import { flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
-import { GroupIndex } from "../group-index.ts";
+import { GroupIndex } from "../storage/group-index.ts";
 import { fold } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { partOf } from "../topic.ts";
 

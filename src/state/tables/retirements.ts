@@ -2,7 +2,7 @@
 
 import { integer, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 
 /** A service was retired. */

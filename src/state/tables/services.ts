@@ -6,10 +6,10 @@ import { SERVICE_FIELDS } from "../../util/catalog-fields.ts";
 import { string } from "../../util/decode-json.ts";
 import type { Form } from "../../util/shape-check.ts";
 import { formOf } from "../form-from-fields.ts";
-import { GroupIndex } from "../group-index.ts";
+import { GroupIndex } from "../storage/group-index.ts";
 import { fold, keyOf } from "../row-key.ts";
-import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
-import { RowTable } from "../row-table.ts";
+import { createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 import { connectTarget, instanceTopics, nodeTopic, partOf } from "../topic.ts";
 

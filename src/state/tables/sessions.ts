@@ -3,7 +3,7 @@
 import type { Session, Unindexed } from "../../types/records.ts";
 import { type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
 import { fold, keyOf } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
 /** All sessions. */

@@ -3,7 +3,7 @@
 
 import type { KVStamp } from "../../types/records.ts";
 import { flag, integer, map, number, record, text } from "../../util/shape-check.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 
 /** The descriptor of the `stamps` table. */

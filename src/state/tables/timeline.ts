@@ -2,7 +2,7 @@
 
 import type { Indexed } from "../../types/records.ts";
 import { record, text } from "../../util/shape-check.ts";
-import { SingleRowTable } from "../row-table.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
 /** The identity of one Raft log. Every restore moves its ModifyIndex. */

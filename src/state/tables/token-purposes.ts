@@ -3,7 +3,7 @@
 
 import { flag, integer, record, text } from "../../util/shape-check.ts";
 import { fold } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import type { TableDescriptor } from "../table-descriptor.ts";
 import { INVITATIONS_TOPIC } from "./invitations.ts";
 

@@ -3,7 +3,7 @@
 import type { Indexed } from "../../types/records.ts";
 import { parseCidr } from "../../util/ip-address.ts";
 import { type Form, integer, record, text } from "../../util/shape-check.ts";
-import { SingleRowTable } from "../row-table.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
 /** The range of virtual IPs. Services get none until this row exists. */

@@ -3,7 +3,7 @@
 import type { Indexed } from "../../types/records.ts";
 import { list, record, text } from "../../util/shape-check.ts";
 import { exact, fold } from "../row-key.ts";
-import { RowTable } from "../row-table.ts";
+import { RowTable } from "../storage/row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";
 
 /** The virtual IPs of one service. */

@@ -1,7 +1,7 @@
 // An in-memory catalog of one node, with fault injection, for testing anti-entropy.
 import type { CatalogClient } from "../../../src/agent/local/anti-entropy.ts";
 import type { CatalogNode, NodeIdentity } from "../../../src/agent/local/catalog-diff.ts";
-import type { CatalogDeregister, CatalogRegister } from "../../../src/state/catalog.ts";
+import type { CatalogDeregister, CatalogRegister } from "../../../src/state/commands/catalog.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { HealthCheck, NodeService } from "../../../src/types/records.ts";
 

@@ -8,7 +8,7 @@ import type { Answer, QueryOptions } from "../../../src/rpc/answer.ts";
 import type { DatacenterRouter } from "../../../src/rpc/datacenter-router.ts";
 import { askedBy, newRequest, type Origin } from "../../../src/rpc/request.ts";
 import type { Route } from "../../../src/rpc/route.ts";
-import type { InstanceHealth } from "../../../src/state/read-results.ts";
+import type { InstanceHealth } from "../../../src/state/reads/results.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { PreparedQuery } from "../../../src/types/records.ts";
 import { recordingLogger, VirtualTime } from "../local/local-fixture.ts";

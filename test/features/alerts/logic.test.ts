@@ -9,7 +9,7 @@ import { CatalogFindings } from "../../../src/features/alerts/logic/catalog-find
 import { type Finding, plain } from "../../../src/features/alerts/logic/finding.ts";
 import { postOf } from "../../../src/features/alerts/logic/formats.ts";
 import { AlertMachine, SUBJECTS_MAX } from "../../../src/features/alerts/logic/machine.ts";
-import { checkCommand } from "../../../src/state/command-form.ts";
+import { checkCommand } from "../../../src/state/commands/form.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import type { AlertMessage } from "../../../src/state/tables/alert-messages.ts";
 import { finish } from "../../../src/util/interruptible-work.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Summaries } from "../../../src/features/page/endpoints/service-summary.ts";
-import type { InstanceHealth } from "../../../src/state/read-results.ts";
+import type { InstanceHealth } from "../../../src/state/reads/results.ts";
 import { finish } from "../../../src/util/interruptible-work.ts";
 
 const instance = (node: string, tags: readonly string[]): InstanceHealth =>

@@ -19,14 +19,14 @@ export const EXPIRY_BUGS: readonly Bug[] = [
   bug(
     "overdue-key-taken",
     "a write finds an overdue key until it is swept",
-    "state/kv.ts",
+    "state/commands/kv.ts",
     "entry === undefined || isOverdue(entry, tx.atMs)",
     "entry === undefined",
   ),
   bug(
     "counter-loses-count",
     "an expiring counter starts again with each increment",
-    "state/kv-counter.ts",
+    "state/commands/kv-counter.ts",
     "const count = before === null ?",
     "const count = before === null || before.ExpiresAtMs !== undefined ?",
   ),

@@ -283,18 +283,22 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "transaction-not-atomic",
     what: "a transaction that failed leaves behind what it had done",
-    edits: [edit("state/txn.ts", "    if (outcome.Errors !== null) tx.rollback();\n", "")],
+    edits: [edit("state/commands/txn.ts", "    if (outcome.Errors !== null) tx.rollback();\n", "")],
   },
   {
     name: "session-end-forgotten",
     what: "a session that ends keeps its locks",
-    edits: [edit("state/session.ts", "    else kvRelease(tx, key);\n", "")],
+    edits: [edit("state/commands/session.ts", "    else kvRelease(tx, key);\n", "")],
   },
   {
     name: "lock-for-everyone",
     what: "a lock that is held is given to another session",
     edits: [
-      edit("state/kv.ts", "  if (before?.Session !== undefined && before.Session !== session.ID) return null;\n", ""),
+      edit(
+        "state/commands/kv.ts",
+        "  if (before?.Session !== undefined && before.Session !== session.ID) return null;\n",
+        "",
+      ),
     ],
   },
   {
@@ -302,7 +306,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "the LockIndex stays the same from holder to holder",
     edits: [
       edit(
-        "state/kv.ts",
+        "state/commands/kv.ts",
         "const next = before?.Session === undefined ? increment(lockIndex) : lockIndex;",
         "const next = lockIndex === 0 ? increment(lockIndex) : lockIndex;",
       ),

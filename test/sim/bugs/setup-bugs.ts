@@ -1,7 +1,7 @@
 // Bugs in invitations and in the renewal of agents' certificates.
 import type { Bug } from "./bug.ts";
 
-const STORE = "src/state/invitation.ts";
+const STORE = "src/state/commands/invitation.ts";
 const FEATURE = "src/features/setup";
 
 const bug = (name: string, what: string, file: string, find: string, replace: string): Bug => ({

@@ -1,7 +1,7 @@
 // Reads the past at any server, and compares it with what was committed. It also forgets the values of a key.
 import type { History } from "../../../src/types/journal.ts";
 import type { KVEntry } from "../../../src/types/records.ts";
-import type { OrderedMapSnapshot } from "../../../src/state/ordered-map.ts";
+import type { OrderedMapSnapshot } from "../../../src/state/storage/ordered-map.ts";
 import { encodeBase64 } from "../../../src/util/base64.ts";
 import type { Committed, Reference } from "../check/reference.ts";
 import type { SimReply } from "../types.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode } from "../../../src/codec/value.ts";
-import { checkCommand } from "../../../src/state/command-form.ts";
+import { checkCommand } from "../../../src/state/commands/form.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { Random } from "../../../src/util/random.ts";

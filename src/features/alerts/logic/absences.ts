@@ -6,7 +6,7 @@ import type { Change } from "../../../state/change.ts";
 import type { Command } from "../../../state/command.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { StoredTable } from "../../../state/stored-tables.ts";
+import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { text, utf8 } from "../../../util/bytes.ts";

@@ -2,7 +2,7 @@
 import { statusOfCheck } from "../../../causes/catalog.ts";
 import { count, duration } from "../../../causes/words.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
-import type { AlertRecord } from "../../../state/alert.ts";
+import type { AlertRecord } from "../../../state/commands/alert.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { AlertMessage } from "../../../state/tables/alert-messages.ts";

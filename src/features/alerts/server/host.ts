@@ -4,7 +4,7 @@ import type { Logger } from "../../../agent/telemetry/logger.ts";
 import type { AlertsConfig } from "../../../config/alerts.ts";
 import type { StoredTimes } from "../../../host/stored-times.ts";
 import type { StoredTable } from "../../../platform.ts";
-import type { AlertRecord, AlertSent } from "../../../state/alert.ts";
+import type { AlertRecord, AlertSent } from "../../../state/commands/alert.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
 import type { Absences } from "../logic/absences.ts";

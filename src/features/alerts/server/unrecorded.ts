@@ -1,7 +1,7 @@
 // The trouble that the log cannot take: no leader, or no room. Each server sends it by itself, and keeps its open
 // alerts in a file, so that they close after a restart.
 import { count, someOf } from "../../../causes/words.ts";
-import type { AlertRecord } from "../../../state/alert.ts";
+import type { AlertRecord } from "../../../state/commands/alert.ts";
 import { StateStore } from "../../../state/store.ts";
 import { alerts as alertsTable } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";

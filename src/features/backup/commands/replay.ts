@@ -1,7 +1,7 @@
 // Replays the moment that a `backup` command asks for, and describes the result.
 import { CliError, type Invocation } from "../../../cli/command.ts";
 import { localTime, parseLocalMoment } from "../../../cli/moment.ts";
-import { isFrozen } from "../../../state/source-of-truth-fence.ts";
+import { isFrozen } from "../../../state/commands/source-of-truth-fence.ts";
 import { asDamage } from "../archive/format.ts";
 import { replay, type Replayed } from "../archive/rebuild-at-moment.ts";
 import type { OpenArchive } from "./archive-flags.ts";

@@ -4,7 +4,7 @@ import { RUN_KEPT, Runs } from "../../../causes/busy-keys.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { redactEach, seesCheck, withFields } from "../../../endpoint/acl-filter.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
-import { identityOf } from "../../../state/kv-changes-since.ts";
+import { identityOf } from "../../../state/reads/kv-changes-since.ts";
 import type { StatusTimes } from "../../../state/status-times.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { checkStateTopic } from "../../../state/tables/checks.ts";

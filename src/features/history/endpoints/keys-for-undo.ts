@@ -4,7 +4,7 @@ import { type Rights, toWrite } from "../../../acl/rights.ts";
 import type { QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
 import type { KeyRange } from "../../../state/command.ts";
-import { valuesOf } from "../../../state/ordered-map.ts";
+import { valuesOf } from "../../../state/storage/ordered-map.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { filtered, type Work } from "../../../util/interruptible-work.ts";

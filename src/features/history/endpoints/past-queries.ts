@@ -4,7 +4,7 @@ import { operatorUsage } from "../../../endpoint/operator.ts";
 import { checkTxnLength } from "../../../endpoint/txn-permissions-and-limits.ts";
 import { txnRead } from "../../../endpoint/txn.ts";
 import type { KeyRange } from "../../../state/command.ts";
-import type { TxnOperation } from "../../../state/txn.ts";
+import type { TxnOperation } from "../../../state/commands/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uiKeyCounts, uiLocks } from "../../page/endpoints/keys.ts";
 import type { PastScope } from "../journal/past-store.ts";

@@ -7,7 +7,7 @@ import type { KeyRange } from "../../../state/command.ts";
 import { ifLasting } from "../../../state/kv-deadlines.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { TxnKVVerb, TxnOperation, TxnOutcome } from "../../../state/txn.ts";
+import type { TxnKVVerb, TxnOperation, TxnOutcome } from "../../../state/commands/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HistorySubject, JournalRow } from "../../../types/journal.ts";
 import type { Uint64 } from "../../../types/records.ts";

@@ -1,11 +1,11 @@
 // A read-only store for an earlier index. It is built from the present records, which it shares, and from the journal.
 import type { KeyRange } from "../../../state/command.ts";
 import { ifLasting } from "../../../state/kv-deadlines.ts";
-import { type KeySpan, NarrowedMap } from "../../../state/narrowed-map.ts";
+import { type KeySpan, NarrowedMap } from "../../../state/storage/narrowed-map.ts";
 import { fold, prefixEnd } from "../../../state/row-key.ts";
 import { PAST_TABLES } from "../../../state/noteworthy-changes.ts";
-import { keysOf, type OrderedMapSnapshot } from "../../../state/ordered-map.ts";
-import type { Read } from "../../../state/read-results.ts";
+import { keysOf, type OrderedMapSnapshot } from "../../../state/storage/ordered-map.ts";
+import type { Read } from "../../../state/reads/results.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";

@@ -2,7 +2,7 @@
 // them. A store on table storage replays no log, so there each write's rows go to a table in the same transaction.
 import { decode, encode } from "../../../codec/value.ts";
 import type { Author, KeyRange } from "../../../state/command.ts";
-import type { StoredTable } from "../../../state/stored-tables.ts";
+import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { RowChange } from "../../../state/table-descriptor.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { joined } from "../../../util/pieces.ts";

@@ -7,7 +7,7 @@ import {
 } from "../../../endpoint/catalog.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { type healthService, healthServiceWith } from "../../../endpoint/health.ts";
-import { joined, type Read, type ServiceInstance } from "../../../state/read-results.ts";
+import { joined, type Read, type ServiceInstance } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { storedEntryNeeds } from "../config-entry/permissions.ts";
 import {

@@ -1,7 +1,7 @@
 // Compiled chains: https://developer.hashicorp.com/consul/api-docs/discovery-chain.
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
-import { joined, type Read } from "../../../state/read-results.ts";
+import { joined, type Read } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configEntryTopic, configKindTopic } from "../../../state/tables/config.ts";
 import { finish, type Work } from "../../../util/interruptible-work.ts";

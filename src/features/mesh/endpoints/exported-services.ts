@@ -3,7 +3,7 @@ import { toRead } from "../../../acl/rights.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
 import { compileFilter } from "../../../filter/filter.ts";
-import { joined, type Read } from "../../../state/read-results.ts";
+import { joined, type Read } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { refused } from "../../../types/error.ts";
 import { finish, sorted, type Work } from "../../../util/interruptible-work.ts";

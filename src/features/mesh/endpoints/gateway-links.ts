@@ -1,6 +1,6 @@
 // Which services the gateways' configuration entries lead to. Each `*` stands for every service, so it is spelled out
 // only for those who need each link.
-import { joined, type Read } from "../../../state/read-results.ts";
+import { joined, type Read } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { refused } from "../../../types/error.ts";
 import type { ConfigEntry } from "../../../types/records.ts";

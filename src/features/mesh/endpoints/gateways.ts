@@ -6,7 +6,7 @@ import type { HealthServiceArgs } from "../../../endpoint/health.ts";
 import { byDistance } from "../../../endpoint/filter-and-sort.ts";
 import { seesInstance, seesService, visibleAmong } from "../../../endpoint/acl-filter.ts";
 import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
-import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
+import { type InstanceHealth, joined, type Read } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { linkTerm } from "../../../state/tables/config.ts";
 import { sorted, type Work } from "../../../util/interruptible-work.ts";

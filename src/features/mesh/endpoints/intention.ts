@@ -5,7 +5,7 @@ import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoi
 import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import { fold } from "../../../state/row-key.ts";
-import { joined, type Read } from "../../../state/read-results.ts";
+import { joined, type Read } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configEntryTopic, intentionIdTerm, sourceTerm } from "../../../state/tables/config.ts";
 import { OperationalError, refused } from "../../../types/error.ts";

@@ -1,4 +1,4 @@
-// Reads a service's virtual IP, and sets its manual ones. The store assigns the others: see `state/virtual-ip.ts`.
+// Reads a service's virtual IP, and sets its manual ones. The store assigns the others: see `state/commands/virtual-ip.ts`.
 import { toRead, toWrite } from "../../../acl/rights.ts";
 import {
   type CommandEndpoint,
@@ -7,8 +7,8 @@ import {
   type Prepared,
   type QueryEndpoint,
 } from "../../../endpoint/endpoint.ts";
-import { joined } from "../../../state/read-results.ts";
-import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/virtual-ip.ts";
+import { joined } from "../../../state/reads/results.ts";
+import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/commands/virtual-ip.ts";
 import { refused } from "../../../types/error.ts";
 import { formatIp, networkContains, parseCidr, parseIp } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";

@@ -3,7 +3,7 @@ import { statusOfCheck } from "../../../causes/catalog.ts";
 import { healthShape } from "../../../endpoint/health.ts";
 import { compileFilter, type Filter } from "../../../filter/filter.ts";
 import { checkServiceNodeFields } from "../../../filter/record-fields.ts";
-import type { InstanceHealth } from "../../../state/read-results.ts";
+import type { InstanceHealth } from "../../../state/reads/results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { connectTopic, serviceTopic } from "../../../state/topic.ts";
 import { OperationalError } from "../../../types/error.ts";

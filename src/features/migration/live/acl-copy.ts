@@ -1,6 +1,6 @@
 // Keeps the copy of Consul's tokens, roles and policies current. It reads them from Consul's API, because the time that
 // a snapshot takes grows with the number of keys. See DESIGN.md.
-import type { CopiedRow } from "../../../state/source-of-truth-fence.ts";
+import type { CopiedRow } from "../../../state/commands/source-of-truth-fence.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { AclToken } from "../../../types/acl.ts";
 import { decodeBase64 } from "../../../util/base64.ts";

@@ -1,6 +1,6 @@
 // Converts catalog rows to and from the JSON of Consul's HTTP API, whose fields differ between versions.
-import type { CatalogRegister } from "../../../state/catalog.ts";
-import type { InstanceHealth } from "../../../state/read-results.ts";
+import type { CatalogRegister } from "../../../state/commands/catalog.ts";
+import type { InstanceHealth } from "../../../state/reads/results.ts";
 import { defaultPort } from "../../../types/default-port.ts";
 import type { HealthCheck, NodeService, Unindexed } from "../../../types/records.ts";
 import type { ConsulCall, ConsulReply } from "../agent-migration.ts";

@@ -1,7 +1,7 @@
 // Converts and compares the rows of the two sides. They differ only in the servers and in the check of moved machines.
 import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../../state/deep-equal.ts";
-import { COPIED_TABLES, type CopiedRow } from "../../../state/source-of-truth-fence.ts";
+import { COPIED_TABLES, type CopiedRow } from "../../../state/commands/source-of-truth-fence.ts";
 import { fold } from "../../../state/row-key.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";

@@ -2,7 +2,7 @@
 import type { Agent } from "../../../agent/agent.ts";
 import { encode } from "../../../codec/value.ts";
 import type { Command } from "../../../state/command.ts";
-import { type CopiedRow, isFrozen } from "../../../state/source-of-truth-fence.ts";
+import { type CopiedRow, isFrozen } from "../../../state/commands/source-of-truth-fence.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration } from "../../../types/migration.ts";
 import { ConsulAdmin, type ConsulLink } from "./consul-api.ts";

@@ -1,5 +1,5 @@
 // Reads Consul's snapshot and settings, and finds what an operator must know before a step.
-import type { CopiedRow } from "../../../state/source-of-truth-fence.ts";
+import type { CopiedRow } from "../../../state/commands/source-of-truth-fence.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration, MigrationCheck, UnmovedMachine } from "../../../types/migration.ts";

@@ -3,7 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { isServer } from "../../../agent/pool/member-tags.ts";
 import { notLeader } from "../../../rpc/errors.ts";
 import { malformedCall } from "../../../rpc/legacy-calls.ts";
-import { isFrozen } from "../../../state/source-of-truth-fence.ts";
+import { isFrozen } from "../../../state/commands/source-of-truth-fence.ts";
 import { MIGRATION_TOPIC } from "../../../state/tables/migration.ts";
 import { OperationalError } from "../../../types/error.ts";
 import {

@@ -9,8 +9,8 @@ import { queryExecute, type QueryExecution } from "../../../endpoint/prepared-qu
 import { type Answer, currentAnswer, unshared } from "../../../rpc/answer.ts";
 import type { CommandRequest, QueryRequest } from "../../../rpc/request.ts";
 import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
-import type { CatalogDeregister, CatalogRegister } from "../../../state/catalog.ts";
-import type { InstanceHealth } from "../../../state/read-results.ts";
+import type { CatalogDeregister, CatalogRegister } from "../../../state/commands/catalog.ts";
+import type { InstanceHealth } from "../../../state/reads/results.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HealthCheck, KVEntry, Node, NodeService, PreparedQuery, UserMap } from "../../../types/records.ts";
 import { decodeBase64 } from "../../../util/base64.ts";

@@ -3,7 +3,7 @@
 import type { Rights } from "../../../acl/rights.ts";
 import { proxied } from "../../../endpoint/api-format.ts";
 import { seesInstance, seesService } from "../../../endpoint/acl-filter.ts";
-import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
+import { type InstanceHealth, joined, type Read } from "../../../state/reads/results.ts";
 import { keyOf } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { CHECKS_TOPIC } from "../../../state/tables/checks.ts";

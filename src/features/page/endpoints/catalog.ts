@@ -1,7 +1,7 @@
 // The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
 import type { Shaped } from "../../../http/json-encoding.ts";
-import { requireRoomForTags } from "../../../state/room-for-tags.ts";
+import { requireRoomForTags } from "../../../state/storage/room-for-tags.ts";
 import { permissionDenied } from "../../../acl/permission-denied.ts";
 import { type Rights, toRead } from "../../../acl/rights.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
@@ -12,8 +12,8 @@ import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { fieldSet, type FieldSet, list, map, object, string } from "../../../filter/field-types.ts";
 import { checkFields, checkServiceNodeFields, nodeServiceFields } from "../../../filter/record-fields.ts";
 import { compileFilter } from "../../../filter/filter.ts";
-import type { CatalogSnapshot } from "../../../state/catalog-snapshot.ts";
-import { type InstanceHealth, joined } from "../../../state/read-results.ts";
+import type { CatalogSnapshot } from "../../../state/reads/catalog-snapshot.ts";
+import { type InstanceHealth, joined } from "../../../state/reads/results.ts";
 import { SERVICES_TOPIC } from "../../../state/tables/services.ts";
 import type { HealthCheck, Node, NodeService } from "../../../types/records.ts";
 import { filtered, sorted, type Work } from "../../../util/interruptible-work.ts";

@@ -3,7 +3,7 @@ import { type Rights, toList } from "../../../acl/rights.ts";
 import { anyToken, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { keep, seesKey, seesTree } from "../../../endpoint/acl-filter.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
-import { keysOf, type OrderedMapView } from "../../../state/ordered-map.ts";
+import { keysOf, type OrderedMapView } from "../../../state/storage/ordered-map.ts";
 import type { Lock } from "../../../state/reads/kv.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Work } from "../../../util/interruptible-work.ts";

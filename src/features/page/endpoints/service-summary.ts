@@ -1,6 +1,6 @@
 // Service summaries for the web UI: instances grouped by service, with check counts.
 import { proxied } from "../../../endpoint/api-format.ts";
-import type { InstanceHealth } from "../../../state/read-results.ts";
+import type { InstanceHealth } from "../../../state/reads/results.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { sorted, type Work } from "../../../util/interruptible-work.ts";
 

@@ -6,7 +6,7 @@ import { proxied } from "../../../endpoint/api-format.ts";
 import { keep, seesService } from "../../../endpoint/acl-filter.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { sameData } from "../../../state/deep-equal.ts";
-import { joined, type Read } from "../../../state/read-results.ts";
+import { joined, type Read } from "../../../state/reads/results.ts";
 import { upstreamNames } from "../../../state/tables/services.ts";
 import type { Intention } from "../../../types/intention.ts";
 import { filtered, type Work } from "../../../util/interruptible-work.ts";

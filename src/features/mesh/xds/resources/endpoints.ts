@@ -1,7 +1,7 @@
 // The healthy instances of a target and of its failover targets, as the endpoints of one cluster:
 // https://www.envoyproxy.io/docs/envoy/latest/api-v3/config/endpoint/v3/endpoint.proto
 import { instancesSeenFrom } from "../../../../http/wan-addresses.ts";
-import type { InstanceHealth } from "../../../../state/read-results.ts";
+import type { InstanceHealth } from "../../../../state/reads/results.ts";
 import type { ChainTarget } from "../../../../types/discovery-chain.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { formatIp, parseIp } from "../../../../util/ip-address.ts";

@@ -1,5 +1,5 @@
 // The seam between the pure functions that build xDS resources, and the feed that reads for them. See ../DESIGN.md.
-import type { InstanceHealth } from "../../../../state/read-results.ts";
+import type { InstanceHealth } from "../../../../state/reads/results.ts";
 import type { CaRoots, LeafCertificate } from "../../../../types/ca.ts";
 import type { DiscoveryChain } from "../../../../types/discovery-chain.ts";
 import type { OperationalError } from "../../../../types/error.ts";

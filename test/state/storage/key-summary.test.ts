@@ -1,0 +1,34 @@
+// Whatever a summary says must be exact, however much it has had to forget.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encode } from "../../../src/codec/value.ts";
+import { KeySummary } from "../../../src/state/storage/key-summary.ts";
+import { random } from "../fixtures.ts";
+
+for (const isInOrder of [true, false])
+  test(`a key summary is exact and small, with indexes ${isInOrder ? "in order" : "as a snapshot has them"}`, () => {
+    const next = random(7);
+    const truth = new Map<string, number>();
+    let summary = new KeySummary(0);
+    const under = (prefix: string): [string, number][] => [...truth].filter(([key]) => key.startsWith(prefix));
+    const indexOf = (prefix: string): number => Math.max(0, ...under(prefix).map(([, index]) => index));
+    for (let step = 1; step <= 1500; step++) {
+      const key = `top${next(4)}/${next(200)}/${isInOrder ? next(2) : step}`;
+      const index = isInOrder ? step : 1 + next(5000);
+      truth.set(key, index);
+      summary.note(key, index);
+      if (next(50) === 0) summary = new KeySummary(summary.save());
+      const part = key.slice(0, 6);
+      if (next(100) === 0 && summary.indexOf(part) === undefined) summary.learn(part, indexOf(part));
+      for (const prefix of ["", key.slice(0, 5), part, key.replace(/\d+$/, ""), `top0/${next(200)}/`]) {
+        assert.equal(summary.indexOf(prefix) ?? indexOf(prefix), indexOf(prefix), prefix);
+        const since = Math.max(0, indexOf("") - next(100));
+        const changed = under(prefix).flatMap(([name, at]) => (at > since ? [name] : []));
+        assert.deepEqual(summary.changedAfter(prefix, since) ?? changed.toSorted(), changed.toSorted());
+      }
+      assert.equal(summary.latest, indexOf(""));
+    }
+    for (const busy of ["", "top0/", "top1/", "top2/", "top3/"]) assert.equal(summary.indexOf(busy), indexOf(busy));
+    assert.deepEqual(summary.changedAfter("", summary.latest), []);
+    assert.ok(encode(summary.save()).length < 3000);
+  });
