@@ -1,5 +1,5 @@
 // Follows several feeds over one connection (docs/watching.md), because a browser allows only six to an agent.
-import { type Message, messagesOf } from "../../src/client/watch-stream.ts";
+import { type Message, messagesOf } from "../../src/client/watch/watch-stream.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import { agent, api, isRefusal } from "./agent.ts";
 import { heardMs, lostSince, pause, report } from "./connection.ts";

@@ -1,5 +1,5 @@
 // The form that registers a URL, and the code that the empty page offers.
-import { URL_PARTS } from "../../src/client/instance.ts";
+import { URL_PARTS } from "../../src/client/discovery/instance.ts";
 
 /** Why a URL cannot be registered like this, or null. */
 export function urlFault(name: string, url: string, checkPath: string): string | null {

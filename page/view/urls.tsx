@@ -2,8 +2,8 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Instance } from "../../src/causes/catalog.ts";
-import type { AgentArea } from "../../src/client/agent.ts";
-import { registerUrl } from "../../src/client/url-service.ts";
+import type { AgentArea } from "../../src/client/api/agent.ts";
+import { registerUrl } from "../../src/client/discovery/url-service.ts";
 import { agent, apiAddress, get, isObject, put, token } from "../data/agent.ts";
 import { useDatacenters } from "../data/cluster.ts";
 import { copy, notify } from "../data/notices.ts";

@@ -1,6 +1,6 @@
 // Turns the states of a followed folder into unstorage's events.
 import type { Client } from "../../src/client/app-client.ts";
-import { bytes } from "../../src/client/kv-codec.ts";
+import { bytes } from "../../src/client/kv/codec.ts";
 import { nameOf } from "./item-names.ts";
 
 /** Gets each changed name. Changes that follow each other closely may arrive as one. */

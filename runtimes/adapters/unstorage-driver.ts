@@ -2,7 +2,7 @@
 // (https://unstorage.unjs.io/guide/custom-driver). It does not import unstorage.
 import type { Client } from "../../src/client/app-client.ts";
 import { isEdgeRuntime } from "../../src/client/clock.ts";
-import { text } from "../../src/client/kv-codec.ts";
+import { text } from "../../src/client/kv/codec.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import type { KeyValue } from "../../src/client/types.ts";
 import { checkConnection, connect, type DriverConnection } from "./driver-client.ts";

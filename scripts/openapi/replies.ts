@@ -1,8 +1,8 @@
 // What each operation replies with, apart from errors. A plain type is JSON with status 200, and `void` is an empty
 // body. One route may serve several operations. A comment on an operation replaces its route's summary.
 import type { MetricsSummary } from "../../src/agent/telemetry/metrics-format.ts";
-import type * as acl from "../../src/client/acl-types.ts";
-import type { ExportedService } from "../../src/client/config-entry.ts";
+import type * as acl from "../../src/client/api/acl-types.ts";
+import type { ExportedService } from "../../src/client/api/config-entry.ts";
 import type * as api from "../../src/client/types.ts";
 import type { backupStatus } from "../../src/features/backup/status.ts";
 import type { CatalogOverview, ListedService } from "../../src/features/page/endpoints/catalog.ts";

@@ -2,7 +2,7 @@
 // tests pass a scripted one.
 
 import type { CheckSpec } from "../check/spec.ts";
-import type { ClientStorage } from "../client/replica-storage.ts";
+import type { ClientStorage } from "../client/replica/storage.ts";
 import type { ClientFetch, Transport } from "../client/transport.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";

@@ -1,6 +1,6 @@
 // Reads the keys below a prefix as they arrive, so that a command never holds a large tree in memory.
 import { parseJson } from "../client/json.ts";
-import { decodeEntry, type WireKeyValue } from "../client/kv-wire.ts";
+import { decodeEntry, type WireKeyValue } from "../client/kv/wire.ts";
 import { type ClientError, segments } from "../client/transport.ts";
 import type { KeyValue } from "../client/types.ts";
 import { CliError, type Invocation } from "./command.ts";

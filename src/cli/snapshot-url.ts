@@ -1,5 +1,5 @@
 // Stores snapshots at a URL: an object store, Redis or a web server. The last path segment is the snapshot's name.
-import type { ClientStorage } from "../client/replica-storage.ts";
+import type { ClientStorage } from "../client/replica/storage.ts";
 import { equal } from "../util/bytes.ts";
 import type { CliIo } from "./io.ts";
 

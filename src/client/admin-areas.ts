@@ -1,19 +1,19 @@
 // The operator APIs of a client.
 import type { Added } from "./added.ts";
-import { aclArea, type AclArea } from "./acl.ts";
-import { agentAdminArea, type AgentAdminArea } from "./agent-admin.ts";
-import { agentArea, type AgentArea } from "./agent.ts";
-import { caArea, type CaArea } from "./ca.ts";
-import { changesArea, type ChangesArea } from "./changes.ts";
-import { configArea, type ConfigArea } from "./config-entry.ts";
-import { coordinateArea, type CoordinateArea } from "./coordinate.ts";
-import { eventArea, type EventArea } from "./event.ts";
-import { intentionArea, type IntentionArea } from "./intention.ts";
-import { historyArea, type HistoryArea } from "./history.ts";
-import { operatorArea, type OperatorArea } from "./operator.ts";
-import { queryAdminArea, type QueryAdminArea } from "./prepared-query-admin.ts";
-import { queryArea, type QueryArea } from "./prepared-query.ts";
-import { snapshotArea, type SnapshotArea } from "./snapshot.ts";
+import { aclArea, type AclArea } from "./api/acl.ts";
+import { agentAdminArea, type AgentAdminArea } from "./api/agent-admin.ts";
+import { agentArea, type AgentArea } from "./api/agent.ts";
+import { caArea, type CaArea } from "./api/ca.ts";
+import { changesArea, type ChangesArea } from "./api/changes.ts";
+import { configArea, type ConfigArea } from "./api/config-entry.ts";
+import { coordinateArea, type CoordinateArea } from "./api/coordinate.ts";
+import { eventArea, type EventArea } from "./api/event.ts";
+import { intentionArea, type IntentionArea } from "./api/intention.ts";
+import { historyArea, type HistoryArea } from "./api/history.ts";
+import { operatorArea, type OperatorArea } from "./api/operator.ts";
+import { queryAdminArea, type QueryAdminArea } from "./api/prepared-query-admin.ts";
+import { queryArea, type QueryArea } from "./api/prepared-query.ts";
+import { snapshotArea, type SnapshotArea } from "./api/snapshot.ts";
 import type { Transport } from "./transport.ts";
 
 /** One member for each operator API. */

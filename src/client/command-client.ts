@@ -1,13 +1,13 @@
 // The client of the command line. It only sends requests, so a command does not load replicas, balancing or heartbeats.
 import { type AdminAreas, adminAreas } from "./admin-areas.ts";
-import { catalogArea, type CatalogArea } from "./catalog.ts";
-import { healthArea, type HealthArea } from "./health.ts";
-import { kvRequests, type KvRequests } from "./kv-requests.ts";
-import { kvVerbs, type KvVerbs } from "./kv-verbs.ts";
-import { sessionArea, type SessionArea } from "./session.ts";
-import { statusArea, type StatusArea } from "./status.ts";
+import { catalogArea, type CatalogArea } from "./api/catalog.ts";
+import { healthArea, type HealthArea } from "./api/health.ts";
+import { kvRequests, type KvRequests } from "./kv/requests.ts";
+import { kvVerbs, type KvVerbs } from "./kv/verbs.ts";
+import { sessionArea, type SessionArea } from "./api/session.ts";
+import { statusArea, type StatusArea } from "./api/status.ts";
 import { Transport, type TransportOptions } from "./transport.ts";
-import { type Txn, txnCall } from "./txn.ts";
+import { type Txn, txnCall } from "./api/txn.ts";
 
 /** One member for each area of the API. */
 export interface Client extends AdminAreas {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
 import { type Client, createClient } from "../../src/client/index.ts";
-import { acquireSemaphore } from "../../src/client/semaphore.ts";
+import { acquireSemaphore } from "../../src/client/locks/semaphore.ts";
 import { FakeClock, whilst } from "./fake-clock.ts";
 
 const node = { Node: "outside", Address: "10.0.0.2" };

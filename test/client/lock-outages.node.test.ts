@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClientError, json, type Leadership, LockConflict } from "../../src/client/index.ts";
-import { acquireSemaphore } from "../../src/client/semaphore.ts";
+import { acquireSemaphore } from "../../src/client/locks/semaphore.ts";
 import { type Copies, copies, type Copy, quiet } from "./copies.ts";
 
 const FAULTS = ["refuse", "silent", 503, 429] as const;

@@ -54,12 +54,12 @@ JSON.parse = (text, reviver) =>
       },
   );
 
-await import("./blocking-watch.test.ts");
+await import("./watch/blocking-watch.test.ts");
 await import("./client.test.ts");
-await import("./discovery.test.ts");
+await import("./discovery/discovery.test.ts");
 await import("./json.test.ts");
-await import("./kv-entry.test.ts");
-await import("./lock.test.ts");
-await import("./registration.test.ts");
-await import("./replica.test.ts");
-await import("./watch-stream.test.ts");
+await import("./kv/entry.test.ts");
+await import("./locks/lock.test.ts");
+await import("./registration/registration.test.ts");
+await import("./replica/replica.test.ts");
+await import("./watch/watch-stream.test.ts");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { startTestAgent } from "../../runtimes/testing/index.ts";
-import { holdSession } from "../../src/client/held-session.ts";
+import { holdSession } from "../../src/client/locks/held-session.ts";
 import { createClient, text } from "../../src/client/index.ts";
 import { isOutage } from "../../src/client/outage.ts";
 import { strangerTest } from "../../src/client/strangers.ts";

@@ -1,5 +1,5 @@
 // The storage behind `snapshot save <URL>`. It avoids optional packages, which the single executable cannot load.
-import type { ClientStorage } from "../../../src/client/replica-storage.ts";
+import type { ClientStorage } from "../../../src/client/replica/storage.ts";
 import { withEscaped } from "../../storage/escaped-names.ts";
 import { openStorage } from "../../storage/unstorage.ts";
 import { bucketStore, webStore } from "../../storage/web-store.ts";

@@ -2,7 +2,7 @@
 // the same shape as in the `watch` command.
 // https://developer.hashicorp.com/consul/docs/automate/watch
 import type { Read } from "../../client/transport.ts";
-import type { Watched } from "../../client/blocking-watch.ts";
+import type { Watched } from "../../client/watch/blocking-watch.ts";
 import type { WatchDefinition } from "../../config/definitions/watch-definition.ts";
 import { expiresAtField } from "../../endpoint/api-format.ts";
 import { catalogNodes, catalogServices, tagsByService } from "../../endpoint/catalog.ts";

@@ -1,7 +1,7 @@
 // Runs the configured watches. Each calls its handler once at the start and then on every change, one call at a time.
 // Waking from sleep is not a start.
-// The retry loop is in client/blocking-watch.ts, shared with the `watch` command.
-import { watch as changesOf } from "../../client/blocking-watch.ts";
+// The retry loop is in client/watch/blocking-watch.ts, shared with the `watch` command.
+import { watch as changesOf } from "../../client/watch/blocking-watch.ts";
 import { hidePasswords } from "../../config/definitions/definition-display.ts";
 import type { WatchDefinition, WatchHandler } from "../../config/definitions/watch-definition.ts";
 import type { Platform } from "../../platform.ts";

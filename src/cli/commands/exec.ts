@@ -2,7 +2,7 @@
 // that allow remote execution write their results back as keys.
 // https://developer.hashicorp.com/consul/commands/exec
 import type { Client } from "../../client/command-client.ts";
-import { holdSession } from "../../client/held-session.ts";
+import { holdSession } from "../../client/locks/held-session.ts";
 import { text } from "../../util/bytes.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";

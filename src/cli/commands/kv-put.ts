@@ -1,5 +1,5 @@
 // `kv put`: writes a value, optionally with check-and-set, a lock or a TTL.
-import type { PutOptions } from "../../client/kv-requests.ts";
+import type { PutOptions } from "../../client/kv/requests.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";

@@ -1,8 +1,8 @@
-// `lock`: runs a program while holding a lock or a semaphore slot. See client/lock.ts for the algorithm.
+// `lock`: runs a program while holding a lock or a semaphore slot. See client/locks/lock.ts for the algorithm.
 import type { Client } from "../../client/command-client.ts";
-import type { Lock, LockOptions } from "../../client/lock.ts";
-import { acquireLock } from "../../client/lock.ts";
-import { acquireSemaphore } from "../../client/semaphore.ts";
+import type { Lock, LockOptions } from "../../client/locks/lock.ts";
+import { acquireLock } from "../../client/locks/lock.ts";
+import { acquireSemaphore } from "../../client/locks/semaphore.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { childEnv, commandLine } from "../child-process.ts";
 import type { Command, Invocation } from "../command.ts";

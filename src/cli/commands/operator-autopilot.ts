@@ -1,5 +1,5 @@
 // `operator autopilot`: controls how dead servers are removed and new ones are promoted.
-import type { OperatorArea } from "../../client/operator.ts";
+import type { OperatorArea } from "../../client/api/operator.ts";
 import type { AutopilotConfiguration, AutopilotServer, AutopilotState } from "../../client/types.ts";
 import { formatDuration } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches
 import type { Client } from "../../client/command-client.ts";
 import type { CheckStatus, KeyValue } from "../../client/types.ts";
-import { watch as watchChanges, type Watched } from "../../client/blocking-watch.ts";
+import { watch as watchChanges, type Watched } from "../../client/watch/blocking-watch.ts";
 import { type FlagValues, parseBool } from "../../config/flag-parser.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";

@@ -1,10 +1,10 @@
 // Sends one request along its route: the edits, the timeouts and the retries.
-import type { Rules } from "../attempts.ts";
-import { IDEMPOTENT, isGatewayError, sendToPool } from "../attempts.ts";
+import type { Rules } from "../discovery/attempts.ts";
+import { IDEMPOTENT, isGatewayError, sendToPool } from "../discovery/attempts.ts";
 import type { Clock } from "../clock.ts";
 import { TimeoutError, within } from "../clock.ts";
-import type { DiscoverOptions, ServiceRequest } from "../discovery.ts";
-import type { Pool } from "../instance-pool.ts";
+import type { DiscoverOptions, ServiceRequest } from "../discovery/discovery.ts";
+import type { Pool } from "../discovery/instance-pool.ts";
 import { CALL_MS } from "../retries-and-timeouts.ts";
 import { isStream } from "../transport.ts";
 import { stickinessOf } from "./choice.ts";

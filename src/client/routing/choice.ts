@@ -1,6 +1,6 @@
 // Chooses a split by its weight, and an instance by the resolver's policy.
-import type { Balancer } from "../balancer.ts";
-import type { Instance } from "../instance.ts";
+import type { Balancer } from "../discovery/balancer.ts";
+import type { Instance } from "../discovery/instance.ts";
 import type { Asked } from "./matching.ts";
 import { parameterOf } from "./matching.ts";
 import type { Route } from "./plan.ts";

@@ -1,7 +1,7 @@
 // The failures after which a route sends a request again:
 // https://www.envoyproxy.io/docs/envoy/latest/configuration/http/http_filters/router_filter#x-envoy-retry-on
 import type { RouteDestination } from "../../types/discovery-chain.ts";
-import { isGatewayError, type Outcome } from "../attempts.ts";
+import { isGatewayError, type Outcome } from "../discovery/attempts.ts";
 
 type Condition = (outcome: Outcome, isIdempotent: boolean) => boolean;
 

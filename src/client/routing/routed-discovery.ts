@@ -1,14 +1,14 @@
 // A `Discovery` that obeys the service's discovery chain.
-import { IDEMPOTENT, visitOf } from "../attempts.ts";
+import { IDEMPOTENT, visitOf } from "../discovery/attempts.ts";
 import type { Clock } from "../clock.ts";
 import { asyncDispose, within } from "../clock.ts";
-import type { DiscoverOptions, Discovery } from "../discovery.ts";
-import { NoInstanceError } from "../discovery.ts";
-import type { Instance } from "../instance.ts";
-import { rooted } from "../instance.ts";
-import type { Pool } from "../instance-pool.ts";
-import type { Lookup, LookupOptions } from "../replica.ts";
-import type { FeedOf } from "../replica-registry.ts";
+import type { DiscoverOptions, Discovery } from "../discovery/discovery.ts";
+import { NoInstanceError } from "../discovery/discovery.ts";
+import type { Instance } from "../discovery/instance.ts";
+import { rooted } from "../discovery/instance.ts";
+import type { Pool } from "../discovery/instance-pool.ts";
+import type { Lookup, LookupOptions } from "../replica/replica.ts";
+import type { FeedOf } from "../replica/registry.ts";
 import { segment } from "../transport.ts";
 import { CROWDED_IDLE_MS } from "../retries-and-timeouts.ts";
 import { send } from "./call.ts";

@@ -3,12 +3,12 @@
 import type { ChainTarget } from "../../types/discovery-chain.ts";
 import type { Clock } from "../clock.ts";
 import { within } from "../clock.ts";
-import { NoInstanceError } from "../discovery.ts";
-import type { Pool, Visit } from "../instance-pool.ts";
-import { RIGHTS } from "../instance-pool.ts";
-import type { Lookup, LookupOptions, Replica } from "../replica.ts";
-import type { ChangesOptions, Feed, ReadyOptions } from "../feed.ts";
-import type { FeedOf } from "../replica-registry.ts";
+import { NoInstanceError } from "../discovery/discovery.ts";
+import type { Pool, Visit } from "../discovery/instance-pool.ts";
+import { RIGHTS } from "../discovery/instance-pool.ts";
+import type { Lookup, LookupOptions, Replica } from "../replica/replica.ts";
+import type { ChangesOptions, Feed, ReadyOptions } from "../replica/feed.ts";
+import type { FeedOf } from "../replica/registry.ts";
 import { RENEW_MS, TICK_MS } from "../retries-and-timeouts.ts";
 import { type Wakeup, wakeup } from "../wakeup.ts";
 import type { ChainReply } from "./chain-transport.ts";

@@ -2,7 +2,7 @@
 import type { TokenSource } from "../transport.ts";
 import type { Client, ClientOptions } from "../app-client.ts";
 import { clientWith } from "../app-client.ts";
-import type { DiscoverOptions } from "../discovery.ts";
+import type { DiscoverOptions } from "../discovery/discovery.ts";
 import { ChainTransport } from "./chain-transport.ts";
 import type { RoutedDiscovery } from "./routed-discovery.ts";
 import { discoverRouted } from "./routed-discovery.ts";

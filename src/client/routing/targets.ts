@@ -1,13 +1,13 @@
 // The instances of a chain's targets. Each target is a replica of its own, with its own balancer and retry budget.
 import type { ChainTarget } from "../../types/discovery-chain.ts";
 import type { Clock } from "../clock.ts";
-import type { DiscoverOptions } from "../discovery.ts";
-import type { Instance } from "../instance.ts";
-import { instanceOf } from "../instance.ts";
-import type { Pool } from "../instance-pool.ts";
-import { poolOf } from "../instance-pool.ts";
-import type { Lookup, Replica } from "../replica.ts";
-import type { FeedOf } from "../replica-registry.ts";
+import type { DiscoverOptions } from "../discovery/discovery.ts";
+import type { Instance } from "../discovery/instance.ts";
+import { instanceOf } from "../discovery/instance.ts";
+import type { Pool } from "../discovery/instance-pool.ts";
+import { poolOf } from "../discovery/instance-pool.ts";
+import type { Lookup, Replica } from "../replica/replica.ts";
+import type { FeedOf } from "../replica/registry.ts";
 import type { ServiceEntry } from "../types.ts";
 import type { Picker } from "./choice.ts";
 import { picker } from "./choice.ts";

@@ -1,6 +1,6 @@
 // Watches without streams, as with Consul. A blocking query takes a connection, so only some watches get one. The
 // others repeat a plain read: a key when the index of its folder has moved, and anything else at intervals.
-import { watch, type Watched, type WatchOptions } from "../blocking-watch.ts";
+import { watch, type Watched, type WatchOptions } from "./blocking-watch.ts";
 import type { Sleep } from "../clock.ts";
 import { backoffMs, isEdgeRuntime, systemClock, within } from "../clock.ts";
 import {

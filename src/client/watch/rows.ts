@@ -1,6 +1,6 @@
 // Builds a watch's answer from the messages of its streams (docs/watching.md).
 import type { Read } from "../transport.ts";
-import type { Message } from "../watch-stream.ts";
+import type { Message } from "./watch-stream.ts";
 
 /** What a watch has received. It outlasts a connection, so that the next one only sends what has changed. */
 export interface Rows {

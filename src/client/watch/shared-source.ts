@@ -1,5 +1,5 @@
 // The client's own source of changes. A watch uses a shared stream, and polls while it cannot have one.
-import type { WatchOptions } from "../blocking-watch.ts";
+import type { WatchOptions } from "./blocking-watch.ts";
 import type { Sleep } from "../clock.ts";
 import { backoffMs, isEdgeRuntime, onAbort, within } from "../clock.ts";
 import { stringifyJson } from "../json.ts";

@@ -3,7 +3,7 @@ import type { Sleep } from "../clock.ts";
 import { within } from "../clock.ts";
 import { FIRST_MS, PLAIN_WATCHES_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
 import { ClientError, type Read, readMeta } from "../transport.ts";
-import { type Message, messagesOf } from "../watch-stream.ts";
+import { type Message, messagesOf } from "./watch-stream.ts";
 import type { Rows } from "./rows.ts";
 import type { Target } from "./target.ts";
 

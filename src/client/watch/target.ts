@@ -1,5 +1,5 @@
 // The requests with which one GET can be read and watched.
-import type { WatchTarget } from "../blocking-watch.ts";
+import type { WatchTarget } from "./blocking-watch.ts";
 import type { Query, Read, RideOptions, Transport } from "../transport.ts";
 import { queryString } from "../transport.ts";
 import type { ReadQueue } from "./connections.ts";

@@ -1,7 +1,7 @@
 // What each stack owns, and what it wrote there. The list is spread over keys below RESERVED_PREFIX. A record stays on
 // its page, so each page can be written alone.
 import { CliError } from "../../cli/cli-error.ts";
-import type { WireKeyValue } from "../../client/kv-requests.ts";
+import type { WireKeyValue } from "../../client/kv/requests.ts";
 import type { Transport } from "../../client/transport.ts";
 import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { text, utf8 } from "../../util/bytes.ts";

@@ -1,6 +1,6 @@
 // The lock that keeps two runs apart. All stacks share it, because two of them may want the same record.
 import { CliError } from "../../cli/cli-error.ts";
-import type { WireKeyValue } from "../../client/kv-requests.ts";
+import type { WireKeyValue } from "../../client/kv/requests.ts";
 import { ClientError, type Transport } from "../../client/transport.ts";
 import { type Body, RESERVED_PREFIX } from "./types.ts";
 

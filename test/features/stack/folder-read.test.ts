@@ -1,7 +1,7 @@
 // The forms that a folder's files may have, and what a wrong one is told.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { registerUrl } from "../../../src/client/url-service.ts";
+import { registerUrl } from "../../../src/client/discovery/url-service.ts";
 import type { StackConfig } from "../../../src/features/stack/config-types.ts";
 import { PROBLEMS_MAX } from "../../../src/features/stack/folder/problems.ts";
 import { environmentsOf, isStackFolder, readFolder } from "../../../src/features/stack/folder/read.ts";

@@ -13,7 +13,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
   bug(
     "copies-share-an-id",
     "copies of a service overwrite and renew one instance",
-    "register-at-agent.ts",
+    "registration/at-agent.ts",
     "const { Name, ID: given } = service;",
     "const { Name, ID: given = Name } = service;",
   ),
@@ -34,7 +34,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
   bug(
     "update-without-cas",
     "concurrent updates overwrite each other",
-    "kv-entry.ts",
+    "kv/entry.ts",
     "{ flags, ...cas }",
     "{ flags, ...options }",
   ),

@@ -4,15 +4,15 @@ import { live } from "./live.ts";
 import { runAll } from "./tests.ts";
 import type { Result } from "./tests.ts";
 import "../../client/client.test.ts";
-import "../../client/discovery.test.ts";
+import "../../client/discovery/discovery.test.ts";
 import "../../client/json.test.ts";
-import "../../client/kv-entry.test.ts";
-import "../../client/lock.test.ts";
-import "../../client/registration.test.ts";
-import "../../client/replica.test.ts";
+import "../../client/kv/entry.test.ts";
+import "../../client/locks/lock.test.ts";
+import "../../client/registration/registration.test.ts";
+import "../../client/replica/replica.test.ts";
 import "../../client/silence.test.ts";
-import "../../client/watch-stream.test.ts";
-import "../../client/blocking-watch.test.ts";
+import "../../client/watch/watch-stream.test.ts";
+import "../../client/watch/blocking-watch.test.ts";
 
 /** Runs all tests. @param base a URL that serves an agent's API, and a test service under "/up/" */
 export async function runSuite(base: string): Promise<Result[]> {

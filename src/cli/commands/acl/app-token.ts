@@ -1,6 +1,6 @@
 // `acl token create-app`: a policy and a token for an application that uses the client.
-import type { AclArea } from "../../../client/acl.ts";
-import type { AclPolicy } from "../../../client/acl-types.ts";
+import type { AclArea } from "../../../client/api/acl.ts";
+import type { AclPolicy } from "../../../client/api/acl-types.ts";
 import type { FlagValues } from "../../../config/flag-parser.ts";
 import { CliError, type Command, UsageError } from "../../command.ts";
 import { policyView } from "./policy.ts";

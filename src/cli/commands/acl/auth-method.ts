@@ -1,5 +1,5 @@
 // `acl auth-method`: https://developer.hashicorp.com/consul/commands/acl/auth-method
-import type { AclAuthMethod, AclAuthMethodInput } from "../../../client/acl-types.ts";
+import type { AclAuthMethod, AclAuthMethodInput } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { formatDuration } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";

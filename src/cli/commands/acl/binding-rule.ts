@@ -1,5 +1,5 @@
 // `acl binding-rule`: https://developer.hashicorp.com/consul/commands/acl/binding-rule
-import type { AclBindingRule, AclBindingRuleInput, AclBindType } from "../../../client/acl-types.ts";
+import type { AclBindingRule, AclBindingRuleInput, AclBindType } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { Command, Invocation } from "../../command.ts";
 import {

@@ -1,5 +1,5 @@
 // `acl explain`: which rule allows or refuses something. Consul has no such command.
-import type { AclExplanation, AclNeed } from "../../../client/acl-types.ts";
+import type { AclExplanation, AclNeed } from "../../../client/api/acl-types.ts";
 import type { Command } from "../../command.ts";
 import { UsageError } from "../../command.ts";
 import { columns } from "../../table.ts";

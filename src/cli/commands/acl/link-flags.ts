@@ -7,7 +7,7 @@ import type {
   AclTemplatedPolicy,
   AclTemplateVariables,
   AclTokenInput,
-} from "../../../client/acl-types.ts";
+} from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { parseHcl } from "../../../config/syntax/hcl.ts";
 import { plainObject } from "../../../config/syntax/raw-value.ts";

@@ -1,5 +1,5 @@
 // `login` and `logout`: https://developer.hashicorp.com/consul/commands/login
-import type { AclArea } from "../../../client/acl.ts";
+import type { AclArea } from "../../../client/api/acl.ts";
 import { ClientError } from "../../../client/transport.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { utf8 } from "../../../util/bytes.ts";

@@ -5,7 +5,7 @@ import type {
   AclServiceIdentity,
   AclTemplatedPolicy,
   AclToken,
-} from "../../../client/acl-types.ts";
+} from "../../../client/api/acl-types.ts";
 import type { AclGrants } from "../../../types/acl.ts";
 import type { Indexed } from "../../../types/records.ts";
 import { decodeBase64 } from "../../../util/base64.ts";

@@ -1,5 +1,5 @@
 // `acl policy`: https://developer.hashicorp.com/consul/commands/acl/policy
-import type { AclPolicy, AclPolicyInput } from "../../../client/acl-types.ts";
+import type { AclPolicy, AclPolicyInput } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { CliError, type Command, type Invocation } from "../../command.ts";
 import {

@@ -1,5 +1,5 @@
 // `acl role`: https://developer.hashicorp.com/consul/commands/acl/role
-import type { AclRole } from "../../../client/acl-types.ts";
+import type { AclRole } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { Command } from "../../command.ts";
 import {

@@ -1,5 +1,5 @@
 // What the `acl` commands share: the connection, -format and -meta, and the wording of failures.
-import type { AclArea } from "../../../client/acl.ts";
+import type { AclArea } from "../../../client/api/acl.ts";
 import { ClientError } from "../../../client/transport.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { stringifyJson } from "../../../util/json.ts";

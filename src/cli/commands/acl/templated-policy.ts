@@ -1,5 +1,5 @@
 // `acl templated-policy`: https://developer.hashicorp.com/consul/commands/acl/templated-policy
-import type { AclTemplate } from "../../../client/acl-types.ts";
+import type { AclTemplate } from "../../../client/api/acl-types.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { Command } from "../../command.ts";
 import { program, UsageError } from "../../command.ts";

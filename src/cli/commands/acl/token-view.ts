@@ -1,6 +1,6 @@
 // Shows a token, either with its links or expanded to all of its rules.
 import { POLICY_TEMPLATES, renderTemplate } from "../../../acl/templates.ts";
-import type { AclExpandedToken, AclPolicy, AclToken } from "../../../client/acl-types.ts";
+import type { AclExpandedToken, AclPolicy, AclToken } from "../../../client/api/acl-types.ts";
 import type { AclGrants } from "../../../types/acl.ts";
 import type { View } from "./shared-flags.ts";
 import {

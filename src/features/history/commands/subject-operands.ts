@@ -1,7 +1,7 @@
 // The operands of the history commands, such as `kv config/web/`.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import type { Client } from "../../../client/command-client.ts";
-import type { HistoryOptions } from "../../../client/history.ts";
+import type { HistoryOptions } from "../../../client/api/history.ts";
 import type { Read } from "../../../client/transport.ts";
 import type { History } from "../../../types/journal.ts";
 

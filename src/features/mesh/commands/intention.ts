@@ -4,7 +4,7 @@ import { CliError, type Command, type Invocation, UsageError } from "../../../cl
 import { errorText, failed } from "../../../cli/error-text.ts";
 import { columns } from "../../../cli/table.ts";
 import { parseJsonText, readText } from "../../../cli/text-input.ts";
-import type { IntentionInput, IntentionPair } from "../../../client/intention.ts";
+import type { IntentionInput, IntentionPair } from "../../../client/api/intention.ts";
 
 const shown = ({ SourceName, DestinationName, Action, Permissions = [] }: IntentionInput): string =>
   `${SourceName} => ${DestinationName} (${Action || `${Permissions.length} permission${Permissions.length === 1 ? "" : "s"}`})`;

@@ -2,7 +2,7 @@
 import type { AgentFacts } from "../../../client/doctor/facts.ts";
 import { ClientError } from "../../../client/transport.ts";
 import type { HealthCheck, KeyValue } from "../../../client/types.ts";
-import { messagesOf } from "../../../client/watch-stream.ts";
+import { messagesOf } from "../../../client/watch/watch-stream.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { text } from "../../../util/bytes.ts";
 import { ABANDONED_TTL, isDenied, NotTried, type Trial } from "./trial.ts";

@@ -1,5 +1,5 @@
 // Services outside any agent: a URL, or a registration in the catalog.
-import { URL_PARTS } from "../../../client/instance.ts";
+import { URL_PARTS } from "../../../client/discovery/instance.ts";
 import { registerBody } from "../../../http/routes/catalog-body.ts";
 import { durationText, list, map, object, string } from "../../../util/decode-json.ts";
 import { quote } from "../../../util/quote.ts";

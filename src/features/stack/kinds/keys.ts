@@ -1,7 +1,7 @@
 // Keys.
-import type { WireKeyValue } from "../../../client/kv-requests.ts";
-import { lockFlags } from "../../../client/lock.ts";
-import { semaphoreFlags } from "../../../client/semaphore.ts";
+import type { WireKeyValue } from "../../../client/kv/requests.ts";
+import { lockFlags } from "../../../client/locks/lock.ts";
+import { semaphoreFlags } from "../../../client/locks/semaphore.ts";
 import { ClientError, segments, type Transport } from "../../../client/transport.ts";
 import { quote } from "../../../util/quote.ts";
 import { RESERVED_PREFIX } from "../types.ts";

@@ -1,7 +1,7 @@
 // Services that are URLs. The catalog runs no checks, so they are registered at the agent that is asked.
-import { agentArea } from "../../../client/agent.ts";
+import { agentArea } from "../../../client/api/agent.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
-import { registerUrl } from "../../../client/url-service.ts";
+import { registerUrl } from "../../../client/discovery/url-service.ts";
 import { pruned, without } from "../bodies.ts";
 import type { Body } from "../types.ts";
 import { type KindApi, mapReads, type Present } from "./kind.ts";

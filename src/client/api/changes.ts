@@ -1,0 +1,104 @@
+// The journal of changes, and several watches in one stream (docs/watching.md). Consul has neither.
+import type { FailingCheck, JournalKind, JournalRow } from "../../types/journal.ts";
+import { systemClock, within } from "../clock.ts";
+import { serializable } from "../json.ts";
+import { messagesOf } from "../watch/watch-stream.ts";
+import { ClientError, type Query, type ReadOptions, strangerError, type Transport } from "../transport.ts";
+
+/** One message of a watch. */
+export interface WatchMessage<T = unknown> {
+  Event: "state" | "change" | "progress" | "compacted" | "failed";
+  /** If it is not empty, pass it as `since` to resume after this message. */
+  ID: string;
+  /** In a stream of several watches, the watch that sent this message. */
+  Of?: string;
+  Index?: number;
+  Part?: number;
+  More?: boolean;
+  Changes?: { Op: "put" | "delete"; Key: string; Index: number; Value?: T }[];
+  /** Set in the journal's `state` message. The state includes every matching row after this point. */
+  Begins?: { Index: number; Time: string };
+  Filtered?: boolean;
+  Status?: number;
+  Reason?: string;
+}
+
+/** Selects rows of the journal. */
+export interface JournalOptions extends ReadOptions {
+  kinds?: readonly JournalKind[];
+  prefix?: string;
+  /** How many past rows to read. The default is 1,000. */
+  limit?: number;
+}
+
+/** A stream ends without an error when its signal aborts. A broken stream throws; resume it with `since`. */
+export interface ChangesArea {
+  /** The most recent rows of the journal, oldest first. */
+  recent(options?: JournalOptions): Promise<JournalRow[]>;
+  /** The checks that do not pass, and since when. */
+  failing(options?: ReadOptions): Promise<FailingCheck[]>;
+  /** Streams the most recent rows of the journal, and then each new one. */
+  follow(options?: JournalOptions & { since?: string }): AsyncGenerator<WatchMessage<JournalRow>, void>;
+  /** Streams several watches, such as `health/state/any` and `kv/config/`, over one connection. */
+  watch(of: readonly string[], options?: ReadOptions & { since?: string }): AsyncGenerator<WatchMessage, void>;
+}
+
+/** Creates the methods for the journal and for merged watches. */
+export function changesArea(transport: Transport): ChangesArea {
+  const journal = (
+    { kinds, prefix, limit, since, ...options }: JournalOptions & { since?: string } = {},
+    isBrief = false,
+  ): ReturnType<ChangesArea["follow"]> =>
+    stream(transport, "watch/changes", { kind: kinds, prefix, limit, since }, options, isBrief);
+  return {
+    follow: (options) => journal(options),
+    recent: (options) => stateOf(journal(options, true), options),
+    failing: (options = {}) =>
+      stateOf(stream<FailingCheck>(transport, "watch/health/since", {}, options, true), options),
+    watch: (of, { since, ...options } = {}) => stream(transport, "watch", { of, since }, options),
+  };
+}
+
+/** @param isBrief whether only the state is wanted, which an agent sends without a pause */
+async function* stream<T>(
+  transport: Transport,
+  path: string,
+  query: Query,
+  options: ReadOptions,
+  isBrief = false,
+): AsyncGenerator<WatchMessage<T>, void> {
+  let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  try {
+    const { body, headers, status } = await transport.send({ method: "GET", path, query, options });
+    reader = body?.getReader();
+    const [ms, sleep = systemClock.sleep] = transport.limit(options);
+    const read = (): Promise<ReadableStreamReadResult<Uint8Array>> =>
+      isBrief
+        ? within(sleep, ms, options.signal, () => reader!.read()).catch((cause: Error) => {
+            throw new ClientError(0, "", `/v1/${path}: ${cause?.message}`, { cause });
+          })
+        : reader!.read();
+    let isWatch = !!headers.get("Content-Type")?.startsWith("text/event-stream");
+    for await (const message of reader ? messagesOf(read) : []) {
+      isWatch ||= !!message.Event;
+      if (message.Event === "end") throw new ClientError(0, "", `the stream has ended: ${message.Reason}`);
+      if (message.Event !== undefined) yield serializable(message) as WatchMessage<T>;
+    }
+    throw isWatch ? new ClientError(0, "", "the stream has ended") : strangerError(`/v1/${path}`, status, "");
+  } catch (error) {
+    if (!options.signal?.aborted) throw error;
+  } finally {
+    // An error means that the connection is already closed.
+    reader?.cancel().catch(() => {});
+  }
+}
+
+async function stateOf<T>(messages: AsyncIterable<WatchMessage<T>>, options: ReadOptions = {}): Promise<T[]> {
+  const rows: T[] = [];
+  for await (const { Changes = [], More } of messages) {
+    for (const { Value } of Changes) rows.push(serializable(Value as T & object));
+    if (!More) break;
+  }
+  options.signal?.throwIfAborted();
+  return rows;
+}

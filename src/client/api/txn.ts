@@ -1,0 +1,33 @@
+// Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn
+import { parseJson, stringifyJson } from "../json.ts";
+import { decodeEntry, type WireKeyValue } from "../kv/wire.ts";
+import type { ReadOptions, RideOptions, Transport } from "../transport.ts";
+import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../types.ts";
+
+interface WireOutcome {
+  Results?: (Omit<TxnResult, "KV"> & { KV?: WireKeyValue })[] | null;
+  Errors?: TxnError[] | null;
+}
+
+/** Runs up to 128 operations atomically. `consistency` applies only if all of them are reads. */
+export type Txn = (operations: readonly TxnOperation[], options?: ReadOptions) => Promise<TxnOutcome>;
+
+/** Creates that method. */
+export function txnCall(transport: Transport): Txn {
+  return async (operations, given) => {
+    // A second one would count again, or fail on the key that the first has written.
+    const isOnce = operations.some(({ KV }) => KV?.Verb === "increment" || KV?.Verb === "cas-expiring");
+    const options: RideOptions | undefined = isOnce ? { ...given, isOnce } : given;
+    const body = stringifyJson(operations.map(encodeOperation));
+    const { response, text } = await transport.ask({ method: "PUT", path: "txn", options, body, outcomes: [409] });
+    const { Results, Errors } = parseJson(text) as WireOutcome;
+    const results = (Results ?? []).map(({ KV, ...rest }) => (KV ? { KV: decodeEntry(KV) } : rest));
+    return { ok: response.ok, results, errors: Errors ?? [] };
+  };
+}
+
+/** Converts string values to bytes, so that they are sent as base64 as the API requires. */
+function encodeOperation(operation: TxnOperation): unknown {
+  const { KV } = operation;
+  return typeof KV?.Value === "string" ? { KV: { ...KV, Value: new TextEncoder().encode(KV.Value) } } : operation;
+}

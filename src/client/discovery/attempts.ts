@@ -1,0 +1,142 @@
+// Sends one request to the instances of a pool, until one answers or it may not be sent again.
+import type { Clock } from "../clock.ts";
+import { either, TimeoutError, within } from "../clock.ts";
+import type { Instance } from "./instance.ts";
+import type { Failure, Pool, Visit } from "./instance-pool.ts";
+import { placeOf } from "./instance-pool.ts";
+import {
+  BUDGET_MAX,
+  BUDGET_SHARE,
+  DOUBLINGS_MAX,
+  GATEWAY_STATUSES,
+  PASSED_OVER_MAX,
+  PAUSE_MS,
+  RETRIES,
+  UNREACHABLE_STATUS,
+} from "../retries-and-timeouts.ts";
+import type { TransportOptions } from "../transport.ts";
+import { callFetch, isStream } from "../transport.ts";
+
+/** How an attempt ended. */
+export type Outcome = Response | Failure;
+
+/** The methods that are safe to send twice. */
+export const IDEMPOTENT: RegExp = /^(GET|HEAD|OPTIONS|PUT|DELETE)$/i;
+/** Matches each runtime's errors for a failed connection attempt, which means that nothing was sent. */
+const NOT_SENT =
+  /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect|blocks port/i;
+/** The errors of workerd and browsers, which do not say whether anything was sent. */
+const MAYBE_SENT = /connection lost|failed to fetch|load failed|NetworkError/i;
+
+/** True for the statuses of a gateway that failed, and for every error. */
+export const isGatewayError = (outcome: Outcome): boolean =>
+  typeof outcome === "string" || GATEWAY_STATUSES.includes(outcome.status);
+
+/** How one request is sent. */
+export interface Rules {
+  readonly visit: Visit;
+  /** The caller's limit on all further attempts. */
+  readonly retries: number | undefined;
+  /** A route's limit on retries. */
+  readonly count?: number | undefined;
+  /** How long each attempt, and all of them, may wait for the headers. */
+  readonly attemptMs: number;
+  readonly totalMs?: number;
+  isRetried(outcome: Outcome): boolean;
+  /** Picks one of the instances, if possible one that is not avoided. */
+  choose(pool: Pool, instances: readonly Instance[], avoided: ReadonlySet<string>): Instance;
+  /** Looks for other instances than the unreachable ones, and returns the pool in which to go on. */
+  moveOn(pool: Pool, leftMs: number): Promise<Pool>;
+}
+
+/** Starts a visit. @param isSafe whether the request may arrive twice */
+export const visitOf = (isSafe: boolean, body: unknown, retries: number | undefined): Visit => ({
+  tried: new Set(),
+  survives: (failure) => (isSafe || failure === "not-sent") && !isStream(body) && retries !== 0,
+});
+
+/** `pool` must have an instance. @throws TimeoutError, the signal's reason, or the last attempt's error */
+export async function sendToPool(
+  fetch: TransportOptions["fetch"],
+  { now, sleep, random }: Clock,
+  pool: Pool,
+  path: string,
+  init: RequestInit,
+  { visit, retries, count, attemptMs, totalMs = Infinity, ...rules }: Rules,
+): Promise<Response> {
+  const { signal } = init;
+  const end = now() + totalMs;
+  let instances = pool.instances();
+  const choose = (): Instance => {
+    if (pool.instances().length) instances = pool.instances();
+    return rules.choose(pool, instances, pool.avoided(visit, pool.has(visit, true)));
+  };
+  pool.budget = Math.min(BUDGET_MAX, pool.budget + BUDGET_SHARE);
+  // This request may have only one attempt, so it must not spend that on an instance that is down.
+  if (!visit.survives("broken") && !pool.has(visit, true) && !pool.feed.isAway())
+    pool = await rules.moveOn(pool, totalMs);
+  for (let attempt = 0, instance = choose(); ; attempt++) {
+    if (visit.tried.has(placeOf(instance))) {
+      const pauseMs = PAUSE_MS * 2 ** Math.min(attempt, DOUBLINGS_MAX) * random();
+      await sleep(Math.min(pauseMs, end - now()), signal ?? undefined);
+      if (now() >= end) throw new TimeoutError(`no answer within ${Math.round(totalMs)} ms`);
+    }
+    visit.tried.add(placeOf(instance));
+    const waitMs = Math.min(attemptMs, end - now());
+    const done = pool.loads.begin(instance);
+    const reached = pool.begin(instance);
+    let response: Response | undefined;
+    let error: unknown;
+    try {
+      // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
+      response = await within(sleep, waitMs, signal, (late) =>
+        callFetch(fetch, instance.url + path, { ...init, signal: signal ? either(late, signal) : late }),
+      );
+    } catch (cause) {
+      error = cause;
+      if (signal?.aborted) {
+        const isTimeout = (signal.reason as Error | null)?.name === "TimeoutError";
+        // During an upload, the instance may be the one that waits.
+        done(isTimeout ? "timeout" : isStream(init.body) ? null : "abort");
+        throw error;
+      }
+    }
+    const text = response ? "" : errorText(error);
+    const failure = NOT_SENT.test(text) ? "not-sent" : "broken";
+    // An instance may pass on such a status from its own upstream, so the request may have arrived.
+    const isUnreachable = response
+      ? response.status >= UNREACHABLE_STATUS && isGatewayError(response)
+      : failure === "not-sent" || MAYBE_SENT.test(text);
+    const isLate = error instanceof TimeoutError;
+    done(!!response && response.status < 500);
+    if (!isLate) reached(isUnreachable ? failure : null);
+
+    const mayGoOn = (limit: number): boolean =>
+      attempt < Math.min(limit, retries ?? limit) && now() < end && !(isLate && waitMs < attemptMs);
+    let next: Instance | undefined;
+    // Passing over an unreachable instance is no retry, unless a route counts it as one.
+    if (isUnreachable && visit.survives(failure) && mayGoOn(PASSED_OVER_MAX)) {
+      const isLast = !pool.has(visit, true);
+      if (isLast || (attempt && !pool.feed.isAway())) pool = await rules.moveOn(pool, end - now());
+      if ((isLast || count === undefined) && pool.has(visit) && now() < end) next = choose();
+    }
+    if (!next && mayGoOn(count ?? retries ?? RETRIES) && !isStream(init.body) && rules.isRetried(response ?? failure)) {
+      next = choose();
+      // The budget is against overload. A killed instance breaks all its connections at once, and that is none.
+      const isFree = failure === "not-sent" || (!response && !isLate && !pool.loads.isFailing(next));
+      if (!isFree) {
+        if (pool.budget < 1) next = undefined;
+        else pool.budget--;
+      }
+    }
+    if (!next) return response ?? Promise.reject(error as Error);
+    response?.body?.cancel().catch(() => {});
+    instance = next;
+  }
+}
+
+/** Joins the messages and codes of an error and its causes. */
+function errorText(error: unknown): string {
+  const { code, cause, errors = [] } = Object(error) as { code?: string; cause?: unknown; errors?: unknown[] };
+  return [error, code, cause && errorText(cause), errors.map(errorText)].join();
+}

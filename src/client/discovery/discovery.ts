@@ -1,0 +1,110 @@
+// Service discovery. An in-memory replica holds a service's healthy instances. `fetch` picks one, measures its latency,
+// ejects failing instances, and retries on another instance when that is safe.
+import type { Rules } from "./attempts.ts";
+import { IDEMPOTENT, isGatewayError, sendToPool, visitOf } from "./attempts.ts";
+import type { BalancerOptions } from "./balancer.ts";
+import type { Clock } from "../clock.ts";
+import type { Instance, InstanceOptions } from "./instance.ts";
+import { instanceOf, rooted } from "./instance.ts";
+import { poolOf, RIGHTS } from "./instance-pool.ts";
+import { CALL_MS } from "../retries-and-timeouts.ts";
+import type { LookupOptions, Replica, ReplicaOptions } from "../replica/replica.ts";
+import type { ReadyOptions } from "../replica/feed.ts";
+import type { FeedOf } from "../replica/registry.ts";
+import type { ClientFetch, ReadOptions } from "../transport.ts";
+
+/** Options for selecting, caching and calling instances. */
+export interface DiscoverOptions
+  extends
+    ReplicaOptions,
+    BalancerOptions,
+    InstanceOptions,
+    Pick<ReadOptions, "datacenter" | "token" | "consistency" | "filter" | "near" | "nodeMeta"> {
+  /** Selects only instances that have all of these tags. */
+  tag?: string | readonly string[];
+  /** Set to false to include instances with warning or critical checks. */
+  passing?: boolean;
+  /** Sends the requests to the instances: a function, or a service binding. Defaults to the global `fetch`. */
+  fetch?: ClientFetch | { fetch: ClientFetch };
+}
+
+/** The standard `fetch` options, plus retries and a timeout. */
+export interface ServiceRequest extends RequestInit {
+  /** Maximum number of further attempts. Default: 2, or 5 while instances are unreachable. */
+  retries?: number;
+  /** Marks the request as safe to send twice, regardless of its method. Its body must not be a stream. */
+  idempotent?: boolean;
+  /** How long to wait for the response headers. Default: 30 s. */
+  timeoutMs?: number;
+  /** Keeps a refresh of the instances alive after the response. */
+  waitUntil?(promise: Promise<unknown>): void;
+}
+
+/** There is no instance to call. */
+export class NoInstanceError extends Error {
+  override readonly name: string = "NoInstanceError";
+}
+
+/** Finds and calls the instances of one service. Returned by `discover`. */
+export interface Discovery extends Replica<readonly Instance[]> {
+  readonly name: string;
+  /** Keys of the instances that are temporarily ejected after failures. */
+  readonly ejected: string[];
+  /** Picks the instance for the next request from memory. Returns null if none is known. */
+  pick(tried?: ReadonlySet<string>): Instance | null;
+  /**
+   * Sends the request to one instance. Retries on another if the request cannot have been received, or if it is
+   * idempotent and either failed or got a 502, 503 or 504, or Cloudflare's 521, 523, 525 or 526.
+   * @throws NoInstanceError, the error from loading the instances, or the last attempt's error
+   */
+  fetch(path: string, request?: ServiceRequest): Promise<Response>;
+}
+
+type WaitUntil = LookupOptions["waitUntil"];
+
+/** Implements the client's `discover`. */
+export function discover(
+  feedOf: FeedOf,
+  clock: Clock,
+  clientWaitUntil: WaitUntil,
+  name: string,
+  { fetch, waitUntil, ...options }: DiscoverOptions = {},
+): Discovery {
+  const pool = poolOf(feedOf, clock, name, options, options.passing ?? true);
+  const { feed, loads } = pool;
+  // Callers with another `fetch` or `waitUntil` get another object, but share what is known about the instances.
+  const key = waitUntil ? {} : (fetch ?? feed);
+  const defaultWaitUntil = waitUntil ?? clientWaitUntil;
+  return feed.shared(key, (): Discovery => {
+    const [replica] = feed.open(instanceOf, pool.decode, [], defaultWaitUntil, key);
+    return {
+      ...replica,
+      name,
+      get ejected() {
+        return loads.ejected();
+      },
+      pick: (tried) => loads.pick(replica.lookup().value, tried),
+      async fetch(path, { retries, idempotent, timeoutMs = CALL_MS, waitUntil: later, ...init } = {}) {
+        const { signal, body, method = "GET" } = init;
+        const lookup = { signal: signal ?? undefined, waitUntil: later ?? defaultWaitUntil };
+        // If no instance is known, wait for the refresh instead of running it in the background.
+        await replica.ready({ ...lookup, isUrgent: !pool.instances().length } as ReadyOptions);
+        if (!pool.instances().length) await feed.renew(lookup, Infinity);
+        if (!pool.instances().length) {
+          const hint = (await feed.filteredByAcls()) ? RIGHTS : "";
+          throw new NoInstanceError(`no instance of ${name} is known${hint}`);
+        }
+        const isSafe = idempotent ?? IDEMPOTENT.test(method);
+        const rules: Rules = {
+          visit: visitOf(isSafe, body, retries),
+          retries,
+          attemptMs: timeoutMs,
+          isRetried: (outcome) => (isSafe || outcome === "not-sent") && isGatewayError(outcome),
+          choose: (_, instances, avoided) => loads.pick(instances, avoided) as Instance,
+          moveOn: () => pool.renew(lookup).then(() => pool),
+        };
+        return sendToPool(fetch, clock, pool, rooted(path), init, rules);
+      },
+    };
+  });
+}

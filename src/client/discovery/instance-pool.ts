@@ -1,0 +1,124 @@
+// The instances of one service, or of one target of a route, and what calls have shown about them. The catalog learns
+// of a dead instance only after seconds, and right after an outage it may list no instance though all are alive.
+import type { Balancer, BalancerOptions } from "./balancer.ts";
+import { balancer } from "./balancer.ts";
+import type { Clock } from "../clock.ts";
+import type { Instance, InstanceOptions } from "./instance.ts";
+import { instanceOf } from "./instance.ts";
+import type { LookupOptions, ReplicaOptions } from "../replica/replica.ts";
+import type { Feed } from "../replica/feed.ts";
+import type { FeedOf } from "../replica/registry.ts";
+import { BUDGET_MAX, DOWN_MAX_MS, DOWN_MS, DOWN_RISKY_MS, FORMER_MS, RENEW_MS } from "../retries-and-timeouts.ts";
+import type { ReadOptions } from "../transport.ts";
+import { segment } from "../transport.ts";
+import type { ServiceEntry } from "../types.ts";
+
+/** What a token needs to see an instance. */
+export const RIGHTS = ": the token needs service:read and node:read";
+
+/** How an attempt failed: before anything was sent, or with any other error. */
+export type Failure = "not-sent" | "broken";
+
+/** One request on its way through instances. */
+export interface Visit {
+  /** The `placeOf` each instance that it has tried. */
+  readonly tried: Set<string>;
+  /** Whether it could go on to another instance after this failure. */
+  survives(failure: Failure): boolean;
+}
+
+/** A deployment may give an instance another address under the same key. */
+export const placeOf = ({ key, url }: Instance): string => key + url;
+
+/** Shared by all callers who ask the same question. */
+export interface Pool {
+  readonly feed: Feed<ServiceEntry[]>;
+  readonly loads: Balancer;
+  /** How many retries are left. */
+  budget: number;
+  /** The feed's decoder. */
+  readonly decode: (entries: ServiceEntry[]) => readonly Instance[];
+  /** The listed instances. Shortly after an outage, if none is listed, those that were. */
+  instances(): readonly Instance[];
+  /** The keys of the instances that the request has tried and, with `isStrict`, of those that are down. */
+  avoided(visit: Visit, isStrict?: boolean): Set<string>;
+  /** Whether an instance is left that is not avoided. */
+  has(visit: Visit, isStrict?: boolean): boolean;
+  /** Notes an attempt's start. Call the result with the failure if the instance was unreachable, or else with null. */
+  begin(instance: Instance): (failure: Failure | null) => void;
+  /** Reads the list again, unless it is recent and has been read since the last instance went down. */
+  renew(options: LookupOptions): Promise<unknown>;
+}
+
+type PoolOptions = ReplicaOptions & BalancerOptions & InstanceOptions & ReadOptions;
+
+/** Returns the pool of a service. `isCalled` may leave out entries. */
+export function poolOf(
+  feedOf: FeedOf,
+  clock: Clock,
+  name: string,
+  options: PoolOptions & { tag?: string | readonly string[] },
+  passing: boolean | undefined,
+  isCalled: (entry: ServiceEntry) => boolean = () => true,
+): Pool {
+  const path = `health/service/${segment(name)}`;
+  const hiding = { message: `ACLs hide instances of ${name}${RIGHTS}` };
+  const feed = feedOf<ServiceEntry[]>(path, { passing, tag: options.tag }, options, undefined, hiding);
+  return feed.shared(poolOf, () => newPool(feed, clock, options, isCalled));
+}
+
+function newPool(
+  feed: Feed<ServiceEntry[]>,
+  clock: Clock,
+  options: PoolOptions,
+  isCalled: (entry: ServiceEntry) => boolean,
+): Pool {
+  const { now } = clock;
+  let listed: readonly Instance[] = [];
+  let former = listed;
+  let formerUntil = -Infinity;
+  /** The unreachable instances by their place: when each first failed, when it was last tried, and how it failed. */
+  const down = new Map<string, [since: number, at: number, failure: Failure]>();
+  let lostAt = -Infinity;
+
+  const instances = (): readonly Instance[] => (listed.length || now() > formerUntil ? listed : former);
+  /** After a pause, a request's first attempt finds out whether the instance is back. */
+  const isDown = (place: string, visit: Visit): boolean => {
+    const mark = down.get(place);
+    if (!mark) return false;
+    const [since, at, failure] = mark;
+    const pauseMs = visit.survives(failure) ? Math.min(DOWN_MS + at - since, DOWN_MAX_MS) : DOWN_RISKY_MS;
+    return visit.tried.size > 0 || now() - at < pauseMs;
+  };
+  const avoided: Pool["avoided"] = (visit, isStrict) => {
+    const isAvoided = (place: string): boolean => visit.tried.has(place) || (!!isStrict && isDown(place, visit));
+    const some = visit.tried.size || down.size ? instances().filter((each) => isAvoided(placeOf(each))) : [];
+    return new Set(some.map(({ key }) => key));
+  };
+  return {
+    feed,
+    loads: balancer(clock, options),
+    budget: BUDGET_MAX,
+    decode(entries) {
+      const next = entries.filter(isCalled).map((entry) => instanceOf(entry, options));
+      if (listed.length && !next.length) [former, formerUntil] = [listed, feed.backAt() + FORMER_MS];
+      const places = new Set(next.map(placeOf));
+      for (const place of down.keys()) if (!places.has(place)) down.delete(place);
+      return (listed = next);
+    },
+    instances,
+    avoided,
+    has: (visit, isStrict) => avoided(visit, isStrict).size < instances().length,
+    begin(instance) {
+      const place = placeOf(instance);
+      const mark = down.get(place);
+      // One request at a time finds out.
+      if (mark) mark[1] = now();
+      return (failure) => {
+        if (failure) down.set(place, [down.get(place)?.[0] ?? (lostAt = now()), now(), failure]);
+        else down.delete(place);
+      };
+    },
+    renew: (given) => feed.renew(given, Math.min(RENEW_MS, now() - lostAt)),
+  };
+}

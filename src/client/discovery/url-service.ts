@@ -1,0 +1,54 @@
+// Services that are URLs, as those at the edge are. The catalog holds a host and a port, which Consul's clients expect.
+// The scheme and the base path go into the metadata, where `instance.ts` finds them.
+import type { AgentArea } from "../api/agent.ts";
+import { rooted, URL_PARTS } from "./instance.ts";
+import type { RegisteredService } from "../registration/registration.ts";
+import type { RequestOptions } from "../transport.ts";
+import type { CheckDefinition } from "../types.ts";
+import { withDefaults } from "../with-defaults.ts";
+
+/** The rest of a URL's registration, with Consul's field names. */
+export interface UrlServiceOptions
+  extends Omit<RegisteredService, "Name" | "Address" | "Port">, Pick<RequestOptions, "signal" | "silenceMs"> {
+  /** Defaults to the name and the URL, so that the same call never adds a second instance. */
+  ID?: string;
+  /** What the check requests below the URL, such as "/health". Default: the URL itself. */
+  checkPath?: string;
+  /** Overrides fields of the HTTP check. `Interval` defaults to "10s". */
+  Check?: CheckDefinition;
+}
+
+/** Registers `url` with an HTTP check that the agent runs, and returns the instance's id. */
+export async function registerUrl(
+  agent: AgentArea,
+  Name: string,
+  url: string,
+  {
+    ID = `${Name}-${url}`.replace(/[:/]+/g, "-"),
+    checkPath,
+    Meta,
+    Check,
+    signal,
+    silenceMs,
+    ...service
+  }: UrlServiceOptions = {},
+): Promise<string> {
+  const [, scheme, Address, port, path] = URL_PARTS.exec(url) ?? [];
+  if (!Address) throw new Error("registerUrl() needs http(s)://host:port/path");
+  await agent.registerService(
+    {
+      ...service,
+      ID,
+      Name,
+      Address: Address.replace(/[[\]]/g, ""),
+      Port: Number(port) || (scheme === "https" ? 443 : 80),
+      Meta: { ...Meta, scheme, base_path: path } as Record<string, string>,
+      Check: withDefaults(
+        { HTTP: checkPath ? url.replace(/\/$/, "") + rooted(checkPath) : url, Interval: "10s" },
+        Check,
+      ),
+    },
+    { signal, silenceMs },
+  );
+  return ID;
+}

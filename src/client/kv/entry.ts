@@ -1,0 +1,105 @@
+// Typed access to one key: get, set, check-and-set update, take and watch.
+import type { Uint64 } from "../../types/records.ts";
+import type { Added } from "../added.ts";
+import type { Codec } from "./codec.ts";
+import { serializable } from "../json.ts";
+import type { DeleteOptions, KvRequests, PutOptions } from "./requests.ts";
+import { deleteUnchanged } from "./take.ts";
+import type { Updater } from "./update.ts";
+import { type KvVerbs, type TtlOptions, ttlText } from "./verbs.ts";
+import { decodeEntry, expiryOf, type WireKeyValue } from "./wire.ts";
+import type { Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
+import type { KeyValue } from "../types.ts";
+import type { WatchOptions } from "../watch/blocking-watch.ts";
+
+/** A key's value and metadata. If the key does not exist, `value` is null and `modifyIndex` is 0. */
+export interface KvValue<T> {
+  value: T | null;
+  /** Pass this as `cas` for a conditional write. */
+  modifyIndex: Uint64;
+  flags: Uint64;
+  /** The session that holds the key. */
+  session: string | null;
+  /** When the key ends, in epoch milliseconds. A lasting key has none. */
+  expiresAt?: number;
+}
+
+/** A key with a typed value. */
+export interface KvEntry<T> extends Added<AddedToEntry<T>> {
+  readonly key: string;
+  /** @throws the codec's error if the value cannot be decoded */
+  get(options?: ReadOptions): Promise<KvValue<T>>;
+  /** Returns false if `cas`, `acquire` or `release` was refused. */
+  set(value: T, options?: PutOptions): Promise<boolean>;
+  /** Returns false if the `cas` check fails. A key that is gone already gives true: use `take` to get it once. */
+  delete(options?: DeleteOptions): Promise<boolean>;
+  /**
+   * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key take turns, and a
+   * conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined, nothing
+   * is written. Only the last call of `change` takes effect. Returns the stored value. The key keeps its
+   * deadline, unless `ttlMs` gives a new one.
+   * @throws Error after 100 conflicts; ClientError, or TimeoutError after `silenceMs`: the write may have happened
+   */
+  update(
+    change: (value: T | null) => T | null | undefined | Promise<T | null | undefined>,
+    options?: TtlOptions,
+  ): Promise<T | null>;
+  /** Yields the current value and then each change. Retries failed reads, and throws if decoding fails. */
+  watch(options?: WatchOptions): AsyncGenerator<KvValue<T>, void, undefined>;
+}
+
+interface AddedToEntry<T> {
+  /**
+   * Deletes the key and returns its value, or null if it does not exist. Only one of several callers gets it.
+   * @throws the codec's error if the value cannot be decoded. The key is gone even then.
+   */
+  take(options?: RequestOptions): Promise<T | null>;
+}
+
+/** Builds a `KvEntry` on top of the KV methods. */
+export function kvEntry<T>(
+  transport: Transport,
+  kv: KvRequests & KvVerbs,
+  key: string,
+  codec: Codec<T>,
+  retry: Updater,
+  watched: (options: WatchOptions) => AsyncIterable<Read<WireKeyValue[]>>,
+): KvEntry<T> {
+  const decode = (entry: KeyValue | null = null): KvValue<T> =>
+    serializable({
+      value: entry && codec.decode(entry.Value),
+      modifyIndex: entry?.ModifyIndex ?? 0,
+      flags: entry?.Flags ?? 0,
+      session: entry?.Session ?? null,
+      ...expiryOf(entry),
+    });
+  const get = async (options?: ReadOptions): Promise<KvValue<T>> => decode((await kv.get(key, options)).value);
+  return {
+    key,
+    get,
+    set: (value, options) => kv.put(key, codec.encode(value), options),
+    delete: (options) => kv.delete(key, options),
+    take: async (options) => decode(await kv.take(key, options)).value,
+    async update(change, options = {}) {
+      if (options.ttlMs !== undefined) ttlText(options.ttlMs);
+      let next: T | null = null;
+      await retry(key, options, async (timed) => {
+        const { value, modifyIndex, flags } = await timed((signal) => get({ ...options, signal }));
+        const changed = await change(value);
+        next = changed === undefined ? value : changed;
+        // A cas of 0 means "must not exist" only for puts.
+        if (changed === undefined || (changed === null && modifyIndex === 0)) return true;
+        return timed((signal) => {
+          const cas = { ...options, signal, cas: modifyIndex };
+          return changed === null
+            ? deleteUnchanged(transport, key, modifyIndex, cas)
+            : kv.put(key, codec.encode(changed), { flags, ...cas });
+        });
+      });
+      return next;
+    },
+    async *watch(options = {}) {
+      for await (const { value } of watched(options)) yield decode(value.map(decodeEntry)[0]);
+    },
+  };
+}

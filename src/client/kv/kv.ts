@@ -1,0 +1,100 @@
+// The KV store for applications: its requests, typed entries, and replicas of keys.
+import type { Added } from "../added.ts";
+import { treeHiding } from "./hidden-tree.ts";
+import type { Codec } from "./codec.ts";
+import type { KvEntry } from "./entry.ts";
+import { kvEntry } from "./entry.ts";
+import type { KvRequests } from "./requests.ts";
+import { keyPath, kvRequests } from "./requests.ts";
+import type { Updater } from "./update.ts";
+import { type KvVerbs, kvVerbs } from "./verbs.ts";
+import { decodeEntry, type WireKeyValue } from "./wire.ts";
+import type { Decode } from "../replica/decoder.ts";
+import type { Hiding } from "../replica/feed.ts";
+import type { Replica, ReplicaOptions } from "../replica/replica.ts";
+import type { Feeds } from "../replica/registry.ts";
+import type { ReadOptions, Transport } from "../transport.ts";
+import { plainKey } from "../transport.ts";
+
+/** KV methods, for raw bytes or for typed values through a codec. */
+export interface KvArea extends KvRequests, Added<KvVerbs> {
+  /** Returns a typed handle for one key. */
+  entry<T>(key: string, codec: Codec<T>): KvEntry<T>;
+  /**
+   * Tracks a key's value in memory (null if absent). If decoding fails, a lasting previous value stays. An expiring
+   * key is dropped at its deadline, also in an outage. Calls with the same key and options share one replica.
+   */
+  follow<T>(key: string, codec: Codec<T>, options?: FollowOptions): KvReplica<T | null>;
+  /** Tracks all values under `prefix` in memory. The map's keys omit the prefix. `error` tells of hidden keys. */
+  followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions): KvReplica<ReadonlyMap<string, T>>;
+}
+
+/** Replica and read options. `consistency` defaults to "stale". */
+export type FollowOptions = ReplicaOptions & Pick<ReadOptions, "datacenter" | "token" | "consistency">;
+/** An in-memory replica of keys. See `lookup`, `ready`, `changes` and `close`. */
+export type KvReplica<T> = Replica<T>;
+
+/** Creates the KV methods. */
+export function kvArea(
+  transport: Transport,
+  { feedOf, watchKey }: Feeds,
+  updater: Updater,
+  clientWaitUntil: FollowOptions["waitUntil"],
+): KvArea {
+  const follow = <T>(
+    key: string,
+    recurse: boolean,
+    codec: object,
+    decode: Decode<WireKeyValue[], T>,
+    empty: T,
+    { waitUntil = clientWaitUntil, ...options }: FollowOptions = {},
+    hiding?: Hiding<WireKeyValue[]>,
+  ): KvReplica<T> => {
+    if (!codec) throw new TypeError("pass a codec, such as json()");
+    const feed = feedOf<WireKeyValue[]>(keyPath(key), { recurse }, options, [], hiding);
+    return feed.open(codec, decode, empty, waitUntil)[0];
+  };
+  const requests = { ...kvRequests(transport), ...kvVerbs(transport) };
+  return {
+    ...requests,
+    entry: (key, codec) =>
+      kvEntry(transport, requests, key, codec, updater, (options) => watchKey(keyPath(key), options)),
+    follow<T>(key: string, codec: Codec<T>, options?: FollowOptions) {
+      // An expiring value is not kept in place of an undecodable one, because nothing would end it.
+      let wasExpiring: string | undefined;
+      const decode: Decode<WireKeyValue[], T | null> = ([entry], before, report) => {
+        try {
+          const value = entry ? codec.decode(decodeEntry(entry).Value) : null;
+          wasExpiring = entry?.ExpiresAt;
+          return value;
+        } catch (error) {
+          report(error);
+          return wasExpiring ? null : before;
+        }
+      };
+      return follow(key, false, codec, decode, null, options);
+    },
+    followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
+      // The agent sees the prefix without leading and repeated slashes.
+      const seen = plainKey(prefix);
+      let expiring = new Set<string>();
+      const decode: Decode<WireKeyValue[], ReadonlyMap<string, T>> = (entries, before, report) => {
+        const [values, wasExpiring] = [new Map<string, T>(), expiring];
+        expiring = new Set();
+        for (const { Key, Value, ExpiresAt } of entries.map(decodeEntry)) {
+          const name = Key.slice(seen.length);
+          try {
+            values.set(name, codec.decode(Value));
+            if (ExpiresAt) expiring.add(name);
+          } catch (error) {
+            // One undecodable value must not block updates to the others.
+            report(new Error(`${Key}: ${String(error)}`, { cause: error }));
+            if (before.has(name) && !wasExpiring.has(name)) values.set(name, before.get(name) as T);
+          }
+        }
+        return values;
+      };
+      return follow(prefix, true, codec, decode, new Map(), options, treeHiding(seen));
+    },
+  };
+}

@@ -1,0 +1,19 @@
+// An entry as the agent sends it.
+import type { Indexed } from "../../types/records.ts";
+import { decodeBase64, serializable } from "../json.ts";
+import type { KeyValue } from "../types.ts";
+
+/** An entry in its JSON form. */
+export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {
+  Value?: string | null;
+}
+
+/** Decodes an entry's base64 value. */
+export function decodeEntry(entry: WireKeyValue): KeyValue {
+  return serializable({ ...entry, Value: decodeBase64(entry.Value ?? "") });
+}
+
+/** An entry's deadline in epoch milliseconds, as a field to spread. A lasting key has none. */
+export function expiryOf(entry?: Pick<KeyValue, "ExpiresAt"> | null): { expiresAt?: number } {
+  return entry?.ExpiresAt ? { expiresAt: Date.parse(entry.ExpiresAt) } : {};
+}

@@ -1,0 +1,96 @@
+// Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
+import type { Clock } from "../clock.ts";
+import { onAbort, within } from "../clock.ts";
+import { abortedBecause, isRefusal } from "../outage.ts";
+import { ANSWER_MS, LAST_REPLY_MS, RENEW_RETRY_MS } from "../retries-and-timeouts.ts";
+import type { SessionArea } from "../api/session.ts";
+import type { ClientError } from "../transport.ts";
+import type { SessionRequest } from "../types.ts";
+
+/** Time is injected so that tests and other schedulers can control it. */
+export type Timing = Pick<Clock, "sleep" | "now">;
+
+/** A session that is renewed in the background. */
+export interface HeldSession {
+  readonly id: string;
+  /** Aborted when the session is gone or ended, or was not renewed for a whole TTL. */
+  readonly lost: AbortSignal;
+  /** Stops renewing, and leaves the session to its TTL. */
+  readonly abandon: () => void;
+  /** Stops renewing and destroys the session. Errors are ignored, because the TTL ends the session anyway. */
+  readonly end: () => Promise<void>;
+}
+
+/** Creates a session. If the caller gives up first, the request goes on, and its session is destroyed. */
+async function create(
+  sessions: SessionArea,
+  request: SessionRequest,
+  sleep: Timing["sleep"],
+  stop: AbortSignal | undefined,
+  limitMs: number,
+): Promise<string> {
+  stop?.throwIfAborted();
+  const over = new AbortController();
+  const end = (): void => over.abort();
+  const creating = within(sleep, 2 * ANSWER_MS, over.signal, (signal) => sessions.create(request, { signal }));
+  creating.then(end, end);
+  // A process that shuts down must not wait long for a silent agent.
+  onAbort(stop, () => void sleep(LAST_REPLY_MS, over.signal).then(end), over.signal);
+  try {
+    return await within(sleep, limitMs, stop, () => creating);
+  } catch (error) {
+    creating.then((id) => destroy(sessions, id, sleep)).catch(() => {});
+    throw error;
+  }
+}
+
+async function destroy(sessions: SessionArea, id: string, sleep: Timing["sleep"]): Promise<void> {
+  await within(sleep, ANSWER_MS, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
+}
+
+/** Creates a session with a TTL and keeps renewing it. @throws ClientError, or TimeoutError after `createMs` or 10 s */
+export async function holdSession(
+  sessions: SessionArea,
+  request: SessionRequest,
+  ttlMs: number,
+  { now, sleep }: Timing,
+  stop?: AbortSignal,
+  createMs: number = Infinity,
+): Promise<HeldSession> {
+  // Count from the send time. The agent cannot start the TTL any earlier.
+  let endsAt = now() + ttlMs;
+  const id = await create(sessions, { ...request, TTL: `${ttlMs / 1000}s` }, sleep, stop, createMs);
+  const over = new AbortController();
+  /** Returns when the session is lost or ended, and says why. */
+  const keep = async (): Promise<string> => {
+    let waitMs = ttlMs / 2;
+    for (;;) {
+      await sleep(Math.min(waitMs, Math.max(0, endsAt - now())), over.signal);
+      const sentAt = now();
+      if (over.signal.aborted || sentAt >= endsAt) return "the session could not be renewed within its TTL";
+      try {
+        // Leave time for a second attempt, but stop when the TTL expires. Another client may then hold our locks.
+        const leftMs = endsAt - sentAt;
+        const limitMs = Math.min(leftMs, Math.max(ANSWER_MS, leftMs / 2));
+        if (!(await within(sleep, limitMs, over.signal, (signal) => sessions.renew(id, { signal }))))
+          return "the session has ended";
+        endsAt = sentAt + ttlMs;
+        waitMs = ttlMs / 2;
+      } catch (error) {
+        // A 403 is final. Other errors may be transient.
+        if (isRefusal(error) && (error as ClientError).status === 403) return String(error);
+        waitMs = Math.min(RENEW_RETRY_MS, ttlMs / 2);
+      }
+    }
+  };
+  void keep().then((why) => over.abort(abortedBecause(why)));
+  return {
+    id,
+    lost: over.signal,
+    abandon: () => over.abort(),
+    end() {
+      over.abort();
+      return destroy(sessions, id, sleep);
+    },
+  };
+}

@@ -1,0 +1,61 @@
+// Runs a function in one process at a time, among all copies of a program.
+import type { Clock } from "../clock.ts";
+import { backoffMs, onAbort } from "../clock.ts";
+import type { Lock, LockOptions } from "./lock.ts";
+import { isOutage, report } from "../outage.ts";
+import { RENEW_RETRY_MS } from "../retries-and-timeouts.ts";
+
+/** One period in which this process leads. */
+export interface Leadership extends Pick<Lock, "fence" | "guard" | "session"> {
+  /** Aborted when the lead is lost, or the program gives it up. End your work then. */
+  readonly signal: AbortSignal;
+}
+
+/** Options for `lead`. */
+export interface LeadOptions extends Pick<LockOptions, "sessionName" | "sessionTtlMs" | "value"> {
+  /** Ends the lead, or the wait for it. The lock is released when the function has ended. */
+  signal?: AbortSignal;
+  /** Called for each error that `lead` outlasts: the function's, an outage, a lost lead. Default: a warning. */
+  onError?(error: unknown): void;
+}
+
+/**
+ * Calls `work` whenever `lock` succeeds, until it returns as the leader or `stop` aborts.
+ * @throws the errors of `lock`
+ */
+export async function lead(
+  lock: () => Promise<Lock | null>,
+  { now, sleep, random }: Clock,
+  key: string,
+  work: (leadership: Leadership) => unknown,
+  stop: AbortSignal,
+  onError: LeadOptions["onError"],
+): Promise<void> {
+  let failures = 0;
+  while (!stop.aborted) {
+    const held = await lock();
+    if (!held) return;
+    const { lost, fence, guard, session } = held;
+    const since = now();
+    let pauseMs = 0;
+    const ended = new AbortController();
+    onAbort(lost, () => stop.aborted || report(onError, `the lead of ${key}`, lost.reason, true), ended.signal);
+    try {
+      if (!lost.aborted) await work({ signal: lost, fence, guard, session });
+      if (!lost.aborted) return;
+    } catch (error) {
+      // Work that is interrupted usually throws, and that is no fault.
+      if (!lost.aborted) {
+        // The pause gives another copy its turn. It starts short again after a lead that outlasted it.
+        failures = now() - since > backoffMs(failures + 1, () => 1) ? 1 : failures + 1;
+        pauseMs = backoffMs(failures, random);
+        report(onError, `the leader's work for ${key}`, error, true);
+      }
+    } finally {
+      ended.abort();
+      // A datacenter that restarts gives the old session a whole new TTL. Nobody would lead for that long.
+      while ((await held.release().catch(isOutage)) && !stop.aborted) await sleep(RENEW_RETRY_MS, stop);
+    }
+    await sleep(pauseMs, stop);
+  }
+}

@@ -1,0 +1,28 @@
+// What the waits for locks of one client share, so that closing it ends them. They are found by the client's `session`,
+// because `acquireLock` and `acquireSemaphore` take any object that has one.
+import type { SessionArea } from "../api/session.ts";
+
+/** The waits of one client. */
+export interface Waits {
+  /** Each ends one wait, and resolves when that has cleaned up. */
+  readonly open: Set<() => Promise<unknown>>;
+  isClosed?: boolean;
+  /** True once the servers have granted a session, which shows that they know the agent's node. */
+  hadSession?: boolean;
+}
+
+const all = new WeakMap<SessionArea, Waits>();
+
+/** Returns the same object for the same client. */
+export function waitsOf(sessions: SessionArea): Waits {
+  const waits = all.get(sessions) ?? { open: new Set() };
+  all.set(sessions, waits);
+  return waits;
+}
+
+/** Ends a client's waits. Locks that are held stay held. It never rejects. */
+export function closeWaits(sessions: SessionArea): Promise<unknown> {
+  const waits = waitsOf(sessions);
+  waits.isClosed = true;
+  return Promise.allSettled([...waits.open].map((close) => close()));
+}

@@ -1,0 +1,126 @@
+// A registration with a TTL check on the client's agent.
+//
+// Copies of a service settle on their IDs without knowing of each other. Each marks its check with its own notes, and
+// sends a heartbeat only to a check that still has them. Proconsul tests that in the same request (`?if-notes`). Consul
+// and earlier versions ignore the parameter, so there the client looks first.
+import { parseJson, stringifyJson } from "../json.ts";
+import type { Place, RegisteredService } from "./place.ts";
+import { addressOf, idWith } from "./place.ts";
+import type { Transport } from "../transport.ts";
+import { ClientError, segment } from "../transport.ts";
+import type { AgentService, CheckStatus, HealthCheck } from "../types.ts";
+
+/** What the agent has under one ID. */
+interface Holder {
+  address: string;
+  notes?: string;
+  isDead?: boolean;
+}
+
+/**
+ * @param mark tells this process from other copies at the same address
+ * @param check the check's times, in Consul's fields
+ */
+export function atAgent(transport: Transport, service: RegisteredService, mark: string, check: object): Place {
+  const { Name, ID: given } = service;
+  const address = addressOf(service);
+  const notes = given === undefined ? `Heartbeats from ${`${address} ${mark}`.trim() || Name}` : undefined;
+  const ids =
+    given === undefined
+      ? [Name, ...(service.Address ? [idWith(Name, address)] : []), idWith(Name, mark || address)]
+      : [given];
+  let id = ids[0] as string;
+  let hasSent = false;
+  let isRegistered = false;
+  /** Whether the agent obeys `?if-notes`. */
+  let isGuarded = false;
+
+  const put = async (path: string, signal: AbortSignal, ifNotes?: string, body?: object): Promise<Headers> => {
+    const request = { path: `agent/${path}`, query: { "if-notes": ifNotes }, options: { signal } };
+    const { response } = await transport.ask({ ...request, method: "PUT", body: body && stringifyJson(body) });
+    return response.headers;
+  };
+
+  /** The agent's instances of the service, by ID. */
+  const look = async (signal: AbortSignal): Promise<Map<string, Holder>> => {
+    const holders = new Map<string, Holder>();
+    if (!notes) return holders;
+    // The status of this reply is the instances' worst health. A proxy may forbid the route.
+    const path = `agent/health/service/name/${segment(Name)}`;
+    const { response, text } = await transport
+      .ask({ method: "GET", path, options: { signal }, outcomes: [429, 503] })
+      .catch((error: ClientError) => {
+        if (error.status !== 403 && error.status !== 404) throw error;
+        return { response: error, text: "" };
+      });
+    if (text[0] !== "[") {
+      if (response.status > 404) throw new ClientError(response.status, text.trim());
+      return holders;
+    }
+    for (const { Service, Checks } of parseJson(text) as { Service: AgentService; Checks: HealthCheck[] | null }[]) {
+      const found = Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`);
+      // A successor at another address must not inherit its maintenance mode, or its other checks.
+      const isDead = Checks?.length === 1 && found?.Output.startsWith("TTL expired");
+      holders.set(Service.ID, { address: addressOf(Service), notes: found?.Notes, isDead });
+    }
+    return holders;
+  };
+  const isTaken = async (signal: AbortSignal): Promise<boolean> => {
+    const holder = (await look(signal)).get(id);
+    return !!holder && holder.notes !== notes;
+  };
+
+  const update = async (Status: CheckStatus, Output: string, signal: AbortSignal): Promise<void> => {
+    const headers = await put(`check/update/${segment(`service:${id}`)}`, signal, notes, { Status, Output });
+    isGuarded = headers.has("X-Proconsul-If-Notes");
+  };
+
+  const place = async (status: CheckStatus, output: string, signal: AbortSignal): Promise<void> => {
+    const holders = await look(signal);
+    // A new process replaces its predecessor at the same address. Later it yields, or two would take turns for ever.
+    const isOurs = (each: string): boolean => {
+      const holder = holders.get(each);
+      return !!holder && (holder.notes === notes || (!isRegistered && holder.address === address));
+    };
+    const isFree = (each: string): boolean => !holders.has(each) || !!holders.get(each)?.isDead;
+    let refusal: unknown = new ClientError(409, `other instances have the IDs ${ids.join(", ")}: set ID`);
+    for (id of new Set([...ids.filter(isOurs), ...[id, ...ids].filter(isFree)]))
+      try {
+        const Check = { CheckID: `service:${id}`, Notes: notes, ...check };
+        hasSent = true;
+        const headers = await put("service/register", signal, holders.get(id)?.notes ?? notes, {
+          ...service,
+          ID: id,
+          Check,
+        });
+        const warning = headers.get("X-Proconsul-Warning");
+        if (warning && !isRegistered) console.warn(`proconsul: ${warning}`);
+        isRegistered = true;
+        return await update(status, output, signal);
+      } catch (error) {
+        // Another copy was quicker.
+        if ((error as ClientError).status !== 409) throw error;
+        refusal = error;
+      }
+    throw refusal;
+  };
+
+  return {
+    get id() {
+      return id;
+    },
+    async report(status, output, signal) {
+      try {
+        // Only the service's name is wanted by copies at other addresses.
+        if (isRegistered && (isGuarded || id !== Name || !(await isTaken(signal))))
+          return await update(status, output, signal);
+      } catch (error) {
+        // The agent was replaced or has forgotten the service, or another copy has the ID.
+        const { status: code, isStranger } = error as ClientError;
+        if (isStranger || ![404, 409, 500].includes(code)) throw error;
+      }
+      return place(status, output, signal);
+    },
+    leave: async (signal) => hasSent && !(await isTaken(signal)) && put(`service/deregister/${segment(id)}`, signal),
+  };
+}

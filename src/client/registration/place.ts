@@ -1,0 +1,37 @@
+// What the two kinds of registration share: the service, and the IDs that keep copies of it apart.
+import type { CheckStatus, ServiceRegistration } from "../types.ts";
+
+/** The service to register, with Consul's field names. */
+export interface RegisteredService extends Pick<
+  ServiceRegistration,
+  "Tags" | "Meta" | "TaggedAddresses" | "Weights" | "EnableTagOverride"
+> {
+  Name: string;
+  /** Defaults to `Name`. If another copy has that, the address and port are added. Give each copy its own, or none. */
+  ID?: string;
+  /** Where callers reach the service. Defaults to the agent's or node's address, and on a Worker to the sender's. */
+  Address?: string;
+  Port?: number;
+}
+
+/** Where a service is registered. */
+export interface Place {
+  /** The instance's present ID. */
+  readonly id: string;
+  /** Registers the instance if necessary, and gives its status. */
+  report(status: CheckStatus, output: string, signal: AbortSignal): Promise<unknown>;
+  /** Deregisters it, unless another copy has its ID by now. */
+  leave(signal: AbortSignal): Promise<unknown>;
+}
+
+type Located = Pick<RegisteredService, "Address" | "Port">;
+
+/** Such as "10.0.0.1:80", ":80" or "". */
+export function addressOf({ Address = "", Port }: Located): string {
+  return Port ? `${Address}:${Port}` : Address;
+}
+
+/** An ID for a copy that cannot have the service's name. */
+export function idWith(name: string, suffix: string): string {
+  return `${name}-${suffix}`.replace(/-?[[\]:/]+/g, "-");
+}

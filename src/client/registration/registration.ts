@@ -1,0 +1,149 @@
+// Self-registration, for programs that have no local agent to check them. The service reports its health in heartbeats,
+// either to a TTL check on the client's agent or directly to the catalog under its own node.
+import type { CatalogArea } from "../api/catalog.ts";
+import type { Clock } from "../clock.ts";
+import { asyncDispose, isEdgeRuntime, onAbort, within } from "../clock.ts";
+import { isOutage, report } from "../outage.ts";
+import { atAgent } from "./at-agent.ts";
+import { inCatalog } from "./in-catalog.ts";
+import type { RegisteredService } from "./place.ts";
+import { addressOf } from "./place.ts";
+import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "../retries-and-timeouts.ts";
+import type { Transport } from "../transport.ts";
+import type { CheckStatus } from "../types.ts";
+
+export type { RegisteredService };
+
+interface RegisteringClient {
+  readonly transport: Transport;
+  readonly catalog: CatalogArea;
+}
+
+/** Options for keeping the service registered. */
+export interface RegisterOptions {
+  /** The instance turns critical after this long without a heartbeat. Three are sent per TTL. Default: 15 s. */
+  ttlMs?: number;
+  /** How long it may stay critical before deregistration. Default: ten TTLs, at least 1 minute (Consul's minimum). */
+  forgetMs?: number;
+  /** Returns the status for each heartbeat. If it throws, the status is critical. Default: always passing. */
+  check?(): CheckStatus | Promise<CheckStatus>;
+  /**
+   * Registers directly in the catalog under this node. Use it behind a load balancer, where the client has no fixed
+   * agent. The catalog has no TTL: heartbeats rewrite the entry and `close` removes it. If the process dies, the entry
+   * keeps its last status. The node is marked as external, so that an external monitor can check it.
+   */
+  node?: { Node: string; Address: string; Meta?: Record<string, string> };
+  /**
+   * Set to false to turn off background heartbeats and call `beat` yourself, as in a Worker's scheduled event. An edge
+   * runtime requires this option. Set it to true there only in a Durable Object that stays awake.
+   */
+  background?: boolean;
+  /**
+   * Resolves even if the datacenter is down, after at most 2 s, and registers as soon as it can. `error` is set until
+   * then. A refusal, such as a missing right, is still thrown.
+   */
+  startAnyway?: boolean;
+  /** Ends the registration, as `close` does. */
+  signal?: AbortSignal;
+  /** Called for each failed heartbeat. Default: one warning on the console for each outage. */
+  onError?(error: unknown): void;
+}
+
+/** An active service registration. */
+export interface Registration extends AsyncDisposable {
+  /** The instance's ID. Unless you gave it, it changes if another copy has taken it. */
+  readonly id: string;
+  /** The last heartbeat's error, or null if it succeeded. */
+  readonly error: unknown;
+  /** Sends a heartbeat now, and re-registers if the agent has lost the service. @throws ClientError */
+  beat(): Promise<void>;
+  /** Stops the heartbeats and deregisters the service. Does not fail if the agent is unreachable. */
+  close(): Promise<void>;
+}
+
+/**
+ * Registers the service. Until it is closed, it is in `open` with a name for people.
+ * @throws ClientError when the first heartbeat fails, unless that is an outage and `startAnyway` is set
+ */
+export async function register(
+  { transport, catalog }: RegisteringClient,
+  { sleep, random }: Clock,
+  open: Map<Registration, string>,
+  service: RegisteredService,
+  options: RegisterOptions = {},
+): Promise<Registration> {
+  const { ttlMs = 15_000, forgetMs = Math.max(60_000, ttlMs * 10), background, node, signal, startAnyway } = options;
+  if (isEdgeRuntime() && !node && background === undefined)
+    throw new Error("register() needs background work: use registerUrl(), or set background");
+  // Without background work, each isolate or event registers again, and they all share one instance.
+  const mark = background === false ? "" : Math.floor(random() * 2 ** 32).toString(36);
+  const place = node
+    ? inCatalog(catalog, service, node)
+    : atAgent(transport, service, mark, { TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` });
+  const over = new AbortController();
+  let error: unknown = null;
+  const beat = async (limitMs = ttlMs): Promise<void> => {
+    let status: CheckStatus = "critical";
+    let output = "";
+    try {
+      status = (await within(sleep, Infinity, over.signal, async () => options.check?.())) ?? "passing";
+    } catch (failure) {
+      output = String(failure);
+    }
+    if (over.signal.aborted) return;
+    await within(sleep, limitMs, over.signal, (inner) => place.report(status, output, inner));
+    error = null;
+  };
+  const failed = (failure: unknown): void => {
+    if (over.signal.aborted) return;
+    // A refusal that follows an outage is news, since it will not pass by itself.
+    const isFirst = !error || (isOutage(error) && !isOutage(failure));
+    error = failure;
+    report(options.onError, `a heartbeat of ${service.Name}`, failure, isFirst);
+  };
+  // A request that hangs must not use up the TTL.
+  const limitMs = Math.max(ttlMs / 3, Math.min(ttlMs, ANSWER_MS));
+  const first = beat(startAnyway ? limitMs : ttlMs);
+  const started = within(sleep, startAnyway ? START_MS : Infinity, null, () => first).catch((failure: unknown) => {
+    if (!over.signal.aborted && !(startAnyway && isOutage(failure))) throw failure;
+    failed(failure);
+  });
+  const beats = async (): Promise<void> => {
+    await Promise.allSettled([started, first]);
+    if (background === false) return;
+    while (!over.signal.aborted) {
+      await sleep(Math.min(error ? RENEW_RETRY_MS : Infinity, ttlMs / 3), over.signal);
+      await beat(limitMs).catch(failed);
+    }
+  };
+  const running = beats();
+  let closing: Promise<void> | undefined;
+  const close = (): Promise<void> => {
+    over.abort();
+    open.delete(registration);
+    return (closing ??= running.then(() => within(sleep, ttlMs, null, place.leave)).then(nothing, nothing));
+  };
+  const registration: Registration = {
+    get id() {
+      return place.id;
+    },
+    get error() {
+      return error;
+    },
+    beat: () => beat(),
+    close,
+    [asyncDispose]: close,
+  };
+  const address = addressOf(service);
+  open.set(registration, address ? `${service.Name} at ${address}` : service.Name);
+  onAbort(signal, close, over.signal);
+  await started.catch((failure: unknown) => {
+    over.abort();
+    open.delete(registration);
+    throw failure;
+  });
+  await closing;
+  return registration;
+}
+
+const nothing = (): void => {};

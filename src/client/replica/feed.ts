@@ -1,0 +1,92 @@
+// What the rest of the client sees of a feed. `replica-feed.ts` implements it.
+import type { Clock } from "../clock.ts";
+import type { Rider } from "./refresh-together.ts";
+import type { Lookup, LookupOptions, Replica } from "./replica.ts";
+import type { Answers, Decode } from "./decoder.ts";
+import type { Kept } from "./storage.ts";
+import type { Watching } from "./watch.ts";
+import type { Read } from "../transport.ts";
+
+/** How a feed of a list reports the rows that ACLs hide. */
+export interface Hiding<W> {
+  /** Names the missing right. */
+  readonly message: string;
+  /** Whether the answer is empty only for lack of the right. The feed then keeps what it has `known`. */
+  hidesAll?(
+    answer: Read<W>,
+    known: () => Promise<W | undefined>,
+    nowMs: number,
+    ask: (path: string) => Promise<unknown>,
+  ): Promise<boolean>;
+}
+
+/** With `isUrgent`, a caller waits for a refresh that `waitUntil` would let run after the response. */
+export type ReadyOptions = LookupOptions & { isUrgent?: boolean };
+
+/** With `isPassive`, the loop does not count as a use, and keeps no process alive. */
+export type ChangesOptions = { signal?: AbortSignal; isPassive?: boolean };
+
+/** What a feed knew when its client was closed. */
+export interface FeedState<W> extends Answers<W>, Pick<Lookup<W>, "index" | "source" | "error"> {
+  confirmedAt: number;
+  answeredAt: number;
+}
+
+/** The shared part of the replicas of one question. */
+export interface Feed<W> extends Rider {
+  /** Whether a use starts a watch. */
+  readonly background: boolean;
+  isWatching(): boolean;
+  /** Keeps its watch running, as a read does. */
+  use(): void;
+  state(): FeedState<W>;
+  /**
+   * Returns a new replica, and a function that reads it without starting a refresh. Replicas with the same `codec`
+   * share the decoded value. `empty` is the value before the first answer. Closing it drops the shared value of `key`.
+   */
+  open<T>(
+    codec: object,
+    decode: Decode<W, T>,
+    empty: T,
+    waitUntil: LookupOptions["waitUntil"],
+    key?: object,
+  ): [replica: Replica<T>, peek: () => Lookup<T>];
+  /** Returns the value that the feed keeps for `key`. The first call makes it. */
+  shared<T>(key: object, make: () => T): T;
+  /** Whether ACLs removed rows from the answer. */
+  filteredByAcls(): boolean | Promise<boolean>;
+  /** Whether the last read has failed, and the next one is not due yet. */
+  isPausing(): boolean;
+  /** Whether the last read has met an outage. */
+  isAway(): boolean;
+  /** When a server first answered after the last outage. */
+  backAt(): number;
+  /**
+   * For a caller who cannot use the value: waits for another read, if the last one met an outage or is older than
+   * `ageMs`. A watch that works needs none. Never rejects.
+   */
+  renew(options: LookupOptions, ageMs: number): Promise<unknown>;
+  /** Keeps a value that is rarely needed in memory. It rides along in batches, and starts a read only when old. */
+  standBy(signal?: AbortSignal): Promise<unknown> | undefined;
+  /** Waits for a read that begins now. @throws TimeoutError if a watch stays silent */
+  reload(): Promise<unknown>;
+  /** Closes all its replicas. */
+  close(): Promise<void>;
+}
+
+/** What a feed gets from its client. */
+export interface FeedContext<W> {
+  readonly clock: Clock;
+  /** Absent if it may not watch. */
+  readonly watching?: Watching;
+  /** Its slot in the storage. */
+  readonly kept?: Kept;
+  readonly hiding?: Hiding<W>;
+  readonly initial?: FeedState<W>;
+  /** See `Reads`. */
+  readonly progress: () => number;
+  /** Called once. */
+  readonly onClose: () => void;
+  /** Refreshes this feed, along with others that have been looked up since `sinceMs`. */
+  readonly together: (sinceMs: number, signal?: AbortSignal) => Promise<unknown>;
+}

@@ -1,0 +1,45 @@
+// Parses Proconsul's change stream (docs/watching.md), which uses server-sent events.
+import { parseJson } from "../json.ts";
+
+/** One message of a stream. */
+export interface Message {
+  Event: "state" | "change" | "progress" | "compacted" | "failed" | "end";
+  ID: string;
+  /** In a stream of several watches, the one that it belongs to. */
+  Of?: string;
+  Index?: number | bigint;
+  Part?: number;
+  More?: boolean;
+  Changes?: { Op: "put" | "delete"; Key: string; Value?: unknown }[];
+  /** Milliseconds since the follower last heard from the leader. */
+  LastContact?: number;
+  /** Whether ACLs have left out rows. It holds until the next state, or the next message that has it. */
+  Filtered?: boolean;
+  Status?: number;
+  Reason?: string;
+}
+
+/** Parses the stream into messages. A keep-alive comment yields an empty message. */
+export async function* messagesOf(
+  read: () => Promise<ReadableStreamReadResult<Uint8Array>>,
+): AsyncGenerator<Partial<Message>, void, undefined> {
+  const decoder = new TextDecoder();
+  let text = "";
+  let last = "";
+  for (;;) {
+    const { done, value } = await read();
+    if (done) return;
+    const piece = decoder.decode(value, { stream: true });
+    // A large message has many pieces. Search only the new one, so that the text is scanned once.
+    const isEnd = (last + piece).includes("\n\n");
+    text += piece;
+    last = piece.slice(-1) || last;
+    if (!isEnd) continue;
+    const blocks = text.split("\n\n");
+    text = blocks.pop() as string;
+    for (const block of blocks) {
+      const data = /^data: (.*)$/m.exec(block)?.[1];
+      yield data ? (parseJson(data) as Message) : {};
+    }
+  }
+}
