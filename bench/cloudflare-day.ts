@@ -7,7 +7,7 @@
 // With fewer hours, the day's work is cut down in proportion, and the counts are scaled up to a day. With
 // --evicted, the object loses its memory whenever it is idle, instead of after ten seconds.
 import { parseArgs } from "node:util";
-import { billOf } from "../src/client/cloudflare-costs.ts";
+import { billOf } from "../src/doctor/cloudflare-costs.ts";
 import { bundle } from "../test/runtimes/cloudflare/local-worker.ts";
 import { FREE_PLAN, PAID_PLAN } from "../test/system/cloudflare-limits/account.ts";
 import { EXPIRING_CASES, expiringCost } from "../test/system/cloudflare-limits/expiring-costs.ts";

@@ -5,7 +5,7 @@
 //
 // --code names another build of the test harness, to compare with.
 import { parseArgs } from "node:util";
-import type { AgentFacts } from "../src/client/doctor/facts.ts";
+import type { AgentFacts } from "../src/doctor/facts.ts";
 import { bundle, codeIn, HARNESS, type LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";
 import { processorMs } from "./agent/load.ts";
 import { HeapProbe, start } from "./workerd.ts";

@@ -1,6 +1,6 @@
 // The state of continuous backups.
-import { backupFindings } from "../../src/client/doctor/backup-check.ts";
-import { readBackup } from "../../src/client/doctor/gather-facts.ts";
+import { backupFindings } from "../../src/doctor/backup-check.ts";
+import { readBackup } from "../../src/doctor/gather-facts.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
 import { agent, api, inTime, statusOf } from "../data/agent.ts";
 import { datacenter } from "../data/place.ts";

@@ -1,7 +1,7 @@
 // The findings of `proconsul doctor`. The page runs the same code as the command.
-import { judge, type Report } from "../../src/client/doctor/build-report.ts";
-import { Unknown } from "../../src/client/doctor/facts.ts";
-import { gather, GATHER_MS } from "../../src/client/doctor/gather-facts.ts";
+import { judge, type Report } from "../../src/doctor/build-report.ts";
+import { Unknown } from "../../src/doctor/facts.ts";
+import { gather, GATHER_MS } from "../../src/doctor/gather-facts.ts";
 import { agent, api, messageOf } from "../data/agent.ts";
 import { datacenter, href } from "../data/place.ts";
 import { count } from "../model/words.ts";

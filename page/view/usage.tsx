@@ -7,8 +7,8 @@ import {
   PRICES,
   QUOTA_NAMES,
   QUOTAS,
-} from "../../src/client/cloudflare-costs.ts";
-import { percentOf, quotaFindings } from "../../src/client/doctor/quota-checks.ts";
+} from "../../src/doctor/cloudflare-costs.ts";
+import { percentOf, quotaFindings } from "../../src/doctor/quota-checks.ts";
 import type { DayUsed, QuotaReport, Used } from "../../src/types/usage.ts";
 import { get, statusOf } from "../data/agent.ts";
 import { countdown } from "../model/words.ts";

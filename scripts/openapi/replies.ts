@@ -10,14 +10,14 @@ import type { uiKeyCounts, uiLocks } from "../../src/features/page/endpoints/key
 import type { ServiceSummary } from "../../src/features/page/endpoints/service-summary.ts";
 import type { sessionExpiry } from "../../src/features/page/endpoints/session-expiry.ts";
 import type { AclPreview, TokenListing } from "../../src/types/acl-preview.ts";
-import type { AgentFacts } from "../../src/client/doctor/facts.ts";
+import type { AgentFacts } from "../../src/doctor/facts.ts";
 import type { JoinPreview } from "../../src/types/join-preview.ts";
 import type { QuotaReport } from "../../src/types/usage.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
 import type { AlertRetirement, AlertStatus, AlertTest } from "../../src/types/alerts.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
-import type { RecoveryFileFacts } from "../../src/client/doctor/facts.ts";
+import type { RecoveryFileFacts } from "../../src/doctor/facts.ts";
 import type { IssuedRecoveryFile } from "../../src/features/setup/rebuild/routes.ts";
 import type { LockOutReport } from "../../src/types/lock-out.ts";
 import type { Availability } from "../../src/types/availability.ts";

@@ -2,7 +2,7 @@
 // they stay in the isolate, which usually outlives the object's sleep, and are saved in steps of a small share of the
 // free caps. The isolate may end at any time, without notice. To make up for that, a step is saved in full at a random
 // point on the way through it: what is saved too early equals, on average, what is lost (systematic sampling).
-import { eachQuota, FREE_CAPS, QUOTAS } from "../../../src/client/cloudflare-costs.ts";
+import { eachQuota, FREE_CAPS, QUOTAS } from "../../../src/doctor/cloudflare-costs.ts";
 import type { DayUsed, QuotaReport, Used } from "../../../src/types/usage.ts";
 import type { SqlStorage } from "../object-state.ts";
 import { readMeta, writeMeta } from "../storage/schema.ts";

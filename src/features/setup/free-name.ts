@@ -1,7 +1,7 @@
 // Decides whether a new machine may have a name that is known already. A restore brings back nodes whose machines are
 // gone, and no command of the pool could remove those.
 import type { Agent } from "../../agent/agent.ts";
-import { forShell } from "../../client/doctor/finding.ts";
+import { forShell } from "../../doctor/finding.ts";
 import { SERF_HEALTH } from "../../server/leader/member-to-catalog.ts";
 import { holdsName, type Joiner, NAME_HELD_MS } from "../../state/commands/invitation.ts";
 import { fold } from "../../state/row-key.ts";

@@ -1,7 +1,7 @@
 // Runs `doctor` and its remedies against a cluster in memory.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import type { Report } from "../../../src/client/doctor/build-report.ts";
+import type { Report } from "../../../src/doctor/build-report.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { runCli } from "../../support/commands.ts";

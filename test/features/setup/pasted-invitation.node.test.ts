@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
-import { forShell } from "../../../src/client/doctor/finding.ts";
+import { forShell } from "../../../src/doctor/finding.ts";
 import { formatInvitation } from "../../../src/features/setup/invitation-text.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { toolCommand } from "../../system/conformance/agent-process.ts";

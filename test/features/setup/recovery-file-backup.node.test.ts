@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import type { Report } from "../../../src/client/doctor/build-report.ts";
+import type { Report } from "../../../src/doctor/build-report.ts";
 import { fingerprintOf, losesBackup, parseRecovery } from "../../../src/features/setup/rebuild/recovery-file.ts";
 import { KEY_A, KEY_B } from "../backup/support.ts";
 import { Machine } from "./machines.ts";

@@ -8,7 +8,7 @@ import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } fr
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { forShell } from "../../../src/client/doctor/finding.ts";
+import { forShell } from "../../../src/doctor/finding.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { runCli } from "../../support/commands.ts";
 import {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import type { Report } from "../../../src/client/doctor/build-report.ts";
+import type { Report } from "../../../src/doctor/build-report.ts";
 import { founder, Machine } from "./machines.ts";
 
 const type = (machine: Machine, token: string, line: string) =>

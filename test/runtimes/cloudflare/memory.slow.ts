@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import type { AgentFacts } from "../../../src/client/doctor/facts.ts";
+import type { AgentFacts } from "../../../src/doctor/facts.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const HEAP_MB = 64;

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { weakSecretsOf } from "../../../runtimes/cloudflare/weak-secrets.ts";
 import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
-import type { Report } from "../../../src/client/doctor/build-report.ts";
+import type { Report } from "../../../src/doctor/build-report.ts";
 import { noise } from "../../support/noise.ts";
 import type { Step } from "../../system/conformance/scenario.ts";
 import { runHere } from "./command-line.ts";

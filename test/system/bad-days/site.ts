@@ -8,7 +8,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
-import { forShell } from "../../../src/client/doctor/finding.ts";
+import { forShell } from "../../../src/doctor/finding.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { Network } from "../clusters/network.ts";
 import { childEnvironment, toolCommand } from "../conformance/agent-process.ts";

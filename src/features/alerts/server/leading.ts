@@ -1,5 +1,5 @@
 // Alerts on the leader: it follows the catalog and the datacenter, and keeps the alerts in the replicated store.
-import { linkProblem, linkRemedy } from "../../../client/doctor/link-words.ts";
+import { linkProblem, linkRemedy } from "../../../doctor/link-words.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
 import { StoredTimes } from "../../../host/stored-times.ts";
 import type { Timer } from "../../../host/timers.ts";

@@ -3,7 +3,7 @@ import { CliError, type Command, type Invocation, UsageError } from "../../../cl
 import type { Installer } from "../../../cli/io.ts";
 import { findingTemplate } from "../../../config/address-template/find-address.ts";
 import { privateIpv4 } from "../../../config/address-template/network-interface.ts";
-import { forShell } from "../../../client/doctor/finding.ts";
+import { forShell } from "../../../doctor/finding.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
 import { agentFlagSpecs, parseAgentFlags, portFlags } from "../../../config/agent-flags.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";

@@ -2,7 +2,7 @@
 import type { Agent } from "../../../agent/agent.ts";
 import { openAnswer, requestHead } from "../../../agent/pool/datacenter-label.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
-import type { AgentFacts, LostAddress } from "../../../client/doctor/facts.ts";
+import type { AgentFacts, LostAddress } from "../../../doctor/facts.ts";
 import { decodeAnswer, encodeRequest } from "../../../codec/gossip-message.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { concat, text } from "../../../util/bytes.ts";

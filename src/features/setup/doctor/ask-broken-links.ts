@@ -1,6 +1,6 @@
 // Asks the leader which of its links to other datacenters are broken.
 import type { Agent } from "../../../agent/agent.ts";
-import type { AgentFacts } from "../../../client/doctor/facts.ts";
+import type { AgentFacts } from "../../../doctor/facts.ts";
 import { federationStatus } from "../../../endpoint/federation.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { brokenLinks } from "../../../server/federation/broken-links.ts";

@@ -2,9 +2,9 @@
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
-import { judge, type Report } from "../../../client/doctor/build-report.ts";
-import { Unknown } from "../../../client/doctor/facts.ts";
-import { gather, GATHER_MS } from "../../../client/doctor/gather-facts.ts";
+import { judge, type Report } from "../../../doctor/build-report.ts";
+import { Unknown } from "../../../doctor/facts.ts";
+import { gather, GATHER_MS } from "../../../doctor/gather-facts.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { FILES } from "../init-files.ts";
 import { operatorKey } from "./operator-key.ts";

@@ -1,6 +1,6 @@
 // Lists the other datacenters that seem to have no live server. It asks nobody, so a broken link costs no time.
 import type { Agent } from "../../../agent/agent.ts";
-import type { LostDatacenter } from "../../../client/doctor/facts.ts";
+import type { LostDatacenter } from "../../../doctor/facts.ts";
 
 const LISTED_MAX = 16;
 

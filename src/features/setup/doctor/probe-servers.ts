@@ -2,7 +2,7 @@
 import type { Agent } from "../../../agent/agent.ts";
 import { splitHostPort, withPort } from "../../../agent/pool/member-address.ts";
 import { isReadReplica, serverTags } from "../../../agent/pool/member-tags.ts";
-import type { Fault, PortProbe, Reach, ServerProbe } from "../../../client/doctor/facts.ts";
+import type { Fault, PortProbe, Reach, ServerProbe } from "../../../doctor/facts.ts";
 import { PING_PATH } from "../../../rpc/forward-request.ts";
 import { OperationalError } from "../../../types/error.ts";
 

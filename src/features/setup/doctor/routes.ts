@@ -3,7 +3,7 @@ import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { tokenFor } from "../../../agent/local/catalog-diff.ts";
-import type { AgentFacts, ServerClock, TokenState } from "../../../client/doctor/facts.ts";
+import type { AgentFacts, ServerClock, TokenState } from "../../../doctor/facts.ts";
 import { shownUrl } from "../../../config/backup.ts";
 import { exposureOf } from "../../../config/exposed-ports.ts";
 import { idleSettingWarnings } from "../../../config/idle-settings.ts";

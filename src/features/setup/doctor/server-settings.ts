@@ -4,7 +4,7 @@ import { toRead } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { isReadReplica } from "../../../agent/pool/member-tags.ts";
-import type { ServerSettings, SharedSettings } from "../../../client/doctor/facts.ts";
+import type { ServerSettings, SharedSettings } from "../../../doctor/facts.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";

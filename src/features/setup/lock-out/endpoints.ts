@@ -2,7 +2,7 @@
 import { type Asker, type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
-import type { LockOutFacts } from "../../../client/doctor/facts.ts";
+import type { LockOutFacts } from "../../../doctor/facts.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 import { invalid, OperationalError } from "../../../types/error.ts";
 import type { LockOutReport, LockOutRequest, MissedAgent } from "../../../types/lock-out.ts";

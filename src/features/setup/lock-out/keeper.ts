@@ -1,7 +1,7 @@
 // Keeps an agent at the latest rotation: saves it, puts it into effect, and fetches one that the agent has missed.
 import type { Agent } from "../../../agent/agent.ts";
 import type { Part } from "../../../agent/agent-part.ts";
-import type { LockOutFacts } from "../../../client/doctor/facts.ts";
+import type { LockOutFacts } from "../../../doctor/facts.ts";
 import type { Timer } from "../../../host/timers.ts";
 import { malformedCall } from "../../../rpc/legacy-calls.ts";
 import { OperationalError } from "../../../types/error.ts";

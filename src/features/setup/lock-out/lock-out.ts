@@ -3,7 +3,7 @@ import type { Asker } from "../../../acl/rights.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { serverTags } from "../../../agent/pool/member-tags.ts";
-import { some } from "../../../client/doctor/finding.ts";
+import { some } from "../../../doctor/finding.ts";
 import type { ActionEndpoint } from "../../../rpc/action.ts";
 import { authorize } from "../../../agent/actions/action.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";

@@ -1,7 +1,7 @@
 // /v1/operator/recovery-file, which Consul does not have. Every agent loads this file, so the work is done elsewhere.
 import { type Asker, toRead, toWrite } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
-import type { RecoveryFileFacts } from "../../../client/doctor/facts.ts";
+import type { RecoveryFileFacts } from "../../../doctor/facts.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { object, string } from "../../../util/decode-json.ts";

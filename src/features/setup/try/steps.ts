@@ -1,5 +1,5 @@
 // What `try` tries. A step returns what it has seen, and throws if that is not what it should be.
-import type { AgentFacts } from "../../../client/doctor/facts.ts";
+import type { AgentFacts } from "../../../doctor/facts.ts";
 import { ClientError } from "../../../client/transport.ts";
 import type { HealthCheck, KeyValue } from "../../../client/types.ts";
 import { messagesOf } from "../../../client/watch/watch-stream.ts";

@@ -1,5 +1,5 @@
 // Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
-import { JOIN_AS_NEW_FILE } from "../../types/join-as-new.ts";
+import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
 import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";

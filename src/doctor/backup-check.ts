@@ -1,5 +1,5 @@
 // The check of continuous backups.
-import type { BackupStatus } from "../../types/backup.ts";
+import type { BackupStatus } from "../types/backup.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
 

@@ -1,5 +1,5 @@
 // Judges the memory of a datacenter that cannot measure its heap, and accounts for it instead.
-import { HELD_WARNING, type HeldMemory, heldText, MAKE_ROOM } from "../../types/held-memory.ts";
+import { HELD_WARNING, type HeldMemory, heldText, MAKE_ROOM } from "../types/held-memory.ts";
 import type { AgentFacts } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 

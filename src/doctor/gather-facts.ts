@@ -1,11 +1,11 @@
 // Asks an agent for the facts. A route that fails leaves its facts unknown, and the others still count.
-import type { BackupStatus } from "../../types/backup.ts";
-import type { RouteHealth } from "../../types/route-health.ts";
-import type { QuotaReport } from "../../types/usage.ts";
-import type { XdsUnobeyedLists } from "../../types/xds.ts";
-import { parseJson } from "../json.ts";
-import { ClientError, type RequestOptions, type Transport } from "../transport.ts";
-import type { AgentMember } from "../types.ts";
+import type { BackupStatus } from "../types/backup.ts";
+import type { RouteHealth } from "../types/route-health.ts";
+import type { QuotaReport } from "../types/usage.ts";
+import type { XdsUnobeyedLists } from "../types/xds.ts";
+import { parseJson } from "../client/json.ts";
+import { ClientError, type RequestOptions, type Transport } from "../client/transport.ts";
+import type { AgentMember } from "../client/types.ts";
 import { isCutOff } from "./first-causes.ts";
 import {
   type AgentFacts,

@@ -1,6 +1,6 @@
 // The check of a datacenter on Cloudflare against the caps of the free plan. A Worker cannot ask for its plan.
-import type { QuotaReport, Used } from "../../types/usage.ts";
-import { forecast, FREE_CAPS, FREE_STORED_BYTES, QUOTA_NAMES, QUOTAS } from "../cloudflare-costs.ts";
+import type { QuotaReport, Used } from "../types/usage.ts";
+import { forecast, FREE_CAPS, FREE_STORED_BYTES, QUOTA_NAMES, QUOTAS } from "./cloudflare-costs.ts";
 import { type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 

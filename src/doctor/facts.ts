@@ -1,10 +1,10 @@
 // What `doctor` knows before it judges.
-import type { Exposure } from "../../util/describe-exposure.ts";
-import type { BackupStatus } from "../../types/backup.ts";
-import type { RouteHealth } from "../../types/route-health.ts";
-import type { QuotaReport } from "../../types/usage.ts";
-import type { XdsUnobeyedLists } from "../../types/xds.ts";
-import type { HeldMemory } from "../../types/held-memory.ts";
+import type { Exposure } from "../util/describe-exposure.ts";
+import type { BackupStatus } from "../types/backup.ts";
+import type { RouteHealth } from "../types/route-health.ts";
+import type { QuotaReport } from "../types/usage.ts";
+import type { XdsUnobeyedLists } from "../types/xds.ts";
+import type { HeldMemory } from "../types/held-memory.ts";
 
 /**
  * Whether one of the agent's own tokens does its job. `unused`: ACLs or DNS are off. `invalid`: it does not resolve.

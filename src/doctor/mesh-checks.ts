@@ -1,5 +1,5 @@
 // The check of config entries and proxies that sidecars do not obey as written.
-import type { XdsUnobeyed } from "../../types/xds.ts";
+import type { XdsUnobeyed } from "../types/xds.ts";
 import { type Facts, Unknown } from "./facts.ts";
 import { type Finding, forShell, type Verdict } from "./finding.ts";
 

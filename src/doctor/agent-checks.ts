@@ -1,5 +1,5 @@
 // The checks of the agent that was asked, and of its machine.
-import { describeExposure } from "../../util/describe-exposure.ts";
+import { describeExposure } from "../util/describe-exposure.ts";
 import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
 import { configFile, createToken, DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
 import { notLoaded } from "./memory-checks.ts";

@@ -1,5 +1,5 @@
 // The check of routes, splits and failovers that lead to no healthy instance.
-import type { RouteProblem } from "../../types/route-health.ts";
+import type { RouteProblem } from "../types/route-health.ts";
 import { type Facts, Unknown } from "./facts.ts";
 import { type Finding, some, type Verdict } from "./finding.ts";
 
