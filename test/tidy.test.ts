@@ -15,6 +15,7 @@ const ORDER: readonly string[] = [
   "runtimes",
   "index",
   "features",
+  "doctor",
   "causes",
   "cli",
   "http",

@@ -1,6 +1,7 @@
 // What `doctor` knows before it judges.
 import type { Exposure } from "../util/describe-exposure.ts";
 import type { BackupStatus } from "../types/backup.ts";
+import type { BrokenLink } from "../types/broken-link.ts";
 import type { RouteHealth } from "../types/route-health.ts";
 import type { QuotaReport } from "../types/usage.ts";
 import type { XdsUnobeyedLists } from "../types/xds.ts";
@@ -102,16 +103,6 @@ export interface LostDatacenter {
   Members: string[];
   /** What to do, if an invitation links a Worker to it or if it is that Worker. */
   Advice?: string;
-}
-
-/** Another datacenter, from which the leader fails to read. */
-export interface BrokenLink {
-  Source: string;
-  /** What is not copied: `acl`, `config-entries` or `kv`. */
-  Kinds: string[];
-  /** When it last worked. Null if it has not under this leader. */
-  WorkedMs: number | null;
-  Error: string;
 }
 
 /** The last lock-out that an agent knows of. */

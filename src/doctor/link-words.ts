@@ -1,6 +1,6 @@
 // Puts a broken link to another datacenter in words. `doctor` and alerts share them.
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
-import type { BrokenLink } from "./facts.ts";
+import type { BrokenLink } from "../types/broken-link.ts";
 
 const COPIED: Readonly<Record<string, string>> = { acl: "ACLs", "config-entries": "config entries", kv: "keys" };
 

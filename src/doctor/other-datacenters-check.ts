@@ -1,5 +1,6 @@
 // The check of the links to other datacenters.
-import { type AgentFacts, type BrokenLink, type Facts, type LostDatacenter, Unknown } from "./facts.ts";
+import type { BrokenLink } from "../types/broken-link.ts";
+import { type AgentFacts, type Facts, type LostDatacenter, Unknown } from "./facts.ts";
 import { configFile, type Finding, forShell, type Verdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 import { isTokenRefused, linkProblem, linkRemedy } from "./link-words.ts";

@@ -18,7 +18,7 @@ export interface ServerPart {
   groupChanged?(): void;
   /** An entry has been applied without replacing the store. This runs for every write, so it must be cheap. */
   applied?(logIndex: number): void;
-  /** The store now refuses other requests than before: see state/commands/source-of-truth-fence.ts. `changed` follows. */
+  /** The store now refuses other requests: see state/commands/source-of-truth-fence.ts. `changed` follows. */
   fenceMoved?(hasFrozenOrThawed: boolean): void;
   /** A command has changed rows. `index` is the store's index. */
   changed?(changes: readonly Change[], topics: readonly string[], index: number): void;

@@ -1,5 +1,5 @@
 // Decides which links to other datacenters are broken, for `doctor` and for alerts.
-import type { BrokenLink } from "../../doctor/facts.ts";
+import type { BrokenLink } from "../../types/broken-link.ts";
 import type { LinkStatus } from "../../endpoint/federation-view.ts";
 
 /** Fewer failures in a row may be an election at the source. */

@@ -1,4 +1,4 @@
-// Reads a service's virtual IP, and sets its manual ones. The store assigns the others: see `state/commands/virtual-ip.ts`.
+// Reads a service's virtual IP, and sets its manual ones. `state/commands/virtual-ip.ts` assigns the others.
 import { toRead, toWrite } from "../../../acl/rights.ts";
 import {
   type CommandEndpoint,

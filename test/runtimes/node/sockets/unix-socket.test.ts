@@ -20,7 +20,7 @@ import { fixture, holder, LOCAL } from "../tls/support.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
 const { listenHttp }: typeof import("../../../../runtimes/node/http.ts") = await import(
-  `../../../runtimes/${runtime}/http.ts`
+  `../../../../runtimes/${runtime}/http.ts`
 );
 const { dir, ours, server, portOf } = await fixture();
 const tls = holder(server.files);

@@ -1,0 +1,11 @@
+// What the leader tells `doctor` and the alerts about replication that fails.
+
+/** Another datacenter, from which the leader fails to read. */
+export interface BrokenLink {
+  Source: string;
+  /** What is not copied: `acl`, `config-entries` or `kv`. */
+  Kinds: string[];
+  /** When it last worked. Null if it has not under this leader. */
+  WorkedMs: number | null;
+  Error: string;
+}
