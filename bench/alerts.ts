@@ -19,7 +19,10 @@ import { send, stallOf } from "./incoming/stall.ts";
 const { values: flags } = parseArgs({
   options: { runtimes: { type: "string", default: "node,bun" }, off: { type: "boolean", default: false } },
 });
-const [NODES, INSTANCES, SERVICES, RACK] = [5000, 50_000, 500, 100];
+const NODES = 5000;
+const INSTANCES = 50_000;
+const SERVICES = 500;
+const RACK = 100;
 /** Longer than a chat message waits for further alerts. */
 const QUIET_MS = 7000;
 

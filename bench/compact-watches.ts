@@ -32,7 +32,8 @@ const show = (what: string, figure: number, unit: string): void => console.log(`
 
 for (const path of ["kv/app/flags/", "health/service/web"]) {
   await (await open((at) => path + at)).cancel();
-  const [before, readers] = [await usedKib(), [] as Reader[]];
+  const before = await usedKib();
+  const readers = [] as Reader[];
   for (let stream = 0; stream < 12; stream++) readers.push(await open((at) => `${path}${stream}-${at}`));
   show(`a watch of ${path}`, ((await usedKib()) - before) / 12 / WATCHES, "KiB");
   await Promise.all(readers.splice(0).map((reader) => reader.cancel()));

@@ -14,7 +14,8 @@ for (let at = 1; at <= keys; at++) {
 const records = [...rows.records(keys)];
 
 async function timed<T>(what: string, work: () => Promise<T>): Promise<T> {
-  const [startMs, startCpu] = [performance.now(), process.cpuUsage()];
+  const startMs = performance.now();
+  const startCpu = process.cpuUsage();
   const result = await work();
   const { user, system } = process.cpuUsage(startCpu);
   console.log(

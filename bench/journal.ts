@@ -37,7 +37,8 @@ end`;
 async function microsPerPut(agent: AgentProcess): Promise<number> {
   const index = async (): Promise<number> =>
     Number((await agent.send("GET", "/v1/kv/bench/?keys")).headers.get("x-consul-index"));
-  const [first, startMs] = [await index(), processorMs(agent.pid)];
+  const first = await index();
+  const startMs = processorMs(agent.pid);
   await wrk(agent.base, PUTS, Number(flags.seconds), { core: null });
   return ((processorMs(agent.pid) - startMs) * 1000) / ((await index()) - first);
 }

@@ -59,7 +59,8 @@ async function lastIndex(base: string): Promise<string> {
 
 /** The CPU seconds of each plan, by its name. */
 async function measure(scale: number): Promise<Map<string, number>> {
-  const [keys, entries] = [Number(flags.keys) * scale, Number(flags.entries) * scale];
+  const keys = Number(flags.keys) * scale;
+  const entries = Number(flags.entries) * scale;
   console.log(`${keys} keys and ${entries} config entries`);
   const agent = await startAgentProcess(toolCommand("node"), { config: { disable_coordinates: true } });
   const dir = join(agent.dir, "infra");
@@ -78,7 +79,8 @@ async function measure(scale: number): Promise<Map<string, number>> {
   try {
     writeFolder(dir, keys, entries);
     await plan("all new");
-    const [empty, applied] = [await lastIndex(agent.base), await apply("all new")];
+    const empty = await lastIndex(agent.base);
+    const applied = await apply("all new");
     await plan("unchanged", "-detailed-exitcode");
     const again = await apply("unchanged");
     if (applied === empty || again !== applied) throw new Error(`the log went from ${empty} to ${applied} to ${again}`);
@@ -89,5 +91,6 @@ async function measure(scale: number): Promise<Map<string, number>> {
   }
 }
 
-const [small, large] = [await measure(1), await measure(10)];
+const small = await measure(1);
+const large = await measure(10);
 for (const [what, seconds] of small) console.log(`${what}: ${(large.get(what)! / seconds).toFixed(1)} times the CPU`);

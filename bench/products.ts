@@ -98,7 +98,8 @@ async function identities(server: AgentProcess): Promise<void> {
   };
   const questions = names(64).map((Segment) => ({ Resource: "service", Segment, Access: "write" }));
   for (const [title, body] of Object.entries(grants)) {
-    let [accessor, own] = ["", {}];
+    let accessor = "";
+    let own = {};
     await row(server, `write a token with ${title}`, async () => {
       const token = await put("token", body);
       [accessor, own] = [token.AccessorID, { "X-Consul-Token": token.SecretID }];
@@ -121,7 +122,8 @@ async function patterns(server: AgentProcess): Promise<void> {
   await row(server, "a number of 50,000 spaces in an entry, without a token", async () => {
     await send(server, "PUT", "/v1/config", spaces, {});
   });
-  const [Regexp, long] = [`${"[ab]{1000}".repeat(4)}\\d`, "a".repeat(20_000)];
+  const Regexp = `${"[ab]{1000}".repeat(4)}\\d`;
+  const long = "a".repeat(20_000);
   await must(server, "PUT", "/v1/catalog/register", {
     Node: "n",
     Address: "10.0.0.1",
@@ -162,7 +164,9 @@ async function drain({ base }: AgentProcess, [method, path, body]: Asked): Promi
   const quiet = new AbortController();
   const isEndless = /^\/v1\/(?:watch|agent\/(?:monitor|metrics\/stream))/.test(path);
   const wait = () => (isEndless ? setTimeout(() => quiet.abort(), QUIET_MS) : undefined);
-  let [bytes, status, timer] = [0, 0, wait()];
+  let bytes = 0;
+  let status = 0;
+  let timer = wait();
   try {
     const headers = { ...ROOT, "Accept-Encoding": "identity" };
     const reply = await fetch(base + path, { method, headers, body: JSON.stringify(body), signal: quiet.signal });

@@ -96,7 +96,8 @@ const moved = (at: number, Address: string): Promise<unknown> =>
 /** Watchers that ask again after each answer, beside 20 writes. Returns the CPU time and the answers of one write. */
 async function followed(path: string, write: (at: number) => Promise<unknown>): Promise<[ms: number, answers: number]> {
   const agent = new Agent({ keepAlive: true });
-  let [answers, isOver] = [0, false];
+  let answers = 0;
+  let isOver = false;
   const follow = (index: string): void =>
     void get(`${server.base}/v1/${path}&index=${index}`, { agent }, (reply) => {
       answers++;
@@ -120,7 +121,8 @@ async function followed(path: string, write: (at: number) => Promise<unknown>): 
 /** Compares watchers that wait as with Consul to those that send `?quiet`, among 100 services. */
 async function beside(path: string, write: (at: number) => Promise<unknown>): Promise<string> {
   await times(100, (at) => moved(at, "10.1.0.0"));
-  const [quiet, plain] = [await followed(`${path}quiet`, write), await followed(path, write)];
+  const quiet = await followed(`${path}quiet`, write);
+  const plain = await followed(path, write);
   const shown = ([ms, answers]: [number, number]): string => `${ms.toFixed(1)} ms and ${Math.round(answers)} answers`;
   return `${shown(plain)} a write; with ?quiet ${shown(quiet)}; ratio ${(plain[0] / quiet[0]).toFixed(1)}`;
 }

@@ -121,7 +121,8 @@ async function waking(services: number): Promise<void> {
         for (let round = 0; round < ROUNDS; round++) {
           await worker.letSleep();
           if (limits !== null) await worker.resetUsage();
-          const [startedMs, usedMs] = [performance.now(), processorMs(pid)];
+          const startedMs = performance.now();
+          const usedMs = processorMs(pid);
           await call(worker, path, body);
           const tookMs = performance.now() - startedMs;
           // What follows the reply counts too.

@@ -63,9 +63,11 @@ for (const name of flags.cases.split(",")) {
     await worker.put("/v1/kv/old", "value");
     const probe = await HeapProbe.open(worker);
     const step = async (title: string, run: () => Promise<unknown>): Promise<void> => {
-      const [startMs, cpuMs] = [performance.now(), processorMs(pid)];
+      const startMs = performance.now();
+      const cpuMs = processorMs(pid);
       const peak = await probe.peakDuring(run, flags.live);
-      const [tookMs, spentMs] = [performance.now() - startMs, processorMs(pid) - cpuMs];
+      const tookMs = performance.now() - startMs;
+      const spentMs = processorMs(pid) - cpuMs;
       const resident = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024;
       console.log(
         `  ${title}: heap at most ${megabytes(peak.bytes)} (${peak.samples} samples, longest gap ${Math.round(peak.gapMs)} ms); ` +

@@ -26,7 +26,8 @@ const { values, positionals } = parseArgs({
   },
 });
 const runtime = RUNTIMES.find((each) => each === values.runtime) ?? refuse("--runtime must be node, bun or deno.");
-const [seed, steps] = [Number(values.seed), Number(values.steps)];
+const seed = Number(values.seed);
+const steps = Number(values.steps);
 if (!Number.isInteger(seed) || !Number.isInteger(steps) || steps < 1)
   refuse("--seed and --steps must be whole numbers, and --steps at least 1.");
 const known = [...COMPARISONS.keys()];

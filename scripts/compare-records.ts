@@ -22,7 +22,8 @@ const { values, positionals } = parseArgs({
   options: { seed: { type: "string", default: "1" }, rounds: { type: "string", default: "4" } },
 });
 const [address = ""] = positionals;
-const [seed, rounds] = [Number(values.seed), Number(values.rounds)];
+const seed = Number(values.seed);
+const rounds = Number(values.rounds);
 if (!/^https?:\/\//.test(address)) throw new Error("Give Consul's address, such as http://127.0.0.1:8500.");
 if (!Number.isInteger(seed) || !Number.isInteger(rounds) || rounds < 1)
   throw new Error("--seed and --rounds must be whole numbers, and --rounds at least 1.");

@@ -44,10 +44,8 @@ try {
     ["app-20", "mail-1", "critical", "dial tcp 10.4.2.20:25: connection refused"],
     ["app-17", "mail-2", "passing", ""],
   ]) {
-    const [Service, Check] = [
-      { ID, Service: "mail", Port: 25 },
-      { Name: ID, ServiceID: ID, Status, Output },
-    ];
+    const Service = { ID, Service: "mail", Port: 25 };
+    const Check = { Name: ID, ServiceID: ID, Status, Output };
     await send(scene.server, "PUT", "catalog/register", { Node, SkipNodeUpdate: true, Service, Check });
   }
   await visitor.page.fill("textarea", database(32));

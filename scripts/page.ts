@@ -9,7 +9,8 @@ import { loadedAfter } from "./loaded-after.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const TARGET = `${root}src/features/page/page-built.js`;
-const [MAIN, STYLE] = ["page/main.tsx", "page/style/page.css"];
+const MAIN = "page/main.tsx";
+const STYLE = "page/style/page.css";
 const LICENCES =
   "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
 

@@ -158,7 +158,8 @@ test("every folder of src has a place in the import order", () => {
 
 test("imports follow the order of the folders, so the core never imports a feature", () => {
   const climbing = imports.filter(({ from, to }) => {
-    const [above, below] = [layerOf(from), layerOf(to)];
+    const above = layerOf(from);
+    const below = layerOf(to);
     return below !== null && above !== below && rankOf(below) <= rankOf(above);
   });
   assert.deepEqual(
@@ -241,7 +242,9 @@ test("the client imports nothing outside its folder but types and helpers", () =
 /** The groups of files that reach each other through these imports, by Tarjan's algorithm. */
 function cyclesOf(edges: readonly Import[]): string[][] {
   const graph = Map.groupBy(edges, ({ from }) => from);
-  const [lowest, stack, cycles] = [new Map<string, number>(), [] as string[], [] as string[][]];
+  const lowest = new Map<string, number>();
+  const stack = [] as string[];
+  const cycles = [] as string[][];
   const visit = (path: string): number => {
     if (lowest.has(path)) return lowest.get(path)!;
     const depth = stack.push(path) - 1;

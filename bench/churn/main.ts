@@ -12,7 +12,8 @@ const isCached = flags.only === "cached";
 const names = Number(flags.names ?? (isCached ? 24_000 : 4000));
 const AT_ONCE = 16;
 const VALUE_BYTES = [200, 2000, 40_000];
-const [A, SRV] = [1, 33];
+const A = 1;
+const SRV = 33;
 
 async function useName(server: Started, client: Started, number: number): Promise<void> {
   const name = `name-${number}`;

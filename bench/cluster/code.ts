@@ -54,7 +54,8 @@ for (const [row, at, make] of ROWS) {
     costs.push((user + system) / requests);
   }
   costs.sort((a, b) => a - b);
-  const [least, median] = [costs[0] as number, costs[costs.length >> 1] as number];
+  const least = costs[0] as number;
+  const median = costs[costs.length >> 1] as number;
   console.log(`${row.padEnd(26)}${least.toFixed(1).padStart(8)} µs minimum, median ${median.toFixed(1)}`);
 }
 await cluster.stop();

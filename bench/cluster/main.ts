@@ -30,7 +30,9 @@ try {
   for (const [row, { via, script }] of Object.entries(ROWS)) {
     if (!wants(row) || (via === "replica" && !flags["read-replica"])) continue;
     await turns.compare(async (group) => {
-      const [beforeMs, leaderMs, startedMs] = [cpuMs(group), group.leader.cpuMs, performance.now()];
+      const beforeMs = cpuMs(group);
+      const leaderMs = group.leader.cpuMs;
+      const startedMs = performance.now();
       const rate = await wrk(group[via]!.base, script, 1, { connections: Number(flags.connections), core: null });
       const microsEach = (usedMs: number): number => (usedMs / (performance.now() - startedMs) / rate) * 1e6;
       return {

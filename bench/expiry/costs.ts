@@ -10,7 +10,9 @@ import { cpuMsOf, type Datacenter, startDatacenter } from "../ordinary/datacente
 import { TURN_FLAGS, Turns } from "../turns.ts";
 
 const { values: flags } = parseArgs({ options: TURN_FLAGS });
-const [CALLERS, COUNT, KEYS] = [32, 4000, 5000];
+const CALLERS = 32;
+const COUNT = 4000;
+const KEYS = 5000;
 /** A TTL of one second, and the wait for its sweep. */
 const SWEPT_MS = 2200;
 
@@ -33,7 +35,8 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
 ]);
 
 async function measure(datacenter: Datacenter, name: string, from: number): Promise<Record<string, number>> {
-  const [beforeMs, startedMs] = [cpuMsOf(datacenter), performance.now()];
+  const beforeMs = cpuMsOf(datacenter);
+  const startedMs = performance.now();
   let n = from;
   const call = async (): Promise<void> => {
     const caller = new HttpCaller(datacenter.leader);

@@ -17,7 +17,8 @@ const { values: flags } = parseArgs({
     rate: { type: "string", default: "500" },
   },
 });
-const [keys, rate] = [Number(flags.keys), Number(flags.rate)];
+const keys = Number(flags.keys);
+const rate = Number(flags.rate);
 const AT_ONCE = 50;
 const REPORTS = 10;
 

@@ -37,9 +37,13 @@ const count = (name: Exclude<keyof typeof flags, "profile">): number => {
   if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} must be a positive whole number`);
   return Number(flags[name]);
 };
-const [agents, perProcess] = [count("agents"), count("per-process")];
-const [gossipMs, probeMs, pushPullMs] = [count("gossip-ms"), count("probe-ms"), count("push-pull-ms")];
-const [idleMs, patienceMs] = [count("idle-seconds") * 1000, count("patience-seconds") * 1000];
+const agents = count("agents");
+const perProcess = count("per-process");
+const gossipMs = count("gossip-ms");
+const probeMs = count("probe-ms");
+const pushPullMs = count("push-pull-ms");
+const idleMs = count("idle-seconds") * 1000;
+const patienceMs = count("patience-seconds") * 1000;
 const only = flags.only.split(",");
 const unknown = only.find((name) => !["start", "idle", "leader", "servers", "agents"].includes(name));
 if (unknown !== undefined) throw new Error(`--only takes start, idle, leader, servers and agents, not ${unknown}`);
@@ -297,7 +301,8 @@ if (only.includes("leader") || only.includes("servers"))
   });
 
 if (only.includes("leader")) {
-  const [{ at }, spare] = [await leader(), await load("server")];
+  const { at } = await leader();
+  const spare = await load("server");
   await measure("the leader is killed, and that service changes", async () => {
     const sinceMs = performance.now();
     await killServer(at);

@@ -115,7 +115,8 @@ async function measure(size: number, ports: number[]): Promise<string[]> {
   const seconds = Number(flags.seconds);
   await sleep(seconds * 1000);
   const lines = agents.map(async (agent, at) => {
-    const [sent, cpu] = [agent.sent - before[at]!.sent, cpuMs(agent) - before[at]!.cpu];
+    const sent = agent.sent - before[at]!.sent;
+    const cpu = cpuMs(agent) - before[at]!.cpu;
     const resident = /^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${agent.child.pid}/status`, "utf8"))![1];
     const members = (await (await fetch(`http://127.0.0.1:${agent.http}/v1/agent/members`)).json()) as { Status: 1 }[];
     return (

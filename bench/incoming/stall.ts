@@ -39,7 +39,8 @@ export async function send(
 export async function stallOf(server: AgentProcess, work: () => Promise<unknown>): Promise<number> {
   const usedMs = (): number => Number.parseInt(readFileSync(`/proc/${server.pid}/schedstat`, "utf8"), 10) / 1e6;
   const run = { isOver: false };
-  let [mostMs, beforeMs] = [0, usedMs()];
+  let mostMs = 0;
+  let beforeMs = usedMs();
   const done = work().finally(() => (run.isOver = true));
   while (!run.isOver) {
     await send(server, "GET", "/v1/status/leader");

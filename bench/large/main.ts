@@ -23,7 +23,9 @@ const { values: flags } = parseArgs({
     profile: { type: "string" },
   },
 });
-const [rounds, nodes, keys] = [Number(flags.rounds), Number(flags.nodes), Number(flags.keys)];
+const rounds = Number(flags.rounds);
+const nodes = Number(flags.nodes);
+const keys = Number(flags.keys);
 const CHANGES_A_SECOND = 100;
 const WATCHERS_A_SERVICE = 2;
 
@@ -40,7 +42,8 @@ const READS = {
 async function changeChecks(datacenter: Datacenter): Promise<Record<string, number>> {
   const { server, instances, services } = datacenter;
   const run = { isOver: false, failure: null as unknown };
-  const [changedAtMs, wakesMs] = [new Map<number, number>(), [] as number[]];
+  const changedAtMs = new Map<number, number>();
+  const wakesMs = [] as number[];
   const failed = (error: unknown): void => void (run.failure ??= error);
   const watch = async (service: number): Promise<void> => {
     for (let index = "0"; !run.isOver;) {
@@ -56,7 +59,8 @@ async function changeChecks(datacenter: Datacenter): Promise<Record<string, numb
   await sleep(1000);
   const beforeMs = processorMs(server.pid as number);
   const { tookMs, stallMs } = await datacenter.probed(async () => {
-    const [startedMs, sent] = [performance.now(), [] as Promise<unknown>[]];
+    const startedMs = performance.now();
+    const sent = [] as Promise<unknown>[];
     for (let at = 0; at < CHANGES_A_SECOND * Number(flags.seconds); at++) {
       await sleep(Math.max(0, startedMs + (at * 1000) / CHANGES_A_SECOND - performance.now()));
       const status = Math.floor(at / instances) % 2 === 0 ? "critical" : "passing";

@@ -16,7 +16,8 @@ import { cpuMs, here, memoryOf, put, start, TOKEN, turnOf, untilIdle } from "./a
 const { values: flags } = parseArgs({
   options: { only: { type: "string", default: "" }, tool: { type: "string", default: here("../../agent.ts") } },
 });
-const [PATIENCE_MS, TOKENLESS] = [60_000, 50];
+const PATIENCE_MS = 60_000;
+const TOKENLESS = 50;
 
 /** Opens a stream that only reads. It resolves at the first answer, or at the end. */
 type Open = (token: string, requests: ReturnType<typeof requestsOf>[number]) => Promise<unknown>;
@@ -66,7 +67,8 @@ async function serve(scene: LargeScene, agent: AgentProcess, open: Open): Promis
 
 /** Each stream has 3,900 names of 1,000 characters, which fit one message. */
 async function withoutToken(agent: AgentProcess, open: Open): Promise<string> {
-  const [before, logged] = [await memoryOf(agent), agent.log().length];
+  const before = await memoryOf(agent);
+  const logged = agent.log().length;
   for (let at = 0; at < TOKENLESS; at++) {
     const resource_names = Array.from({ length: 3900 }, (_, n) => `${at}-${n}`.padEnd(1000, "x"));
     await Promise.race([open("", [{ kind: "listener", node: { id: "x" }, resource_names }]), sleep(100)]);

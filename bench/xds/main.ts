@@ -22,7 +22,9 @@ const { values: flags } = parseArgs({
     idle: { type: "string" },
   },
 });
-const [STREAMS, ROUNDS, INSTANCES] = [Number(flags.streams), Number(flags.rounds), 20];
+const STREAMS = Number(flags.streams);
+const ROUNDS = Number(flags.rounds);
+const INSTANCES = 20;
 const PATIENCE_MS = 600_000;
 
 /** An instance of `api`, or its sidecar. The round decides its port. */
@@ -98,7 +100,8 @@ async function measure(runtime: string, row: string): Promise<void> {
     }
     const intention = { cpu: [] as number[], turn: [] as number[] };
     for (let round = 1; round <= (isProxy ? ROUNDS : 0); round++) {
-      const [applied, usedMs] = [Promise.withResolvers<void>(), cpuMs(agent)];
+      const applied = Promise.withResolvers<void>();
+      const usedMs = cpuMs(agent);
       for (const client of clients) client.onResponse = (kind) => void (kind === "extension" && applied.resolve());
       const create = async (): Promise<void> => {
         await put(agent, `connect/intentions/exact?source=caller-${round}&destination=app-1`, { Action: "allow" });

@@ -2,7 +2,9 @@
 import { readFileSync } from "node:fs";
 
 const usedMs = () => Number.parseInt(readFileSync("/proc/self/schedstat", "utf8"), 10) / 1e6;
-let [lastMs, mostMs, timer] = [0, 0, null];
+let lastMs = 0;
+let mostMs = 0;
+let timer = null;
 
 // The most CPU time that the thread has used between two runs of a timer, since this signal last came.
 process.on("SIGWINCH", () => {

@@ -26,7 +26,8 @@ export async function readEarlierValues(
   if (page === null) return null;
   const values = new Map<number, EarlierValue>();
   for (const { Before, After, Index, Time, Thinned, ExpiresAt } of page.Rows) {
-    const [entry, after] = [Before, After] as (OldEntry | null)[];
+    const entry = Before as OldEntry | null;
+    const after = After as OldEntry | null;
     // Taking a lock, or writing the same again, leaves no earlier value.
     if (!entry || (after && !entry.Withheld && entry.Value === after.Value && entry.Flags === after.Flags)) continue;
     const end = after ? "Replaced" : ExpiresAt ? "Given a TTL" : "Deleted";

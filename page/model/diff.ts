@@ -16,7 +16,8 @@ function trim(...texts: string[]): { head: string[]; tail: string[]; middles: st
   const all = texts.map(linesOf);
   const first = all[0]!;
   const shortest = Math.min(...all.map(({ length }) => length));
-  let [head, tail] = [0, 0];
+  let head = 0;
+  let tail = 0;
   while (head < shortest && all.every((lines) => lines[head] === first[head])) head++;
   while (head + tail < shortest && all.every((lines) => lines.at(-1 - tail) === first.at(-1 - tail))) tail++;
   const middles = all.map((lines) => lines.slice(head, lines.length - tail));

@@ -57,7 +57,9 @@ const opens = (token: string): boolean => token === "{" || token === "[";
 
 /** Indents valid JSON. Only white space changes. */
 export function formatJson(text: string): string {
-  let [result, last, depth] = ["", "", 0];
+  let result = "";
+  let last = "";
+  let depth = 0;
   for (const [token] of text.matchAll(TOKEN)) {
     const closes = token === "}" || token === "]";
     if (closes) depth--;

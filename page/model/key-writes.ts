@@ -80,7 +80,8 @@ export const TRANSACTION_CHARS_MAX = 480_000;
 /** Splits edits into transactions, in order. A move lists each copy before its deletion, so no split can lose a key. */
 export function batchesOf(edits: readonly KeyEdit[]): KeyEdit[][] {
   const batches: KeyEdit[][] = [];
-  let [chars, operations] = [Infinity, 0];
+  let chars = Infinity;
+  let operations = 0;
   for (const edit of edits) {
     const weight = edit.key.length * 3 + (edit.after?.Value?.length ?? 0);
     const needed = removesDeadline(edit) ? 2 : 1;

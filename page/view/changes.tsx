@@ -91,7 +91,8 @@ function contentOf({ Kind }: JournalRow, side: JournalRow["After"]): string | nu
 
 function diffOf({ kind, row }: Change): DiffLine[] {
   if ((kind !== "keys" && kind !== "config") || !row.Before) return [];
-  const [before, after] = [contentOf(row, row.Before), contentOf(row, row.After)];
+  const before = contentOf(row, row.Before);
+  const after = contentOf(row, row.After);
   return before === null || after === null
     ? []
     : diffLines(before, after).map(({ sign, text }) => ({ sign, text: firstLine(text) }));

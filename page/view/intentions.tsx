@@ -287,7 +287,8 @@ function Question({ isPrimary, ...given }: { source?: string; destination?: stri
   const [typed, setTyped] = useState({ source: "", destination: "" });
   const [asked, setAsked] = useState(0);
   const [fault, setFault] = useState("");
-  const [source, destination] = [given.source ?? typed.source.trim(), given.destination ?? typed.destination.trim()];
+  const source = given.source ?? typed.source.trim();
+  const destination = given.destination ?? typed.destination.trim();
   const question = asked ? JSON.stringify([asked, source, destination]) : "";
   // An answer follows later changes of the intentions, so it is never left standing when it is no longer true.
   const read = async () =>

@@ -117,7 +117,8 @@ function lookUp<K extends keyof Sections>(files: Located<Kubeconfig>[], kind: K,
 }
 
 async function readPem(host: CloudHost, section: Located<PemFields>, field: PemField): Promise<string | undefined> {
-  const [data, path] = [section[`${field}-data`], section[field]];
+  const data = section[`${field}-data`];
+  const path = section[field];
   if (!data && !path) return undefined;
   const pem = data
     ? Buffer.from(data, "base64").toString()

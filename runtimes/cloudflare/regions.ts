@@ -62,6 +62,7 @@ function placeOf({ latitude = "", longitude = "", continent = "" }: AskerPlace =
 /** The cosine of the central angle between two places. Larger means closer. */
 function cosine([latitudeA, longitudeA]: Place, [latitudeB, longitudeB]: Place): number {
   const [a, b, apart] = [latitudeA, latitudeB, longitudeA - longitudeB].map((degrees) => (degrees * Math.PI) / 180);
-  const [x, y] = [a as number, b as number];
+  const x = a as number;
+  const y = b as number;
   return Math.sin(x) * Math.sin(y) + Math.cos(x) * Math.cos(y) * Math.cos(apart as number);
 }

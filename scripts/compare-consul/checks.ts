@@ -12,9 +12,11 @@ export async function compareChecks({ runtime }: Settings): Promise<number> {
     const [ours, theirs] = await withAgents(runtime, {}, (agents) =>
       Promise.all([verdictsOf(agents.ours.base, definitions), verdictsOf(agents.consul.base, definitions)]),
     );
-    let [listed, unlisted] = [0, 0];
+    let listed = 0;
+    let unlisted = 0;
     for (const { name, isLenient, beyond } of ODD_CHECKS) {
-      const [here, there] = [ours.get(name), theirs.get(name)];
+      const here = ours.get(name);
+      const there = theirs.get(name);
       if (here === undefined || there === undefined || here.Status === there.Status) continue;
       const line = `${name}: ${here.Status} here, ${there.Status} in Consul`;
       if (here.Status === "passing" ? isLenient : beyond?.includes(runtime)) {

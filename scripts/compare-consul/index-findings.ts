@@ -60,17 +60,17 @@ export class Findings {
     this.#totals.steps++;
     const isRewrite = REWRITTEN.test(kind) && this.#questions.every((each) => isSame(consul, each));
     for (const question of this.#questions) {
-      const [was, is] = [consul.before.get(question)!, consul.after.get(question)!];
+      const was = consul.before.get(question)!;
+      const is = consul.after.get(question)!;
       if (was.target !== is.target || was.mark === "" || is.mark === "") continue;
       // Consul stores its own coordinate when it sees fit, and copies a virtual address into a local proxy.
       if (question.route.includes("/coordinate/") && !/^(?:coordinate|delete node)$/.test(kind)) continue;
       if (is.mark.startsWith("hash") && is.body.includes(VIRTUAL) && !was.body.includes(VIRTUAL)) continue;
       const subject = `${question.method} ${question.target}`;
-      const [theyMove, weMove] = [
-        was.mark !== is.mark,
-        ours.before.get(question)!.mark !== ours.after.get(question)!.mark,
-      ];
-      const [theyReturn, weReturn] = [consul.returned.has(question), ours.returned.has(question)];
+      const theyMove = was.mark !== is.mark;
+      const weMove = ours.before.get(question)!.mark !== ours.after.get(question)!.mark;
+      const theyReturn = consul.returned.has(question);
+      const weReturn = ours.returned.has(question);
       this.#totals.theirMoves += Number(theyMove);
       this.#totals.ourMoves += Number(weMove);
       this.#totals.theirReturns += Number(theyReturn);

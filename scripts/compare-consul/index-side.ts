@@ -50,7 +50,8 @@ export class Side {
 
   /** Asks each question without blocking. */
   async read(questions: readonly Question[]): Promise<Map<Question, Seen>> {
-    const [seen, left] = [new Map<Question, Seen>(), questions.values()];
+    const seen = new Map<Question, Seen>();
+    const left = questions.values();
     const work = async (): Promise<void> => {
       for (const each of left) seen.set(each, await this.#ask(each, each.target).reply);
     };

@@ -52,7 +52,8 @@ export const compareIndexes: Comparison = ({ runtime, seed, steps }) => {
   const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const writes = randomWrites(new Random(seed), publicKey.export({ type: "spki", format: "pem" }) as string);
   return withAgents(runtime, { config, token }, async (agents) => {
-    const [ours, consul] = [new Side(agents.ours.base, token), new Side(agents.consul.base, token)];
+    const ours = new Side(agents.ours.base, token);
+    const consul = new Side(agents.consul.base, token);
     try {
       // Both still write as they set up their authority and their own node.
       await sleep(3000);

@@ -120,7 +120,8 @@ function explanationOf(
   }
   const target = targetOf(winner);
   const citedMax = Math.min(CITED_MAX, Math.ceil(CITED_CHARS_MAX / winner.text.length));
-  const [deciding, overridden]: [CitedRule[], CitedRule[]] = [[], []];
+  const deciding: CitedRule[] = [];
+  const overridden: CitedRule[] = [];
   let more = 0;
   for (const { origin, byTarget } of sources)
     for (const { rank, text } of byTarget.get(target)?.values() ?? []) {

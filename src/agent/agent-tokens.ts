@@ -71,7 +71,8 @@ export class AgentTokens {
   /** Applies the configured tokens. As in Consul, they replace tokens set through the API, except persisted ones. */
   reload(configured: AclTokens): void {
     for (const kind of KINDS) {
-      const [persisted, token] = [this.#persisted.get(kind), configured[FIELDS[kind]]];
+      const persisted = this.#persisted.get(kind);
+      const token = configured[FIELDS[kind]];
       if (persisted !== undefined && token !== "")
         this.#log.warn(`The ${kind} token is both configured and persisted in ${BLOB}: using the persisted one`);
       this.#use(kind, persisted ?? token);

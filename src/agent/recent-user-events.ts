@@ -164,7 +164,8 @@ export function isEventFor(
   const { NodeFilter, ServiceFilter, TagFilter } = event;
   if (!patternTest(NodeFilter)(nodeName)) return false;
   if (ServiceFilter === "") return true;
-  const [isService, isTag] = [patternTest(ServiceFilter), patternTest(TagFilter)];
+  const isService = patternTest(ServiceFilter);
+  const isTag = patternTest(TagFilter);
   for (const { Service, Tags } of services) {
     if (!isService(Service)) continue;
     if (TagFilter === "" || Tags?.some((tag) => isTag(tag)) === true) return true;

@@ -116,7 +116,8 @@ export function changeOf(row: JournalRow): Change | null {
 
 function healthChange(row: JournalRow): Change | null {
   const check = (row.After ?? row.Before) as CheckRow & Fields;
-  const [from, to] = [statusIn(row.Before), statusIn(row.After)];
+  const from = statusIn(row.Before);
+  const to = statusIn(row.After);
   if (from === to || (!row.After && from !== "maintenance")) return null;
   let text = row.Before ? `went from ${from} to ${to}` : `got a new check with the status ${to}`;
   // An agent registers a check as critical, until it has a result.

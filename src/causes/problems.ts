@@ -245,7 +245,8 @@ function ofOutage(service: Group, { nodes }: Catalog, since: Since): Problem {
 }
 
 function reasonOf(key: string, { instances, checks }: Cause, since: Since): Reason {
-  const [{ id, node, status }, check] = [instances[0]!, checks[0]!];
+  const { id, node, status } = instances[0]!;
+  const check = checks[0]!;
   const isOne = instances.length === 1;
   const subject = isOne ? `${id} is` : `${count(instances.length, "instance")} are`;
   const common = { key, status, instances, sinceMs: earliest(checks, since) };

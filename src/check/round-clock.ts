@@ -64,7 +64,8 @@ export class RoundClock {
   take(now: number): { at: number; ids: string[] } {
     const ids: string[] = [];
     if (this.#intervals.size === 0) return { at: now, ids };
-    const [from, to] = [this.#last(now), this.#round(this.#wall(now))];
+    const from = this.#last(now);
+    const to = this.#round(this.#wall(now));
     if (to > from) {
       this.#through = to;
       for (const [id, intervalMs] of this.#intervals)

@@ -23,7 +23,8 @@ export async function* readTree(call: Invocation, prefix: string): AsyncGenerato
     });
   if (!response) return;
   const reader = (response.body ?? new Blob([]).stream()).getReader();
-  const [decoder, list] = [new TextDecoder(), new ListParser<WireKeyValue>()];
+  const decoder = new TextDecoder();
+  const list = new ListParser<WireKeyValue>();
   try {
     for (let read = await reader.read(); !read.done; read = await reader.read()) {
       const entries = list.add(decoder.decode(read.value, { stream: true }));

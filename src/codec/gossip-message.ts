@@ -251,11 +251,13 @@ function readRequest(reader: GossipReader): Request | null {
   const from = reader.name();
   switch (type) {
     case "ping": {
-      const [target, received] = [reader.name(), reader.count()];
+      const target = reader.name();
+      const received = reader.count();
       return { type, from, target, updates: readUpdates(reader), received };
     }
     case "indirect-ping": {
-      const [target, timeoutMs] = [reader.name(), reader.count()];
+      const target = reader.name();
+      const timeoutMs = reader.count();
       return { type, from, target, timeoutMs, updates: readUpdates(reader) };
     }
     case "rumours":
@@ -302,7 +304,8 @@ function readAnswer(reader: GossipReader): GossipAnswer | null {
 }
 
 function readAck(reader: GossipReader, from: string): Ack {
-  const [sequence, coordinate] = [reader.count(), readCoordinate(reader)];
+  const sequence = reader.count();
+  const coordinate = readCoordinate(reader);
   return { type: "ack", from, updates: readUpdates(reader), coordinate, sequence };
 }
 
@@ -376,11 +379,13 @@ function readVersions(reader: GossipReader): Versions {
 }
 
 function readState(reader: GossipReader): PoolState {
-  const [time, eventTime] = [reader.count(), reader.count()];
+  const time = reader.count();
+  const eventTime = reader.count();
   const members: MemberRow[] = [];
   for (let left = reader.length(ROW_BYTES_MIN, ROWS_MAX); left > 0 && !reader.isBad; left -= 1) {
     const flags = reader.flags(LEAVING | 3);
-    const [incarnation, intentTime] = [reader.count(), reader.count()];
+    const incarnation = reader.count();
+    const intentTime = reader.count();
     const state = STATES[flags & 3] as MemberState;
     members.push({
       member: readRecord(reader),

@@ -145,7 +145,8 @@ function read(reader: RaftReader): Message | null {
   switch (type) {
     case "request-vote": {
       const flags = reader.flags(3);
-      const [lastIndex, lastTerm] = [reader.number(), reader.number()];
+      const lastIndex = reader.number();
+      const lastTerm = reader.number();
       return { type, term, preVote: (flags & 1) !== 0, transfer: (flags & 2) !== 0, lastIndex, lastTerm };
     }
     case "vote-response": {

@@ -91,7 +91,8 @@ function receiverOf(raw: RawObject, at: number, errors: string[]): ReceiverConfi
   const severity = oneOf("severity", ["critical", "warning", "outage"]);
   const given = (key: string): SecretSetting =>
     secretOf(`${where}.${key}`, texts[key] ?? "", texts[`${key}_file`] ?? "", errors);
-  const [url, secret] = [given("url"), given("secret")];
+  const url = given("url");
+  const secret = given("secret");
   if (!isSet(url)) errors.push(`${where} needs url or url_file`);
   if (isSet(secret) && format !== "webhook") errors.push(`${where}.secret works only with the format webhook`);
   return { name, format, severity, services, includeOutput, url, secret };

@@ -40,11 +40,9 @@ export function shownUrl(url: string): string {
 
 /** Reads the block, adding any errors to the reader. Returns null if backups are off or this is not a server. */
 export function backupOf({ reader }: RowContext): BackupConfig | null {
-  const [to, keyFile, verify] = [
-    reader.string("backup.to").trim(),
-    reader.string("backup.key_file"),
-    reader.string("backup.verify"),
-  ];
+  const to = reader.string("backup.to").trim();
+  const keyFile = reader.string("backup.key_file");
+  const verify = reader.string("backup.verify");
   const { errors } = reader;
   if (to === "") {
     if (keyFile !== "") errors.push("backup.key_file is set, but backup.to is not");

@@ -28,7 +28,8 @@ export function grpcVerdict(
   at: ListenAddress,
   { tls }: AgentConfig = config,
 ): GrpcVerdict {
-  const [setting, isDefault] = [grpcSetting(port), isDefaultGrpcPort(config, port)];
+  const setting = grpcSetting(port);
+  const isDefault = isDefaultGrpcPort(config, port);
   const closed = (why: string): GrpcVerdict => ({
     opens: false,
     warning: isDefault ? null : `${setting} stays closed, because ${why}`,

@@ -14,7 +14,8 @@ export const WITNESS_PREFIX = "/witness/";
 
 /** Returns the configured witness with this datacenter's full URL, adding any errors to the reader. */
 export function witnessOf(reader: SettingReader, datacenter: string): WitnessConfig | null {
-  const [address, token] = [reader.string("witness.address").trim(), reader.string("witness.token").trim()];
+  const address = reader.string("witness.address").trim();
+  const token = reader.string("witness.token").trim();
   if (address === "") {
     if (token !== "") reader.errors.push("witness.token is set, but witness.address is not");
     return null;

@@ -181,7 +181,8 @@ export function disk({ Disk, DataDir, Exposure }: AgentFacts): Verdict {
   // A Worker has no directory, but it does store data.
   if (DataDir === "" && Exposure !== null) return [];
   if (Disk === null) return notTold("the use of its disk");
-  const [bytes, inodes] = [partOf(Disk.Bytes), partOf(Disk.Inodes)];
+  const bytes = partOf(Disk.Bytes);
+  const inodes = partOf(Disk.Inodes);
   const part = Math.max(bytes, inodes);
   if (part < DISK_FULL) return [];
   const mount = `"$(df --output=target ${forShell(DataDir)} | tail -n 1)"`;

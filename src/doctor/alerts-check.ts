@@ -21,7 +21,8 @@ export function alerts({ agent }: Facts): Verdict | null {
   const odd = leaders.filter(({ key }) => key !== model.key);
   if (odd.length === 0) return silent;
   const names = (servers: typeof odd): string => some(servers.map(({ Node }) => Node));
-  const [without, others] = [odd.filter(({ key }) => key === ""), odd.filter(({ key }) => key !== "")];
+  const without = odd.filter(({ key }) => key === "");
+  const others = odd.filter(({ key }) => key !== "");
   const Problem = [
     `${model.Node} sends alerts to ${some(model.Receivers.map(({ Name }) => Name))}, but only the leader's settings count.`,
     ...(without.length > 0 ? [`Under ${names(without)}, nobody is told.`] : []),

@@ -109,7 +109,8 @@ export function clocks({ agent, group }: Facts): Verdict {
 
   const read = Clocks.flatMap(({ OffsetMs, ...rest }) => (OffsetMs === null ? [] : [{ ...rest, OffsetMs }]));
   read.sort((a, b) => a.OffsetMs - b.OffsetMs);
-  const [behind, ahead] = [read[0], read.at(-1)];
+  const behind = read[0];
+  const ahead = read.at(-1);
   if (behind === undefined || ahead === undefined || behind === ahead) return verdict;
   const skewMs = ahead.OffsetMs - behind.OffsetMs;
   if (skewMs < SKEW_MS) return verdict;

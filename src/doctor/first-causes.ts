@@ -165,7 +165,8 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
   const off = down.filter((server) => has(server, "refused"));
   const silent = down.filter((server) => !off.includes(server));
   const addresses = some(silent.flatMap(({ Ports }) => Ports.map(({ Address }) => Address)));
-  const [problems, remedies] = [[`${Node} reaches no leader.`], [] as string[]];
+  const problems = [`${Node} reaches no leader.`];
+  const remedies = [] as string[];
   if (off.length > 0) {
     problems.push(`No agent listens on ${names(off)}.`);
     remedies.push(`Run this on ${names(off)}.`);

@@ -207,7 +207,8 @@ export function filteredInSteps<A extends ServiceArgs, T extends ServiceInstance
   return {
     rows: (state, { filter, service, connect }) => (filter === "" ? 0 : state.countInstances(service, connect)),
     read(state, args, rights) {
-      const [matches, unfiltered] = [compileFilter(args.filter, fields), { ...args, filter: "" }];
+      const matches = compileFilter(args.filter, fields);
+      const unfiltered = { ...args, filter: "" };
       const read = run(state, unfiltered);
       const visible = visibleOfService(read.value, rights, unfiltered, state);
       function* work(): Work<Shown<T[]>> {

@@ -105,7 +105,8 @@ export function byDistance<T>(
     return found;
   };
   return [...rows].sort((a, b) => {
-    const [x, y] = [distanceOf(nodeNameOf(a)), distanceOf(nodeNameOf(b))];
+    const x = distanceOf(nodeNameOf(a));
+    const y = distanceOf(nodeNameOf(b));
     return x === y ? 0 : x - y;
   });
 }

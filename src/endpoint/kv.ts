@@ -109,7 +109,8 @@ function* shownKeys(
   { prefix, separator }: KvKeysArgs,
   rights: Rights,
 ): Generator<string | null> {
-  const [seesAll, end] = [seesTree(rights, prefix), prefixEnd(prefix)];
+  const seesAll = seesTree(rights, prefix);
+  const end = prefixEnd(prefix);
   let scan = keysOf(keys, prefix, end);
   for (let next = scan.next(); next.done !== true; next = scan.next()) {
     const key = next.value;

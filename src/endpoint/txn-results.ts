@@ -22,7 +22,9 @@ export function* shownOutcome(
   [keysMax, mebibytesMax]: TreeLimits = [Infinity, Infinity],
 ): Work<Shown<TxnOutcome>> {
   const shown: TxnResult[] = [];
-  let [isFiltered, keys, bytes] = [false, 0, 0];
+  let isFiltered = false;
+  let keys = 0;
+  let bytes = 0;
   for (const result of Results ?? []) {
     if (!("Tree" in result)) {
       if (seesResult(rights, result)) shown.push(result);

@@ -16,7 +16,8 @@ export type Pace = (bytes: number) => Promise<void> | void;
 
 /** Paces one piece of work. All such work shares the turns of one asker, so ten snapshots delay others like one. */
 export function pacer(timers: Timers): Pace {
-  let [spentBytes, endMs] = [0, timers.now + TURN_MS];
+  let spentBytes = 0;
+  let endMs = timers.now + TURN_MS;
   return (bytes) => {
     spentBytes += bytes;
     if (spentBytes < STEP_BYTES || (spentBytes < TURN_BYTES && timers.now < endMs)) return undefined;

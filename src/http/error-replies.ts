@@ -43,7 +43,8 @@ export function explainOldServer(error: unknown, feature: string): unknown {
 /** The reply for anything that a handler throws. Unexpected errors get a 500 and are passed to `report`. */
 export function errorReply(error: unknown, report: (error: unknown) => void): Reply {
   if (error instanceof OperationalError) {
-    const [status, headers] = [statusOf(error), error instanceof HttpError ? error.headers : []];
+    const status = statusOf(error);
+    const headers = error instanceof HttpError ? error.headers : [];
     if (error.retryAfterS !== undefined)
       return textReply(status, error.message, [...headers, "Retry-After", String(error.retryAfterS)]);
     return textReply(status, error.message, status === 429 ? [...headers, ...RETRY_AFTER] : headers);

@@ -35,7 +35,8 @@ export function jsonEncoding<R>(
     encode: (value, headers) =>
       isMissing(value) ? reply(404, headers, null) : jsonReply(encode(value, pretty), headers),
   });
-  const [plain, indented] = [twin(false), twin(true)];
+  const plain = twin(false);
+  const indented = twin(true);
   return (pretty) => (pretty ? indented : plain);
 }
 
@@ -47,10 +48,8 @@ export function shapeEncoding<R>(
 ): (pretty: boolean) => Encoding<R> {
   const whole = jsonEncoding<R>(form, (value, pretty) => stringifyJson(shape(value, now), pretty), isMissing);
   const parts = (value: R): unknown => shape(value, later);
-  const [plain, indented] = [
-    { ...whole(false), parts },
-    { ...whole(true), parts },
-  ];
+  const plain = { ...whole(false), parts };
+  const indented = { ...whole(true), parts };
   return (pretty) => (pretty ? indented : plain);
 }
 

@@ -204,7 +204,8 @@ export class LongList {
   }
 
   *#joined(): Work<Bytes> {
-    const [texts, pieces] = [this.#texts(), [] as Uint8Array[]];
+    const texts = this.#texts();
+    const pieces = [] as Uint8Array[];
     do pieces.push(yield* nextPiece(texts));
     while (pieces.at(-1)!.length > 0);
     return concat([...pieces, utf8(this.#end)]) as Bytes;

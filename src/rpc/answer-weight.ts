@@ -67,7 +67,8 @@ export function rowsWorth(
   max: number,
   worthOf: (row: unknown) => number = rowWorth,
 ): { end: number; worth: number } {
-  let [end, worth] = [from, 0];
+  let end = from;
+  let worth = 0;
   while (end < rows.length && worth < max) worth += worthOf(rows[end++]);
   return { end, worth };
 }

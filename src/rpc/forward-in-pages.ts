@@ -161,7 +161,8 @@ export class OpenAnswers {
   *#page(rows: readonly unknown[], from: number, to: number): Work<Page> {
     const { rowsMax, rowsAtOnce } = this.#turns;
     const parts: Uint8Array[] = [];
-    let [at, bytes] = [from, 0];
+    let at = from;
+    let bytes = 0;
     while (at < to && at - from < rowsMax && bytes < PAGE_BYTES) {
       const { end, worth } = rowsWorth(rows, at, Math.min(STEP_ROWS, rowsAtOnce, to - at));
       parts.push(encodeItems(rows.slice(at, end)));
@@ -188,7 +189,8 @@ export class OpenAnswers {
   #keep(id: string, answer: OpenAnswer): void {
     const timers = this.#timers;
     timers.cancel(answer.timer);
-    const [{ now }, { endMs }] = [timers, answer];
+    const { now } = timers;
+    const { endMs } = answer;
     answer.readMs = now;
     answer.timer = timers.at(endMs === null ? now + LIFE_MS : Math.min(now + IDLE_MS, endMs), () => this.#close(id));
     this.#open.set(id, answer);

@@ -362,7 +362,8 @@ export class StateStore extends AclReads {
 
   /** The number of queued tombstones and their highest index. The leader checks this before it proposes a reap. */
   tombstones(): { count: number; maxIndex: number } {
-    const [keys, topics] = [this.tables.kv.queue, this.topics.queue];
+    const keys = this.tables.kv.queue;
+    const topics = this.topics.queue;
     return {
       // On storage, counting reads every row.
       get count() {

@@ -143,7 +143,8 @@ export class Tables {
 
   #store(storage: StateStorage, table: ListedTable, key: string, before: object | null, after: object | null): void {
     const open = this.open(table);
-    const [stored, standIns] = [storage.tables.table(table.name), this.#standIns[table.position]];
+    const stored = storage.tables.table(table.name);
+    const standIns = this.#standIns[table.position];
     this.held!.write(table.name, before, after);
     standIns?.release(key);
     if (after === null) {

@@ -75,9 +75,11 @@ export function* sorted<T>(rows: readonly T[], compare: (a: T, b: T) => number):
     return rows.toSorted(compare);
   }
   const half = rows.length >>> 1;
-  const [left, right] = [yield* sorted(rows.slice(0, half), compare), yield* sorted(rows.slice(half), compare)];
+  const left = yield* sorted(rows.slice(0, half), compare);
+  const right = yield* sorted(rows.slice(half), compare);
   const merged: T[] = [];
-  let [l, r] = [0, 0];
+  let l = 0;
+  let r = 0;
   while (l < left.length && r < right.length) {
     if (merged.push(compare(left[l]!, right[r]!) <= 0 ? left[l++]! : right[r++]!) % SORTED_AT_ONCE === 0)
       yield SORTED_AT_ONCE;

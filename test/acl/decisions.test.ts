@@ -134,7 +134,8 @@ filledTest("a reply does not reveal whether an ACL-protected object exists", asy
   ] as const) {
     const token = await dc.token(rules);
     for (const path of paths) {
-      const [right, wrong] = [await dc.ask(token, `GET ${path}hush`), await dc.ask(token, `GET ${path}other`)];
+      const right = await dc.ask(token, `GET ${path}hush`);
+      const wrong = await dc.ask(token, `GET ${path}other`);
       assert.deepEqual([right.status, right.text, isFiltered(right)], [200, wrong.text, isFiltered(wrong)], path);
     }
   }

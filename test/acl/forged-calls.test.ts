@@ -84,7 +84,8 @@ test("forged RPC: changing the case of a node name does not reveal a hidden node
   }));
 
 test("forged RPC: long names count against the capacity of the read cache", () => {
-  const [cache, state] = [new ReadCache(new Watches(), 100, { cacheBytes: 1 << 20 }), new StateStore()];
+  const cache = new ReadCache(new Watches(), 100, { cacheBytes: 1 << 20 });
+  const state = new StateStore();
   const [first] = ["a", "b", "c"].map((letter) => cache.run(state, kvList, letter.repeat(100_000)));
   assert.equal(first?.fresh, false);
 });

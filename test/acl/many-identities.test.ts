@@ -57,14 +57,13 @@ test("many identities decide as their parsed rules do, beside any policies and i
       const kind = pick(["service", "service", "service_prefix", "node", "node_prefix"]);
       return `${kind} "${pick(NAMES)}" { policy = "${level()}" ${next(2) ? `intentions = "${level()}"` : ""} }`;
     }).join("\n");
-    const [policy, role] = [
-      { ID: "p", Name: "p", Rules },
-      { ID: "r", Name: "r", ...grants() },
-    ];
+    const policy = { ID: "p", Name: "p", Rules };
+    const role = { ID: "r", Name: "r", ...grants() };
     const records = { token: { ...grants(), Policies: [policy], Roles: [role] }, roles: [role], policies: [policy] };
     const settings = { ...DENY, defaultPolicy: pick(["allow", "deny"] as const) };
     const texts = ruleSources(records, "dc1").map(({ rules }) => rules);
-    const [parsed, rules] = [cache.compile(texts, settings), cache.forToken(records, "dc1", settings)];
+    const parsed = cache.compile(texts, settings);
+    const rules = cache.forToken(records, "dc1", settings);
     const explained = finish(explain(needs, records, "dc1", settings, cache));
     assert.ok(rules.coversIdentities);
     const wrong = needs.filter((need, at) =>
@@ -94,7 +93,8 @@ test("the preview of a change to 4,000 identities finds the difference in small 
   const standIn = { before: grants(4000), after: grants(3999) };
   const proposal = { before: none, after: none, concerns: () => false, grantsAfter: () => null, standIn };
   const work = effectOf(proposal, [], "", { ...DENY, datacenter: "dc1" });
-  let [step, steps] = [work.next(), 0];
+  let step = work.next();
+  let steps = 0;
   for (; step.done !== true; step = work.next()) steps += 1;
   assert.ok(steps > 8000, `${steps} steps`);
   assert.deepEqual(
@@ -110,7 +110,8 @@ test("a server collects the identities of large roles in turns, and expands thei
     for (const { Name } of Roles) await put("acl/role", { Name, ServiceIdentities: services(1000, `${Name}-`) });
     const { SecretID } = await put("acl/token", { Roles });
     const turns = turnsOf(agent.agent.timers);
-    const [run, runIn] = [t.mock.method(turns, "run"), t.mock.method(turns, "runIn")];
+    const run = t.mock.method(turns, "run");
+    const runIn = t.mock.method(turns, "runIn");
     const named = () =>
       [...run.mock.calls, ...runIn.mock.calls].map((call) => (call.arguments.at(-1) as { name: string }).name);
     const register = (Name: string) =>

@@ -44,7 +44,8 @@ const dead = (node: string): CheckRow => check(node, "", "critical", "", "serfHe
 const paused = (node: string, id: string): CheckRow => check(node, id, "critical", "", `_service_maintenance:${id}`);
 
 test("causes: a service without a healthy instance is one problem, at the top, with its reasons", () => {
-  const [refused, timeout] = [check("a", "web", "critical", "refused"), check("b", "web", "critical", "timeout")];
+  const refused = check("a", "web", "critical", "refused");
+  const timeout = check("b", "web", "critical", "timeout");
   assert.deepEqual(summaries(build(refused, timeout, paused("c", "web"))), [
     "web has no healthy instance. web is critical on a. web is critical on b. web is in maintenance on c: “upgrade”.",
   ]);

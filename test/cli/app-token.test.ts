@@ -39,7 +39,8 @@ test("an app token made with -no-locks has no rights to sessions", () =>
 
 test("a second token for an app reuses the app's policy, and must request the same rules", () =>
   withServer(async (agent) => {
-    const [first, second] = [await createApp(agent, "shop"), await createApp(agent, "shop")];
+    const first = await createApp(agent, "shop");
+    const second = await createApp(agent, "shop");
     assert.deepEqual([first.code, second.code], [0, 0]);
     assert.notEqual(first.secret, second.secret);
     assert.match((await createApp(agent, "shop", "-write-keys=other/")).err, /app-shop exists with other rules/);

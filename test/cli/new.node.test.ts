@@ -79,7 +79,8 @@ test("the manual's staging environment is a Worker of its own, with the datacent
   const added = /```jsonc\n([^]*?)```/.exec(page)![1];
   write({ "two/wrangler.jsonc": read("two/wrangler.jsonc").replace("{\n", `{\n${added}`) });
   const config = at("two/wrangler.jsonc");
-  const [production, staging] = [readConfig({ config }), readConfig({ config, env: "staging" })];
+  const production = readConfig({ config });
+  const staging = readConfig({ config, env: "staging" });
   assert.deepEqual([production.name, staging.name], ["two", "two-staging"]);
   const objectsOf = ({ durable_objects, migrations }): unknown => structuredClone([durable_objects, migrations]);
   assert.deepEqual(objectsOf(staging), objectsOf(production));

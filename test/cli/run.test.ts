@@ -192,7 +192,8 @@ const IGNORING = [
 
 test("a read-only command ignores extra arguments with a warning, but refuses a misplaced option", async () => {
   for (const name of IGNORING) {
-    const [plain, extra] = [await run(name), await run(`${name} x`)];
+    const plain = await run(name);
+    const extra = await run(`${name} x`);
     assert.deepEqual([extra.code, extra.out, extra.lines], [plain.code, plain.out, plain.lines], name);
     assert.equal(extra.err, `Warning: "${name}" takes no arguments, so they are ignored.\n${plain.err}`);
   }

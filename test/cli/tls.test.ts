@@ -40,7 +40,8 @@ test("`tls cert create` names its files by role and sequence number", async () =
     const info = pki.readCertificate(file(ran, `${stem}.pem`));
     assert.equal([...info.dnsNames, ...info.ipAddresses].join(" "), names);
     assert.equal(info.publicKey, await pki.publicKeyOf(file(ran, `${stem}-key.pem`)));
-    const [leaf, root] = [new X509Certificate(info.pem), new X509Certificate(file(ran, "consul-agent-ca.pem"))];
+    const leaf = new X509Certificate(info.pem);
+    const root = new X509Certificate(file(ran, "consul-agent-ca.pem"));
     assert.ok(leaf.issuer === root.subject && leaf.verify(root.publicKey));
   }
 });

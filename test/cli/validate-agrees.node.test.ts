@@ -99,10 +99,12 @@ for (const server of [true, false])
   test(`\`validate\` accepts the same config keys as a ${server ? "server" : "client agent"} does at startup`, async () => {
     const base = JSON.stringify({ ...BASE, server });
     const disagreements: string[] = [];
-    let [started, refused] = [0, 0];
+    let started = 0;
+    let refused = 0;
     // Starting an agent is slow, so keys are tried in groups. A group that either side refuses is split.
     const compare = async (texts: readonly string[]): Promise<void> => {
-      const [agent, validate] = [await agentFault([base, ...texts]), await validateFault([base, ...texts])];
+      const agent = await agentFault([base, ...texts]);
+      const validate = await validateFault([base, ...texts]);
       if (agent === null && validate === null) started += texts.length;
       else if (texts.length > 1) {
         await compare(texts.slice(0, texts.length >> 1));

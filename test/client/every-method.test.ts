@@ -14,7 +14,8 @@ const CASES = new Map([...PLAIN, ...LONG, ...TIMED, ...PATIENT]);
 function methodsOf(holder: object, prefix = ""): string[] {
   const names = Object.getOwnPropertyNames(holder.constructor === Object ? holder : Object.getPrototypeOf(holder));
   return names.flatMap((name) => {
-    const [path, member] = [prefix + name, Object(holder)[name]];
+    const path = prefix + name;
+    const member = Object(holder)[name];
     if (HANDLES.has(path)) return methodsOf(member(...HANDLES.get(path)!), `${path}.`);
     if (typeof member === "function") return name === "constructor" ? [] : [path];
     return member && typeof member === "object" && !Array.isArray(member) ? methodsOf(member, `${path}.`) : [];

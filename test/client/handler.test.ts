@@ -124,7 +124,9 @@ test("a shared watch runs until its last replica is closed", async () => {
 });
 
 test("the client caps its watches and replicas, and evicted replicas still work", async () => {
-  let [streams, reads, value] = [0, 0, "old"];
+  let streams = 0;
+  let reads = 0;
+  let value = "old";
   const clock = new FakeClock();
   const fetch: ClientFetch = async (url) => {
     if (url.includes("/watch/")) return new Promise(() => (streams += 1));

@@ -229,7 +229,8 @@ test("a function that throws is reported and run again after a growing pause, an
 
 test("lead ends with its signal while it waits, also during an outage, and may close its own client", async (t) => {
   const it = await copies(t);
-  const [a, b] = [it.copy(), it.copy()];
+  const a = it.copy();
+  const b = it.copy();
   a.link("silent");
   const stop = new AbortController();
   const waiting = a.client.lead("k", () => assert.fail(), { signal: stop.signal });

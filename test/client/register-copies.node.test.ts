@@ -18,7 +18,8 @@ for (const asConsul of [false, true]) {
 
   test(`at ${at}, a second copy gets its own ID, and a crash fails only the dead one`, async (t) => {
     const it = await copies(t, { asConsul });
-    const [a, b] = [it.copy(), it.copy()];
+    const a = it.copy();
+    const b = it.copy();
     assert.equal((await a.client.register(web(1), quiet)).id, "web");
     assert.equal((await b.client.register(web(2), quiet)).id, "web-10.0.0.2-80");
     await it.pass(20_000);
@@ -58,7 +59,8 @@ for (const asConsul of [false, true]) {
 
   test(`at ${at}, a copy that returns to find its ID taken moves, and renews nothing of the other`, async (t) => {
     const it = await copies(t, { asConsul });
-    const [a, b] = [it.copy(), it.copy()];
+    const a = it.copy();
+    const b = it.copy();
     const first = await a.client.register(web(1), quiet);
     a.link("refuse");
     await it.pass(16_000);
@@ -102,7 +104,8 @@ test("a lone copy keeps the service's name as its ID after a crash, at the same 
 
 test("a second copy that restarts replaces its own instance, although the service's name is free", async (t) => {
   const it = await copies(t);
-  const [a, b] = [it.copy(), it.copy()];
+  const a = it.copy();
+  const b = it.copy();
   const first = await a.client.register(web(1), quiet);
   await b.client.register(web(2), quiet);
   b.link("silent");

@@ -44,7 +44,8 @@ test("raft message: a batch keeps its order, and may be empty", () => {
 });
 
 test("raft message: decoding a batch skips only the forwarded reads of version 0.2.0", () => {
-  const [request, response] = [new Uint8Array(17).fill(5, 0, 1), new Uint8Array(26).fill(6, 0, 1)];
+  const request = new Uint8Array(17).fill(5, 0, 1);
+  const response = new Uint8Array(26).fill(6, 0, 1);
   assert.deepEqual(decodeBatch(encodeBatch([request, encodeMessage(append), response])), [append]);
   assert.equal(decodeBatch(encodeBatch([new Uint8Array(17).fill(7, 0, 1)])), null);
 });

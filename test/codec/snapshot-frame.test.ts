@@ -86,7 +86,9 @@ test("binary frames: errors say what is wrong and where", () => {
 
 test("binary frames: the trailer detects a missing, duplicated or reordered frame", () => {
   const writer = new FrameWriter();
-  const [a, b, c] = [writer.push(utf8("aa")), writer.push(utf8("bb")), writer.push(utf8("cc"))];
+  const a = writer.push(utf8("aa"));
+  const b = writer.push(utf8("bb"));
+  const c = writer.push(utf8("cc"));
   const end = writer.finish();
   assert.equal(read(concat([a, b, c, end]), 11).length, 3);
   assert.throws(() => read(concat([a, c, end]), 11), { message: "the snapshot is damaged: it holds 2 frames of 3" });

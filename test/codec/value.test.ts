@@ -337,7 +337,8 @@ test("a Buffer that is reused does not change the field names that the decoder r
 test("a value shares its log entry's buffer only if it fills most of it", () => {
   const shares = (input: Uint8Array, options = LOG_ENTRY) =>
     (decode(input, options) as Uint8Array[]).map(({ buffer }) => buffer === input.buffer);
-  const [large, small] = [new Uint8Array(40_000), new Uint8Array(3000)];
+  const large = new Uint8Array(40_000);
+  const small = new Uint8Array(3000);
   const entry = encode([large, small]);
   assert.deepEqual(shares(entry), [true, false]);
   assert.deepEqual(shares(entry, SHARED), [false, false]);

@@ -157,7 +157,8 @@ test("merging settings replaces scalars, appends lists and merges maps by key", 
 });
 
 test("-dev changes the same defaults as in Consul", () => {
-  const [usual, dev] = [defaultSettings(false), defaultSettings(true)];
+  const usual = defaultSettings(false);
+  const dev = defaultSettings(true);
   const changed = [...dev].filter(([path, value]) => usual.get(path) !== value);
   assert.deepEqual(Object.fromEntries(changed.sort(([a], [b]) => (a < b ? -1 : 1))), {
     bind_addr: "127.0.0.1",

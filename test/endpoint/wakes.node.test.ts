@@ -54,7 +54,8 @@ class Reader {
 
   /** Reads again, and checks what Consul's clients rely on. Returns true if the answer has changed. */
   check(where: string): boolean {
-    const [before, isWoken] = [this.#seen, this.#world.woken.has(this)];
+    const before = this.#seen;
+    const isWoken = this.#world.woken.has(this);
     this.#wait();
     const after = this.#seen;
     if (before === null) return after !== null;
@@ -108,7 +109,8 @@ test("among 1,000 readers of each query, a write wakes only those of its family,
   const [own] = families.splice(500, 1) as [Family];
   for (const each of families) world.readersOf(each);
   const readers = world.readersOf(own);
-  const [unchanged, strangers] = [new Set(readers), new Map<string, string>()];
+  const unchanged = new Set(readers);
+  const strangers = new Map<string, string>();
   const writes = [CREATIONS, CREATIONS, CHANGES, CREATIONS].flatMap((each) => Object.entries(each));
   for (const [at, [name, write]] of writes.entries()) {
     // A value alternates between two rounds.
@@ -127,7 +129,8 @@ test("among 1,000 readers of each query, a write wakes only those of its family,
 test("no query misses a change or lowers its index, under wildcards, shared names, renames, reaps and restores", () => {
   const writes = [CREATIONS, CREATIONS, CHANGES, SHARED].flatMap((each) => Object.entries(each));
   for (let seed = 1; seed <= 6; seed++) {
-    const [next, families] = [random(seed), [family(1), family(2)]];
+    const next = random(seed);
+    const families = [family(1), family(2)];
     const world = new World(families);
     const readers = [
       ...families.flatMap((each) => world.readersOf(each)),

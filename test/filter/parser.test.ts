@@ -73,7 +73,9 @@ test("the filter parser reads each form of selector", () => {
 });
 
 test("filter precedence is parentheses, `not`, `and`, then `or`", () => {
-  const [a, b, c] = [match("a", "Equal", "1"), match("b", "Equal", "2"), match("c", "Equal", "3")];
+  const a = match("a", "Equal", "1");
+  const b = match("b", "Equal", "2");
+  const c = match("c", "Equal", "3");
   const table: readonly [string, Expression][] = [
     ["a == 1 and b == 2 or c == 3", or(and(a, b), c)],
     ["a == 1 or b == 2 and c == 3", or(a, and(b, c))],

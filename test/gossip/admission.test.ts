@@ -34,8 +34,10 @@ const pool = (...members: MemberRecord[]): Admission => ({
 });
 
 test("a gossip merge rule always checks permanent members, but checks other members only when they join", () => {
-  const [host, guest] = [member("host", "host", "a"), member("guest", "guest", "a")];
-  const [other, stale] = [member("other", "host", "b"), member("stale", "guest", "b")];
+  const host = member("host", "host", "a");
+  const guest = member("guest", "guest", "a");
+  const other = member("other", "host", "b");
+  const stale = member("stale", "guest", "b");
   for (const [record, table, joiner, veto] of [
     [other, [host], "other", "other is not of host's"],
     [stale, [host], "stale", "stale is not of host's"],

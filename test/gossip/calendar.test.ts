@@ -6,7 +6,8 @@ import { Calendar } from "./calendar.ts";
 
 test("gossip: the virtual network's calendar gives events in the order of one heap", () => {
   const random = new Random(1);
-  const [calendar, heap] = [new Calendar<number>(() => true), new Heap<number>()];
+  const calendar = new Calendar<number>(() => true);
+  const heap = new Heap<number>();
   for (let id = 0; id < 5000; id += 1) {
     // Quarters make ties, and some events are already late.
     const now = id / 8;

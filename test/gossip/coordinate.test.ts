@@ -178,7 +178,8 @@ test("an impossible round-trip time does not change a network coordinate", () =>
 
 test("a network coordinate's median filter ignores one slow sample among three", () => {
   const other: Coordinate = { Vec: [0.01, 0, 0, 0, 0, 0, 0, 0], Error: 0.1, Adjustment: 0, Height: 1e-5 };
-  const [steady, late] = [new CoordinateClient(new Random(1)), new CoordinateClient(new Random(1))];
+  const steady = new CoordinateClient(new Random(1));
+  const late = new CoordinateClient(new Random(1));
   for (const client of [steady, late]) for (let i = 0; i < 3; i += 1) client.update("x", other, 0.01);
   steady.update("x", other, 0.01);
   late.update("x", other, 5);

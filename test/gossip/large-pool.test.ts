@@ -91,7 +91,8 @@ class Member {
 
 /** Two members that know each other and the same others. */
 function pair(others = OTHERS, tags: Record<string, string> = NEW): [Member, Member] {
-  const [a, b] = [new Member("a"), new Member("b", { tags })];
+  const a = new Member("a");
+  const b = new Member("b", { tags });
   a.merge([{ ...recordOf("b"), tags }, ...others.map(leaf)]);
   b.merge([...others.map(leaf).reverse(), { ...recordOf("a"), tags: NEW }]);
   return [a, b];
@@ -224,7 +225,8 @@ test("gossip: an anchor forwards members learned by push-pull to its leaf member
 
 test("gossip: a large state is sent to a failed member only after that member responds", () => {
   const timings = { ...TIMINGS, reconnectIntervalMs: 1000, probeIntervalMs: 100, probeTimeoutMs: 50 };
-  const [a, b] = [new Member("a", { timings }), new Member("b")];
+  const a = new Member("a", { timings });
+  const b = new Member("b");
   a.merge([recordOf("b"), ...OTHERS.map(leaf)]);
   a.hear(dead("b"), ...OTHERS.map((name) => dead(name)));
   while (a.gossip.member("b")?.status !== "failed") a.gossip.step((a.now = a.gossip.deadline!), { type: "timeout" });

@@ -28,7 +28,8 @@ test("the member table's subsets and indexes match a full scan after random chan
       address: random.below(2) === 0 ? "" : "a:1",
       tags: { t: `${random.below(6)}` },
     };
-    const [member, choice] = [table.get(name), random.below(4)];
+    const member = table.get(name);
+    const choice = random.below(4);
     if (member === undefined) table.add(record, step);
     else if (choice === 0) table.remove(member);
     else if (choice === 1) table.setRecord(member, record);

@@ -45,7 +45,8 @@ test("a gossip member without peers sets no timer", () => {
 
 test("gossip: a join reports the outcome for each address, and skips the member's own address", () => {
   const network = new Pool({ seed: 1, refuses: true });
-  const [a, b] = [network.add("a"), network.add("b")];
+  const a = network.add("a");
+  const b = network.add("b");
   join(network, b, "a:8301", "nobody:8301", "b:8301");
   network.run(1000);
   assert.deepEqual(
@@ -141,10 +142,8 @@ test("gossip: a live member refutes a force-leave", () => {
 test("a partitioned member that was forced to leave returns when the partition heals", () => {
   const network = settled(6);
   const [m0, , m2, , m4] = network.hosts as [Host, Host, Host, Host, Host];
-  const [here, there] = [
-    ["m0", "m1"],
-    ["m2", "m3", "m4", "m5"],
-  ] as const;
+  const here = ["m0", "m1"] as const;
+  const there = ["m2", "m3", "m4", "m5"] as const;
   for (const one of here) for (const other of there) network.cut(one, other);
   until(network, 120_000, () => m0.gossip.counts.failed === 4 && m2.gossip.counts.failed === 2, "both miss the other");
   network.step(m0, { type: "force-leave", ref: 1, name: "m4", prune: false });
@@ -450,7 +449,8 @@ test("a user event reaches every member once, except a late joiner that ignores 
     );
     assert.notEqual(events[0]!.time, events[1]!.time, "two events of the same words are two events");
   }
-  const [late, early] = [network.add("late"), network.add("early")];
+  const late = network.add("late");
+  const early = network.add("early");
   network.step(late, { type: "join", ref: 1, addresses: ["m0:8301"], ignoreOld: true });
   network.step(early, { type: "join", ref: 1, addresses: ["m0:8301"], ignoreOld: false });
   network.run(40_000);

@@ -125,7 +125,8 @@ test("gossip: Lifeguard has at most 2% of SWIM's false positives when 16 or 32 o
 test("gossip: the halves of a partitioned pool mark each other failed, and merge when the partition heals", () => {
   const network = startPool(20, { seed: 5, timings: { reconnectIntervalMs: 5000 } });
   network.run(10_000);
-  const [left, right] = [network.hosts.slice(0, 10), network.hosts.slice(10)];
+  const left = network.hosts.slice(0, 10);
+  const right = network.hosts.slice(10);
   for (const a of left) for (const b of right) network.cut(a.name, b.name);
   assert.ok(
     network.runUntil(network.now + 120_000, () => network.hosts.every(({ gossip }) => gossip.counts.failed === 10)),

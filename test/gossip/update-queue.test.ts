@@ -57,7 +57,8 @@ test("gossip: a message is filled up to its budget, and holds at least one updat
 test("gossip: an update is sent only as often as needed to collect enough acknowledgements", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
-  const [first, second] = [queue.take(1000, 2), queue.take(1000, 2)];
+  const first = queue.take(1000, 2);
+  const second = queue.take(1000, 2);
   assert.equal(queue.take(1000, 2).length, 0, "two are under way");
   queue.fail(first);
   const third = queue.take(1000, 2);

@@ -44,7 +44,9 @@ test("a turn ends after a fixed amount of work or time", () => {
 
 test("a job that is added runs later and only once, unless it is removed", () => {
   const { queue, job, turns } = start();
-  const [first, second, third] = [job(1), job(2), job(3)];
+  const first = job(1);
+  const second = job(2);
+  const third = job(3);
   for (const each of [first, second, first, third]) queue.add(each);
   queue.remove(second);
   assert.deepEqual([queue.has(first), queue.has(second)], [true, false]);

@@ -227,7 +227,8 @@ for (const [title, change, effects, before] of CASES)
     await agent.settle();
     await write(change);
     for (const { effect, path, index, blocking, request, read, own, held } of readers) {
-      const [arriving, lateQuiet] = [watched(send("GET", blocking)), watched(send("GET", `${blocking}&quiet`))];
+      const arriving = watched(send("GET", blocking));
+      const lateQuiet = watched(send("GET", `${blocking}&quiet`));
       const hasMoved = Number((await send("GET", path)).header("x-consul-index")) > index;
       await agent.settle();
       const seen = held.isOver ? "wakes" : arriving.isOver ? "raises" : hasMoved ? "shows" : "none";
@@ -276,7 +277,8 @@ test("the client's watch and a stream of the names of services get nothing for a
     await agent.running.fetch(new Request("http://localhost/v1/watch/catalog/services"))
   ).body!.getReader();
   await Promise.all([answers.next(), stream.read()]);
-  const [answer, event] = [answers.next(), stream.read()];
+  const answer = answers.next();
+  const event = stream.read();
   const pending = watched(event);
   while (asked.length < 2) await agent.settle();
   await agent.settle();

@@ -12,8 +12,10 @@ test("lazily loaded routes do not overlap with the routes loaded at startup", ()
   const pathsOf = (apis: typeof rest): string[] =>
     routesOf(apis).flatMap(({ path }) => (path === "/v1/watch" ? [] : path));
   const finder = (paths: string[]) => routerOf(new Map(paths.map((path) => [path, path])));
-  const [early, late] = [pathsOf(first), pathsOf(rest)];
-  const [before, whole] = [finder(early), finder([...early, ...late])];
+  const early = pathsOf(first);
+  const late = pathsOf(rest);
+  const before = finder(early);
+  const whole = finder([...early, ...late]);
   assert.deepEqual(
     late.filter((path) => before(path.replace("*", "x")) !== undefined),
     [],

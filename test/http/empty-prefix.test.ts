@@ -54,7 +54,8 @@ test("a write wakes only the matching query among a hundred blocking queries on 
 });
 
 test("undoing a folder's deletion fails its cas check only if that folder has changed", async () => {
-  const [path, to] = ["/v1/kv/config/?recurse", await indexOf("/v1/kv/config/app/a")];
+  const path = "/v1/kv/config/?recurse";
+  const to = await indexOf("/v1/kv/config/app/a");
   const undo = async (cas: number) =>
     (await agent.fetch("PUT", `/v1/history/undo/kv/config/?recurse&to=${to}&cas=${cas}`)).text.trim();
   await agent.fetch("DELETE", path);

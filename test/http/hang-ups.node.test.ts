@@ -29,7 +29,8 @@ async function filled(t: TestContext): Promise<{ agent: TestAgent; work: { turns
     await put(`kv/any/${at}`, "x".repeat(3000));
     await register(`n${at}`, "");
   }
-  const [turns, work] = [turnsOf(agent.agent.timers), { turns: 0 }];
+  const turns = turnsOf(agent.agent.timers);
+  const work = { turns: 0 };
   const timed = turns.timed.bind(turns);
   turns.timed = (name, run) => (work.turns++, timed(name, run));
   let writes = 0;
@@ -74,12 +75,14 @@ async function drain(request: TestRequest, reply: Reply | Promise<Reply>): Promi
 test("no route goes on working or waiting for a client that has left, before, at or after its start", async (t) => {
   const { agent, work, write } = await filled(t);
   const { server } = agent.agent;
-  const [wasted, long] = [new Map<string, number>(), new Set<string>()];
+  const wasted = new Map<string, number>();
+  const long = new Set<string>();
   for (const target of targets(server.state.lastIndex))
     for (const turnsBefore of [-1, 0, 3, Infinity]) {
       await write();
       await untilIdle(agent, work);
-      const [request, blocked] = [new TestRequest("GET", target, undefined, {}), server.blocked];
+      const request = new TestRequest("GET", target, undefined, {});
+      const blocked = server.blocked;
       if (turnsBefore < 0) request.leave();
       const started = work.turns;
       drain(request, agent.running.handle(request)).catch(() => {});
@@ -102,7 +105,8 @@ test("no route goes on working or waiting for a client that has left, before, at
 test("work that clients share goes on until the last has left", async (t) => {
   const { agent, work, write } = await filled(t);
   const ask = () => agent.send("GET", "/v1/internal/ui/services");
-  const [first, second] = [ask(), ask()];
+  const first = ask();
+  const second = ask();
   first.gone();
   assert.equal((await second.reply).json()[0].InstanceCount, ROWS);
   await write();
@@ -142,8 +146,10 @@ for (const place of ["a client agent", "another datacenter", "a client agent of 
     await cluster.run(server.fetch("PUT", "/v1/txn", sets));
     const { timers, server: own } = server.running!.agent;
     // Each turn takes a quarter of a second, as at a server that has too much to do.
-    const [turns, work] = [turnsOf(timers), { turns: 0 }];
-    const [timed, after] = [turns.timed.bind(turns), timers.after.bind(timers)];
+    const turns = turnsOf(timers);
+    const work = { turns: 0 };
+    const timed = turns.timed.bind(turns);
+    const after = timers.after.bind(timers);
     turns.timed = (name, run) => (work.turns++, timed(name, run));
     timers.after = (ms, run) => after(ms || 250, run);
     for (const path of ["kv/k?keys", "history?", "watch/changes?", `kv/k?keys&at=${own.state.lastIndex}`]) {

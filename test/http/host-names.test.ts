@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent, testConfig } from "../support/agent.ts";
 
-const [GATEWAY, FAR] = ["172.17.0.1", "192.0.2.7"];
+const GATEWAY = "172.17.0.1";
+const FAR = "192.0.2.7";
 const BROWSER = { "accept-language": "en", "accept-encoding": "gzip, deflate", connection: "keep-alive" };
 const GO = { "accept-encoding": "gzip", "user-agent": "Go-http-client/1.1" };
 const DENY = { enabled: true, default_policy: "deny" };

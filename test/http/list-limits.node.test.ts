@@ -100,7 +100,8 @@ test("a config entry's validation error lists only the first 100 problems", asyn
 });
 
 test("the logger truncates a message or a field after 16,384 characters", () => {
-  const [whole, long] = ["x".repeat(16_384), "x".repeat(16_385)];
+  const whole = "x".repeat(16_384);
+  const long = "x".repeat(16_385);
   agent.agent.logs.log("warn", "test", long, { whole, long, error: new Error(long), count: 1 });
   const { message, fields } = agent.platform.logs.at(-1);
   const cut = `${whole}... (16385 characters)`;

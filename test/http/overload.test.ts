@@ -26,7 +26,9 @@ test("requests beyond the concurrency limit are queued and served fairly between
   const places = new WorkPlaces({ running: [1, 1], held: [4, 3], refusal: "full" });
   const started: string[] = [];
   const take = (work: string) => places.take(work, { asker: work[0]!, start: () => started.push(work) });
-  const [a1, a2, a3] = [take("a1"), take("a2"), take("a3")];
+  const a1 = take("a1");
+  const a2 = take("a2");
+  const a3 = take("a3");
   assert.throws(() => take("a4"), /full/);
   const b1 = take("b1");
   assert.throws(() => take("c1"), /full/);
@@ -82,7 +84,8 @@ test("every slow request is counted, but logged at a limited rate and only by ro
   withKeys(async (agent) => {
     const { platform } = agent;
     const { state } = agent.agent.server;
-    const [now, kvGet] = [platform.now.bind(platform), state.kvGet.bind(state)];
+    const now = platform.now.bind(platform);
+    const kvGet = state.kvGet.bind(state);
     let spentMs = 0;
     platform.now = () => now() + spentMs;
     state.kvGet = (key) => {

@@ -8,7 +8,8 @@ test("each response of a shared reply has its own headers", async () => {
   const first = toResponse(shared);
   first.headers.set("x-twice", "changed");
   first.headers.delete("vary");
-  const [expected, second] = [toResponse(plain), toResponse(shared)];
+  const expected = toResponse(plain);
+  const second = toResponse(shared);
   assert.deepEqual([...second.headers], [...expected.headers]);
   assert.deepEqual([second.status, await second.text()], [404, "none"]);
 });

@@ -34,7 +34,8 @@ async function assertLimit(agent: TestAgent, full: object[], limit: number, othe
 test("a transaction returns at most 500,000 keys, or 100,000 if it writes", async (t) => {
   const agent = await startTestAgent();
   t.after(() => agent.stop());
-  const [some, more] = [await trees(agent, "a/", 25_000), await trees(agent, "b/", 100_000)];
+  const some = await trees(agent, "a/", 25_000);
+  const more = await trees(agent, "b/", 100_000);
   await assertLimit(agent, [...some, ...more], 500_000);
   await assertLimit(agent, some, 100_000, [kv("set", "written")]);
   assert.equal((await agent.fetch("GET", "/v1/kv/written")).status, 200);
@@ -43,7 +44,9 @@ test("a transaction returns at most 500,000 keys, or 100,000 if it writes", asyn
 test("on a Worker's storage, a transaction returns at most 100,000 keys", async (t) => {
   const storage = new FakeStorage();
   createTables(storage.sql);
-  const [log, blobs, tables] = [new SqlLogStore(storage), new SqlBlobs(storage), new SqlTables(storage)];
+  const log = new SqlLogStore(storage);
+  const blobs = new SqlBlobs(storage);
+  const tables = new SqlTables(storage);
   const agent = await startTestAgent({ log, blobs, platform: { tables } });
   t.after(() => agent.stop());
   await assertLimit(agent, await trees(agent, "a/", 25_000), 100_000);

@@ -44,7 +44,8 @@ async function filled(turnRows) {
   const agent = await startTestAgent({ config: { acl: aclOn() }, platform: { turnRows } });
   await agent.advance(2000);
   for (let at = 0; at < NODES * 2; at++) {
-    const [node, ID] = [at >> 1, `svc-${at % 3}`];
+    const node = at >> 1;
+    const ID = `svc-${at % 3}`;
     await manage(agent, "PUT", "catalog/register", {
       Node: `node-${node}`,
       Address: `10.0.0.${node}`,
@@ -70,7 +71,8 @@ for (const [turnRows, how] of [
   [256, "built in turns"],
 ])
   describe(`long answers that are ${how}`, () => {
-    let [atOnce, inTurns] = [];
+    let atOnce;
+    let inTurns;
     before(async () => {
       [atOnce, inTurns] = [await filled(1_000_000), await filled(turnRows)];
     });

@@ -39,7 +39,8 @@ async function checkLooks(visitor: Visitor): Promise<void> {
 
 test("web page: a policy is checked while it is typed, shows who loses what, and overwrites nobody", async () => {
   await using visitor = await open(scene.paths.policy);
-  const [rules, path] = [visitor.page.getByLabel("Rules"), `policy/${idIn(scene.paths.policy)}`];
+  const rules = visitor.page.getByLabel("Rules");
+  const path = `policy/${idIn(scene.paths.policy)}`;
   await visitor.click("button", "Edit");
   await visitor.sees("5 tokens use this policy. Nothing changes for them.", EFFECT);
   await rules.fill(`${WEB_RULES}node "a" {\n  policy = "reed"\n}`);
@@ -123,7 +124,8 @@ test("web page: a new token's secret is shown once, and an edit keeps the fields
 test("web page: auth methods keep their hidden secret, and a new one never replaces another", async () => {
   await using visitor = await open(scene.paths.method);
   const { page } = visitor;
-  const [before, config] = [await read("auth-method/pods"), page.getByLabel("Configuration")];
+  const before = await read("auth-method/pods");
+  const config = page.getByLabel("Configuration");
   await visitor.sees('"ServiceAccountJWT": "<hidden>"');
   await checkLooks(visitor);
   await visitor.click("button", "Edit");

@@ -59,7 +59,8 @@ export async function startOperations(t: Pick<TestContext, "after">): Promise<Op
   const server = await Machine.create(t as TestContext, "server-1");
   const ran = await server.init();
   assert.equal(ran.code, 0, ran.err);
-  const [archive, key_file] = [join(server.dir, "archive"), join(server.dir, "backup.key")];
+  const archive = join(server.dir, "archive");
+  const key_file = join(server.dir, "backup.key");
   mkdirSync(archive);
   writeFileSync(key_file, (await server.run(["keygen"])).out, { mode: 0o600 });
   const receivers = await startReceivers(t);

@@ -63,10 +63,8 @@ test("page model: an instance that warns is healthy only if it gets traffic", ()
 });
 
 test("page model: clients that need attention come first, and each problem appears once", () => {
-  const [warning, denied] = [
-    { Effect: "warning", Message: "slow" },
-    { Effect: "denied", Message: "closed" },
-  ];
+  const warning = { Effect: "warning", Message: "slow" };
+  const denied = { Effect: "denied", Message: "closed" };
   const client = (Name: string, State: string, more = {}) => ({ Name, State, Errors: [], Problems: [], ...more });
   const agent = (Node: string, ...Clients: object[]) => ({ Node, Status: "answered", Clients, Omitted: 2 });
   const Agents = [

@@ -9,7 +9,8 @@ import { type RoutesScene, splitOf, startRoutesScene } from "./routes-scene.ts";
 import { ROOT_TOKEN, send } from "./scene.ts";
 import { HOSTILE } from "./service-scene.ts";
 
-const [ROUTES, CLIENTS] = ['[aria-label="Routes"]', '[aria-label="Sidecars and gRPC clients"]'];
+const ROUTES = '[aria-label="Routes"]';
+const CLIENTS = '[aria-label="Sidecars and gRPC clients"]';
 const STATUS = "**/v1/xds/service/*";
 const ODD = `a/b?${HOSTILE}`;
 
@@ -79,7 +80,9 @@ test("web page: routes are shown in order, and follow the health of their target
 
 test("web page: a client is not shown as having the new routes while it has the old ones", async () => {
   const { page } = visitor;
-  const [good, slow, picky] = [scene.client("a-good"), scene.client("b-slow"), scene.client(HOSTILE)];
+  const good = scene.client("a-good");
+  const slow = scene.client("b-slow");
+  const picky = scene.client(HOSTILE);
   await reported("accepted", "accepted", "accepted");
   await reopen("services/api");
   await visitor.sees(/(Accepted the routes.*){3}/, CLIENTS);

@@ -65,7 +65,8 @@ export async function fillCatalog(
   let placed = 0;
   for (const [Service, amount] of Object.entries(services))
     for (let at = 0; at < amount; at++) {
-      const [Node, ID] = [nameOf(placed++), `${Service}-${at + 10}`];
+      const Node = nameOf(placed++);
+      const ID = `${Service}-${at + 10}`;
       const version = Service === "checkout" && at < 3 ? "v3.0.2" : `v2.${Service.length}.0`;
       operations.push(
         {

@@ -53,7 +53,8 @@ async function undo(visitor: Visitor, what: string): Promise<void> {
   await visitor.click("button", "Undo", visitor.page.locator(".notices > div", { hasText: what }));
 }
 
-const [CALLERS, CALLED] = ['[aria-label="Who may call web"]', '[aria-label="Whom web may call"]'];
+const CALLERS = '[aria-label="Who may call web"]';
+const CALLED = '[aria-label="Whom web may call"]';
 
 test("web page: intentions are shown, changed and undone, and nothing else in their entry is lost", async () => {
   const stored = await entryOf("web");

@@ -228,7 +228,8 @@ export class Chaos extends Group {
     const ids = [...this.members.keys()];
     if (this.random.below(2) === 0) {
       // Cut a single link. All other servers can still reach both ends.
-      const [a, b] = [this.leader?.id ?? this.#pick(ids)!, this.#pick(ids)!];
+      const a = this.leader?.id ?? this.#pick(ids)!;
+      const b = this.#pick(ids)!;
       if (a !== b) this.cut(a, b);
       return;
     }

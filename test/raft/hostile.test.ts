@@ -148,7 +148,9 @@ test("Raft never throws or undoes a commit on well-typed input, in any state", (
       }),
       () => ({ type: "vote-response", term: small(), preVote: flag(), granted: flag() }),
       () => {
-        const [prevIndex, prevTerm, term] = [small(), small(), small()];
+        const prevIndex = small();
+        const prevTerm = small();
+        const term = small();
         const entries = commands(prevIndex + 1, ...Array.from({ length: random.below(3) }, () => pick(prevTerm, term)));
         return append({ term, prevIndex, prevTerm, commit: small(), round: small(), leaseMs: pick(0, 40), entries });
       },

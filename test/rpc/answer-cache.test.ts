@@ -106,7 +106,8 @@ test("answer cache: a blocking query returns on timeout, on an unknown index, or
     void answer.then(() => (waited.ms = setting.time.now() - startedMs));
     return waited;
   };
-  const [seen, foreign] = [waits(7), waits(99)];
+  const seen = waits(7);
+  const foreign = waits(99);
   await setting.time.advance(40_000);
   assert.deepEqual([seen.ms, foreign.ms], [30_000, 1000]);
   const last = waits(7);
@@ -227,7 +228,8 @@ test("an answer that is too large for the cache evicts nothing, and its blocking
 
 /** Starts a blocking reader for each name, and returns the times at which they were answered. */
 async function readers(setting: Setting, count: number): Promise<number[]> {
-  const [answered, startedMs] = [[] as number[], setting.time.now()];
+  const answered = [] as number[];
+  const startedMs = setting.time.now();
   for (let at = 0; at < count; at += 1)
     void Promise.resolve(setting.ask(`w${at}`, { index: 7, waitMs: 60_000 })).then(() =>
       answered.push(setting.time.now() - startedMs),

@@ -50,7 +50,8 @@ test("a new address ends a wait for the names of services at every agent, unless
 
 test("a wait for a missing key outlasts other writes at every agent, and a late one ends at once", async (t) => {
   const { cluster, client, put, indexOf, block } = await start(t);
-  const [before, ended] = [await indexOf(client, "kv/missing"), await block("kv/missing?")];
+  const before = await indexOf(client, "kv/missing");
+  const ended = await block("kv/missing?");
   await put("kv/other", "1");
   for (const node of cluster.nodes) {
     const late = await cluster.run(node.fetch("GET", `/v1/kv/missing?index=${before}`), 1000);

@@ -16,7 +16,8 @@ const source = (): RequestIds => {
 };
 
 test("request IDs are recognizable, and unique within and across processes", () => {
-  const [a, b] = [source(), source()];
+  const a = source();
+  const b = source();
   const ids = [a.next(), a.next(), b.next(), b.next()];
   assert.equal(new Set(ids.map(String)).size, 4);
   for (const id of ids) assert.ok(isRequestId(id));
@@ -26,7 +27,9 @@ test("request IDs are recognizable, and unique within and across processes", () 
 
 test("a write ID is unique across processes, and identifies the sender's oldest pending write", () => {
   const ids = source();
-  const [first, second, third] = [ids.nameWrite(), ids.nameWrite(), ids.nameWrite()];
+  const first = ids.nameWrite();
+  const second = ids.nameWrite();
+  const third = ids.nameWrite();
   assert.deepEqual(
     [first, second, third].map(([, ...numbers]) => numbers),
     [
@@ -88,7 +91,8 @@ test("RPC deduplication: a result expires after a minute, and a later retry gets
   let nowMs = 0;
   const outcomes = new RequestOutcomes(() => nowMs);
   const ids = source();
-  const [first, late] = [ids.next(), ids.next()];
+  const first = ids.next();
+  const late = ids.next();
   await outcomes.once(first, () => 1);
   await Promise.resolve();
   nowMs = 59_999;

@@ -14,7 +14,9 @@ const TURN_ROWS = 8;
 
 describe("long lists between agents", () => {
   let cluster: Cluster;
-  let [server, client, farClient]: Node[] = [];
+  let server: Node;
+  let client: Node;
+  let farClient: Node;
   let query: WireRequest;
   /** Sees each forwarded call before it is sent. */
   let onCall: (call: WireRequest) => unknown = () => {};

@@ -14,7 +14,10 @@ const LISTS = ["catalog/nodes", "health/state/any", "health/service/web", "inter
 
 describe("forwarded lists", () => {
   let cluster: Cluster;
-  let [server, client, farServer, farClient]: Node[] = [];
+  let server: Node;
+  let client: Node;
+  let farServer: Node;
+  let farClient: Node;
   /** The last row that a page was asked for. */
   let askedTo = 0;
   /** A server that answers like one of version 0.2.0. */
@@ -51,7 +54,8 @@ describe("forwarded lists", () => {
       if (name === PAGE) askedTo = Math.max(askedTo, (args as number[])[2] ?? 0);
       return name === PAGE;
     };
-    const [carry, fetch] = [cluster.carry.bind(cluster), cluster.fetch.bind(cluster)];
+    const carry = cluster.carry.bind(cluster);
+    const fetch = cluster.fetch.bind(cluster);
     cluster.carry = async (sender, address, path, bytes, timeoutMs) =>
       path === FORWARD_PATH && note(bytes) && address.startsWith(`${released?.host}:`)
         ? encodeError(unknownEndpoint(PAGE))

@@ -40,7 +40,8 @@ async function withClient(cluster: Cluster): Promise<Node> {
 test("new names with ?cached leave no more open queries than the cache has answers", async (t) => {
   const cluster = await Cluster.start(1);
   t.after(() => cluster.stop());
-  const [server, client] = [await cluster.untilLeader(), await withClient(cluster)];
+  const server = await cluster.untilLeader();
+  const client = await withClient(cluster);
   const read = (number: number) => client.fetch("GET", `/v1/health/service/s${number}?cached`);
   for (let from = 0; from < 3000; from += 250)
     await cluster.run(Promise.all(Array.from({ length: 250 }, (_, at) => read(from + at))));
@@ -54,8 +55,10 @@ test("new names with ?cached leave no more open queries than the cache has answe
 test("clients that leave together cost one call, and their queries end in another datacenter too", async (t) => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1);
   t.after(() => cluster.stop());
-  const [far, client] = [cluster.leaderOf("dc2")!, await withClient(cluster)];
-  const [before, seen] = [openAt(far), watchHangUps(cluster)];
+  const far = cluster.leaderOf("dc2")!;
+  const client = await withClient(cluster);
+  const before = openAt(far);
+  const seen = watchHangUps(cluster);
   const requests = Array.from({ length: 20 }, (_, at) => block(client, `k${at}`, "&dc=dc2"));
   await cluster.until(() => openAt(far) === before + 20, "all queries wait");
   for (const request of requests.slice(1)) request.leave();
@@ -66,7 +69,8 @@ test("clients that leave together cost one call, and their queries end in anothe
 test("at a server that knows no hang-up, an abandoned query ends with its slice", async (t) => {
   const cluster = await Cluster.start(1);
   t.after(() => cluster.stop());
-  const [server, client] = [await cluster.untilLeader(), await withClient(cluster)];
+  const server = await cluster.untilLeader();
+  const client = await withClient(cluster);
   const seen = watchHangUps(cluster, true);
   const request = block(client, "a");
   await cluster.until(() => openAt(server) === 1, "the query waits");
@@ -111,7 +115,8 @@ async function slowServer(t: TestContext) {
   const config = withAcls({ default: ROOT });
   const cluster = await Cluster.start(1, { config, platformOf: () => ({ turnRows: 16 }) });
   t.after(() => cluster.stop());
-  const [server, client] = [await cluster.untilLeader(), await withClient(cluster)];
+  const server = await cluster.untilLeader();
+  const client = await withClient(cluster);
   const put = async (path: string, body: object) => {
     const reply = await cluster.run(server.fetch("PUT", `/v1/${path}`, body));
     assert.equal(reply.status, 200, reply.text);

@@ -216,7 +216,8 @@ test("a client agent that was stalled itself pings once more", async () => {
     [1010, 1],
     [3000, 2],
   ] as const) {
-    let [nowMs, pings] = [0, 0];
+    let nowMs = 0;
+    let pings = 0;
     const call = async (): Promise<never> => {
       [nowMs, pings] = [nowMs + tookMs, pings + 1];
       throw new OperationalError("timeout", "no answer in time");

@@ -42,7 +42,8 @@ const creates = (prefix: string, value = "x"): Write[] =>
 const ALL_TRUE = ["200 true", "200 true", "200 true"];
 
 test("random writes give the same results with and without batching, even with duplicate calls", async () => {
-  const [together, alone] = [await group(1), await group(1)];
+  const together = await group(1);
+  const alone = await group(1);
   together.cluster.doubling = 1;
   const random = new Random(7);
   const queries = ["", "?cas=0", "?cas=1", "?acquire=00000000-0000-4000-8000-000000000000"];

@@ -67,13 +67,15 @@ for (const [kind, path, beats, closedWithin] of [
   });
 
 test("twenty watches take two connections, also when their server has just come back", async (t) => {
-  const [peers, at] = [httpPeers(), { address: "127.0.0.1", port: 0 }];
+  const peers = httpPeers();
+  const at = { address: "127.0.0.1", port: 0 };
   const first = await listenPeers(async (_, body) => body, at);
   await first.close();
   const call = () => peers.call(`127.0.0.1:${first.port}`, "/rpc/1/forward", new Uint8Array(1), 30_000);
   for (let tries = 0; tries < 3; tries += 1) await assert.rejects(call(), { code: "unreachable" });
   await setImmediate();
-  let [connections, calls] = [0, 0];
+  let connections = 0;
+  let calls = 0;
   const all = Promise.withResolvers<Uint8Array>();
   const hold = (_: string, body: Uint8Array) => {
     if (++calls === 20) all.resolve(body);

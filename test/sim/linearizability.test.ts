@@ -438,7 +438,8 @@ test("linearizability: a register that returns stale values is detected", () => 
   let wrong = 0;
   for (let seed = 1; seed <= 300; seed += 1) {
     const random = new Random(seed);
-    let [value, before]: [string | null, string | null] = [null, null];
+    let value: string | null = null;
+    let before: string | null = null;
     let isWrong = false;
     const history = Array.from({ length: 60 }, (_, i): Call => {
       // The operations do not overlap, so every stale value is a violation.

@@ -253,7 +253,8 @@ export class Network {
   #linkMs(from: string, to: string): number {
     const { linkMs } = this.#options;
     if (linkMs.length === 0) return 0;
-    const [a, b] = [siteOf(from), siteOf(to)];
+    const a = siteOf(from);
+    const b = siteOf(to);
     // The pairs 0-1, 0-2 and 1-2 map to positions 0, 1 and 2.
     return a === b || a < 0 || b < 0 ? 0 : (linkMs[a + b - 1] ?? 0);
   }

@@ -466,7 +466,8 @@ function begun(world: World, kind: FaultKind, fault: FaultInstance): EndFault {
   const own = world.datacenters.indexOf(world);
   const isWide = chance(streams.fork(~fault.seed), WIDE_SHARE);
   network.scope = (from, to) => {
-    const [a, b] = [siteOf(from), siteOf(to)];
+    const a = siteOf(from);
+    const b = siteOf(to);
     return isWide ? a === own || b === own : (a === own || a < 0) && (b === own || b < 0);
   };
   weather.begin(datacenter);

@@ -19,10 +19,8 @@ function bootstrapped(): Log {
 
 test("a secondary that was built again gets its local tokens back, and one that has deleted them does not", () => {
   const old = bootstrapped();
-  const [local, global] = [
-    { ...tokenNumbered(1), Local: true },
-    { ...tokenNumbered(2), Local: false },
-  ];
+  const local = { ...tokenNumbered(1), Local: true };
+  const global = { ...tokenNumbered(2), Local: false };
   for (const token of [local, global]) old.value({ type: "acl.token-set", token, isNew: true });
   const snapshot = accessRows(old.store);
   for (const { AccessorID } of [local, global]) old.value({ type: "acl.token-delete", id: AccessorID });

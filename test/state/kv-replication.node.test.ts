@@ -22,7 +22,8 @@ test("KV change feed: changes and deletions come in order, in pages", () => {
   log.value(kv.delete("a/1"));
   log.value(kv.set("a/3", "new"));
   const parts: string[] = [];
-  let [index, after] = [1, ""];
+  let index = 1;
+  let after = "";
   for (let more = true; more;) {
     const feed = log.store.kvChanges({ prefix: "a/", index, after, ...LIMITS }).value;
     parts.push(shown(feed));
@@ -39,7 +40,8 @@ test("KV change feed: one command's changes can span pages without skipping a ke
   const since = log.index;
   log.value(kv.deleteTree("k"));
   const seen: string[] = [];
-  let [index, after] = [since, ""];
+  let index = since;
+  let after = "";
   for (let more = true; more;) {
     const feed = log.store.kvChanges({ prefix: "k", index, after, ...LIMITS }).value;
     seen.push(...feed.Versions.map(({ Key }) => Key));
@@ -451,11 +453,9 @@ test("KV replication: an idle reader resumes at its position, even after tombsto
 
 test("KV replication: a newer version with an unchanged value still propagates through a third datacenter", () => {
   const rule = (From: string): KVRuleInput => ({ ...RULE, From });
-  const [dc1, dc2, dc3] = [
-    new Place("dc1", [rule("dc2")]),
-    new Place("dc2", [rule("dc1"), rule("dc3")]),
-    new Place("dc3", [rule("dc2")]),
-  ];
+  const dc1 = new Place("dc1", [rule("dc2")]);
+  const dc2 = new Place("dc2", [rule("dc1"), rule("dc3")]);
+  const dc3 = new Place("dc3", [rule("dc2")]);
   const places = new Map([dc1, dc2, dc3].map((place) => [place.name, place]));
   const pull = (place: Place): void => {
     for (const kind of place.kinds) while (place.pull(kind, places, false));

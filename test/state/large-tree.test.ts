@@ -39,7 +39,8 @@ const around = (remove: (prefix: string) => TxnOperation[]): TxnOperation[] => [
 const inBulk = around((prefix) => [op.kv("delete-tree", prefix)]);
 
 test("deleting a tree gives the same result, changes and state as deleting each key", () => {
-  const [bulk, single] = [filled(), filled()];
+  const bulk = filled();
+  const single = filled();
   const one = transact(bulk, inBulk);
   const other = transact(
     single,
@@ -51,7 +52,8 @@ test("deleting a tree gives the same result, changes and state as deleting each 
 });
 
 test("a failed transaction rolls back large tree deletes, including locks and the state hash", () => {
-  const [failed, untouched] = [filled(), filled()];
+  const failed = filled();
+  const untouched = filled();
   const { changes, topics } = transact(failed, [...inBulk, op.kv("get", "a/3")]);
   assert.deepEqual([changes, topics], [[], []]);
   transact(untouched, []);
@@ -79,7 +81,8 @@ test("a tree delete and its rollback need far fewer map writes than there are ke
 });
 
 test("deleting a tree wakes only the watchers of its keys and of enclosing prefixes", () => {
-  const [log, watches] = [filled(), new Watches()];
+  const log = filled();
+  const watches = new Watches();
   const inside = [kvTopic("a/5"), ...["", "a", "a/", "a/24"].map(kvPrefixTopic)];
   const outside = [...["a", "a0", "b/5"].map(kvTopic), ...["a0", "b/"].map(kvPrefixTopic), "nodes"];
   const woken = new Set<string>();

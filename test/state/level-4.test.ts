@@ -96,7 +96,8 @@ test("a restore brings the purposes of the tokens that it adds, and keeps the da
 });
 
 test("a replication token that a stolen server knew is marked, also if it returns or is copied late", () => {
-  const [old, lockOut] = [TOKENS[2]!, TOKENS[3]!];
+  const old = TOKENS[2]!;
+  const lockOut = TOKENS[3]!;
   const ours = at(4, [lockOut]);
   const request = { owner: "", ownSecrets: [], isPrimary: true, isFromInit: true, mode: "merge" } as const;
   const { rows } = accessAfterRestore(ours.store, accessRows(at(4, [old]).store), request);

@@ -26,7 +26,8 @@ const low = (name: string): string => name.toLowerCase();
 function ordered<T>(records: Iterable<T>, ...parts: ((record: T) => string)[]): T[] {
   return [...records].sort((a, b) => {
     for (const part of parts) {
-      const [x, y] = [low(part(a)), low(part(b))];
+      const x = low(part(a));
+      const y = low(part(b));
       if (x !== y) return x < y ? -1 : 1;
     }
     return 0;
@@ -462,7 +463,8 @@ function run(seed: number, steps: number, isExpiring = false): void {
     assert.equal(restored.lastIndex, store.lastIndex, where);
     assert.equal(canonical([...restored.snapshot().records()]), canonical(records), where);
     for (const { question } of waiting) {
-      const [a, b] = [question.ask(restored), question.ask(store)];
+      const a = question.ask(restored);
+      const b = question.ask(store);
       assert.equal(
         canonical([a.value, a.index, a.topics]),
         canonical([b.value, b.index, b.topics]),

@@ -187,7 +187,8 @@ test("at feature level 1, the store's rows, snapshot and metadata are byte-ident
 
 test("version 0.1.0 ignores and drops the summaries in the metadata, and this version makes them again", async () => {
   const released = await loadRelease();
-  const [storage, memory] = [newStorage(), new StateStore()];
+  const storage = newStorage();
+  const memory = new StateStore();
   const first = new StateStore(storage);
   for (const [at, command] of LEVEL_1.entries()) for (const store of [first, memory]) store.apply(at + 2, command);
   assert.ok(first.mark().keys !== undefined && first.mark().held !== undefined);

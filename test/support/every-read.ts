@@ -17,7 +17,8 @@ export async function fill(agent: TestAgent, rows: number, padding = "v"): Promi
   const Meta = Object.fromEntries(padding.match(/.{1,512}/g)!.map((part, at) => [`m${at}`, part]));
   for (let at = 0; at < rows; at += 25) {
     const operations = Array.from({ length: 25 }, (_, each) => {
-      const [Node, ID] = [`node-${at + each}`, `svc-${(at + each) % 300}`];
+      const Node = `node-${at + each}`;
+      const ID = `svc-${(at + each) % 300}`;
       return [
         { KV: { Verb: "set", Key: `web/${at + each}`, Value: btoa(padding) } },
         { Node: { Verb: "set", Node: { Node, Address: "10.0.0.1", Meta } } },
@@ -69,7 +70,8 @@ export async function askInTurns(
   const reply = await agent.running.handle(agent.request(method, target, body, headers));
   on.part?.();
   if (reply.body instanceof ReadableStream) {
-    const [reader, isWatch] = [reply.body.getReader(), target.startsWith("/v1/watch")];
+    const reader = reply.body.getReader();
+    const isWatch = target.startsWith("/v1/watch");
     for (let goesOn = isWatch || !isEndless(reply.body); goesOn; on.part?.()) {
       const { done, value } = await reader.read();
       goesOn = !done && (!isWatch || text(value).includes('"More":true'));

@@ -46,7 +46,9 @@ export interface Turn {
 
 /** The steps since the last call. */
 function take(): Turn {
-  let [steps, most, busiest] = [builtInSteps, builtInSteps, "built-in functions"];
+  let steps = builtInSteps;
+  let most = builtInSteps;
+  let busiest = "built-in functions";
   session.post("Profiler.takePreciseCoverage", (error, { result }) => {
     if (error !== null) throw error;
     for (const { url, functions } of result.filter((script) => script.url.startsWith(PRODUCT)))

@@ -95,7 +95,8 @@ const members: readonly [string, string, boolean][] = [
 
 test("a network's membership test handles addresses inside, outside and of the other family", () => {
   for (const [cidr, address, wanted] of members) {
-    const [network, ip] = [parseCidr(cidr), parseIp(address)];
+    const network = parseCidr(cidr);
+    const ip = parseIp(address);
     assert.ok(network !== null && ip !== null);
     assert.equal(networkContains(network, ip), wanted, `${address} in ${cidr}`);
   }

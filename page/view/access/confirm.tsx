@@ -126,7 +126,8 @@ async function consequenceOf(kind: Kind, record: AclRecord): Promise<string> {
 }
 
 export async function askToDelete(kind: Kind, record: AclRecord): Promise<void> {
-  const [id, what] = [idOf(record), `the ${NOUNS[kind]} ${titleOf(record)}`];
+  const id = idOf(record);
+  const what = `the ${NOUNS[kind]} ${titleOf(record)}`;
   if (kind === "tokens" && (await get<AclRecord>("acl/token/self").catch(() => null))?.AccessorID === id)
     throw new Error("You cannot delete the token that you are signed in with. Sign in with another one first.");
   const [checked, consequence] = await Promise.all([

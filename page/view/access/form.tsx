@@ -48,7 +48,9 @@ export function Form({ kind, stored }: { kind: Kind; stored: AclRecord | null })
   /** Counts merges, after which the fields start again from the draft. */
   const [edition, setEdition] = useState(0);
   const form = useRef<HTMLFormElement>(null);
-  const [id, noun, Fields] = [base ? idOf(base) : "", NOUNS[kind], FIELDS[kind]];
+  const id = base ? idOf(base) : "";
+  const noun = NOUNS[kind];
+  const Fields = FIELDS[kind];
   const { checked, isOld } = useCheck(kind, id, draft);
   const problem = checked?.preview?.Problem;
   const primary = useRead("primary", readPrimary, null, 60_000).value;

@@ -16,7 +16,8 @@ export function GrantFields({ draft, change, hasRoles }: FieldProps & { hasRoles
   const [choice, choose] = useState("Policies");
   const [name, setName] = useState("");
   const [error, setError] = useState("");
-  const [input, select] = [useRef<HTMLInputElement>(null), useRef<HTMLSelectElement>(null)];
+  const input = useRef<HTMLInputElement>(null);
+  const select = useRef<HTMLSelectElement>(null);
   const field = (choice in GRANT_NOUNS ? choice : "TemplatedPolicies") as GrantField;
   const kind = field === "Policies" ? "policies" : field === "Roles" ? "roles" : null;
   const known = useRead(choice, async () => (kind ? (await readList(kind)).rows : []));

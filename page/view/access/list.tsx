@@ -36,7 +36,8 @@ export function List({ kind }: { kind: Kind }) {
   const words = useSettled(kind === "tokens" ? parameter("q").slice(0, 512) : "");
   const list = useRead(kind, () => readList(kind, words), words);
   const { rows: all = [], total = 0, matching } = list.value ?? {};
-  const [what, [aboutTitle, about]] = [pluralOf(kind), ABOUT[kind]];
+  const what = pluralOf(kind);
+  const [aboutTitle, about] = ABOUT[kind];
   const matches = textFilter(matching === undefined ? parameter("q") : "");
   const rows = all
     .filter((each) => matches(`${titleOf(each)} ${idOf(each)} ${about(each)} ${each.AuthMethod ?? ""}`))

@@ -118,7 +118,8 @@ function withoutIndex(target: string): string {
 
 /** @param lease the lease of an answer that the Worker should hold, or null for the final answer. */
 async function send(socket: ObjectSocket, target: string, reply: Reply, lease: Lease | null): Promise<void> {
-  const [{ status, body }, { headers }] = [reply, splitWaitIndex(reply)];
+  const { status, body } = reply;
+  const { headers } = splitWaitIndex(reply);
   // A socket cannot be paced. Without an answer from here, the Worker fetches the current one as a stream.
   if (body instanceof ReadableStream) return await body.cancel();
   const bytes = new Uint8Array(await new Response(body).arrayBuffer());

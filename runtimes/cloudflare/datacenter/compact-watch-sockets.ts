@@ -128,7 +128,8 @@ function end(socket: ObjectSocket, code: number, reason: string): void {
 
 /** Resumes a stream after the object has slept. Resolves when all watches run again, or one has sent a message. */
 async function resume(socket: ObjectSocket, context: SocketContext): Promise<void> {
-  const [kept, over] = [attachmentOf<KeptStream>(socket), new AbortController()];
+  const kept = attachmentOf<KeptStream>(socket);
+  const over = new AbortController();
   endings.set(socket, over);
   try {
     const reply = await context.running.handle(new SocketRequest(kept.target, kept, over.signal));

@@ -58,7 +58,8 @@ export class UsageMeter {
     unlessOverQuota(() => {
       this.#step ??= this.#begin(sql);
       if (this.#day !== dayOf(Date.now())) this.#endDay(sql);
-      const [used, credited] = [sizeOf(this.#used), sizeOf(this.#credited)];
+      const used = sizeOf(this.#used);
+      const credited = sizeOf(this.#credited);
       const steps = Math.floor((used - credited) / this.#step + 1 - this.#phase);
       if (steps <= 0) return;
       const scale = (credited + steps * this.#step) / used;

@@ -30,7 +30,8 @@ export function commitStaged(sql: SqlStorage, names: readonly string[]): void {
   const kept = tableNames(sql).filter((name) => !names.includes(name.replace(/\++$/, "")));
   cancelDowngrade(sql);
   for (const kind of KINDS) {
-    const [live, staged] = [LIVE[kind], STAGED[kind]];
+    const live = LIVE[kind];
+    const staged = STAGED[kind];
     for (const name of kept) sql.exec(`INSERT INTO ${staged} SELECT * FROM ${live} WHERE t = ?`, name);
     sql.exec(`ALTER TABLE ${live} RENAME TO swapped`);
     sql.exec(`ALTER TABLE ${staged} RENAME TO ${live}`);

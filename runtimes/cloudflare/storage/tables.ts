@@ -285,7 +285,8 @@ function decodeKey(column: SqlValue | undefined): string {
   let key = "";
   for (let at = 0; at < bytes.length;) {
     const head = bytes[at] as number;
-    const [a = 0, b = 0] = [bytes[at + 1], bytes[at + 2]];
+    const a = bytes[at + 1] ?? 0;
+    const b = bytes[at + 2] ?? 0;
     if (head < 0x80) key += String.fromCharCode(head);
     else if (head < 0xe0) key += String.fromCharCode(((head & 31) << 6) | (a & 63));
     else key += String.fromCharCode(((head & 15) << 12) | ((a & 63) << 6) | (b & 63));

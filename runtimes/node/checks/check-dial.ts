@@ -99,7 +99,8 @@ async function addressesOf(host: string): Promise<string[]> {
   if (found.length === 0) throw new Error(`lookup ${host}: no such host`);
   const ofFamily = (isFirst: boolean): string[] =>
     found.filter(({ family }) => (family === found[0]?.family) === isFirst).map(({ address }) => address);
-  const [first, other] = [ofFamily(true), ofFamily(false)];
+  const first = ofFamily(true);
+  const other = ofFamily(false);
   return found.flatMap((_each, at) => [first[at] ?? [], other[at] ?? []].flat()).slice(0, ADDRESSES_MAX);
 }
 

@@ -45,7 +45,8 @@ function inEitherSpelling(asked: HttpProbeRequest, send: Send): Promise<HttpProb
   const first = followRedirects(
     asked,
     async (next) => {
-      const [written, tidied] = [writtenTarget(next.url), tidiedTarget(next.url)];
+      const written = writtenTarget(next.url);
+      const tidied = tidiedTarget(next.url);
       if (written !== null && tidied !== null) differs ||= JSON.stringify(written) !== JSON.stringify(tidied);
       return send(next, written ?? tidied);
     },

@@ -22,7 +22,8 @@ const SESSION_MEGABYTES_MAX = 256;
 /** The memory for incomplete messages, of all calls together. They arrive before any token is checked. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 /** A call may still hold this much, so that large messages cannot keep ordinary clients out, up to a second limit. */
-const [ORDINARY_BYTES, ALL_HELD_BYTES_MAX] = [256 * 1024, 4 * HELD_BYTES_MAX];
+const ORDINARY_BYTES = 256 * 1024;
+const ALL_HELD_BYTES_MAX = 4 * HELD_BYTES_MAX;
 /** Clients limit the size of trailers. */
 const REASON_CHARS_MAX = 600;
 /** How long a client has to read the end of its call. */

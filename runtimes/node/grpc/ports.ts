@@ -79,7 +79,8 @@ export class GrpcPorts {
 
   async #update(port: GrpcPort, at: ListenAddress, say: (level: "info" | "warn", text: string) => void): Promise<void> {
     const { opens, warning } = grpcVerdict(this.#config, port, at, this.#reloaded);
-    const [setting, listener] = [grpcSetting(port), this.#listeners.get(at)];
+    const setting = grpcSetting(port);
+    const listener = this.#listeners.get(at);
     const where = at.type === "tcp" ? joinHostPort(at.host, at.port) : `unix://${at.path}`;
     try {
       if (!opens) {

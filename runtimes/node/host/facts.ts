@@ -98,7 +98,8 @@ export function ownAddresses(): string[] | null {
 }
 
 function memory(): Record<string, number> {
-  const [total, free] = [totalmem(), freemem()];
+  const total = totalmem();
+  const free = freemem();
   const lines = textOf("/proc/meminfo");
   const bytes = (line: string): number => 1024 * Number(new RegExp(`^${line}: *(\\d+)`, "m").exec(lines)?.[1] ?? 0);
   return {

@@ -99,7 +99,8 @@ function newHeadOf(reply: Reply): Head {
 export function headOf({ status, headers }: Reply): string {
   let text = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "unknown"}\r\n`;
   for (let at = 0; at < headers.length; at += 2) {
-    const [name, value] = [headers[at] as string, headers[at + 1] as string];
+    const name = headers[at] as string;
+    const value = headers[at + 1] as string;
     validateHeaderValue(name, value);
     text += `${name}: ${value}\r\n`;
   }

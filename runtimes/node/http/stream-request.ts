@@ -19,7 +19,8 @@ export async function* bodyChunks(
 ): AsyncGenerator<Uint8Array> {
   if (declared > limitBytes) throw tooLarge(declared, limitBytes);
   const waiting: Uint8Array[] = [];
-  let [total, wake] = [0, (): void => {}];
+  let total = 0;
+  let wake = (): void => {};
   /** Undefined until the stream is over. */
   let isWhole = (stream.destroyed ? false : undefined) as boolean | undefined;
   const take = (chunk: Uint8Array): void => {

@@ -41,7 +41,8 @@ export function encodeProfile(
   const location = ({ functionName, url, lineNumber }: Frame): Uint8Array => {
     const key = `${url}:${lineNumber}:${functionName}`;
     if (!locations.has(key)) {
-      const [id, line] = [locations.size + 1, lineNumber + 1];
+      const id = locations.size + 1;
+      const line = lineNumber + 1;
       // pprof merges functions by name, so anonymous ones need distinct names.
       const name = string(functionName || `anonymous@${url.slice(url.lastIndexOf("/") + 1)}:${line}`);
       const file = string(url.replace(/^file:\/\//, ""));

@@ -23,7 +23,8 @@ export async function bindUnix(server: Server, { path, user, group, mode }: Unix
   try {
     if (Buffer.byteLength(path) > PATH_BYTES_MAX) throw new Error(`choose a path of at most ${PATH_BYTES_MAX} bytes`);
     if (!existsSync(dirname(path))) throw new Error(`create the directory ${dirname(path)} first`);
-    const [uid, gid] = [idOf("user", user), idOf("group", group)];
+    const uid = idOf("user", user);
+    const gid = idOf("group", group);
     await removeStale(path);
     // Nobody else may connect before the owner and the mode are set.
     const umask = process.umask(0o077);

@@ -37,7 +37,8 @@ export function credentialFrom(certificate: X509Certificate | string, state: Tls
   if (typeof certificate === "string") return { kind: "anonymous", why: certificate };
   const names = [...(certificate.subjectAltName ?? "").matchAll(ALT_NAME)];
   const valuesOf = (type: string): string[] => names.flatMap(([, each, value = ""]) => (each === type ? [value] : []));
-  const [dnsNames, uris] = [valuesOf("DNS").map((name) => name.toLowerCase()), valuesOf("URI")];
+  const dnsNames = valuesOf("DNS").map((name) => name.toLowerCase());
+  const uris = valuesOf("URI");
   const why = whyRevoked(certificate, { dnsNames, uris }, state.trust);
   if (why !== null) return { kind: "anonymous", why };
   const signed = (root: X509Certificate): boolean => hasSigned(root, certificate);

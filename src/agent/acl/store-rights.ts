@@ -144,7 +144,8 @@ export class StoreRights {
   }
 
   #checkSource(): void {
-    const [wasInitialized, primary] = [this.#isInitialized, this.#primary];
+    const wasInitialized = this.#isInitialized;
+    const primary = this.#primary;
     this.#findSource();
     if (wasInitialized === this.#isInitialized && primary === this.#primary) return;
     this.#initializeByMs = null;

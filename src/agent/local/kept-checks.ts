@@ -47,7 +47,8 @@ export class KeptChecks {
     }
     for (const id of gone) this.delete(id);
     // Earlier versions store only two times. If those exist, such a version ran last, and the rows above are older.
-    const [due, critical] = [this.#takeTimes("check-due"), this.#takeTimes("check-critical")];
+    const due = this.#takeTimes("check-due");
+    const critical = this.#takeTimes("check-critical");
     for (const id of new Set([...due.keys(), ...critical.keys()])) {
       const { check, spec } = checks.get(id) ?? {};
       if (check === undefined || !spec) continue;

@@ -90,7 +90,8 @@ export class LocalSummary {
   /** When the checks need the agent (monotonic ms), or null for never. It is valid at the start only. */
   get dueAt(): number | null {
     const { platform } = this.#options;
-    const [row, now] = [this.#row, platform.now()];
+    const row = this.#row;
+    const now = platform.now();
     if (row === null || row.isFollowing) return now;
     if (row.dueAt === null) return null;
     const leftMs = row.dueAt - platform.wall();
@@ -150,7 +151,8 @@ export class LocalSummary {
     const { local, server, platform, identity, sync } = this.#options;
     if (this.#bytes === null) return;
     if (sync()?.isSyncing === true) return this.#soon();
-    const [row, now] = [this.#row, platform.wall()];
+    const row = this.#row;
+    const now = platform.wall();
     const dueAt = this.#nextAt !== null && (row?.dueAt ?? 0) > now ? row!.dueAt : this.#dueAt;
     if (row?.synced !== null) return this.#write({ dueAt });
     // The sync has loaded these tables, so comparing reads no row.

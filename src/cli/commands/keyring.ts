@@ -31,7 +31,9 @@ be removed.`,
   http: true,
   async run(call) {
     const { flags } = call;
-    const [install, use, remove] = [flags.string("install"), flags.string("use"), flags.string("remove")];
+    const install = flags.string("install");
+    const use = flags.string("use");
+    const remove = flags.string("remove");
     const isListing = flags.bool("list") || flags.bool("list-primary");
     if ([install !== "", use !== "", remove !== "", isListing].filter(Boolean).length !== 1)
       throw new CliError("Only one of -list, -list-primary, -install, -remove or -use is allowed, and one is needed");

@@ -94,7 +94,8 @@ function compareMembers(a: AgentMember, b: AgentMember): number {
     segmentName(member),
     member.Name,
   ];
-  const [left, right] = [keys(a), keys(b)];
+  const left = keys(a);
+  const right = keys(b);
   const at = left.findIndex((key, i) => key !== right[i]);
   return at < 0 ? 0 : (left[at] as string) < (right[at] as string) ? -1 : 1;
 }

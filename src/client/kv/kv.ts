@@ -79,7 +79,8 @@ export function kvArea(
       const seen = plainKey(prefix);
       let expiring = new Set<string>();
       const decode: Decode<WireKeyValue[], ReadonlyMap<string, T>> = (entries, before, report) => {
-        const [values, wasExpiring] = [new Map<string, T>(), expiring];
+        const values = new Map<string, T>();
+        const wasExpiring = expiring;
         expiring = new Set();
         for (const { Key, Value, ExpiresAt } of entries.map(decodeEntry)) {
           const name = Key.slice(seen.length);

@@ -72,7 +72,8 @@ async function run(
   try {
     const all = operations.map((each) => ({ KV: { ...each, Key } }));
     const { ok, results, errors } = await txnCall(transport)(all, options);
-    const [entry, what = "the transaction has no result"] = [results[0]?.KV, errors[0]?.What];
+    const entry = results[0]?.KV;
+    const what = errors[0]?.What ?? "the transaction has no result";
     if (ok && entry) return entry;
     if (errors.length === 1 && expected?.test(what)) return null;
     throw new ClientError(FORBIDDEN.test(what) ? 403 : 409, what);

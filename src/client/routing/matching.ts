@@ -86,7 +86,9 @@ export function matcherOf(match: RouteMatch, warn: (message: string) => void): M
     ({ method }) => !Methods.length || Methods.includes(method),
     (asked) => pathTest(fold(asked.path), asked),
     ...Header.map((header): Matcher => {
-      const [name, test, isInverted] = [header.Name.toLowerCase(), textTest(header), !!header.Invert];
+      const name = header.Name.toLowerCase();
+      const test = textTest(header);
+      const isInverted = !!header.Invert;
       return (asked) => {
         const value = asked.header(name);
         // An absent header meets no condition on its value, not even an inverted one.

@@ -142,7 +142,8 @@ function nodeId(given: string, { reader }: RowContext): string {
 }
 
 function locality({ reader }: RowContext): { region: string; zone: string } | null {
-  const [region, zone] = [reader.string("locality.region"), reader.string("locality.zone")];
+  const region = reader.string("locality.region");
+  const zone = reader.string("locality.zone");
   if (region === "" && zone !== "") reader.errors.push("locality is invalid: zone cannot be set without region");
   return region === "" ? null : { region, zone };
 }

@@ -99,8 +99,10 @@ export const aclTokenList: QueryEndpoint<TokenFilters, AclToken[]> = {
         "refused",
         "can only filter by one of policy, role, servicename or authmethod at a time",
       );
-    const [hasPolicy, hasRole] = [linksTo(args.policy, "Policy"), linksTo(args.role, "Role")];
-    const [method, service] = [fold(args.authMethod), fold(args.serviceName)];
+    const hasPolicy = linksTo(args.policy, "Policy");
+    const hasRole = linksTo(args.role, "Role");
+    const method = fold(args.authMethod);
+    const service = fold(args.serviceName);
     const read = state.aclTokens();
     const matches = (token: AclToken): boolean => hasPolicy(token.Policies) && hasRole(token.Roles);
     const stored = read.value

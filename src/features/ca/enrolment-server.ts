@@ -91,7 +91,8 @@ export class EnrolmentServer {
     this.#authenticator ??= import("../login/verifiers/authenticator.ts").then(
       (login) => new login.Authenticator(this.#agent),
     );
-    const [authenticator, { checkClaims }] = [await this.#authenticator, await loadClaims()];
+    const authenticator = await this.#authenticator;
+    const { checkClaims } = await loadClaims();
     await checkClaims(authenticator, authorization, jwt, node, this.#agent.datacenter);
   }
 
@@ -104,7 +105,8 @@ export class EnrolmentServer {
       NodeIdentities: [{ NodeName: node, Datacenter: datacenter }],
       Local: true,
     };
-    const [AccessorID, SecretID] = [uuid(platform.random(16)), uuid(platform.random(16))];
+    const AccessorID = uuid(platform.random(16));
+    const SecretID = uuid(platform.random(16));
     const token = { AccessorID, SecretID, ...fields, CreateTime: platform.wall(), Hash: tokenHash(fields) };
     await server.write({ type: "acl.token-set", token, isNew: true });
     return SecretID;

@@ -158,7 +158,8 @@ export class ExposedChecks {
   #followProxies(): void {
     const { services } = this.#agent.local.state;
     for (const id of new Set([...this.#followed.keys(), ...this.#proxies])) {
-      const [record, old] = [this.#proxies.has(id) ? services.get(id) : undefined, this.#followed.get(id)];
+      const record = this.#proxies.has(id) ? services.get(id) : undefined;
+      const old = this.#followed.get(id);
       const isWanted = record !== undefined && this.#checksOf(record.service).length > 0;
       if (isWanted && old?.registered === record.service) continue;
       old?.stop?.();
@@ -198,7 +199,8 @@ export class ExposedChecks {
 
   #assign(): void {
     const { state } = this.#agent.local;
-    const [detours, exposures] = [new Map<string, Detour>(), new Map<string, Exposure>()];
+    const detours = new Map<string, Detour>();
+    const exposures = new Map<string, Exposure>();
     const exposing = [...this.#followed].filter(([, { merged }]) => (merged.Proxy as Proxy).Expose?.Checks === true);
     // Of several sidecars of a service, the same one must get its checks after a restart.
     exposing.sort(([a], [b]) => (a < b ? -1 : 1));
@@ -215,7 +217,9 @@ export class ExposedChecks {
     for (const [proxyId, { merged }] of exposing) {
       const exposure = { host: hostOf(merged), paths: [] as Exposure["paths"][number][], direct: [] as string[] };
       for (const { check, spec } of this.#checksOf(merged)) {
-        const [id, target, port] = [check.CheckID, targetOf(spec), ports.get(check.CheckID)];
+        const id = check.CheckID;
+        const target = targetOf(spec);
+        const port = ports.get(check.CheckID);
         // Another sidecar of the service has it.
         if (detours.has(id)) continue;
         if (target && port) {

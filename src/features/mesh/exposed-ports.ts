@@ -46,8 +46,10 @@ export class ExposedPorts {
     taken: ReadonlySet<number>,
     mayReturn: (owner: Owner) => boolean,
   ): (number | undefined)[] {
-    const [ports, keys] = [this.#ports, owners.map((owner) => JSON.stringify(owner))];
-    const [before, wanted] = [this.#text(), new Set(keys)];
+    const ports = this.#ports;
+    const keys = owners.map((owner) => JSON.stringify(owner));
+    const before = this.#text();
+    const wanted = new Set(keys);
     for (const [key, port] of Array.from(ports)) {
       const isInUse = this.#inUse.has(key);
       if (!isInUse && taken.has(port)) ports.delete(key);

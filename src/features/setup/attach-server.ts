@@ -38,7 +38,8 @@ export async function attachServer(agent: Agent): Promise<Part> {
   const { unsealed } = agent.network;
   const other = unsealed.get(ENROLL_PATH);
   unsealed.set(ENROLL_PATH, (bytes, from) => {
-    const [call, catchUp] = [callIn(bytes), catchUpIn(bytes)];
+    const call = callIn(bytes);
+    const catchUp = catchUpIn(bytes);
     if (catchUp !== null) return reception.answerCatchUp(catchUp, from);
     return call === null ? (other?.(bytes, from) ?? null) : reception.answer(call, from);
   });

@@ -45,7 +45,8 @@ export function renewing(
         failures = 0;
         return;
       }
-      const [before, renewed] = [held, await next()];
+      const before = held;
+      const renewed = await next();
       // A lock-out may have brought a newer one meanwhile.
       if (held === before) use(renewed);
       failures = 0;

@@ -87,7 +87,8 @@ async function requireRights(api: Transport, { plan }: Planned): Promise<void> {
 async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): Promise<void> {
   const { heading, survey, steps, courses, entries } = planned;
   const writer = new StepWriter(survey.api, survey.live, [lock.guard]);
-  let [done, what] = [0, "the stack's ledger"];
+  let done = 0;
+  let what = "the stack's ledger";
   const record = async (ledger: Ledger, all: Entries): Promise<void> => {
     what = "the stack's ledger";
     for (const batch of batchesOf(ledger.writesFor(heading, all))) {
@@ -99,7 +100,8 @@ async function write(api: Transport, planned: Planned, lock: Lock, tick: Tick): 
     // The ledger first allows every state on the way, so that a later run does not take one for a change by hand.
     const meanwhile = new Map([...survey.owned, ...entries]);
     for (const [id, course] of courses) {
-      const [old, next] = [survey.owned.get(id) ?? survey.released.get(id), entries.get(id)];
+      const old = survey.owned.get(id) ?? survey.released.get(id);
+      const next = entries.get(id);
       const entry: Entry = { ...old, Released: undefined, ...next, Hashes: [...new Set(course)] };
       const parts = next?.Parts && [...new Set([...next.Parts, ...partsIn(survey.live.get(id)?.body ?? {})])];
       meanwhile.set(id, parts ? { ...entry, Parts: parts } : entry);

@@ -42,14 +42,18 @@ export function compare(stack: Stack, survey: Survey, outcome: Outcome, isTaking
   const wanted = new Map(stack.records.map((record) => [idOf(record), record]));
   const stepsOf = new Map<string, Done[]>();
   for (const step of outcome.steps) addTo(stepsOf, idOf(step), step);
-  const [changes, courses] = [[] as Change[], new Map<string, readonly string[]>()];
-  const [entries, written] = [new Map(survey.released), new Set<string>()];
+  const changes = [] as Change[];
+  const courses = new Map<string, readonly string[]>();
+  const entries = new Map(survey.released);
+  const written = new Set<string>();
   const borrowed: Compared["borrowed"][number][] = [];
   const isSecretId = (id: string): boolean => isSecretRecord(wanted.get(id)) || !!owners.secretIn(namedBy(id));
   for (const { kind, name } of survey.named.toSorted(byKindAndName)) {
     const named = { kind, name };
     const id = idOf(named);
-    const [record, entry, isUnknown] = [wanted.get(id), owned.get(id), outcome.unknown.has(id)];
+    const record = wanted.get(id);
+    const entry = owned.get(id);
+    const isUnknown = outcome.unknown.has(id);
     const found = isUnknown
       ? guess(record, entry, live.has(id), survey.leaving.has(id))
       : difference(named, survey, outcome, stepsOf.get(id) ?? []);
@@ -97,7 +101,8 @@ interface Difference extends Pick<Change, "action" | "before" | "after"> {
 
 function difference(named: Named, { live }: Survey, outcome: Outcome, steps: readonly Done[]): Difference {
   const { start, end } = outcome;
-  const [id, isKey] = [idOf(named), named.kind === "key"];
+  const id = idOf(named);
+  const isKey = named.kind === "key";
   const before = (start.get(id) ?? live.get(id))?.body ?? null;
   let after: Body | null = before;
   if (steps.length > 0) after = isKey ? steps[0]!.body : (end.get(id)?.body ?? null);

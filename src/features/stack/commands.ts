@@ -78,11 +78,13 @@ stop. See docs/plan-apply.md.
     { name: "detailed-exitcode", type: "bool", usage: "Exit with 2 if there is something to change." },
   ],
   async run(call) {
-    const [dir, given] = [call.operand("DIR"), call.flags.string("format", "text")];
+    const dir = call.operand("DIR");
+    const given = call.flags.string("format", "text");
     const format = FORMATS.find((each) => each === (given === "pretty" ? "text" : given));
     if (format === undefined) throw new UsageError(`Unknown format ${quote(given)}: use "text", "markdown" or "json"`);
     return running(call, async (run) => {
-      const [stack, waivers] = [await stackIn(call, dir, call.flags.bool("without-secrets")), waiversOf(call, false)];
+      const stack = await stackIn(call, dir, call.flags.bool("without-secrets"));
+      const waivers = waiversOf(call, false);
       run.hideSecretsOf(stack);
       const planned = await makePlan({ ...run, api: (await call.client()).transport }, stack, waivers);
       run.pause();

@@ -28,7 +28,8 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
   const named = (["key", "node", "service", "intention", "query"] as const).map(toReadAll);
   const lacked = await lackedRights(api, [...named, toRead("acl"), toRead("mesh")]);
   if (lacked !== "") throw hidden(lacked);
-  const [ledger, { datacenter }] = [await Ledger.read(api), await identifyDatacenter(api)];
+  const ledger = await Ledger.read(api);
+  const { datacenter } = await identifyDatacenter(api);
   const federation = await federationOf(api, datacenter);
   const owners = new Owners({ stack, datacenter }, ledger, federation);
   const owned = ledger.all.filter(({ entry }) => !entry.Released);

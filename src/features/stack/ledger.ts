@@ -107,7 +107,8 @@ function pageText({ Stack, Env, ID, Location, Primary }: Heading, ids: readonly 
     ids
       .map((id): [string, Entry] => [id, entries.get(id)!])
       .filter(([, { Released = false }]) => Released === isReleased);
-  const [Owned, released] = [Object.fromEntries(listed(false)), listed(true)];
+  const Owned = Object.fromEntries(listed(false));
+  const released = listed(true);
   const Released = released.length > 0 ? Object.fromEntries(released) : undefined;
   return JSON.stringify({ Format: FORMAT, Stack, Env, ID, Location, Primary, Owned, Released });
 }

@@ -17,7 +17,8 @@ export async function validateFolder(call: Invocation, dir: string): Promise<num
   return running(call, async (run) => {
     const named = flags.has("env") ? [flags.string("env")] : await environmentsOf(io, dir);
     const problems = new Map<string, Problem>();
-    const [lines, warnings] = [[] as string[], new Set<string>()];
+    const lines = [] as string[];
+    const warnings = new Set<string>();
     for (const env of named.length > 0 ? named : [""]) {
       const read = await readFolder(io, dir, { env, variables: {}, allowsUnset: true });
       // Without a broken file, others that rely on it would fail too.

@@ -29,7 +29,8 @@ const sizeOf = ([{ name, body }]: Write): number => 2 * utf8(name).length + Stri
 /** Groups writes of keys into as few transactions as the default limits allow. */
 export function batchesOf(writes: readonly Write[]): Write[][] {
   const batches: Write[][] = [];
-  let [bytes, operations] = [Infinity, 0];
+  let bytes = Infinity;
+  let operations = 0;
   for (const write of writes) {
     const count = isExpiring(write[1]) ? 2 : 1;
     if (bytes + sizeOf(write) > TRANSACTION_BYTES || operations + count > OPERATIONS_MAX) {

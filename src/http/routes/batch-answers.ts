@@ -31,7 +31,8 @@ export async function batchAnswers(
   read: (target: string) => Reply | Promise<Reply>,
   isOneByOne: boolean = false,
 ): Promise<BatchAnswer[]> {
-  const [reads, tags] = [query("read"), query("tag")];
+  const reads = query("read");
+  const tags = query("tag");
   if (reads.length === 0 || reads.length > BATCH_READS_MAX)
     throw new OperationalError("invalid-request", `A batch takes 1 to ${BATCH_READS_MAX} reads, each as ?read=kv/a`);
   let roomBytes = BATCH_BYTES_MAX;

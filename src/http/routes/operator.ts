@@ -151,7 +151,8 @@ async function getConfiguration(c: Context): Promise<Reply> {
 }
 
 async function removePeer(c: Context): Promise<Reply> {
-  const [id, address] = [c.query.get("id"), c.query.get("address")];
+  const id = c.query.get("id");
+  const address = c.query.get("address");
   if (id === null && address === null)
     throw new OperationalError(
       "invalid-request",
@@ -164,7 +165,8 @@ async function removePeer(c: Context): Promise<Reply> {
 }
 
 async function recover(c: Context): Promise<Reply> {
-  const [lead, index] = [c.query.get("lead") ?? "", Number(c.query.get("index") ?? "")];
+  const lead = c.query.get("lead") ?? "";
+  const index = Number(c.query.get("index") ?? "");
   if (lead === "" || !Number.isSafeInteger(index) || index < 1)
     throw new OperationalError(
       "invalid-request",

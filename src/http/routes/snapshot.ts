@@ -160,7 +160,8 @@ async function restoreOnMachine(c: Context, file: Chunks, choice: Choice | null)
     throw error;
   }
   try {
-    let [part, end] = [[] as Uint8Array[], 0];
+    let part = [] as Uint8Array[];
+    let end = 0;
     for await (const chunk of state) {
       part.push(chunk);
       if ((end += chunk.length) - offset < PART_BYTES && end < size) continue;

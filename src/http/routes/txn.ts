@@ -148,7 +148,8 @@ function operationOf(operation: OperationBody, valueBytesMax: number): TxnOperat
 
 /** The fields that Consul lacks. No verb ignores one, because its key would last for ever, or not be counted. */
 function addedFields({ Verb, TTL, By }: Decoded<typeof keyBody>): { ttlMs?: number; by?: number } | null {
-  const [hasTtl, isIncrement] = [!isAbsent(TTL), Verb === "increment"];
+  const hasTtl = !isAbsent(TTL);
+  const isIncrement = Verb === "increment";
   if (!isIncrement && !isAbsent(By)) throw invalid('Invalid operation: only the verb "increment" takes By');
   if (!isAddedVerb(Verb)) {
     if (!hasTtl) return null;

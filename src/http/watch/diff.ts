@@ -22,7 +22,8 @@ const CHANGES_CHARS_MAX = 8 * 1024 * 1024;
 
 /** A row with a digest of 53 bits. It need not resist attacks: a writer could hide only a change of their own. */
 export function rowOf(key: string, text: string): Row {
-  let [high, low] = [1, 2];
+  let high = 1;
+  let low = 2;
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);
     high = Math.imul(high ^ (high >>> 15) ^ code, 0x9e3779b1);

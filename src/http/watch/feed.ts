@@ -145,7 +145,9 @@ function contactOf({ lastContactMs }: Followed): string {
 }
 
 async function* stateParts({ place, batches, fields = "" }: FeedState, contact: string): Feed {
-  let [rows, chars, count] = [[] as string[], 0, 0];
+  let rows = [] as string[];
+  let chars = 0;
+  let count = 0;
   const part = (isMore: boolean): FeedMessage => {
     const body = `"Index":${place.index}${contact}${fields},"Part":${count++},"More":${isMore},"Changes":[${rows.join(",")}]`;
     rows = [];

@@ -46,7 +46,8 @@ export async function* batches<T>(
   itemsOf: (page: readonly unknown[]) => Iterable<T> = (page) => page as T[],
 ): AsyncGenerator<readonly string[]> {
   const onGone = onAbort(signal);
-  const [turns, owner] = [turnsOf(agent.timers), { asker, name: NAME, onGone }];
+  const turns = turnsOf(agent.timers);
+  const owner = { asker, name: NAME, onGone };
   let isFirst = true;
   try {
     for (let items = first[Symbol.iterator](); ; isFirst = false) {

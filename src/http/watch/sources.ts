@@ -119,7 +119,8 @@ export function followList<A, R>(
   };
   /** Compares an answer with an older one, and remembers it as sent. */
   const changes = async (before: Digests, answer: Answer<R>, signal: AbortSignal): Promise<string[] | null> => {
-    const [{ value, rest }, shared] = [answer.shared.read, sharedOf(answer)];
+    const { value, rest } = answer.shared.read;
+    const shared = sharedOf(answer);
     let work = shared.differences.get(before);
     if (work === undefined) {
       requireRoomForItems(answer);
@@ -136,7 +137,9 @@ export function followList<A, R>(
     return rows;
   };
   async function* stateRows(answer: Answer<R>, signal: AbortSignal): AsyncGenerator<readonly string[]> {
-    const [{ value, rest }, shared, digests] = [answer.shared.read, sharedOf(answer), new Map<string, number>()];
+    const { value, rest } = answer.shared.read;
+    const shared = sharedOf(answer);
+    const digests = new Map<string, number>();
     const put = ({ key, digest, json }: Row): string => {
       if (shared.digests === undefined) digests.set(key, digest);
       return putRow(key, answer.index, json());

@@ -93,7 +93,8 @@ export class AccessRewrite {
 
   /** The last records. From here on, changes to access wait until `end`. */
   async finish(): Promise<SnapshotRecord[]> {
-    const [header, end] = [this.#header, this.#end];
+    const header = this.#header;
+    const end = this.#end;
     if (header === null || end === null) return [];
     await this.#host.accessHold.begin();
     this.check();
@@ -109,7 +110,8 @@ export class AccessRewrite {
     for (const name of ACCESS_TABLES) {
       const table = TABLE_BY_NAME.get(name)!;
       for (const key of new Set([...this.#theirs[name].keys(), ...rows[name].keys()])) {
-        const [before = null, after = null] = [this.#theirs[name].get(key), rows[name].get(key)];
+        const before = this.#theirs[name].get(key) ?? null;
+        const after = rows[name].get(key) ?? null;
         if (after !== null) records.push({ table: name, record: after } as SnapshotRecord);
         if (sameData(before, after)) continue;
         if (before !== null) hash.subtract(name, key, before, table.hash);

@@ -167,7 +167,8 @@ class ReadIndexes {
 
   /** Fails the batch in flight and the waiting batch. */
   fail(error: OperationalError): void {
-    const [underWay, waiting] = [this.#underWay, this.#waiting];
+    const underWay = this.#underWay;
+    const waiting = this.#waiting;
     this.#underWay = null;
     this.#waiting = null;
     underWay?.reject(error);

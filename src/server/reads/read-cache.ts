@@ -184,7 +184,8 @@ export class ReadCache {
     rights: Rights,
     turns: TurnScheduler,
   ): SharedRead<R> | null {
-    const [{ endpoint, args }, { rowsAtOnce, rowsMax }] = [request, turns];
+    const { endpoint, args } = request;
+    const { rowsAtOnce, rowsMax } = turns;
     const wide = endpoint.wide!;
     if (wide.rows(state, args, rowsAtOnce + 1, rights) <= rowsAtOnce) return null;
     const shared = endpoint.key(args);

@@ -24,7 +24,8 @@ async function* paced(
 ): AsyncGenerator<Uint8Array> {
   // The types of compression streams and byte streams disagree about shared memory.
   const { readable, writable } = stream as unknown as ReadableWritablePair<Uint8Array, Uint8Array>;
-  const [reader, writer] = [readable.getReader(), writable.getWriter()];
+  const reader = readable.getReader();
+  const writer = writable.getWriter();
   let reading = handled(reader.read());
   try {
     for await (const slice of slices) {

@@ -84,7 +84,8 @@ export function accessAfterRestore(
 ): { rows: AccessRows; report: AccessReport } {
   const theirs = state.datacenterFacts === null ? snapshot : withoutMarks(snapshot);
   const tokens = [...theirs.aclTokens.values()].filter(isNamed);
-  const [passedKnown, passedUnknown] = [passed?.known ?? 0, passed?.unknown ?? 0];
+  const passedKnown = passed?.known ?? 0;
+  const passedUnknown = passed?.unknown ?? 0;
   const isFirst = isFirstImport(state, theirs, request);
   const Mode = modeOf(request, tokens.length + passedKnown + passedUnknown > 0, isFirst);
   const clashes: string[] = [];

@@ -60,7 +60,8 @@ export const kvExpireCommand: CommandDescriptor<{ type: "kv.expire"; limit: numb
   fields: { limit: integer },
   apply(tx, { limit }) {
     const { entries, deadlines } = tx.tables.kv;
-    let [count, work] = [0, 0];
+    let count = 0;
+    let work = 0;
     for (const key of limit > 0 ? deadlines.due(tx.atMs, limit) : []) {
       const before = entries.get(key)!;
       tx.write({ table: "kv", key, before, after: null });

@@ -42,7 +42,8 @@ export class FederationReads extends CatalogReads {
   }
   /** The number of stamps of deleted keys, and the time of the oldest. */
   keptDeletions(): { count: number; earliestMs: number } {
-    let [count, earliestMs] = [0, Number.POSITIVE_INFINITY];
+    let count = 0;
+    let earliestMs = Number.POSITIVE_INFINITY;
     this.tables.stamps.records.visitAbove(null, null, 0, ({ Ms }) => {
       count++;
       earliestMs = Math.min(earliestMs, Ms);

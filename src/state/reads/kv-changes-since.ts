@@ -68,7 +68,8 @@ export function changesAfter(
 ): KVChange[] | null {
   if (index !== 0 && !(index >= tables.floor.index)) return null;
   const changes: KVChange[] = [];
-  let [bytes, isNear] = [0, true];
+  let bytes = 0;
+  let isNear = true;
   const withDeletions = index > 0;
   const note = (Key: string, Index: number, stored: KVEntry | null): boolean => {
     const Entry = stored !== null && expiry.shows(stored) ? stored : null;

@@ -89,7 +89,8 @@ export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: numbe
   const head = header(tables, prefix);
   const floor = head.Stamped ? (tables.federation.record?.ForgottenIndex ?? 0) : tables.floor.index;
   const found = new Earliest(args.versionsMax + 1);
-  const [from, to] = [prefix === "" ? null : prefix, prefixEnd(prefix)];
+  const from = prefix === "" ? null : prefix;
+  const to = prefixEnd(prefix);
   const above = after === "" ? index : index - 1;
   const note = (at: number, key: string): void => {
     if (at > index || key > after) found.add({ index: at, key });

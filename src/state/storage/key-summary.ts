@@ -131,7 +131,8 @@ export class KeySummary {
 
 /** The name of the lowest value. The map must not be empty. */
 function least<V>(map: ReadonlyMap<string, V>, measure: (value: V) => number): string {
-  let [found, lowest] = ["", Infinity];
+  let found = "";
+  let lowest = Infinity;
   for (const [name, value] of map) {
     if (measure(value) >= lowest) continue;
     found = name;

@@ -63,7 +63,8 @@ export function* valuesOf<V>(map: OrderedMapView<V>, prefix: string): Generator<
 /** The keys in a range, without their values. It reads few at first, because its caller may want only one. */
 export function* keysOf(map: OrderedMapView<unknown>, from: string, to: string | null): Generator<string> {
   for (let size = 1; ; size = Math.min(2 * size, KEYS_A_PAGE)) {
-    const [page, max] = [[] as string[], size];
+    const page = [] as string[];
+    const max = size;
     map.visitKeys(from, to, (key) => page.push(key) < max);
     yield* page;
     if (page.length < max) return;

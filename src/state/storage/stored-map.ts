@@ -260,7 +260,8 @@ class StoredView<V> implements OrderedMapSnapshot<V> {
   visitKeys(from: string | null, to: string | null, visit: (key: string) => boolean | void): void {
     const isIn = (key: string): boolean => key >= (from ?? "") && (to === null || key < to);
     const old = [...this.#before.keys()].filter((key) => isIn(key) && this.has(key)).sort();
-    let [at, goesOn] = [0, true];
+    let at = 0;
+    let goesOn = true;
     const visitOld = (below: string | null): void => {
       const isDue = (): boolean => at < old.length && (below === null || old[at]! < below);
       while (goesOn && isDue()) goesOn = visit(old[at++]!) !== false;

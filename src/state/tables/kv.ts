@@ -184,7 +184,8 @@ export class KVTable implements Table<KVEntry> {
   }
 
   #maxIndex(prefix: string): number {
-    const [from, to] = [prefix === "" ? null : prefix, prefixEnd(prefix)];
+    const from = prefix === "" ? null : prefix;
+    const to = prefixEnd(prefix);
     return Math.max(this.entries.maxWeight(from, to), this.tombstones.maxWeight(from, to));
   }
 

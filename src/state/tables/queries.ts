@@ -27,7 +27,8 @@ const templateTopic = (prefix: string): string =>
 
 /** The templates that match a name with a prefix of at least this length. */
 export function templateTopics(name: string, lengthMin: number): string[] {
-  const [topics, last] = [[] as string[], Math.min(name.length, PREFIX_CHARS_MAX)];
+  const topics = [] as string[];
+  const last = Math.min(name.length, PREFIX_CHARS_MAX);
   for (let length = Math.min(lengthMin, last); length <= last; length++)
     topics.push(templateTopic(name.slice(0, length)));
   return topics;

@@ -22,7 +22,9 @@ const VERSIONS = {
 };
 const DAY_MS = 86_400_000;
 /** Leaves of every version rely on these close codes. */
-const [REPLACED, SILENT, REFUSED] = [4001, 4002, 4003];
+const REPLACED = 4001;
+const SILENT = 4002;
+const REFUSED = 4003;
 
 /** A socket as the runtime keeps it. */
 class Link implements AnchorLink {
@@ -128,7 +130,8 @@ const statuses = (pool: AnchorPool): string[] =>
 test("a new leaf agent and the other members learn of each other, and events reach everyone", async () => {
   const world = new World();
   const pool = await world.instance();
-  const [a, b] = [world.open("a"), world.open("b")];
+  const a = world.open("a");
+  const b = world.open("b");
   pool.message(a, hello("m1", 1));
   pool.message(b, hello("m2", 2));
   assert.deepEqual(world.said, ["join m1", "join m2"]);
@@ -172,7 +175,8 @@ test("a leaf agent whose socket closes is marked as failed unless it reconnects 
 test("a leaf agent must keep pinging to stay alive while its anchor hibernates", async () => {
   const world = new World();
   let pool = await world.instance();
-  const [a, b] = [world.open("a"), world.open("b")];
+  const a = world.open("a");
+  const b = world.open("b");
   pool.message(a, hello("m1", 1));
   pool.message(b, hello("m2", 2));
   for (let minute = 0; minute < 5; minute += 1) {
@@ -242,7 +246,9 @@ test("the anchor gives a refused leaf agent the reason, and replaces a reconnect
 test("a leaf agent can leave, and force-leave -prune removes a failed leaf agent", async () => {
   const world = new World();
   const pool = await world.instance();
-  const [a, b, c] = [world.open("a"), world.open("b"), world.open("c")];
+  const a = world.open("a");
+  const b = world.open("b");
+  const c = world.open("c");
   pool.message(a, hello("m1", 1));
   pool.message(b, hello("m2", 2));
   pool.message(c, hello("m3", 3));

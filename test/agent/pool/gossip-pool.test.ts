@@ -190,7 +190,8 @@ test("gossip: retry_join skips the agent's own address when a host name resolves
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["servers.example"], intervalMs: 5000, attemptsMax: 0 };
   network.names.set("servers.example", ["10.0.0.1", "10.0.0.2"]);
-  const [a, b] = [network.member("a", { retryJoin }), network.member("b", { retryJoin })];
+  const a = network.member("a", { retryJoin });
+  const b = network.member("b", { retryJoin });
   await a.start();
   await network.advance(6000);
   assert.ok(
@@ -242,7 +243,8 @@ test("gossip: requests from outside the allowed networks are refused", async () 
   const guarded = network.member("guarded", {
     gossipLan: { ...base, advertiseAddress: "10.0.0.2", allowedCidrs: [parseCidr("10.0.0.2/31")!] },
   });
-  const [inside, outside] = [network.member("inside"), network.member("outside")];
+  const inside = network.member("inside");
+  const outside = network.member("outside");
   for (const member of [guarded, inside, outside]) await member.start();
   assert.equal((await network.run(inside.pool.join([guarded.address], true))).contacted, 1);
   const { contacted, failures } = await network.run(outside.pool.join([guarded.address], true));

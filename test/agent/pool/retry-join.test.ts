@@ -17,7 +17,8 @@ for (const [title, saved, serverKnows, savedAtMs] of [
   ["a large pool's saved members are joined after 3 s if retry_join gets no reply", 1000, null, 3000],
 ] as const)
   test(title, async () => {
-    let [nowMs, known] = [0, 0];
+    let nowMs = 0;
+    let known = 0;
     const joinedAtMs: number[] = [];
     const timers = new Timers({ now: () => nowMs, wakeAt() {} });
     const joiner = new Joiner({
@@ -60,7 +61,8 @@ for (const [title, saved, first, expected] of [
     const servers = ["a", "b", "c"];
     let nowMs = 0;
     let listed: Pick<MemberView, "address" | "status">[] = [];
-    const [joins, asked] = [[] as string[], [] as string[]];
+    const joins = [] as string[];
+    const asked = [] as string[];
     const timers = new Timers({ now: () => nowMs, wakeAt() {} });
     const joiner = new Joiner({
       kind: "lan",

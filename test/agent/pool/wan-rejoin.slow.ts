@@ -99,7 +99,8 @@ test("servers without saved members find each datacenter by their configured add
 test("datacenters reconnect after a partition that outlasts their member lists", async () => {
   await withDatacenters(["dc1", "dc2"], ["10.0.0.1:8302"], 55, SHORT_MS, async (cluster) => {
     cluster.cutLink("dc1", "dc2");
-    const [first, second] = [cluster.serversOf("dc1"), cluster.serversOf("dc2")];
+    const first = cluster.serversOf("dc1");
+    const second = cluster.serversOf("dc2");
     const isForgotten = (nodes: readonly Node[], name: string): boolean =>
       nodes.every((node) => wanStatus(node, name) === undefined);
     await cluster.until(

@@ -239,7 +239,9 @@ test("a full metric family evicts idle series, and counts their later increments
   const family = metrics.family("queries", "Counts queries", ["service"]);
   const incrementer = (name: string) => family.incrementer([name], 2);
   const totals = () => metrics.series.map(({ labels, instrument }) => `${labels[0]?.[1]}=${instrument.totalSum}`);
-  const [idle, busy, late] = [incrementer("idle"), incrementer("busy"), incrementer("late")];
+  const idle = incrementer("idle");
+  const busy = incrementer("busy");
+  const late = incrementer("late");
   for (const increment of [incrementer("x".repeat(300)), idle, busy]) increment();
   advance(3_600_000);
   assert.deepEqual(totals(), ["idle=1", "busy=1", "_other=1"]);

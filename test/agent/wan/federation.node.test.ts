@@ -356,7 +356,8 @@ test("federation: translate_wan_addrs shows WAN addresses only for other datacen
       "/v1/health/service/web",
       "/v1/query/q/execute",
     ]) {
-      const [near, far] = [await ask(cluster, there, "GET", path), await ask(cluster, here, "GET", `${path}?dc=dc2`)];
+      const near = await ask(cluster, there, "GET", path);
+      const far = await ask(cluster, here, "GET", `${path}?dc=dc2`);
       for (const reply of [near, far]) assert.equal(reply.header("x-consul-translate-addresses"), "true", path);
       assert.match(near.text, /"Address": "10\.2\.0\.1"/, path);
       assert.match(far.text, /"Address": "203\.0\.113\.1"/, path);

@@ -244,7 +244,8 @@ test("a datacenter behind a gateway is listed in the coordinates and sorted by i
     }[];
     const coordinate = (name: string): Coordinate | undefined =>
       rows.find(({ Datacenter }) => Datacenter === name)?.Coordinates[0]?.Coord;
-    const [own, edge] = [coordinate("dc1"), coordinate("edge")];
+    const own = coordinate("dc1");
+    const edge = coordinate("edge");
     assert.ok(own !== undefined && edge !== undefined, JSON.stringify(rows));
     assert.ok(Math.abs(distance(own, edge) - 0.04) < 0.002, String(distance(own, edge)));
     assert.equal(rows.find(({ Datacenter }) => Datacenter === "edge")?.Coordinates[0]?.Node, "gateway");

@@ -60,10 +60,12 @@ for (const background of [true, false]) {
 
   test(`${mode}, a lookup drops each key exactly at its deadline`, async () => {
     await using it = await world();
-    const [a, b] = [await it.put("t/a", "1", DAY_MS), await it.put("t/b", "2", 2 * DAY_MS)];
+    const a = await it.put("t/a", "1", DAY_MS);
+    const b = await it.put("t/b", "2", 2 * DAY_MS);
     await it.kv.put("t/c", "3");
     const { kv } = it.connect();
-    const [key, tree] = [kv.follow("t/a", text, { background }), kv.followTree("t/", text, { background })];
+    const key = kv.follow("t/a", text, { background });
+    const tree = kv.followTree("t/", text, { background });
     await Promise.all([key.ready(), tree.ready()]);
     it.link.state = "down";
     const at = (ms: number) => {
@@ -188,7 +190,8 @@ test("an expiring value is not kept in place of one that cannot be decoded, but 
   await it.put("t/expiring", "1", DAY_MS);
   await it.kv.put("t/lasting", "2");
   const { kv } = it.connect();
-  const [one, tree] = [kv.follow("t/expiring", json()), kv.followTree("t/", json())];
+  const one = kv.follow("t/expiring", json());
+  const tree = kv.followTree("t/", json());
   await Promise.all([one.ready(), tree.ready()]);
   await it.kv.put("t/lasting", "{");
   await it.put("t/expiring", "{", 2 * DAY_MS);

@@ -20,7 +20,8 @@ test("a watch ends a minute after its last use, and the next ready() has the cur
 test("a watch goes on while it is looked up, awaited or pinned, and the unused leave its stream", async (t) => {
   const w = await world(t);
   names(20).forEach(w.follow);
-  const [used, pinned] = [w.follow("used"), w.client.kv.follow("pinned", text, { background: true })];
+  const used = w.follow("used");
+  const pinned = w.client.kv.follow("pinned", text, { background: true });
   const changes = w.follow("awaited").changes();
   await w.whilst(changes.next());
   const next = changes.next();

@@ -300,7 +300,8 @@ test("a token sees the alerts of what it may read, and no names of anything else
       const seenBy = async (rules: string) => {
         const headers = as((await newToken(agent, rules)).secret);
         const get = async (path: string) => (await agent.fetch("GET", `/v1/${path}`, undefined, headers)).json();
-        const [{ Alerts, Receivers }, history] = [await get("alerts"), await get("history?kind=alert")];
+        const { Alerts, Receivers } = await get("alerts");
+        const history = await get("history?kind=alert");
         assert.equal(history.Rows.length, Alerts.length);
         assert.doesNotMatch(JSON.stringify(history), /private-node|db has/);
         const { status } = await agent.fetch("PUT", "/v1/alerts/test/hook", undefined, headers);

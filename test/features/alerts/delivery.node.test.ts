@@ -195,9 +195,11 @@ test("the catalog of a frozen store opens and closes nothing", () =>
   }));
 
 test("a server that sleeps keeps its deadlines, and sets no alarm when nothing is due", async () => {
-  const [stores, got] = [onTables(), new Receivers()];
+  const stores = onTables();
+  const got = new Receivers();
   const startMs = Date.UTC(2030, 0, 1);
-  let [wallMs, alarmMs] = [startMs, Infinity];
+  let wallMs = startMs;
+  let alarmMs = Infinity;
   /** Starts the agent for one second. */
   const wake = async (use = async (_agent): Promise<unknown> => null) => {
     const platform = { ...stores.platform, fetch: got.fetch, alarmAt: () => {} };
@@ -243,7 +245,8 @@ test("a server that sleeps keeps its deadlines, and sets no alarm when nothing i
 
 for (const vanishes of [false, true])
   test(`a server that sleeps between all steps tells of a service that keeps ${vanishes ? "vanishing" : "failing"}`, async () => {
-    const [stores, got] = [onTables(), new Receivers()];
+    const stores = onTables();
+    const got = new Receivers();
     let wallMs = Date.UTC(2030, 0, 1);
     const wake = async (untilNextMs: number, use: (agent) => unknown) => {
       const platform = { ...stores.platform, fetch: got.fetch, alarmAt: () => {} };

@@ -98,11 +98,13 @@ test("the machine follows a limited number of subjects, and writes them in small
 test("after random writes, the findings are the page's problems", () => {
   let outages = 0;
   for (let seed = 1; seed <= 10; seed++) {
-    const [log, next] = [new Log(), random(seed)];
+    const log = new Log();
+    const next = random(seed);
     const findings = new CatalogFindings(log.store);
     let found = new Map<string, string>();
     for (let step = 0; step < 100; step++) {
-      const [node, name] = [`n${next(4)}`, `s${next(3)}`];
+      const node = `n${next(4)}`;
+      const name = `s${next(3)}`;
       const Status = (["passing", "passing", "warning", "critical"] as const)[next(4)];
       const own =
         next(8) === 0

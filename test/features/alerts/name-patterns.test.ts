@@ -9,7 +9,8 @@ test("a star stands for any text, and case does not matter", () => {
     Array.from({ length: random.next() % 6 }, () => letters[random.next() % letters.length]).join("");
   let matched = 0;
   for (let round = 0; round < 20_000; round++) {
-    const [patterns, name] = [[textOf("aB.σ**"), textOf("Ab.*")], textOf("aAb.Σ\n")];
+    const patterns = [textOf("aB.σ**"), textOf("Ab.*")];
+    const name = textOf("aAb.Σ\n");
     const sources = patterns.map((each) => each.replaceAll(".", "\\.").replaceAll("*", ".*"));
     const wanted = new RegExp(`^(?:${sources.join("|")})$`, "is").test(name);
     assert.equal(nameMatcher(patterns)(name), wanted, JSON.stringify([patterns, name]));
@@ -20,6 +21,7 @@ test("a star stands for any text, and case does not matter", () => {
 
 test("a name of many dashes is not divided among the stars in every way", () => {
   // That would take years.
-  const [matches, dashes] = [nameMatcher(["*-*-*-prod", "*-*-*-*-x-*"]), "-".repeat(500_000)];
+  const matches = nameMatcher(["*-*-*-prod", "*-*-*-*-x-*"]);
+  const dashes = "-".repeat(500_000);
   assert.deepEqual([matches(dashes), matches(`${dashes}prod`), matches(`${dashes}x-`)], [false, true, true]);
 });

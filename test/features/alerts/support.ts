@@ -22,7 +22,8 @@ export class Receivers {
 
   readonly fetch = async (request: Request): Promise<Response> => {
     const { url, headers } = request;
-    const [to, text] = [new URL(url).hostname.split(".")[0]!, await request.text()];
+    const to = new URL(url).hostname.split(".")[0]!;
+    const text = await request.text();
     this.all.push({ to, url, headers, text, json: text && JSON.parse(text) });
     return this.replies.get(to)?.() ?? new Response("ok");
   };

@@ -33,7 +33,8 @@ function site(t: TestContext) {
   const dir = temporaryDir();
   const agents: AgentProcess[] = [];
   t.after(() => Promise.all(agents.map((agent) => agent.kill9())).then(dir.remove));
-  const [tool, offset] = [join(dir.path, "tool.mjs"), join(dir.path, "offset")];
+  const tool = join(dir.path, "tool.mjs");
+  const offset = join(dir.path, "offset");
   const moveClock = (ms: number): void => writeFileSync(offset, `${ms}`);
   moveClock(0);
   writeFileSync(

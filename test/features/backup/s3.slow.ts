@@ -139,7 +139,8 @@ describe("backups to S3", { skip: unavailable("s3") }, () => {
       socket.pipe(inner).pipe(socket);
     });
     const via = `http://127.0.0.1:${await listen(proxy)}`;
-    const [AWS_CA_BUNDLE, AWS_SHARED_CREDENTIALS_FILE] = [join(dir.path, "ca.pem"), join(dir.path, "credentials")];
+    const AWS_CA_BUNDLE = join(dir.path, "ca.pem");
+    const AWS_SHARED_CREDENTIALS_FILE = join(dir.path, "credentials");
     writeFileSync(AWS_CA_BUNDLE, tls.cert);
     writeFileSync(
       AWS_SHARED_CREDENTIALS_FILE,

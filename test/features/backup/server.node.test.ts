@@ -489,7 +489,8 @@ test("a backup keeps deadlines, so a restore brings back only the expiring keys 
   await server.advance(3000);
   const index = await server.put("last", "1");
   const { state } = server.agent.server;
-  const [hash, deadlineMs] = [state.hash(), state.kvGet("used").value!.ExpiresAtMs!];
+  const hash = state.hash();
+  const deadlineMs = state.kvGet("used").value!.ExpiresAtMs!;
   const { store } = await replay(storage.archive());
   assert.deepEqual([store.hash(), keysOf({ store })], [hash, "count=1 due=brief last=1 setting=brief used=brief"]);
   await server.fetch("DELETE", "/v1/kv/used");

@@ -135,7 +135,8 @@ test("the CA configuration is read back as written, and a config file's CA gets 
 test("an invalid CA configuration is refused and changes nothing", async (t) => {
   const agent = await start(t);
   const before = await rootsOf(agent);
-  const [PrivateKey, RootCert] = [await pki.generateKey(), before.Roots[0]?.RootCert];
+  const PrivateKey = await pki.generateKey();
+  const RootCert = before.Roots[0]?.RootCert;
   for (const [body, message] of [
     [{ Provider: "vault" }, /"vault" is not supported/],
     [{ ...consul(), State: { a: "b" } }, /read-only/],
@@ -156,7 +157,8 @@ test("CVE-2022-40716, CVE-2021-37219: an issued certificate has only the request
   const key = await pki.generateKey();
   const sign = async (kind: "service" | "node", names: Partial<Names>): Promise<unknown> =>
     caOf(agent).authority.sign({ kind, name: "a", csr: await pki.createRequest(key, names) });
-  const [service, node] = ["spiffe://x/ns/default/dc/dc1/svc/a", "spiffe://x/agent/client/dc/dc1/id/a"];
+  const service = "spiffe://x/ns/default/dc/dc1/svc/a";
+  const node = "spiffe://x/agent/client/dc/dc1/id/a";
   await sign("node", { uris: [node], dnsNames: ["client.dc1.consul", "server.example.com"] });
   await assert.rejects(sign("service", { uris: [service, `${service}dmin`] }), /number of URIs: 2/);
   for (const uri of [`${service}dmin`, node, service.replace("dc1", "dc2"), "spiffe://x/agent/server/dc/dc1"])

@@ -28,7 +28,8 @@ test(
   { timeout: 600_000 },
   async (t) => {
     const dir = temporaryDir();
-    const [servers, clients]: [ConfiguredAgent[], ConfiguredAgent[]] = [[], []];
+    const servers: ConfiguredAgent[] = [];
+    const clients: ConfiguredAgent[] = [];
     t.after(async () => {
       await Promise.all([...servers, ...clients].map((agent) => agent.signal("SIGKILL")));
       dir.remove();
@@ -88,7 +89,8 @@ test(
     };
 
     await t.test("no write is lost or refused during three CA rotations", async () => {
-      const [written, refused]: [string[], string[]] = [[], []];
+      const written: string[] = [];
+      const refused: string[] = [];
       const stopping = new AbortController();
       const writers = clients.map(async (client) => {
         for (let count = 0; !stopping.signal.aborted; count++) {

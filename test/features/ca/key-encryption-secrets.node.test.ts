@@ -120,7 +120,8 @@ test("each datacenter has its own CA", async (t) => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, { config: { primaryDatacenter: "dc1" } });
   t.after(() => cluster.stop());
   const [primary, secondary] = cluster.nodes as [Node, Node];
-  const [own, remote] = [await get(primary, `${ROOTS}?pem`), await get(primary, `${ROOTS}?pem&dc=dc2`)];
+  const own = await get(primary, `${ROOTS}?pem`);
+  const remote = await get(primary, `${ROOTS}?pem&dc=dc2`);
   await primary.crash();
   const { CertPEM } = (await get(secondary, `${LEAF}web`)).json();
   assert.deepEqual([chainsTo(CertPEM, own.text), chainsTo(CertPEM, remote.text)], [false, true]);

@@ -40,7 +40,8 @@ export function chainsTo(chain: string, root: string): boolean {
 
 /** Moves both clocks at once, so that each due timer fires once rather than for every interval. */
 export function skip({ platform, running }: TestAgent, ms: number): void {
-  const [now, wall] = [platform.now.bind(platform), platform.wall.bind(platform)];
+  const now = platform.now.bind(platform);
+  const wall = platform.wall.bind(platform);
   const wakeAt = platform.wakeAt.bind(platform);
   platform.now = () => now() + ms;
   platform.wall = () => wall() + ms;

@@ -11,7 +11,9 @@ import { random } from "../../state/fixtures.ts";
 import { startTestAgent, type TestAgentOptions } from "../../support/agent.ts";
 import { disk, onTables } from "./journal-fixture.ts";
 
-const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
 const START_MS = Date.UTC(2030, 0, 1);
 const iso = (ms: number) => new Date(START_MS + ms).toISOString();
 
@@ -118,9 +120,12 @@ test("random timelines add up to what the health route said at each step", async
     await using s = await start({ ...disk(), platform: { turnRows: 64 } });
     const next = random(seed);
     const pick = (...names: string[]) => names[next(names.length)]!;
-    const [whole, one]: StateTimes[] = [{}, {}];
+    const whole: StateTimes = {};
+    const one: StateTimes = {};
     for (let step = 0; step < 150; step++) {
-      const [node, id, status] = [pick("a", "b"), pick("x", "y"), pick("passing", "passing", "warning", "critical")];
+      const node = pick("a", "b");
+      const id = pick("x", "y");
+      const status = pick("passing", "passing", "warning", "critical");
       const exists = (await manage(s.agent, "GET", `catalog/node/${node}`)).json()?.Services[id] !== undefined;
       const kind = next(12);
       if (kind === 0) await s.remove(node, next(3) === 0 ? {} : { ServiceID: id });

@@ -63,7 +63,8 @@ for (const optionsOf of [disk, onTables]) {
     const agent = await start(t, optionsOf());
     await put(agent, "setting", "1");
     const rows = () => [...(agent.agent.platform.tables?.table("journal").rows(null, null, false) ?? [])].length;
-    const [{ lastIndex }, rowsBefore] = [{ ...journalOf(agent).mark }, rows()];
+    const { lastIndex } = { ...journalOf(agent).mark };
+    const rowsBefore = rows();
     for (const key of ["a", "a", "b", "tree/c", "tree/d"]) await lease(agent, key, key, "5s");
     await txn(agent, { Verb: "expire", Key: "a", TTL: "6s" }, { Verb: "increment", Key: "n", By: 1, TTL: "5s" });
     await txn(agent, { Verb: "increment", Key: "n", By: 1 }, { Verb: "delete", Key: "b" });
@@ -155,7 +156,8 @@ for (const optionsOf of [disk, onTables]) {
     await manage(agent, "DELETE", "kv/hidden-old");
     for (const key of ["was-lasting", "hidden-new"]) await lease(agent, key, "hidden");
     await put(agent, "was-expiring", "2");
-    const [before, state] = [await changes(agent), await present(agent)];
+    const before = await changes(agent);
+    const state = await present(agent);
     await manage(agent, "PUT", "snapshot", snapshot);
     await agent.settle();
     assert.deepEqual(await present(agent), ["hidden-old=hidden TTL", "was-expiring=hidden TTL", "was-lasting=1"]);

@@ -63,7 +63,8 @@ test("a folded state stops after a fixed amount of work, and a higher limit read
   t.after(() => agent.stop());
   await put(agent, "config", "1");
   await beat(agent, ["a"], 101_000);
-  const [near, far] = [await stateOf(agent, "limit=400&fold"), await stateOf(agent, "limit=2000&fold")];
+  const near = await stateOf(agent, "limit=400&fold");
+  const far = await stateOf(agent, "limit=2000&fold");
   assert.deepEqual([tally(near.rows, "config"), near.Earlier], [[0, 0], true]);
   assert.deepEqual([tally(far.rows, "config"), tally(far.rows, "a")[1], far.Earlier], [[1, 1], 101_000, false]);
 });

@@ -112,7 +112,8 @@ test(
 
 test("one start with the clock 100 days ahead deletes no history", async (t) => {
   const { path, dataDir, start } = home(t, false);
-  const [shift, tool] = [join(path, "shift.mjs"), join(path, "ahead.mjs")];
+  const shift = join(path, "shift.mjs");
+  const tool = join(path, "ahead.mjs");
   writeFileSync(shift, "const { now } = Date; Date.now = () => now() + 100 * 86_400_000;");
   writeFileSync(tool, [shift, toolFile()].map((file) => `await import("${pathToFileURL(file)}");`).join("\n"));
   const files = () => readdirSync(dataDir).filter((name) => name.startsWith("journal%2F0")).length;

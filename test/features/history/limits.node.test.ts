@@ -129,7 +129,8 @@ test("history streams open the journal's files one at a time", () =>
     await server.store.recorder.flush();
     const { blobs } = agent.platform;
     const read = blobs.read.bind(blobs);
-    let [open, most] = [0, 0];
+    let open = 0;
+    let most = 0;
     blobs.read = (name) => {
       if (!/^journal\/\d/.test(name)) return read(name);
       most = Math.max(most, ++open);

@@ -231,7 +231,8 @@ test("undo restores keys, large folders and config entries, unless they changed 
 
     for (let count = 0; count < 150; count++) await put(agent, `f/${count}`);
     await put(agent, "f/password", "hunter2");
-    const [at, exported] = [indexOf(agent), await cli(agent, "kv export f/")];
+    const at = indexOf(agent);
+    const exported = await cli(agent, "kv export f/");
     await manage(agent, "DELETE", "kv/f/?recurse");
     assert.match(await cli(agent, "undo kv f/", () => put(agent, "f/new")), /^1 .*Nothing was written/s);
     assert.equal(await cli(agent, "kv get -keys f/"), "0 f/new\n");
@@ -260,7 +261,8 @@ test("undo restores keys, large folders and config entries, unless they changed 
 test("undo skips a key that another session has since locked", () =>
   withServer(async (agent) => {
     const session = async () => (await manage(agent, "PUT", "session/create", { NodeChecks: [] })).json().ID;
-    const [first, second] = [await session(), await session()];
+    const first = await session();
+    const second = await session();
     await put(agent, `app/leader?acquire=${first}`, "first");
     await put(agent, `app/own?acquire=${first}`, "good");
     await put(agent, "app/size", "good");

@@ -88,7 +88,8 @@ test("JWT login: claims are mapped by name or by JSON Pointer", async () => {
 
 test("JWKS: logins share a key fetch, and pick up added and withdrawn keys", async () => {
   const world = new World();
-  const [first, second] = [await ours.sign(), await other.sign()];
+  const first = await ours.sign();
+  const second = await other.sign();
   let keys = [ours.jwk];
   world.reply = () => Response.json({ keys });
   await Promise.all([first, first, first].map((jwt) => world.authenticator.verify(JWKS, jwt)));
@@ -170,7 +171,8 @@ function provider(issuer: string, keys: object[], algorithms?: string[]): World 
 test("OIDC discovery: the provider's algorithms apply unless the auth method lists its own", async () => {
   const [rsa, edwards] = await Promise.all([signer("RS256", "r"), signer("EdDSA", "e")]);
   const keys = [ours.jwk, rsa.jwk, edwards.jwk];
-  const [discovery, claims] = [method({ OIDCDiscoveryURL: ISSUER }), { iss: ISSUER }];
+  const discovery = method({ OIDCDiscoveryURL: ISSUER });
+  const claims = { iss: ISSUER };
   const world = provider(ISSUER, keys, ["ES256", "HS256", "none"]);
   for (const each of [ours, rsa]) await world.authenticator.verify(discovery, await each.sign(claims));
   await world.refuses(discovery, await edwards.sign(claims), /does not announce EdDSA/);

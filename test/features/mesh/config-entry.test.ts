@@ -621,7 +621,8 @@ test("permissive mutual TLS must be allowed by the mesh entry", () => {
 test("a stored config entry that fails current validation can still be read, replaced and deleted", () => {
   // Bypass validation, as the released version and cross-datacenter replication do.
   const entry = { ...subset("A b"), Kind: "service-resolver", Name: "w", ConnectTimeout: "-5s" };
-  const [entries, others] = [new Entries(), new Entries()];
+  const entries = new Entries();
+  const others = new Entries();
   for (const { state } of [entries, others])
     assert.ok(state.apply(5, { type: "config.set", entry, cas: null }).result.ok);
   const [listed] = filteredEntryList.run(entries.state, { kind: "service-resolver", filter: "" }).value;
@@ -814,7 +815,8 @@ const byPath = (more: object = {}): object =>
 const JWT = { Providers: [{ Name: "j" }] };
 
 test("a config entry's dependency must exist, and cannot be deleted", () => {
-  const [own, common] = [defaults({ Protocol: "http" }), proxies({ Name: "global", Config: { protocol: "http" } })];
+  const own = defaults({ Protocol: "http" });
+  const common = proxies({ Name: "global", Config: { protocol: "http" } });
   const listenerFault = /^service "w" has protocol "tcp", which does not match defined listener protocol "http"$/;
   for (const [needing, needed, said] of [
     [offering("http"), own, listenerFault],
@@ -896,7 +898,9 @@ test("a config entry's hash is an exact number that changes only with the entry'
     return configEntryShape(entries.get("service-defaults", "web"))["Hash"];
   };
   const web = { Kind: "service-defaults", Name: "web", Protocol: "http" };
-  const [hash, again, other] = [hashOf(web), hashOf({ ...web }), hashOf({ ...web, Protocol: "tcp" })];
+  const hash = hashOf(web);
+  const again = hashOf({ ...web });
+  const other = hashOf({ ...web, Protocol: "tcp" });
   assert.ok(typeof hash === "bigint" || Number.isSafeInteger(hash));
   assert.equal(hash, again);
   assert.notEqual(hash, other);

@@ -16,7 +16,8 @@ import { childEnvironment, RUNTIMES, toolCommand } from "../../system/conformanc
 const dir = temporaryDir();
 const [grpc, admin, metrics, stats, ready, sidecar, upstream] = (await freePorts(7)) as number[];
 const authority = await testAuthority(dir.path);
-const [{ files }, caller] = [await authority.issue("agent"), await authority.issue("envoy")];
+const { files } = await authority.issue("agent");
+const caller = await authority.issue("envoy");
 const statsd = createSocket("udp4");
 await once(statsd.bind(0, "127.0.0.1"), "listening");
 const agent = await startAgent({

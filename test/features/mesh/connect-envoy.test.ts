@@ -99,7 +99,8 @@ test("raw JSON goes into the bootstrap, if the agent vouches for it", async () =
       [{ name: "s" }],
     ],
   );
-  const [plain, old] = [await run("-proxy-id=p"), await run("-proxy-id=p", configured(Config))];
+  const plain = await run("-proxy-id=p");
+  const old = await run("-proxy-id=p", configured(Config));
   assert.equal(old.out, plain.out);
   assert.match(old.err, /^Warning: the agent is too old for envoy_tracing_json/);
   assert.equal((await run("-proxy-id=p -no-central-config", withRaw(Config))).out, plain.out);
@@ -107,7 +108,8 @@ test("raw JSON goes into the bootstrap, if the agent vouches for it", async () =
 
 test("a template draws a warning, and -no-central-config leaves all settings out", async () => {
   const settings = configured({ envoy_bootstrap_json_tpl: "{}", Envoy_Stats_Bind_Addr: "127.0.0.1:1" });
-  const [usual, bare] = [await run("-proxy-id=p", settings), await run("-proxy-id=p -no-central-config", settings)];
+  const usual = await run("-proxy-id=p", settings);
+  const bare = await run("-proxy-id=p -no-central-config", settings);
   assert.match(usual.err, /^Warning: envoy_bootstrap_json_tpl is not supported/);
   assert.deepEqual(
     [usual, bare].map(({ json }) => json.static_resources.listeners.length),

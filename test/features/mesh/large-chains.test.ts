@@ -100,7 +100,8 @@ test("a chain reads only entries within its reach, and each of their services le
           : entry("resolver", name, { Failover: { "*": { Targets: [{ Service: later() }] } } }),
       ].filter(() => random.next() % 2 === 0);
     });
-    const [view, reach] = [viewOf(entries), new Set<string>()];
+    const view = viewOf(entries);
+    const reach = new Set<string>();
     const naming = (service: string) => entries.filter((each) => servicesIn(each).includes(service));
     visitReach(view, "big", (kind, name) => reach.add(`${kind}/${name}`).size > 0);
     compileChain(REQUEST, (kind, name) => {

@@ -182,7 +182,8 @@ withAgent("a discovery chain has a gateway mode, direct dialing, extensions and 
     return [Targets[Target].MeshGateway, Targets[Target].TransparentProxy, RequestTimeout, EnvoyExtensions];
   };
   assert.deepEqual(await chain("web"), [{}, {}, undefined, undefined]);
-  const [lua, wasm] = [extension("builtin/lua"), extension("builtin/wasm")];
+  const lua = extension("builtin/lua");
+  const wasm = extension("builtin/wasm");
   await put("config", { ...GLOBAL, TransparentProxy: { DialedDirectly: true }, EnvoyExtensions: [lua] });
   await put("config", { Kind: "service-defaults", Name: "web", EnvoyExtensions: [wasm] });
   await put("config", { Kind: "service-resolver", Name: "web", RequestTimeout: "1500ms" });

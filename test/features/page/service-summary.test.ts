@@ -23,7 +23,8 @@ class Counted extends Array<string> {
 test("summarizing a service on many nodes does not rescan the earlier nodes and tags", () => {
   const nodes = Array.from({ length: 100 }, (_none, at) => `n${at + 100}`);
   const summaries = new Summaries();
-  const [Nodes, Tags] = [new Counted(), new Counted()];
+  const Nodes = new Counted();
+  const Tags = new Counted();
   Object.assign(summaries.of("web"), { Nodes, Tags });
   for (const node of [...nodes, ...nodes]) summaries.add(instance(node, ["all", node]));
   const [web] = finish(summaries.list());

@@ -25,7 +25,8 @@ const isVoters = (machine: Machine, token: string, count: number) => async () =>
 test("servers and client agents on Node, Bun and Deno join by invitation, and DNS finds a service", async (t) => {
   const s1 = await founder(t);
   const { token } = s1;
-  const [forServers, forClients] = [await s1.invite(token, "-server", "-uses=2"), await s1.invite(token, "-uses=3")];
+  const forServers = await s1.invite(token, "-server", "-uses=2");
+  const forClients = await s1.invite(token, "-uses=3");
   const all = [s1];
   for (const [name, runtime] of [
     ["s2", "bun"],
@@ -225,7 +226,8 @@ test("a container joins with PROCONSUL_INVITATION, and restarts without the vari
 test("a second datacenter that joins by invitation replicates tokens and can invite its own agents", async (t) => {
   const s1 = await founder(t);
   const { token } = s1;
-  const [far, client] = [await Machine.create(t, "s1", "bun"), await Machine.create(t, "c1")];
+  const far = await Machine.create(t, "s1", "bun");
+  const client = await Machine.create(t, "c1");
   const recovery = "operator/recovery-file";
   const { Fingerprint } = (await s1.api("PUT", recovery, token)).json;
   assert.equal((await s1.api("PUT", `${recovery}/saved`, token, { Fingerprint })).status, 200);
@@ -245,7 +247,9 @@ test("a second datacenter that joins by invitation replicates tokens and can inv
 
 test("a datacenter restarts without manual steps after 400 days offline", async (t) => {
   // TLS uses the real clock, so the datacenter is set up in the past.
-  const [s1, c1, c2] = [await Machine.create(t, "s1"), await Machine.create(t, "c1"), await Machine.create(t, "c2")];
+  const s1 = await Machine.create(t, "s1");
+  const c1 = await Machine.create(t, "c1");
+  const c2 = await Machine.create(t, "c2");
   s1.aheadMs = -400 * DAY_MS;
   assert.equal((await s1.init()).code, 0);
   s1.aheadMs = 0;

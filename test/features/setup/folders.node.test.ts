@@ -8,7 +8,8 @@ import { Machine } from "./machines.ts";
 test("under a strict umask, setup keeps the config readable by the agent's user and the secrets private", async (t) => {
   const machine = await Machine.create(t, "s1", "bun");
   chmodSync(machine.dir, 0o710);
-  const [configDir, dataDir] = [join(machine.dir, "etc/proconsul"), join(machine.dir, "var/lib/data")];
+  const configDir = join(machine.dir, "etc/proconsul");
+  const dataDir = join(machine.dir, "var/lib/data");
   // The child inherits it as it is spawned.
   const umask = process.umask(0o077);
   const running = machine.init(undefined, `-config-dir=${configDir}`, `-data-dir=${dataDir}`);

@@ -46,7 +46,8 @@ test("a truncated invitation is refused, and the error does not echo the invitat
 
 test("a repeated join call consumes the invitation only once, and returns the same tokens", () => {
   for (let seed = 1; seed <= 50; seed++) {
-    const [log, next] = [invited({ Uses: 3 }), random(seed)];
+    const log = invited({ Uses: 3 });
+    const next = random(seed);
     const given = new Map();
     for (let call = 0; call < 40; call++) {
       const machine = next(8);

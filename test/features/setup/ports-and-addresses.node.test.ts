@@ -27,7 +27,8 @@ test("an address that init has found is found again", () => {
 });
 
 test("a client agent inherits the gRPC port, and returns after SIGTERM though its retry_join is gone", async (t) => {
-  const [s1, c1] = [await Machine.create(t, "s1"), await Machine.create(t, "c1")];
+  const s1 = await Machine.create(t, "s1");
+  const c1 = await Machine.create(t, "c1");
   const { ports: spare } = await Machine.create(t, "spare");
   const founded = await s1.init(undefined, "-sidecars", `-grpc-port=${spare.http}`, `-grpc-tls-port=${spare.https}`);
   assert.equal(founded.code, 0, founded.err);

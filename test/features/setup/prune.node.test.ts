@@ -4,7 +4,9 @@ import { test } from "node:test";
 import { Machine } from "./machines.ts";
 
 test("force-leave -prune takes the vote of a dead server, also in a group of three", async (t) => {
-  const [s1, s2, s3] = [await Machine.create(t, "s1"), await Machine.create(t, "s2"), await Machine.create(t, "s3")];
+  const s1 = await Machine.create(t, "s1");
+  const s2 = await Machine.create(t, "s2");
+  const s3 = await Machine.create(t, "s3");
   await s1.setUp();
   const { token } = s1;
   await s1.untilNodes(token, ["s1"]);

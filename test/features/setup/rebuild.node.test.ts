@@ -46,7 +46,8 @@ test("the file counts as saved once that is confirmed, also after a restore", as
 });
 
 test("a rebuild refuses the backup of another datacenter of the same name", async (t) => {
-  const [own, other] = [await datacenter(t, "init"), await datacenter(t, "init")];
+  const own = await datacenter(t, "init");
+  const other = await datacenter(t, "init");
   const files = { rebuild: utf8((await own.ok(`PUT ${ROUTE}`)).File), snapshot: await other.save() };
   const flags = { has: (name: string) => name in files, string: (name: string) => (name in files ? name : "") };
   const call = { flags, io: { readFile: async (name: string) => files[name] } } as unknown as Invocation;

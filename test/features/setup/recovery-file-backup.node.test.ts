@@ -30,7 +30,9 @@ test("`doctor` leads back to the archive and its key, and saving does not replac
   const s1 = await Machine.create(t, "s1");
   assert.equal((await s1.init()).code, 0);
   const { token, dir } = s1;
-  const [block, key, file] = [`${s1.configDir}/backup.hcl`, `${dir}/backup.key`, `${dir}/dc1.recovery`];
+  const block = `${s1.configDir}/backup.hcl`;
+  const key = `${dir}/backup.key`;
+  const file = `${dir}/dc1.recovery`;
   const type = (line: string) => s1.run(line.split(" ").slice(1), { env: { CONSUL_HTTP_TOKEN: token } });
   const restart = async (): Promise<void> => {
     await s1.stop();

@@ -76,7 +76,8 @@ test("setup: the first server and joining machines refuse invalid invitations", 
   );
 
   await t.test("`init -read-replica` needs a server invitation", async (t) => {
-    const [client, replica] = [await Machine.create(t, "c2", "bun"), await Machine.create(t, "r1", "bun")];
+    const client = await Machine.create(t, "c2", "bun");
+    const replica = await Machine.create(t, "r1", "bun");
     assert.match((await client.init(undefined, "-read-replica")).err, /-read-replica needs -join/);
     const joined = await client.init(await s1.invite(token), "-read-replica");
     assert.match(joined.err + joined.out, /-read-replica had no effect[^]*as client agent c2/);

@@ -31,7 +31,9 @@ async function renamed(machine: Machine, token: string, ...flags: string[]): Pro
 }
 
 test("one of three servers: `doctor` names the cause, and its remedy leaves no trace of the name", async (t) => {
-  const [s1, s2, s3] = [await founder(t), await Machine.create(t, "s2"), await Machine.create(t, "s3")];
+  const s1 = await founder(t);
+  const s2 = await Machine.create(t, "s2");
+  const s3 = await Machine.create(t, "s3");
   const { token } = s1;
   const invitation = await s1.invite(token, "-server", "-uses=2");
   await Promise.all([s2.setUp(invitation), s3.setUp(invitation)]);
@@ -58,7 +60,8 @@ test("one of three servers: `doctor` names the cause, and its remedy leaves no t
 
 test("a single server: the same, by an edit of init.hcl, and on a machine from an earlier version", async (t) => {
   const s1 = await founder(t);
-  const [file, settings] = [`${s1.configDir}/init.hcl`, `${s1.dataDir}/init-settings.json`];
+  const file = `${s1.configDir}/init.hcl`;
+  const settings = `${s1.dataDir}/init-settings.json`;
   const written = readFileSync(file, "utf8");
   writeFileSync(file, written.replaceAll('"dc1"', '"dc2"'));
   await renamed(s1, s1.token);

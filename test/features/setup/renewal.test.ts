@@ -69,7 +69,8 @@ const daysLeft = async (chain: string, nowMs: number): Promise<number> =>
   Math.round(((await loadPki()).readCertificate(chain).notAfterMs - nowMs) / DAY_MS);
 
 test("a client agent with an expired certificate finds a server through retry_join if its known servers are gone", async (t) => {
-  const [authority, startMs] = [await newAuthority(host), NOW_MS + 40 * DAY_MS];
+  const authority = await newAuthority(host);
+  const startMs = NOW_MS + 40 * DAY_MS;
   const peers = peersOf({ "10.0.0.9:8300": await server(t, authority, {}, { startMs }) });
   const lost = await client(t, authority, { peers, wall: () => startMs }, []);
   assert.deepEqual(lost.presented, []);
@@ -80,7 +81,8 @@ test("a client agent with an expired certificate finds a server through retry_jo
 });
 
 test("setup: an expired client agent renews at a server that joined after its last renewal", async (t) => {
-  const [authority, startMs] = [await newAuthority(host), NOW_MS + 40 * DAY_MS];
+  const authority = await newAuthority(host);
+  const startMs = NOW_MS + 40 * DAY_MS;
   const flags = ["-dev", "-node=s9", `-node-id=${TOKEN}`, "-bind=10.0.0.9"];
   const added = await server(t, authority, {}, { startMs, flags });
   const gossip: Peers = { call: (_address, path, body) => added.running.peer(path, body, "127.0.0.1") };
@@ -96,7 +98,8 @@ test("setup: an expired client agent renews at a server that joined after its la
 });
 
 test("a client agent tries the next server if it receives a certificate that is not yet valid", async (t) => {
-  const [authority, startMs] = [await newAuthority(host), NOW_MS + 40 * DAY_MS];
+  const authority = await newAuthority(host);
+  const startMs = NOW_MS + 40 * DAY_MS;
   const peers = peersOf({
     "10.0.0.1:8300": await server(t, authority, {}, { startMs: startMs + 2 * DAY_MS }),
     "10.0.0.2:8300": await server(t, authority, {}, { startMs }),

@@ -22,13 +22,15 @@ function stagingTables(): SqlTables {
 for (const kind of ["init", "by hand"] as const)
   for (const format of ["ours", "Consul's"])
     test(`an open datacenter's data moves into a secure one, which stays secure (${kind}, ${format})`, async (t) => {
-      const [open, secure] = [await datacenter(t, "open"), await datacenter(t, kind)];
+      const open = await datacenter(t, "open");
+      const secure = await datacenter(t, kind);
       await open.ok("PUT kv/moved", "1");
       const view = open.agent.running.agent.server.state.snapshot();
       const file = format === "ours" ? await open.save() : (await writeConsulSnapshotFile(view, { wallMs: 1 })).file;
       // As after a restart, no setting brings the first token back.
       const first = await secure.ok("GET acl/token/self");
-      const [app, second] = [await secure.ok("PUT acl/token", {}), await secure.ok("PUT acl/token", MANAGES)];
+      const app = await secure.ok("PUT acl/token", {});
+      const second = await secure.ok("PUT acl/token", MANAGES);
       secure.owner = second.SecretID;
       if (kind === "init") await secure.ok(`DELETE acl/token/${first.AccessorID}`);
       const before = await secure.ok("GET acl/tokens");
@@ -78,7 +80,9 @@ test("in a datacenter from init, only -access brings back what was deleted", asy
 });
 
 test("a new init takes over a lost datacenter's tokens once, and an undo takes them away", async (t) => {
-  const [lost, fresh, other] = [await datacenter(t, "init"), await datacenter(t, "init"), await datacenter(t, "init")];
+  const lost = await datacenter(t, "init");
+  const fresh = await datacenter(t, "init");
+  const other = await datacenter(t, "init");
   await lost.ok("PUT acl/policy", READS);
   await lost.ok(`PUT ${ANONYMOUS}`, { Policies: [{ Name: "app" }] });
   const app = await lost.ok("PUT acl/token", { Policies: [{ Name: "app" }] });
@@ -105,7 +109,8 @@ test("a new init takes over a lost datacenter's tokens once, and an undo takes t
 });
 
 test("the rights of strangers elsewhere do not move into a datacenter from init", async (t) => {
-  const [loose, secure] = [await datacenter(t, "by hand"), await datacenter(t, "init")];
+  const loose = await datacenter(t, "by hand");
+  const secure = await datacenter(t, "init");
   await loose.ok(`PUT ${ANONYMOUS}`, MANAGES);
   assert.match((await secure.cli("snapshot restore -", await loose.save())).err, /anonymous token keeps its rights/);
   assert.deepEqual(await secure.valid(loose.owner), [true]);

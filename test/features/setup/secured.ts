@@ -16,7 +16,9 @@ let started = 0;
 
 /** Each has its own seed and starts at its own time, like real datacenters. */
 export async function datacenter(t: TestContext, kind: "open" | "by hand" | "init", more: TestAgentOptions = {}) {
-  const [owner, agentToken, dnsToken] = [crypto.randomUUID(), crypto.randomUUID(), crypto.randomUUID()];
+  const owner = crypto.randomUUID();
+  const agentToken = crypto.randomUUID();
+  const dnsToken = crypto.randomUUID();
   const blobs = new MemoryBlobs();
   const startMs = Date.UTC(2030, 0, 1) + ++started * 1000;
   const tokens = { initial_management: owner, ...(kind === "init" && { agent: agentToken, dns: dnsToken }) };

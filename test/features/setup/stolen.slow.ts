@@ -57,7 +57,8 @@ test("a stolen machine is locked out while it runs, and the others keep working"
   const network = whyNoNetwork() === null ? Network.make(Object.keys(roles).length) : null;
   const all: Machine[] = [];
   for (const [name, runtime] of Object.entries(roles)) {
-    const [machine, place] = [await Machine.create(t, name, runtime), network?.places[all.length]];
+    const machine = await Machine.create(t, name, runtime);
+    const place = network?.places[all.length];
     if (place) [machine.host, machine.wrapper] = [place.address, [...place.enter]];
     all.push(machine);
   }
@@ -77,7 +78,8 @@ test("a stolen machine is locked out while it runs, and the others keep working"
       .sort()
       .join();
   await s1.untilNodes(token, ["s1"]);
-  const [forServers, forClients] = [await s1.invite(token, "-server", "-uses=2"), await s1.invite(token, "-uses=4")];
+  const forServers = await s1.invite(token, "-server", "-uses=2");
+  const forClients = await s1.invite(token, "-uses=4");
   for (const machine of [s2, s3, c1, thief, away])
     await machine.setUp(machine.name[0] === "s" ? forServers : forClients);
   await c1.untilNodes(token, ["s1", "s2", "s3", "c1", "thief", "away"]);
@@ -148,7 +150,8 @@ test("a stolen machine is locked out while it runs, and the others keep working"
 
   await t.test("a machine that takes another's name and token does not get the key", async () => {
     await thief.kill();
-    const [hcl, before] = [join(thief.configDir, "init.hcl"), keysOf(thief)];
+    const hcl = join(thief.configDir, "init.hcl");
+    const before = keysOf(thief);
     writeFileSync(hcl, readFileSync(hcl, "utf8").replace('"thief"', '"away"'));
     writeFileSync(join(thief.dataDir, "init-settings.json"), fileOf(away, "init-settings.json"));
     thief.start();
@@ -174,7 +177,8 @@ test("a stolen machine is locked out while it runs, and the others keep working"
       return Leader;
     });
     await away.kill();
-    const [stolenToken, authority] = [token, fileOf(s1, "agent-authority.pem")];
+    const stolenToken = token;
+    const authority = fileOf(s1, "agent-authority.pem");
     const stop = application(t, [c1, s2, s3], firstCa, appToken);
     const { out, err } = await cli(s2, "authority", "replace", "-stolen=s1", "-new-token-file=new.token");
     assert.match(out, /^Locked out s1\.\n3 of 4 agents have the new authority/, err);
@@ -310,7 +314,8 @@ test("a lock-out reaches a second datacenter, and certificates are still renewed
 });
 
 test("after a lock-out, the gateway takes a proxy's certificate, but not the stolen one", async (t) => {
-  const [s1, thief] = [await Machine.create(t, "s1"), await Machine.create(t, "thief")];
+  const s1 = await Machine.create(t, "s1");
+  const thief = await Machine.create(t, "thief");
   const secret = "gateway-0123456789";
   [s1.ports.gateway] = await freePorts(1);
   mkdirSync(s1.configDir);

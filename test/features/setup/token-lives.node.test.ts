@@ -36,7 +36,9 @@ async function withCalendar(t: TestContext) {
 
 test("the tokens of a removed or replaced node end after the grace, and those of a sleeper do not", async (t) => {
   const dc = await withCalendar(t);
-  const [gone, laptop, replaced] = [await dc.join("gone"), await dc.join("laptop"), await dc.join("web")];
+  const gone = await dc.join("gone");
+  const laptop = await dc.join("laptop");
+  const replaced = await dc.join("web");
   const successor = await dc.join("web");
   for (const Node of ["gone", "laptop"]) await dc.ok("PUT catalog/deregister", { Node });
   await dc.pass(1, 400 * DAY_MS);

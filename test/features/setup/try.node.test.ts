@@ -28,7 +28,9 @@ interface Given {
 }
 
 async function tryAt(base: string, { words = ["-format=json"], token = SECRET, quiet, fetch = real.fetch }: Given) {
-  let [out, err, interrupt] = ["", "", () => {}];
+  let out = "";
+  let err = "";
+  let interrupt = () => {};
   const code = await runCli({
     ...real,
     args: ["try", `-sleep=${QUIET_MS}ms`, ...words],

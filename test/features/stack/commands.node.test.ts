@@ -109,7 +109,8 @@ test("a token that sees or writes only a part stops it, and the right is named",
   };
   const rule = (what: string, name: string, level: string): string =>
     `${what}_prefix "${name}" { policy = "${level}" }`;
-  const [keys, services] = [rule("key", "", "write"), rule("service", "", "write")];
+  const keys = rule("key", "", "write");
+  const services = rule("service", "", "write");
   await as(keys, services, rule("key", "b/", "deny"));
   await stops("plan ./infra", /lacks key "b\/1" read/);
   await as(keys, rule("service", "api", "write"));

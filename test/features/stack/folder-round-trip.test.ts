@@ -40,7 +40,9 @@ function randomRecords(seed: number): StackRecord[] {
     };
   };
   const others = (): StackRecord[] => {
-    const [Name, Node, ID] = [word().replace("*", "?"), word().toLowerCase(), word()];
+    const Name = word().replace("*", "?");
+    const Node = word().toLowerCase();
+    const ID = word();
     const Rules = pick(["", 'acl = "read"', 'acl = "read"\r\n', '# é\nacl = "read"\n\n', '{"acl": "read"}']);
     const rule = { AuthMethod: aclName(), BindType: "templated-policy", BindName: "x", BindVars: { name: word() } };
     const Config = { a: { from_env: "HOME" }, b: { from_env: { literal: 1 } }, c: [SECRET], d: 2n ** 63n, e: null };
@@ -86,7 +88,8 @@ test("records with hostile names and values come back the same, from files that 
       assert.ok(path.length < 200, path);
       assert.doesNotMatch(path, /[<>:"\\|?*\p{C}]|[. ](?:\/|$)|\/(?:\.|\/|(?:con|nul|com1)(?:[./]|$))/iu);
       for (const { index } of path.matchAll(/\/|$/g)) {
-        const [part, sort] = [path.slice(0, index), index === path.length ? "file" : "folder"];
+        const part = path.slice(0, index);
+        const sort = index === path.length ? "file" : "folder";
         const folded = part.normalize("NFD").toUpperCase();
         assert.equal(spellings.get(folded) ?? `${sort} ${part}`, `${sort} ${part}`);
         spellings.set(folded, `${sort} ${part}`);

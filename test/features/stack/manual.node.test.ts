@@ -53,7 +53,8 @@ test("the manual leads from a dump to an applied change, with the rights that it
   await acl.policy.create({ Name: "apply", Rules: `${applying}key_prefix "flags/" { policy = "write" }` });
   const tokenWith = async (...names) =>
     (await acl.token.create({ Policies: names.map((Name) => ({ Name })) })).SecretID;
-  const [reader, writer] = [await tokenWith("plan"), await tokenWith("plan", "apply")];
+  const reader = await tokenWith("plan");
+  const writer = await tokenWith("plan", "apply");
   const { path, type } = typist(t, agent);
   for (const line of blocks("sh")[0].trim().replaceAll(/ +#.*/g, "").split("\n")) {
     const [, text, file] = /^echo '(.*)' > (.*)$/.exec(line) ?? [];
@@ -67,7 +68,8 @@ test("the manual leads from a dump to an applied change, with the rights that it
 });
 
 test("the manual's workflow plans without secrets, and applies that plan, in datacenters from init", async (t) => {
-  const [staging, production] = [await founder(t), await founder(t)];
+  const staging = await founder(t);
+  const production = await founder(t);
   const [reading, applying] = blocks("hcl");
   const tokenFor = async (machine, name, rules) => {
     const env = { CONSUL_HTTP_TOKEN: machine.token };

@@ -52,7 +52,8 @@ export function randomRecords(seed: number, isOld = false): Wanted[] {
         ],
       });
     if (!isHttp) continue;
-    const [first, second] = [target(), target()];
+    const first = target();
+    const second = target();
     const isSame = JSON.stringify(first) === JSON.stringify(second);
     const Splits = isSame
       ? [{ Weight: 100, ...first }]

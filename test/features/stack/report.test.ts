@@ -178,7 +178,8 @@ describe("a plan's report", () => {
   test("leaves out additions before deletions and changes by hand, and says so", () => {
     const last = [key("z-gone", "1", null), key("z-hand", "1", "2", { isChangedByHand: true })];
     const plan = { ...planOf([...many(10_000, (name) => key(name, null, "v")), ...last]), stops: ["the stop"] };
-    const [text, markdown] = [as("text", plan), as("markdown", plan)];
+    const text = as("text", plan);
+    const markdown = as("markdown", plan);
     for (const each of [text, markdown]) assert.match(each, /- key z-gone\n~ key z-hand .*changed by hand/);
     assert.match(text, /Not listed: 9,000 additions\. Only 200 records show their content\./);
     const left = Number(/Left out of this comment: ([\d,]+) additions/.exec(markdown)![1]!.replace(",", ""));

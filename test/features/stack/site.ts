@@ -14,7 +14,8 @@ export const ACL = {
 };
 
 export async function site(t: TestContext, files: Record<string, string>) {
-  const [agent, { path: root, remove }] = [await startTestAgent({ config: ACL }), temporaryDir()];
+  const agent = await startTestAgent({ config: ACL });
+  const { path: root, remove } = temporaryDir();
   t.after(() => agent.close().then(remove));
   const write = (more: Record<string, string | null>, dir = "infra"): void => {
     mkdirSync(join(root, dir), { recursive: true });

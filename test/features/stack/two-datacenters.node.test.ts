@@ -145,7 +145,8 @@ const LINK = "a link to a secret";
 
 /** A random file for a stack's folder. Few names serve all stacks, so that they meet. */
 function randomFile(random: Random, seed: number): [path: string, content: string] {
-  const [name, value] = [`s${seed}-${random.below(4)}`, `v${random.below(2)}`];
+  const name = `s${seed}-${random.below(4)}`;
+  const value = `v${random.below(2)}`;
   const secret = '{ from_env = "SECRET" }';
   const meta = name.endsWith("0") ? `NodeMeta { team = "${value}" }` : "";
   const choices: [string, string][] = [
@@ -260,14 +261,16 @@ test("three stacks and a person at random: no apply changes what it does not own
       const other = stacks[1 - n];
       const isStranger = what === "stranger" && other !== undefined && [...owners.values()].includes(other.n);
       const flags = `./checkout/infra -stack ${isStranger ? other.name : stack.name} -delete-all${pick(["", " -overwrite"])}`;
-      const [before, policies] = [await versions(seed), await at(1).call("GET", "acl/policies")];
+      const before = await versions(seed);
+      const policies = await at(1).call("GET", "acl/policies");
       const planned = await at(dc).run(`plan ${flags} -format json`);
       const { code, output } = await at(dc).run(`apply ${flags} -yes`);
       const where = `seed ${seed}, step ${step}, ${what} in stack ${n}:\n${output}`;
       assert.equal(code, planned.code, where);
       assert.doesNotMatch(planned.output + output, new RegExp(`s3cret|${btoa("s3cret")}|Failed`), where);
 
-      const [after, wanted] = [await versions(seed), recordsOf(stack.files, dc)];
+      const after = await versions(seed);
+      const wanted = recordsOf(stack.files, dc);
       for (const record of new Set([...before.keys(), ...after.keys()])) {
         const isOwn = owners.has(record) ? owners.get(record) === n : wanted.includes(record);
         const isReleased = !wanted.includes(record) && stack.files["release.txt"] === releaseLineFor(record, seed);
@@ -275,7 +278,8 @@ test("three stacks and a person at random: no apply changes what it does not own
           assert.equal(after.get(record), before.get(record), `${record}, ${where}`);
       }
       const ids = (all: { ID: string }[]) => new Set(all.map(({ ID }) => ID));
-      const [was, is] = [ids(policies), ids(await at(1).call("GET", "acl/policies"))];
+      const was = ids(policies);
+      const is = ids(await at(1).call("GET", "acl/policies"));
       const isReplaced = [...was].some((id) => held.has(id) && !is.has(id)) && [...is].some((id) => !was.has(id));
       assert.ok(!isReplaced, `a token has lost a policy that got a new name, ${where}`);
       for (const [words] of output.matchAll(

@@ -104,7 +104,8 @@ const archive = (state: Uint8Array): Uint8Array =>
  * permanently.
  */
 function forged(good: Uint8Array): Uint8Array {
-  const [reader, writer] = [new FrameReader(), new FrameWriter()];
+  const reader = new FrameReader();
+  const writer = new FrameWriter();
   const frames = reader.push(unpackTar(gunzipSync(good)).get("state.bin") as Uint8Array).map((frame) => {
     const batch = decode(frame, { ordinary: true }) as { table?: string; record: object }[];
     return writer.push(

@@ -151,7 +151,9 @@ agentTest("one address and all addresses can hold only so many watches, until th
       bodies.push(reply.body as ReadableStream);
     return bodies;
   };
-  const [first, second, third] = [await fill("10.0.0.1"), await fill("10.0.0.2"), await fill("10.0.0.3")];
+  const first = await fill("10.0.0.1");
+  const second = await fill("10.0.0.2");
+  const third = await fill("10.0.0.3");
   assert.deepEqual([first.length, second.length, third.length], [64, 64, 0]);
   for (const body of first) await body.cancel();
   assert.equal((await fill("10.0.0.3", keyNames(256, "../health/service/s"))).length, 12);

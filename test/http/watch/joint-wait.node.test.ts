@@ -40,7 +40,8 @@ test("1,000 keys work at a client agent, a follower and another datacenter, and 
 
 /** Follows 100 keys and a prefix through a gateway. */
 async function throughGateway(t: TestContext, config: ClusterOptions["config"] = {}) {
-  const [address, token] = ["https://edge.example", "a-token-of-the-gateway"];
+  const address = "https://edge.example";
+  const token = "a-token-of-the-gateway";
   const remoteDatacenters = [{ name: "edge", address, token, sleeps: false }];
   const cluster = new Cluster({
     config: { gossipWan: null },

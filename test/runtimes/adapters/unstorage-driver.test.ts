@@ -300,7 +300,9 @@ test("watches are independent, and dispose ends them but leaves a given client o
   const { client } = agent;
   const driver = driverOf({ base: "shop", client });
   assert.equal(driver.getInstance(), client);
-  const [first, second, third] = [[], [], []];
+  const first = [];
+  const second = [];
+  const third = [];
   const endFirst = await driver.watch((_, name) => first.push(name));
   await driver.watch((_, name) => second.push(name));
   endFirst();
@@ -344,7 +346,8 @@ test("in an edge runtime, unstorage reports its own writes instead", async () =>
   await withGlobal("EdgeRuntime", "edge", async () => {
     const driver = driverOf({ base: "shop", fetch: dc.fetch });
     assert.equal("watch" in driver, false);
-    const [storage, events] = [createStorage({ driver }), []];
+    const storage = createStorage({ driver });
+    const events = [];
     await storage.watch((...event) => events.push(event));
     await storage.setItem("a", "1");
     assert.deepEqual(events, [["update", "a"]]);

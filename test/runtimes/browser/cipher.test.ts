@@ -5,10 +5,13 @@ import { cipher } from "../../../runtimes/node/cipher.ts";
 
 const bytes = (length: number, seed: number): Uint8Array<ArrayBuffer> =>
   Uint8Array.from({ length }, (_, at) => (at * 31 + seed) & 255);
-const [secret, nonce, aad] = [bytes(32, 1), bytes(12, 2), bytes(5, 3)];
+const secret = bytes(32, 1);
+const nonce = bytes(12, 2);
+const aad = bytes(5, 3);
 
 test("the web and native ciphers are interoperable, and both leave room for a header", async () => {
-  const [web, native] = [webCipher.key(secret), cipher.key(secret)];
+  const web = webCipher.key(secret);
+  const native = cipher.key(secret);
   for (const length of [0, 1, 5_000]) {
     const plain = bytes(length, 4);
     const sealed = await web.seal(nonce, aad, plain, 7);

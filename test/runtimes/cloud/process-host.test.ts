@@ -14,7 +14,8 @@ import { testAuthority } from "../../support/test-authority.ts";
 
 test("a kubeconfig's CA, client certificate and exec plugin work over TLS", async () => {
   const dir = temporaryDir();
-  const [authority, stranger] = [await testAuthority(dir.path), await testAuthority(dir.path)];
+  const authority = await testAuthority(dir.path);
+  const stranger = await testAuthority(dir.path);
   const { cert, key, files } = await authority.issue("kubernetes");
   const api = createServer({ cert, key, ca: authority.pem, requestCert: true }, (request, reply) => {
     if (request.url?.startsWith("/moved")) reply.writeHead(302, { location: "/" });

@@ -47,7 +47,8 @@ test("Worker: calls between agents need the agents' secret or the Worker's secre
 test("Worker: a replica filters answers by each token's permissions, and follows permission changes", async () => {
   const path = "/v1/kv/r/?keys&stale";
   for (const key of ["a", "b"]) await acl.manage(`/v1/kv/r/${key}`, 1);
-  const [wide, narrow] = [await acl.token(readKeys("r/")), await acl.token(readKeys("r/a"))];
+  const wide = await acl.token(readKeys("r/"));
+  const narrow = await acl.token(readKeys("r/a"));
   const view = async (token: string): Promise<string> => {
     const response = await acl.ask(token, path);
     assert.equal(response.headers.get("x-proconsul-replica"), "enam");

@@ -62,8 +62,10 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
   test("Worker: blocking queries obey a token change or deletion after the Durable Object has slept", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     for (const key of ["a", "b"]) await acl.manage(`/v1/kv/k/${key}`, 1);
-    const [changed, deleted] = [await acl.token(readKeys("k/")), await acl.token(readKeys("k/"))];
-    const [narrowed, ended] = [await follow(acl, changed.secret), await follow(acl, deleted.secret)];
+    const changed = await acl.token(readKeys("k/"));
+    const deleted = await acl.token(readKeys("k/"));
+    const narrowed = await follow(acl, changed.secret);
+    const ended = await follow(acl, deleted.secret);
     await sleep(acl);
     await changed.change(readKeys("k/b"));
     assert.deepEqual(await narrowed.polls, ['["k/b"]', '["k/b"]']);

@@ -115,7 +115,8 @@ test("Worker: a checker's round writes nothing but its alarm, and an early alarm
   await ring();
   // New checks run at once, and skip the next round if it follows closely.
   await ring();
-  const [written, first] = [storage.written, asked];
+  const written = storage.written;
+  const first = asked;
   await ring();
   assert.ok(asked - first >= 20, `${asked - first} runs`);
   assert.equal(storage.written, written);

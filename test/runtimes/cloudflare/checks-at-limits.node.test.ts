@@ -128,7 +128,8 @@ test("counts, TTLs, outputs, aliases and deregistration are the same awake and a
     wait(10),
     "look",
   ];
-  const [awake, asleep] = [await play(steps, { config, sleepsAfterMs: null }), await play(steps, { config })];
+  const awake = await play(steps, { config, sleepsAfterMs: null });
+  const asleep = await play(steps, { config });
   const texts = (looks: Look[]) =>
     looks.map(({ agent, catalog }) =>
       [agent, catalog].map((checks) =>

@@ -113,10 +113,8 @@ for (const runtime of ["node", "bun", "deno"] as const)
 
 test("Worker: a client agent turns critical when killed, recovers on restart, and disappears when removed", async (t) => {
   const worker = await startWorker(t);
-  const [leaf, other] = [
-    await makeLeaf(t, { anchor: worker.base }),
-    await makeLeaf(t, { anchor: worker.base, node: "m2" }),
-  ];
+  const leaf = await makeLeaf(t, { anchor: worker.base });
+  const other = await makeLeaf(t, { anchor: worker.base, node: "m2" });
   await leaf.start();
   await other.start();
   await eventuallyWorks("they know each other", async () => (await memberOf(leaf, "m2")) === ALIVE);

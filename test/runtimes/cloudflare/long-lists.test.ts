@@ -27,7 +27,9 @@ before(async () => {
     }
     return query.startsWith("SELECT k") ? { ...cursor, raw } : cursor;
   };
-  const [log, blobs, tables] = [new SqlLogStore(storage), new SqlBlobs(storage), new SqlTables(storage)];
+  const log = new SqlLogStore(storage);
+  const blobs = new SqlBlobs(storage);
+  const tables = new SqlTables(storage);
   agent = await startTestAgent({ log, blobs, platform: { tables, turnRows: 64 } });
   for (let at = 0; at < KEYS.length; at += 100) {
     const sets = KEYS.slice(at, at + 100).map((Key) => ({ KV: { Verb: "set", Key, Value: VALUE } }));

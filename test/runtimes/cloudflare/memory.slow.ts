@@ -27,7 +27,8 @@ async function put(worker: LocalWorker, path: string, body?: unknown): Promise<v
 
 test("Worker: an object refuses registrations before its heap is full, and still loads them all", async (t) => {
   const worker = await start(t, HEAP_MB);
-  let [count, refusal] = [0, ""];
+  let count = 0;
+  let refusal = "";
   for (; refusal === ""; count++)
     refusal = await (await worker.put(REGISTER, { Name: `s${count}`, Tags: tags(count) })).text();
   assert.match(refusal, /memory is full/);
@@ -52,7 +53,8 @@ test("Worker: a full catalog can be listed in every way", async (t) => {
 
 test("Worker: an object with more than its heap can hold serves keys, saves a snapshot, and gets well", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-overfull-"));
-  const [OWN, FAR] = [130, 170];
+  const OWN = 130;
+  const FAR = 170;
   const roomy = await start(t, 1024, dir);
   await put(roomy, "/v1/kv/key", "value");
   await put(roomy, REGISTER, { Name: "ttl", Check: { TTL: "1s", Status: "passing" } });

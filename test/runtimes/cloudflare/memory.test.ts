@@ -125,7 +125,8 @@ test("Worker: the account returns to where it was, and is the same when it is co
 });
 
 test("Worker: a snapshot that would not fit is refused, and changes nothing", async () => {
-  const [source, object] = [new Sleeper(), new Sleeper()];
+  const source = new Sleeper();
+  const object = new Sleeper();
   for (let at = 0; at < 40; at++) await source.put("/v1/catalog/register", inCatalog(`s${at}`));
   object.heldBytes = MIB;
   const reply = await object.fetch("PUT", "/v1/snapshot", (await source.fetch("GET", "/v1/snapshot")).bytes);

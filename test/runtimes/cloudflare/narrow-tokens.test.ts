@@ -40,7 +40,8 @@ for (const seed of [1, 2, 3, 4])
     for (let step = 0; step < 120; step++) {
       await agree(ROOT, pick("PUT", "PUT", "DELETE"), `/v1/kv/${name(1 + random.below(4))}`, `${step}`);
       if (step % 40 === 39) await object.sleep();
-      const [Key, query] = [name(random.below(3)), pick("recurse", "keys", "keys&separator=/")];
+      const Key = name(random.below(3));
+      const query = pick("recurse", "keys", "keys&separator=/");
       // Two tokens ask the same, so a cache that mixed them up would show.
       for (const token of [idOf(20 + random.below(TOKENS)), idOf(20 + random.below(TOKENS))]) {
         if ((await agree(token, "GET", `/v1/kv/${Key}?${query}`)) > 4) shown++;

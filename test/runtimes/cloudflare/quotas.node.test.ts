@@ -34,7 +34,8 @@ const midnight = (): Promise<unknown> => worker.setLimits({ ...FREE_PLAN, rowsWr
 async function cost(work: () => Promise<unknown>): Promise<Pick<Usage, "rowsRead" | "rowsWritten">> {
   await evict();
   const saved = (): Promise<string> => text(`/test/select?what=v FROM meta WHERE k = 'usage'`);
-  const [savedBefore, from] = [await saved(), await worker.usage()];
+  const savedBefore = await saved();
+  const from = await worker.usage();
   await work();
   const to = await worker.usage();
   // Now and then the object saves its counts.
@@ -146,12 +147,14 @@ test("Worker: a prefix that needed a long scan does not need another", async () 
 test("Worker: the object's own counts agree with workerd's", async (t) => {
   const today = async (): Promise<QuotaReport["Days"][number]> =>
     (JSON.parse(await text("/v1/operator/quotas")) as QuotaReport).Days.at(-1)!;
-  const [own, real] = [await today(), await worker.usage()];
+  const own = await today();
+  const real = await worker.usage();
   for (let round = 0; round < 10; round++) {
     await evict();
     await (round % 2 === 0 ? put(`/v1/kv/counted/${round}`, "1") : text("/v1/kv/folder3/?recurse"));
   }
-  const [ownAfter, realAfter] = [await today(), await worker.usage()];
+  const ownAfter = await today();
+  const realAfter = await worker.usage();
   const counted = (["Requests", "RowsWritten", "RowsRead"] as const).map((quota) => ownAfter[quota] - own[quota]);
   const billed = (["requests", "rowsWritten", "rowsRead"] as const).map((quota) => realAfter[quota] - real[quota]);
   t.diagnostic(`counted ${counted.join()}, billed ${billed.join()}`);
@@ -181,7 +184,8 @@ test("Worker: with the rows written used up, reads work, writes are refused, and
   const create = async (): Promise<string> =>
     (JSON.parse(await put("/v1/session/create", { TTL: "2s", NodeChecks: [] })) as { ID: string }).ID;
   await eventually("web passes", async () => (await text("/v1/health/service/web?passing")).includes("192.0.2.1"));
-  const [renewed, abandoned] = [await create(), await create()];
+  const renewed = await create();
+  const abandoned = await create();
   const renew = (): Promise<unknown> =>
     Promise.all([put(`/v1/session/renew/${renewed}`), put("/v1/agent/check/pass/beat")]);
   await renew();

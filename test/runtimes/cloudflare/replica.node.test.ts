@@ -155,7 +155,8 @@ test("a Worker's replica answers a batch of stale reads, and passes on those tha
   await worker.put("/v1/kv/batched", "one");
   const reads = ["kv/batched?stale", "kv/absent?stale", "kv/batched?consistent", "agent/self"];
   const path = `/v1/batch?${new URLSearchParams(reads.map((read) => ["read", read]))}`;
-  const [near, far] = [await ask(`${path}&stale`), await ask(path)];
+  const near = await ask(`${path}&stale`);
+  const far = await ask(path);
   const shown = ({ body }: Answer) => JSON.parse(body, (name, value) => (name === "Headers" ? undefined : value));
   assert.deepEqual([near.region, far.region], ["enam", null]);
   assert.deepEqual(shown(near), shown(far));

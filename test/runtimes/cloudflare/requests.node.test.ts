@@ -27,7 +27,8 @@ test("500 equal stale reads call the object about once a second, at once or in t
 });
 
 test("a stale read sees a write through its Worker, and never another token's answer", async () => {
-  const [reader, stranger] = [await acl.token(readKeys("b")), await acl.token(readKeys("c"))];
+  const reader = await acl.token(readKeys("b"));
+  const stranger = await acl.token(readKeys("c"));
   for (const value of [1, 2, 3]) {
     await acl.manage("/v1/kv/b", value);
     assert.equal(await (await acl.ask(reader.secret, "/v1/kv/b?stale&raw")).text(), `${value}`);

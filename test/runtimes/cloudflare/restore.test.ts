@@ -27,7 +27,9 @@ const test = testWith({
 
 async function start(storage: Pick<ObjectStorage, "sql" | "transactionSync">): Promise<TestAgent> {
   createTables(storage.sql);
-  const [log, blobs, tables] = [new SqlLogStore(storage), new SqlBlobs(storage), new SqlTables(storage)];
+  const log = new SqlLogStore(storage);
+  const blobs = new SqlBlobs(storage);
+  const tables = new SqlTables(storage);
   started.push(await startTestAgent({ log, blobs, platform: { tables } }));
   return started.at(-1)!;
 }

@@ -35,7 +35,8 @@ export class Sleeper {
   }
 
   async #start(): Promise<TestAgent> {
-    const [instance, startMs] = [++this.#instances, this.wallMs];
+    const instance = ++this.#instances;
+    const startMs = this.wallMs;
     const storage: Pick<ObjectStorage, "sql" | "transactionSync"> = {
       sql: {
         exec: (query, ...bindings) => {

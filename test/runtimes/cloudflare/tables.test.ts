@@ -66,7 +66,8 @@ function sameLookUps(stored: StateStore, memory: StateStore): void {
 for (const seed of [1, 2, 3, 4, 5]) {
   test(`the SQLite store matches the in-memory store, also after reopening, seed ${seed}`, () => {
     const storage = fake();
-    const [next, coin] = [random(seed), random(seed + 100)];
+    const next = random(seed);
+    const coin = random(seed + 100);
     const memory = new StateStore();
     let stored = new StateStore(over(storage));
     const hasDeadlines = seed > 3;
@@ -140,7 +141,8 @@ test("Worker: a stored map and its views match the in-memory map for all kinds o
     }
     if (next(300) === 0) views.push([stored.snapshot(), memory.snapshot()]);
     if (step % 100 !== 0) continue;
-    const [from, to] = [next(4) === 0 ? null : key(), next(4) === 0 ? null : key()];
+    const from = next(4) === 0 ? null : key();
+    const to = next(4) === 0 ? null : key();
     assert.equal(stored.size, memory.size);
     assert.equal(stored.maxWeight(from, to), memory.maxWeight(from, to));
     assert.ok(canonical([...stored.scan(from, to)]) === canonical([...memory.scan(from, to)]));

@@ -47,7 +47,8 @@ test("Worker: waking for a key reads as many rows with many records of every kin
     await object.stayAwake(2 * MINUTE_MS);
     return object.rowsRead;
   };
-  const [few, many] = [await rowsWith(20), await rowsWith(120)];
+  const few = await rowsWith(20);
+  const many = await rowsWith(120);
   // The log has up to 32 entries.
   assert.ok(many <= few + 32, `${many} rows, against ${few}`);
 });

@@ -89,7 +89,8 @@ test("a write to a sleeping Durable Object notifies each stream, WebSocket and b
   const register = (Address: string) =>
     worker.put("/v1/catalog/register", { Node: "far", Address: "10.0.0.9", Service: { Service: "web", Address } });
   await register("10.0.0.1");
-  const [missing, names] = [await block("/v1/kv/empty/first"), await block("/v1/catalog/services")];
+  const missing = await block("/v1/kv/empty/first");
+  const names = await block("/v1/catalog/services");
   await untilSockets(worker, 6);
   const made = await worker.json<number>("/test/instances");
   for (const round of [1, 2]) {

@@ -44,7 +44,10 @@ for (const length of [0, 1, 15, 16, 2048, 2049, 65_536, 65_537, 1_000_000])
   test(`the cipher round-trips ${length} bytes, and rejects a changed key, nonce, text or tag`, async () => {
     const random = new Random(length);
     const draw = (count: number): Uint8Array => Uint8Array.from({ length: count }, () => random.next());
-    const [keyBytes, nonce, aad, plain] = [draw(32), draw(12), draw(30), draw(length)];
+    const keyBytes = draw(32);
+    const nonce = draw(12);
+    const aad = draw(30);
+    const plain = draw(length);
     const key = cipher.key(keyBytes);
     const sealed = (await key.seal(nonce, aad, plain, 5)).subarray(5);
     assert.equal(sealed.length, length + 16);

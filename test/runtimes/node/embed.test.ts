@@ -15,7 +15,8 @@ after(() => dir.remove());
 
 /** Holds a free port until `close`. */
 async function takePort(): Promise<{ port: number; close(): Promise<unknown> }> {
-  const [server, [port = 0]] = [createServer(), await freePorts(1)];
+  const server = createServer();
+  const [port = 0] = await freePorts(1);
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   return { port, close: () => new Promise((done) => server.close(done)) };
 }

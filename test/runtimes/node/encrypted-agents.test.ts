@@ -76,7 +76,8 @@ class Real {
   }
 
   async stop(): Promise<void> {
-    const [running, listeners] = [this.#running, this.#listeners];
+    const running = this.#running;
+    const listeners = this.#listeners;
     this.#running = null;
     this.#listeners = [];
     await running?.stop();

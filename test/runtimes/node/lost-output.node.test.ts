@@ -25,7 +25,8 @@ for (const runtime of RUNTIMES) {
   const hasTerminals = process.platform === "linux" && existsSync(SCRIPT);
   test(`an agent on ${runtime} keeps running when its terminal is closed`, { skip: !hasTerminals }, async () => {
     const dir = temporaryDir();
-    const [log, pidFile] = [join(dir.path, "log"), join(dir.path, "pid")];
+    const log = join(dir.path, "log");
+    const pidFile = join(dir.path, "pid");
     const terminal = ["sh", "-c", `exec ${SCRIPT} -qc "exec $*" /dev/null`, "sh"];
     const agent = await startAgentProcess([...terminal, ...toolCommand(runtime)], {
       args: [`-log-file=${log}`, `-pid-file=${pidFile}`],

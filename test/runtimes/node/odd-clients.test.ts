@@ -101,7 +101,8 @@ for (const isStream of [false, true])
 
 for (const [name, listen] of Object.entries(LISTENERS))
   test(`${name} gives a hint to long work whose client has closed, also to a later listener`, LIMIT, async (t) => {
-    const [arrived, told] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const arrived = Promise.withResolvers<void>();
+    const told = Promise.withResolvers<void>();
     const port = await serve(t, listen, async (request) => {
       arrived.resolve();
       for (let times = 0; times < 2; times++) await new Promise<void>((gone) => void request.onGone(gone, true));

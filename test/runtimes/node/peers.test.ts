@@ -86,7 +86,8 @@ test("the RPC listener refuses cross-origin browser requests, but accepts proxie
 
 test("RPC transport: the largest body is refused when concurrent bodies exceed the memory limit", async () => {
   const room = new BodyBudget(100);
-  const [small, large] = [new PassThrough(), new PassThrough()];
+  const small = new PassThrough();
+  const large = new PassThrough();
   const calls = [room.hold(small, readBody(small)), room.hold(large, readBody(large))] as const;
   const isRefused = assert.rejects(calls[1], /exceed the memory budget/);
   large.write(new Uint8Array(80));

@@ -95,7 +95,8 @@ test("the validate command checks the certificate files", async (t) => {
   const { path, remove } = temporaryDir();
   t.after(remove);
   const authority = await testAuthority(path);
-  const [{ files }, other] = [await authority.issue("a"), await authority.issue("b")];
+  const { files } = await authority.issue("a");
+  const other = await authority.issue("b");
   const validate = (changes: object, ...flags: string[]) => {
     const config = { data_dir: path, bind_addr: "127.0.0.1", tls: { defaults: { ...files, ...changes } } };
     writeFileSync(`${path}/a.json`, JSON.stringify(config));

@@ -30,7 +30,8 @@ test("the lock delay already applies while the session's destroy command is stil
     const agent = await startTestAgent({ flags: ["-server", "-bootstrap-expect=1", "-data-dir=/data"], log });
     const create = async (): Promise<string> =>
       (await agent.fetch("PUT", "/v1/session/create", { LockDelay: "15s", Checks: [] })).json().ID;
-    const [one, other] = [await create(), await create()];
+    const one = await create();
+    const other = await create();
     assert.equal((await agent.fetch("PUT", `/v1/kv/k?acquire=${one}`, "1")).text, "true");
     log.isHeld = true;
     const ended = agent.send("PUT", `/v1/session/destroy/${one}`);

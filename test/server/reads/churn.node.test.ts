@@ -45,7 +45,8 @@ test("the replies, rows and rights of deleted names are let go", async (t) => {
   const traces = { replies: new Traces(), nodes: new Traces(), rights: new Traces() };
   const useName = async (name: string): Promise<void> => {
     const token = await put("acl/token", { ServiceIdentities: [{ ServiceName: name }] });
-    const [Service, Check] = [{ Service: name }, { CheckID: name, Name: name, Status: "passing" }];
+    const Service = { Service: name };
+    const Check = { CheckID: name, Name: name, Status: "passing" };
     await put("catalog/register", { Node: name, Address: "10.0.0.1", Service, Check });
     const session = await put("session/create", { Node: name, NodeChecks: [name] });
     await put(`kv/${name}`, "value");

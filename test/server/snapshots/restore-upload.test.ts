@@ -12,7 +12,8 @@ const PIECE_BYTES = 64 * 1024;
 
 describe("snapshot upload", () => {
   let cluster: Cluster;
-  let [server, client]: Node[] = [];
+  let server: Node;
+  let client: Node;
   let file: Uint8Array;
   /** For each call with a part of the snapshot: its size, and how much of the file had been read. */
   let calls: { bytes: number; readBytes: number }[] = [];

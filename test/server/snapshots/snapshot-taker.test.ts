@@ -89,7 +89,8 @@ test("a large log of few entries gets a snapshot at the interval, unless the las
   const log = new Log();
   log.value({ ...kv.set("large", ""), value: new Uint8Array(9 * MIB) });
   const platform = { now: () => clock.now(), blobs: new MemoryBlobs(), sha256: () => createHash("sha256") };
-  let [started, taken] = [0, 0];
+  let started = 0;
+  let taken = 0;
   const isBusy = (): boolean => taken < started;
   const host: SnapshotTakerHost & { snapshotThreshold: number } = {
     platform,

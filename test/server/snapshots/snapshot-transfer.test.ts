@@ -25,7 +25,8 @@ const client = new PeerClient(
 );
 
 test("a multi-part snapshot can be received a second time", async () => {
-  const [here, there] = [new MemoryBlobs(), new MemoryBlobs()];
+  const here = new MemoryBlobs();
+  const there = new MemoryBlobs();
   await here.write(NAME, new Uint8Array(5 * 1024 * 1024).fill(7));
   const ended: string[] = [];
   const receiver = new SnapshotReceiver({
@@ -58,7 +59,8 @@ test("a multi-part snapshot can be received a second time", async () => {
 });
 
 test("the leader does not send a newer snapshot while an earlier snapshot is in transit", async () => {
-  const [here, there] = [new MemoryBlobs(), new MemoryBlobs()];
+  const here = new MemoryBlobs();
+  const there = new MemoryBlobs();
   await here.write(NAME, new Uint8Array(5 * 1024 * 1024).fill(7));
   const received: number[] = [];
   const receiver = new SnapshotReceiver({

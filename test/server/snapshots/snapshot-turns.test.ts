@@ -49,7 +49,9 @@ test("snapshot decoding handles a limited number of bytes per event loop iterati
 
 test("taking a snapshot yields to new connections, but still finishes during a connection flood", async () => {
   const turnsUntilResumed = async (waiting) => {
-    let [now, accepted, isResumed] = [0, 0, false];
+    let now = 0;
+    let accepted = 0;
+    let isResumed = false;
     const timers = new Timers({ now: () => now, wakeAt: () => {}, accepted: () => accepted });
     void ownTurn(timers).then(() => (isResumed = true));
     for (;;) {

@@ -45,7 +45,8 @@ async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => num
 }
 
 test("a witness serves only the first cluster that enlists it, and persists its ID and log", async () => {
-  const [log, blobs] = [new MemoryLogStore(), new MemoryBlobs()];
+  const log = new MemoryLogStore();
+  const blobs = new MemoryBlobs();
   const first = await makePlace(log, blobs);
   await assert.rejects(first.say("a"), /not enlisted yet/);
   const { id } = (await first.order("a", { type: "enlist", cluster: "one" })) as { id: string };

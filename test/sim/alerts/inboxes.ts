@@ -73,7 +73,8 @@ export class Inboxes {
 
     const webhook = JSON.parse(body) as Webhook;
     const { type, data } = webhook;
-    const [open, subject] = [this.#openOf(receiver), `${data.kind}/${data.name}`];
+    const open = this.#openOf(receiver);
+    const subject = `${data.kind}/${data.name}`;
     if (type !== "alert.opened" && !open.has(data.id)) world.found(ORDER, `it is not open: ${text}`);
     if (type === "alert.opened" && this.openAt(receiver).includes(subject))
       world.found(ORDER, `it is open already: ${text}`);

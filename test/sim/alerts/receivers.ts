@@ -81,7 +81,8 @@ export class SimReceivers {
     const delayMs = (): number => between(random, 1, is("receiver-slow", 0.7) ? 15_000 : 300);
     return new Promise((resolve, reject) => {
       if (agent.life !== life) return;
-      const [term, serial] = [agent.server?.raft.term ?? 0, ++this.#serial];
+      const term = agent.server?.raft.term ?? 0;
+      const serial = ++this.#serial;
       const reply = (settle: () => void): void => void world.after(delayMs(), () => agent.run(life, settle));
       const answer = (status: number, retryAfter?: string): void =>
         reply(() => resolve({ status, reason: "", body: null, retryAfter }));

@@ -73,7 +73,8 @@ export class Truth {
         this.#owed.get(change.after.Receiver)!.push(change.after);
       if (change.table !== "checks") continue;
       const check = (change.after ?? change.before)!;
-      const [subject, status] = [subjectOf(check), change.after?.Status ?? "gone"];
+      const subject = subjectOf(check);
+      const status = change.after?.Status ?? "gone";
       if (status === "critical" || status === "warning") {
         this.#affected.add(check.ServiceID === "" ? `node/${check.Node}` : `service/${check.ServiceName}`);
         if (check.CheckID === "serfHealth") this.#affected.add("service/consul");

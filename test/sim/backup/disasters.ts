@@ -135,7 +135,8 @@ export class Disasters {
     for (const [name, bytes] of storage.objects) contents.objects.set(name, bytes);
     const proofs = (): string[] => contents.names(/proof$/);
     const untilProof = async (): Promise<void> => {
-      const [known, untilMs] = [proofs(), world.now + 60_000];
+      const known = proofs();
+      const untilMs = world.now + 60_000;
       for (await rest(); proofs().every((name) => known.includes(name)); await rest())
         expect(world.events.step(untilMs), "the new datacenter proves no snapshot");
     };
@@ -157,7 +158,8 @@ export class Disasters {
     await untilProof();
 
     const own = { timeline: world.leader!.server!.state.timeline!.ID, storedIndex: 0 };
-    const [before, seen] = [new Set<number>(), new Set<number>()];
+    const before = new Set<number>();
+    const seen = new Set<number>();
     const again = await replay(contents.archive(), {
       claim: old.bucket.isShared ? own : undefined,
       // A history cannot be read across an object that the storage forgot.

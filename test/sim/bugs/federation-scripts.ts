@@ -80,7 +80,8 @@ export const copyBegins: Directed = {
   async run(script) {
     const [source, copy] = script.worlds as [World, World];
     if (!(await script.federated())) return false;
-    const [first, other] = [source.nodes[0]!, copy.nodes[0]!];
+    const first = source.nodes[0]!;
+    const other = copy.nodes[0]!;
     for (const name of ["a", "c"])
       if (!(await script.done(first, "PUT", `/v1/kv/${COPIED}${name}`, name))) return false;
     for (const name of ["b", "c"]) if (!(await script.done(other, "PUT", `/v1/kv/${COPY}${name}`, "old"))) return false;

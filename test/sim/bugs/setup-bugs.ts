@@ -57,8 +57,8 @@ export const SETUP_BUGS: readonly Bug[] = [
     "renewal-needs-a-certificate",
     "a client agent whose certificate has expired cannot ask for a new one",
     `${FEATURE}/certificate-renewal.ts`,
-    "      const [before, renewed] =",
-    "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      const [before, renewed] =",
+    "      const before = held;",
+    "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      const before = held;",
   ),
   rare(
     "started-with-a-wrong-clock.json",

@@ -137,7 +137,8 @@ const fails = (sim: Sim, name: RegExp, ...checkers: Checker[]): void =>
   assert.throws(() => passes(sim, ...checkers), name);
 
 test("the simulator accepts servers that commit and apply the same entries, in any order", () => {
-  const [a, b] = [new FakeServer().with(null, set("x", "1")), new FakeServer().with(null)];
+  const a = new FakeServer().with(null, set("x", "1"));
+  const b = new FakeServer().with(null);
   const reference = new Reference();
   const sim = world(a, b);
   passes(sim, reference);
@@ -178,7 +179,8 @@ test("the simulator detects a server whose state does not match the log", () => 
 });
 
 test("the simulator detects two leaders in one term, and a leader that lacks a committed entry", () => {
-  const [a, b] = [new FakeServer(), new FakeServer()];
+  const a = new FakeServer();
+  const b = new FakeServer();
   a.role = b.role = "leader";
   fails(world(a, b), /election safety/, new Leaders(new Reference()));
 
@@ -283,7 +285,8 @@ test("the simulator accepts a stale read unless it is older than the same server
 });
 
 test("the simulator detects a restarted server whose stale reads lack data committed before the restart", () => {
-  const [a, b] = [new FakeServer().with(null), new FakeServer().with(null)];
+  const a = new FakeServer().with(null);
+  const b = new FakeServer().with(null);
   const reference = new Reference();
   const reads = new Reads(reference);
   const sim = world(a, b);

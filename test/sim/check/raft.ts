@@ -70,7 +70,8 @@ export class LogMatching implements Checker {
         const to = Math.max(a.raft.baseIndex, b.raft.baseIndex, from - DEPTH);
         let isCommon = false;
         for (let index = from; index > to; index -= 1) {
-          const [termA, termB] = [a.raft.termAt(index), b.raft.termAt(index)];
+          const termA = a.raft.termAt(index);
+          const termB = b.raft.termAt(index);
           if (termA === termB) isCommon = true;
           else if (isCommon)
             sim.fail(

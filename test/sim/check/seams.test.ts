@@ -72,7 +72,9 @@ class FakeNode implements SeamNode {
 
 /** Three machines, and a function that simulates a message from one of them. */
 function world(): { a: FakeNode; b: FakeNode; c: FakeNode; sim: Sim; say(said: Said): void } {
-  const [a, b, c] = [new FakeNode("a"), new FakeNode("b"), new FakeNode("c")];
+  const a = new FakeNode("a");
+  const b = new FakeNode("b");
+  const c = new FakeNode("c");
   let listener: (said: Said) => void = () => {};
   const sim: Sim = {
     now: 0,

@@ -48,7 +48,8 @@ export async function servicesProblem(present: readonly Resolving[]): Promise<st
     const healthy = sorted(found?.map(({ Node, Service }) => `${Node.Node}:${Service.Port}`) ?? []);
     if (healthy !== sorted(instances)) return `${name} is found at ${healthy}, it is at ${sorted(instances)}`;
     // Instances with the same machine and port share one record.
-    const [answered, places] = [await resolved(asked, name), sorted([...new Set(instances)])];
+    const answered = await resolved(asked, name);
+    const places = sorted([...new Set(instances)]);
     if (answered !== places) return `DNS has ${name} at ${answered}, it is at ${places}`;
   }
   return null;

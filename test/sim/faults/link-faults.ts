@@ -31,7 +31,8 @@ function onLinks(world: World, pairs: readonly Pair[], rule: Omit<NetworkRule, "
   const end = network.add({
     ...rule,
     applies(from, to, isReply, path) {
-      const [a, b] = [siteOf(from), siteOf(to)];
+      const a = siteOf(from);
+      const b = siteOf(to);
       if (a === b || !pairs.some(([one, other]) => (a === one && b === other) || (a === other && b === one)))
         return false;
       return applies(from, to, isReply, path);

@@ -173,7 +173,8 @@ export const networkFaults: readonly FaultKind[] = [
       const ring = hosts(shuffled(world, random));
       const reach = Math.floor(ring.length / 4) + 1;
       const holds = (from: string, to: string): boolean => {
-        const [a, b] = [ring.indexOf(from), ring.indexOf(to)];
+        const a = ring.indexOf(from);
+        const b = ring.indexOf(to);
         if (a < 0 || b < 0) return true;
         const apart = Math.abs(a - b);
         return Math.min(apart, ring.length - apart) <= reach && (ring.length > 3 || apart === 1);

@@ -51,7 +51,8 @@ export class Certificates {
 
   /** One client agent loses its token. Then half a life passes, and all others must renew. */
   get nextRenewal(): readonly Demand[] {
-    const [world, site] = [this.#world, this.#site];
+    const world = this.#world;
+    const site = this.#site;
     const token = (): string => this.#revoked?.agent.running?.agent.tokens.agent ?? "";
     const revoke = (): void => {
       this.#revoked = site.machines.findLast(({ agent }) => agent.kind === "client") ?? null;

@@ -137,7 +137,8 @@ export class Doors extends Clients {
         this.#needed.add(token.SecretID);
     }
     const has = (secret: string): boolean => state.aclTokenBySecret(secret).value !== null;
-    const [back, lost] = [[...this.#deleted].find(has), [...this.#needed].find((secret) => !has(secret))];
+    const back = [...this.#deleted].find(has);
+    const lost = [...this.#needed].find((secret) => !has(secret));
     if (this.#isSecured && state.aclResetIndex() === 0) world.found(CLOSED, `${command?.type} allows a bootstrap`);
     if (back !== undefined) world.found(CLOSED, `${command?.type} has brought back the deleted token ${back}`);
     if (lost !== undefined) world.found(KEPT, `${command?.type} has removed the token ${lost}`);

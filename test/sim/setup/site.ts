@@ -41,7 +41,8 @@ export class SecureSite {
     this.#world = world;
     this.ledger = new Ledger(world);
     world.network.tlsRefusal = (from, to, path) => {
-      const [caller, called] = [this.machineOf(from).tls, this.machineOf(to).tls!];
+      const caller = this.machineOf(from).tls;
+      const called = this.machineOf(to).tls!;
       // Before it has an authority to trust, `init` only looks at the chain.
       return (path === HANDSHAKE_PATH ? called : caller!).refusal(called, path);
     };

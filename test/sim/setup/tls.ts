@@ -53,7 +53,8 @@ export class SimTls implements AgentTls {
   refusal(called: SimTls, path: string): string | null {
     if (called.leaf === null) return "it has no certificate";
     if (path === HANDSHAKE_PATH) return null;
-    const [config, peer] = [this.#config, this.credentialOf(called)];
+    const config = this.#config;
+    const peer = this.credentialOf(called);
     const isGossip = path.startsWith("/gossip/");
     const why = isGossip ? gossipRefusal(config, peer, path) : serverRefusal(config, peer, config.datacenter);
     return why ?? callerRefusal(called.#config, called.credentialOf(this), path);

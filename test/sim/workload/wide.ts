@@ -50,7 +50,8 @@ export class WideReads extends Clients {
     const target = `/v1/kv/${PREFIX}?recurse${this.pick(["", "&stale", "&consistent"])}`;
     const reply = await this.ask(node, "GET", target);
     if (typeof reply === "string" || reply.status !== 200) return;
-    const [found, wanted] = [digest(rowsOf(reply)), this.#reference.answerAt(this.name, indexOf(reply))];
+    const found = digest(rowsOf(reply));
+    const wanted = this.#reference.answerAt(this.name, indexOf(reply));
     if (found !== wanted)
       this.sim.fail(RULE, `${node.name}: ${target} at ${indexOf(reply)} gave ${found}, not ${wanted}`);
     this.#compared += 1;

@@ -67,7 +67,11 @@ const position = { Identity: "i", Phase: "follow" as const, Index: 5, After: "",
 const seen = { lockIndex: 1, holder: "s1" };
 const VERBS: readonly TxnKVVerb[] = ["set", "cas", "lock", "check-session", "unlock", "get-or-empty", "delete-cas"];
 /** The indexes of the command under test, and of the earlier commands that it refers to. */
-const [INDEX, REGISTERED, SET, CONFIGURED, AUTOPILOT] = [11, 3, 5, 8, 9];
+const INDEX = 11;
+const REGISTERED = 3;
+const SET = 5;
+const CONFIGURED = 8;
+const AUTOPILOT = 9;
 
 const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } = {
   "kv.set": { type: "kv.set", key: "two/a", value: bytes("1"), flags: 1 },

@@ -14,7 +14,8 @@ const cutOff = (site: Site): void => site.network.isolate(site.placeOf("s1"));
 
 /** Sets up the first server of dc2, with an invitation from dc1. */
 async function secondDatacenter(site: Site): Promise<Machine> {
-  const [s1, far] = [site.at("s1"), await neighbour(site, "far1")];
+  const s1 = site.at("s1");
+  const far = await neighbour(site, "far1");
   await untilSays(site, s1, PUT_FAR, "No path to datacenter");
   await site.init(far, (await site.type(s1, "proconsul invite create -datacenter=dc2")).trim());
   site.start(far);
@@ -39,7 +40,8 @@ async function linkBreaksInWrite(site: Site, far: Machine): Promise<void> {
 }
 
 async function quorumIsLost(site: Site, far: Machine): Promise<void> {
-  const [s1, second] = [site.at("s1"), await neighbour(site, "far2")];
+  const s1 = site.at("s1");
+  const second = await neighbour(site, "far2");
   await restartWith(site, far, 'autopilot { server_stabilization_time = "1s" }');
   await untilWorks(site, far, "proconsul invite create -server > invitation");
   await site.init(second, (await site.type(far, "cat invitation")).trim());
@@ -91,7 +93,8 @@ async function primaryHasMoved(site: Site): Promise<void> {
 
 /** A datacenter from `init` calls no gateway without TLS, so two neighbours do it. */
 async function gatewayIsMistyped(site: Site): Promise<void> {
-  const [home, edge] = [await neighbour(site, "home"), await neighbour(site, "edge")];
+  const home = await neighbour(site, "home");
+  const edge = await neighbour(site, "edge");
   const server = ({ name, dataDir }: Machine): string =>
     `server = true\nbootstrap = true\ndatacenter = "${name}"\ndata_dir = "${dataDir}"\n`;
   await restartWith(site, edge, `${server(edge)}gateway_token = "${GATEWAY_TOKEN}"\nports { gateway = 8304 }`);

@@ -139,7 +139,9 @@ export const JOIN_DAYS: readonly Day[] = [
     machines: ["s1"],
     spare: 3,
     async happen(site) {
-      const [a, b, c] = [await byHand(site, "a"), await byHand(site, "b"), await byHand(site, "c")];
+      const a = await byHand(site, "a");
+      const b = await byHand(site, "b");
+      const c = await byHand(site, "c");
       await wrongAddresses(site, a, b);
       await wrongClusters(site, a, c);
       await wrongKeys(site, a, b);

@@ -26,7 +26,8 @@ export const REBUILD_DAYS: readonly Day[] = [
     spare: 2,
     message: null,
     async happen(site) {
-      const [old, file] = [site.at("s1"), `${site.shared}/dc1.recovery`];
+      const old = site.at("s1");
+      const file = `${site.shared}/dc1.recovery`;
       // Only this server has the block, so the next one must get it from the file.
       writeFileSync(`${old.configDir}/backup.hcl`, backupHcl(site));
       await site.restart(old);
@@ -40,7 +41,8 @@ export const REBUILD_DAYS: readonly Day[] = [
       });
     },
     async mend(site) {
-      const [old, file] = [site.at("s1"), `${site.shared}/dc1.recovery`];
+      const old = site.at("s1");
+      const file = `${site.shared}/dc1.recovery`;
       const root = await rootOf(site, "s1");
       const { Timeline } = (await old.api("GET", "operator/backup", site.token)).json;
       await site.lose("s1");

@@ -102,7 +102,8 @@ async function consulSnapshot(site: Site): Promise<void> {
 
 /** Two servers that were set up by hand turn ACLs on, the follower first. */
 async function aclsTurnedOn(site: Site): Promise<void> {
-  const [leader, follower] = [await neighbour(site, "n1"), await neighbour(site, "n2")];
+  const leader = await neighbour(site, "n1");
+  const follower = await neighbour(site, "n2");
   const server = ({ name, dataDir }) => `server = true\nnode_name = "${name}"\ndata_dir = "${dataDir}"\n`;
   const leading = `${server(leader)}bootstrap = true\n`;
   const acl = 'acl { enabled = true, default_policy = "allow" }';

@@ -27,7 +27,8 @@ const isHeld = (answer: Response | Promise<Response>): boolean => answer instanc
 
 test("only the client address at its request limit gets 429, until one of its requests ends", async () => {
   const { answers, held, silent } = setUp(2);
-  const [one, two] = [answers.answer(get(), "/wait", "a"), answers.answer(get(), "/wait", "a")];
+  const one = answers.answer(get(), "/wait", "a");
+  const two = answers.answer(get(), "/wait", "a");
   assert.ok(isHeld(one) && isHeld(two));
   for (const target of ["/wait", "/now"]) assert.equal(await statusOf(answers.answer(get(), target, "a")), 429);
   assert.equal(await statusOf(answers.answer(get(), "/now", "b")), 200);

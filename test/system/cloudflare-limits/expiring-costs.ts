@@ -25,7 +25,8 @@ export interface Cost {
 
 const MINUTE = 60_000;
 /** Four compactions of the log, and within the 15 minutes for which tombstones stay. */
-const [TIMES, EVERY_MS] = [64, 12_000];
+const TIMES = 64;
+const EVERY_MS = 12_000;
 /** No request coincides with a sweep. */
 const FROM_MS = MINUTE + 250;
 

@@ -8,7 +8,8 @@ import { FREE_PLAN } from "./account.ts";
 import { runStage } from "./run-stage.ts";
 import type { TimedStep } from "./timeline.ts";
 
-const [DEADLINE_MS, SWEEP_MS] = [13_000, 20_000];
+const DEADLINE_MS = 13_000;
+const SWEEP_MS = 20_000;
 const READER = "7b0c1d52-3c55-4b0e-9f0a-5d1c9a6e2f11";
 /** More than an object reads at once, so that the list is sent in pages. */
 const LONG = 2500;

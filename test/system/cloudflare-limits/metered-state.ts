@@ -45,7 +45,8 @@ export function meteredState(state: ObjectState, account: Account): ObjectState 
 
 /** A cursor reads its rows as they are taken. */
 function meteredCursor(cursor: SqlCursor, account: Account): SqlCursor {
-  let [read, written] = [0, 0];
+  let read = 0;
+  let written = 0;
   const count = (): void => {
     account.usage.rowsRead += cursor.rowsRead - read;
     account.usage.rowsWritten += cursor.rowsWritten - written;

@@ -74,10 +74,12 @@ function comparable({ replies, deliveries }: Transcript) {
 
 /** All of them, because one that looks harmless can hide a missing alert. */
 function differences(busy: Transcript, evicted: Transcript): string[] {
-  const [expected, actual] = [comparable(busy), comparable(evicted)];
+  const expected = comparable(busy);
+  const actual = comparable(evicted);
   const found: string[] = [];
   for (const what of new Set([...expected.keys(), ...actual.keys()])) {
-    const [awake, asleep] = [expected.get(what), actual.get(what)];
+    const awake = expected.get(what);
+    const asleep = actual.get(what);
     if (!isDeepStrictEqual(awake?.seen, asleep?.seen)) {
       found.push(`${what}\n  awake:  ${JSON.stringify(awake?.seen)}\n  asleep: ${JSON.stringify(asleep?.seen)}`);
       continue;

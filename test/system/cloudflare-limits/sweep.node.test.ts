@@ -8,7 +8,8 @@ import { EXPIRING_CASES, expiringCost } from "./expiring-costs.ts";
 import { runStage } from "./run-stage.ts";
 import type { Outcome, TimedStep } from "./timeline.ts";
 
-const [MINUTE, YEAR] = [60_000, 365 * 86_400_000];
+const MINUTE = 60_000;
+const YEAR = 365 * 86_400_000;
 
 type Seen = Record<string, Outcome>;
 

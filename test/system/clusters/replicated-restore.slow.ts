@@ -49,7 +49,8 @@ test(
     const [dc1, dc2] = groups.map(({ servers }) => servers[0]) as [ServerProcess, ServerProcess];
     const everywhere = (keys: string): Promise<unknown> =>
       eventually(`both have ${keys}`, async () => (await keysOf(dc1)) === keys && (await keysOf(dc2)) === keys);
-    const [OLD, NEW] = ["changed=old,deleted=old", "added=new,changed=new"];
+    const OLD = "changed=old,deleted=old";
+    const NEW = "added=new,changed=new";
     const damage = async (): Promise<void> => {
       await dc2.send("PUT", "/v1/kv/both/changed", "new");
       await dc1.send("PUT", "/v1/kv/both/added", "new");

@@ -8,7 +8,8 @@ import { wordsOf } from "./scenario.ts";
 
 test("the comparison with Consul masks IDs, times, ports and indexes", () => {
   const normaliser = new Normaliser({ http: 8500, server: 8300 });
-  const [a, b] = ["11111111-2222-3333-4444-555555555555", "aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee"];
+  const a = "11111111-2222-3333-4444-555555555555";
+  const b = "aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee";
   const table: [unknown, unknown][] = [
     [a, "<uuid#1>"],
     [`${b} and ${a}`, "<uuid#2> and <uuid#1>"],

@@ -36,7 +36,8 @@ test("manual: links lead to existing files and headings", () => {
 });
 
 test("manual: the README is short, and every page is two clicks from it", () => {
-  const [readme, index] = [read("README.md"), "docs/README.md"];
+  const readme = read("README.md");
+  const index = "docs/README.md";
   assert.ok(readme.split("\n").length <= 150);
   assert.ok(readme.includes(`](${index})`));
   const listed = [index, ...captures(read(index), /\]\(([^)#]+)\)/g).map((link) => join("docs", link))];

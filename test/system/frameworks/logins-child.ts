@@ -113,7 +113,8 @@ async function costsAreAsStated(): Promise<void> {
   const { fetch } = globalThis;
   const rows: string[] = [];
   const count = async <T>(step: string, work: () => Promise<T>): Promise<T> => {
-    let [reads, writes] = [0, 0];
+    let reads = 0;
+    let writes = 0;
     globalThis.fetch = (url, init) => (init?.method === "GET" ? (reads += 1) : (writes += 1), fetch(url, init));
     const result = await work().finally(() => (globalThis.fetch = fetch));
     rows.push(`| ${step} | ${reads} | ${writes} |`);
@@ -132,7 +133,8 @@ async function costsAreAsStated(): Promise<void> {
 
 async function limiterHolds(): Promise<void> {
   const { limited, ours, theirs } = await load("limited.ts");
-  const [app, racy] = [limited(ours), limited(theirs)];
+  const app = limited(ours);
+  const racy = limited(theirs);
   assert.deepEqual(statusesOf(await fifty(async () => app.request("/"))), [5, 45]);
   assert.ok(Number((await app.request("/")).headers.get("Retry-After")) > 300);
   await ours.resetKey("a b");

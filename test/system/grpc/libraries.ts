@@ -21,7 +21,8 @@ export const LIBRARIES = (process.env.GRPC_LIBRARIES ?? "node").split(",") as Li
 /** Installs a library unless that was done before, and returns the command of its program. */
 export function install(library: Library): string[] {
   if (library === "node") return [process.execPath, join(CLIENTS, "node-child.ts")];
-  const [folder, version] = [process.env.GRPC_LIBRARIES_DIR, VERSIONS[library]];
+  const folder = process.env.GRPC_LIBRARIES_DIR;
+  const version = VERSIONS[library];
   if (folder === undefined) throw new Error(`Set GRPC_LIBRARIES_DIR to a folder in which to install ${library}`);
   const cwd = join(folder, `${library}-${version}`);
   const { steps, command } = {

@@ -31,7 +31,8 @@ test(`no call of gRPC for ${LIBRARIES.join(", ")} fails during changes`, { timeo
 
   const outcomes = callers.map((): string[] => []);
   const failures = new Set<string>();
-  let [phase, isOver] = ["", false];
+  let phase = "";
+  let isOver = false;
   const load = Promise.all(
     callers.map(async (caller, at) => {
       // oxlint-disable-next-line no-unmodified-loop-condition -- the test's end changes it

@@ -31,10 +31,8 @@ async function startScene(t: TestContext, runtime: RuntimeName) {
   const api = apiOf(near.base, ROOT);
   await eventually("ACLs work", () => api.send("PUT", "acl/policy", { Name: "call", Rules: RULES }).catch(() => null));
   const { SecretID } = await api.send("PUT", "acl/token", { Policies: [{ Name: "call" }] });
-  const [own, secure] = [
-    apiOf(near.base, SecretID),
-    [`-grpc-addr=https://127.0.0.1:${tls}`, `-ca-file=${authority.file}`],
-  ];
+  const own = apiOf(near.base, SecretID);
+  const secure = [`-grpc-addr=https://127.0.0.1:${tls}`, `-ca-file=${authority.file}`];
   const callers = await Promise.all([
     own.callers(t, LIBRARIES, "", `-grpc-addr=127.0.0.1:${grpc}`),
     // The library for Node has no TLS to an xDS server.

@@ -31,7 +31,8 @@ function folder(name: string, files: Record<string, string> = {}): string {
   return path;
 }
 
-const [alone, PATH] = [folder("alone"), folder("tools")];
+const alone = folder("alone");
+const PATH = folder("tools");
 const tool = join(alone, "proconsul");
 const run = (args: string[], cwd = alone) => execFileSync(tool, args, { cwd, env: { PATH }, encoding: "utf8" });
 let binary: Binary;

@@ -14,8 +14,10 @@ import { eventually } from "../../support/eventually.ts";
 import { type TestAuthority, testAuthority, type TestCertificate } from "../../support/test-authority.ts";
 import { accepts, type Case, type Flat, keyCase, newDir, type PortName } from "./trial.ts";
 
-const [ours, other] = [await testAuthority(newDir()), await testAuthority(newDir())];
-const [server, client] = [await ours.issue("server.dc1.consul"), await ours.issue("client.dc1.consul")];
+const ours = await testAuthority(newDir());
+const other = await testAuthority(newDir());
+const server = await ours.issue("server.dc1.consul");
+const client = await ours.issue("client.dc1.consul");
 const foreign = await other.issue("server.dc1.consul");
 
 const under = (prefix: string, fields: object): Flat =>
@@ -136,7 +138,8 @@ async function withIssuer<T>(use: (url: string) => Promise<T>, options: object =
 }
 
 function issuerCases(kind: "jwks" | "oidc_discovery"): Case[] {
-  const [urlKey, caKey] = [`${STATIC}.${kind}_url`, `${STATIC}.${kind}_ca_cert`];
+  const urlKey = `${STATIC}.${kind}_url`;
+  const caKey = `${STATIC}.${kind}_ca_cert`;
   const passes: Case["passes"] = (trial, settings) =>
     withIssuer((origin) => {
       const iss = origin + String(settings[urlKey] ?? "/ours");

@@ -180,7 +180,8 @@ function isObeyed(...worlds: [Loose, Loose]): boolean {
 
 /** Serves HTTP/1.1 and HTTP/2, since a sidecar passes on the version that it gets. */
 function app(): Server {
-  const [http1, http2] = [httpApp("web"), createHttp2Server((_, reply) => reply.end("{}"))];
+  const http1 = httpApp("web");
+  const http2 = createHttp2Server((_, reply) => reply.end("{}"));
   return createServer((socket) =>
     socket
       .on("error", () => {})
@@ -196,7 +197,8 @@ test("no request fails while any field that sidecars obey changes", { skip: envo
   const site = await Site.start({ config: { default_intention_policy: "allow" } });
   t.after(() => site.stop());
   const { dir } = site.agent;
-  const [appPort, otherApp] = [await site.serve(app()), await site.serve(app())];
+  const appPort = await site.serve(app());
+  const otherApp = await site.serve(app());
   const elsewhere = [app().listen(join(dir, "app.sock")), app().listen(appPort, "127.0.0.2")];
   t.after(() => elsewhere.forEach((each) => each.close()));
   const values = valuesWith(dir, otherApp);

@@ -36,7 +36,8 @@ test(
     const first = await portRange();
     const site = await Site.start({ config: { ports: { expose_min_port: first, expose_max_port: first + 1 } } });
     t.after(() => site.stop());
-    const [http, grpc] = [await site.serve(httpApp("api")), await site.serve(grpcApp())];
+    const http = await site.serve(httpApp("api"));
+    const grpc = await site.serve(grpcApp());
     const Checks = [
       { CheckID: "http", HTTP: `http://127.0.0.3:${http}/health?deep=1` },
       { CheckID: "grpc", GRPC: `127.0.0.3:${grpc}/api` },
@@ -49,7 +50,8 @@ test(
         const [a, b] = ["http", "grpc"].map((id) => checks.find(({ CheckID }) => CheckID === id));
         return [a, b].map((each) => `${each?.Status} ${each?.ExposedPort}`).join() === expected;
       });
-    const [exposed, direct] = [`passing ${first},passing ${first + 1}`, "critical 0,critical 0"];
+    const exposed = `passing ${first},passing ${first + 1}`;
+    const direct = "critical 0,critical 0";
 
     const { port } = await site.sidecar(service, { Expose: { Checks: true } });
     await shows(exposed);

@@ -97,8 +97,10 @@ const exposing = (Kind: string, Name: string, Path: string, more: object) => ({
   ...more,
 });
 const suite = (name: string) => ({ CipherSuites: [`TLS_ECDHE_ECDSA_WITH_AES_${name}`] });
-const [WEAK, STRONG] = [suite("128_GCM_SHA256"), suite("256_GCM_SHA384")];
-const [OLD, NEW] = [{ TLSMaxVersion: "TLSv1_2" }, { TLSMinVersion: "TLSv1_3" }];
+const WEAK = suite("128_GCM_SHA256");
+const STRONG = suite("256_GCM_SHA384");
+const OLD = { TLSMaxVersion: "TLSv1_2" };
+const NEW = { TLSMinVersion: "TLSv1_3" };
 const PERMISSION = "service-intentions.Sources.Permissions";
 const NORMALIZATION = "mesh.HTTP.Incoming.RequestNormalization";
 /** What each case starts from. */

@@ -46,7 +46,10 @@ test("no request fails while the mesh changes", async (t) => {
   await eventually("both answer", async () => (await call(toApi)).status === 200 && (await firstBytes(toDb)) === "db");
 
   const failures: string[] = [];
-  let [count, last, isOver, hasFailed] = [0, "", false, false];
+  let count = 0;
+  let last = "";
+  let isOver = false;
+  let hasFailed = false;
   const open = connect(toDb, "127.0.0.1");
   await exchange(open);
   const repeat = async (attempt: () => Promise<string | false>): Promise<void> => {

@@ -50,7 +50,8 @@ test("a split waits for its endpoints while reads fail and lag, also for an Envo
         pingTimeoutMs: 0,
         failed: (error) => assert.fail(error as Error),
       });
-      const [grpc, app] = [createServer((socket) => calls.serve(socket)), httpApp("api")];
+      const grpc = createServer((socket) => calls.serve(socket));
+      const app = httpApp("api");
       for (const each of [grpc, app]) await once(each.listen(0, "127.0.0.1"), "listening");
       t.after(() => [grpc.close(), app.close(), calls.stop()]);
       const portOf = (each: typeof grpc): number => (each.address() as AddressInfo).port;

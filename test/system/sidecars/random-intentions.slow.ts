@@ -130,7 +130,8 @@ async function compare(site: Site, policy: string, seeds: readonly number[]): Pr
 
   for (const [round, seed] of seeds.entries()) {
     const { own, common, ofPeer, request, disguised } = generator(new Random(seed));
-    const [probe, lastProbe] = [probes[round % 2]!, probes[1 - (round % 2)]!];
+    const probe = probes[round % 2]!;
+    const lastProbe = probes[1 - (round % 2)]!;
     const entry = intentions("api", { ...own, [probe]: "allow", [lastProbe]: "deny" });
     await site.write(intentions("*", { ...common, nobody: "deny" }), { ...entry, Sources: [ofPeer, ...entry.Sources] });
     // Under a default of allow, a sidecar that has no intentions yet admits the probe too.

@@ -167,7 +167,8 @@ test("Envoy accepts all that a sidecar gets for random settings", { skip: envoyU
   const [Port, ...ports] = await freePorts(7);
   const web = await site.sidecar({ Name: "web", Port });
   for (let seed = 1; seed <= ROUNDS; seed++) {
-    const [random, chain] = [new Random(seed), `s${seed}`];
+    const random = new Random(seed);
+    const chain = `s${seed}`;
     const { entries, proxy } = settingsOf(random, ports, site.agent.dir, chain);
     await site.write(...randomService(random, chain, []).entries, ...entries);
     // This upstream shows in the status, once the sidecar has been built from this round's registration.

@@ -37,9 +37,11 @@ const deny = (HTTP: object) => ({ Action: "deny", HTTP });
 async function newAuthority() {
   const pki = await loadPki();
   const terms = { serial: 1n, notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 365 * 86_400_000 };
-  const [key, PrivateKeyPEM] = [await pki.generateKey(), await pki.generateKey()];
+  const key = await pki.generateKey();
+  const PrivateKeyPEM = await pki.generateKey();
   const cert = await pki.createAuthority(key, { commonName: "test", ...terms });
-  const [authority, publicKey] = [await pki.openAuthority(cert, key), await pki.publicKeyOf(PrivateKeyPEM)];
+  const authority = await pki.openAuthority(cert, key);
+  const publicKey = await pki.publicKeyOf(PrivateKeyPEM);
   const issue = async (uri: string) => ({
     PrivateKeyPEM,
     CertPEM: await authority.issue(publicKey, { ...terms, uris: [uri] }),
@@ -318,7 +320,8 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
   });
 
   test("a service and an upstream can use Unix sockets, and requests are logged", async (t) => {
-    const [inner, outer] = [join(site.agent.dir, "app.sock"), join(site.agent.dir, "up.sock")];
+    const inner = join(site.agent.dir, "app.sock");
+    const outer = join(site.agent.dir, "up.sock");
     const app = httpApp("over a socket").listen(inner);
     t.after(() => app.close());
     const Upstreams = [{ DestinationName: "db", LocalBindSocketPath: outer, LocalBindSocketMode: "0600" }];
@@ -369,7 +372,8 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
   });
 
   test("traffic goes on, and stays guarded, while the agent is down", async () => {
-    const [stranger, other] = [await site.leaf("stranger"), await site.leaf("other")];
+    const stranger = await site.leaf("stranger");
+    const other = await site.leaf("other");
     await site.agent.kill!();
     await Promise.all(
       [web, db, api].map((envoy) => envoy.until("control_plane.connected_state", (state) => state === 0)),

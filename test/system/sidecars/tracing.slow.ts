@@ -159,7 +159,8 @@ describe("tracing", { skip: envoyUnavailable() }, () => {
     const ports: number[] = [];
     for (const [at, [config, reason]] of cases.entries()) {
       await defaults(config);
-      const [Name, LocalBindPort] = [`late${at}`, await freePort()];
+      const Name = `late${at}`;
+      const LocalBindPort = await freePort();
       ports.push(LocalBindPort);
       await site.write(intentions("api", { web: "allow", [Name]: "allow" }));
       await site.sidecar({ Name }, { Upstreams: [{ DestinationName: "api", LocalBindPort }] });

@@ -72,7 +72,8 @@ test("a sidecar with a router by host is a way in, with TLS", { skip: envoyUnava
   await site.envoyFor(/^proconsul connect envoy -sidecar-for (\w+) -admin-bind \S+$/.exec(start)![1]!, own, SecretID);
 
   const get = async (name: string, more: object = {}) => {
-    const [headers, ca] = [{ host: `${name}.example.com:${https}`, ...more }, readFileSync(authority.file)];
+    const headers = { host: `${name}.example.com:${https}`, ...more };
+    const ca = readFileSync(authority.file);
     const options = { host: "127.0.0.1", port: https, servername: "shop.example.com", ca, headers, agent: false };
     const [reply] = await once(request(options).end(), "response");
     const body = await text(reply);

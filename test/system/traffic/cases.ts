@@ -49,7 +49,8 @@ export const resolver = (fields: object = {}, Name = "api"): Entry => ({
 });
 
 const [v1, v2] = ["v1", "v2"].map((version) => ({ service: "api", version }));
-const [other, spare] = [{ service: "other" }, { service: "spare" }];
+const other = { service: "other" };
+const spare = { service: "spare" };
 const down = (instance: CaseInstance): CaseInstance => ({ ...instance, status: "critical" });
 const toOther = (HTTP: object, more: object = {}): object => ({
   Match: { HTTP },

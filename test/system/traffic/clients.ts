@@ -15,7 +15,8 @@ import type { Case, CaseRequest } from "./cases.ts";
 import { type Arrival, type Caller, nameOf, stage, whole } from "./stage.ts";
 
 /** The first byte of a TLS handshake, and the first line of HTTP/2. */
-const [TLS_HANDSHAKE, HTTP2] = [0x16, "PRI *"];
+const TLS_HANDSHAKE = 0x16;
+const HTTP2 = "PRI *";
 const prefixOf = (at: number): string => `c${at}-`;
 
 /** The clients that can send a request of a case, by name. */

@@ -42,7 +42,8 @@ export function randomCase(seed: number): Case {
       const rule = at < 2 && chance(0.4) ? { Redirect: reference(at + 1) } : { Failover, LoadBalancer };
       entries.push({ Kind: "service-resolver", Name: service, ...rule });
     }
-    const [first, second] = [reference(at), reference(at)];
+    const first = reference(at);
+    const second = reference(at);
     const Weight = one(0, 20, 50, 66.67);
     if (at < 2 && chance(0.4) && JSON.stringify(first) !== JSON.stringify(second))
       entries.push(

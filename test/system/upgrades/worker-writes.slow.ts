@@ -39,7 +39,8 @@ async function stored(worker: LocalWorker): Promise<Record<string, string[]>> {
 
 for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0"])
   test(`a Worker of ${version} loses no acknowledged write in an upgrade and a rollback`, async (t) => {
-    const [own, released] = [await bundle(), releasedWorker(version)];
+    const own = await bundle();
+    const released = releasedWorker(version);
     const options = { dir: mkdtempSync(join(tmpdir(), "proconsul-upgrade-")), port: (await freePorts(1))[0] };
     let worker = await LocalWorker.start({ ...options, code: released });
     const writing = new AbortController();

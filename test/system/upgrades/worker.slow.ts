@@ -75,7 +75,8 @@ test("a Worker of fbef0ca0 opens an object that remembers removed services, and 
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const alerts = { after: "0s", clear_after: "0s", receivers: [hook.settings({ services: ["web", "db", "cart"] })] };
   const options = { bindings: { CONFIG: JSON.stringify({ alerts }) }, dir };
-  const [own, released] = [await bundle(), releasedWorker("fbef0ca0")];
+  const own = await bundle();
+  const released = releasedWorker("fbef0ca0");
   let worker = await started(t, { ...options, code: released });
   const deploy = async (code: typeof own): Promise<void> => {
     await worker.stop();
@@ -159,7 +160,8 @@ for (const [what, isReleased] of [
   ["replicas and checkers of this version serve a datacenter of 0.1.0", false],
 ] as const)
   test(what, async (t) => {
-    const [own, released] = [await bundle(), releasedWorker()];
+    const own = await bundle();
+    const released = releasedWorker();
     const worker = await started(t, {
       code: isReleased ? own : released,
       others: { code: isReleased ? released : own, classes: ["ReplicaObject", "CheckerObject"] },

@@ -107,10 +107,8 @@ test("every KV verb works in a transaction", async () => {
 });
 
 test("a Vault-style fenced write fails once the lock has another holder", async () => {
-  const [mine, other] = [
-    (await agent.fetch("PUT", "/v1/session/create", { LockDelay: "1ms" })).json().ID,
-    (await agent.fetch("PUT", "/v1/session/create", {})).json().ID,
-  ];
+  const mine = (await agent.fetch("PUT", "/v1/session/create", { LockDelay: "1ms" })).json().ID;
+  const other = (await agent.fetch("PUT", "/v1/session/create", {})).json().ID;
   assert.equal(await put(`w13/core/lock?acquire=${mine}`), "true");
   const fenced = (): Promise<TestReply> =>
     txn(kv("check-session", "w13/core/lock", { Session: mine }), kv("set", "w13/core/data", value("x")));

@@ -116,7 +116,8 @@ for (const runtime of RUNTIMES) {
     test("acquire answers with a bare true or false", async () => {
       const session = async (): Promise<string> =>
         (JSON.parse((await send("PUT", "/v1/session/create", "{}")).body.toString()) as { ID: string }).ID;
-      const [one, two] = [await session(), await session()];
+      const one = await session();
+      const two = await session();
       assert.match((await send("PUT", `/v1/kv/w12?acquire=${one}`, "x")).body.toString(), /^true\n?$/);
       assert.match((await send("PUT", `/v1/kv/w12?acquire=${two}`, "x")).body.toString(), /^false\n?$/);
     });

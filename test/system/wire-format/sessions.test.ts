@@ -40,7 +40,8 @@ test("a renewal returns the session and restarts its TTL", async () => {
 });
 
 test("acquire and release answer with a bare true or false", async () => {
-  const [one, two] = [await create({}), await create({})];
+  const one = await create({});
+  const two = await create({});
   assert.equal(await acquire("w12/lock", one), "true");
   assert.equal(await acquire("w12/lock", two), "false");
   assert.equal(await acquire("w12/lock", one), "true", "its holder may acquire it again");
@@ -52,7 +53,8 @@ test("acquire and release answer with a bare true or false", async () => {
 });
 
 test("an ending session deletes its keys with behavior=delete, and unlocks them with behavior=release", async () => {
-  const [deleting, releasing] = [await create({ Behavior: "delete" }), await create({ Behavior: "release" })];
+  const deleting = await create({ Behavior: "delete" });
+  const releasing = await create({ Behavior: "release" });
   await acquire("w12/delete", deleting);
   await acquire("w12/release", releasing);
   for (const id of [deleting, releasing])
@@ -69,7 +71,8 @@ for (const [LockDelay, ms] of [
 ] as const) {
   test(`the lock delay blocks a key after its session ends: ${LockDelay ?? "the default of 15s"}`, async () => {
     const key = `w12/delay-${LockDelay ?? "default"}`;
-    const [old, next] = [await create(LockDelay === undefined ? {} : { LockDelay }), await create({})];
+    const old = await create(LockDelay === undefined ? {} : { LockDelay });
+    const next = await create({});
     await acquire(key, old);
     await agent.fetch("PUT", `/v1/session/destroy/${old}`);
     assert.equal(await acquire(key, next), "false");

@@ -37,7 +37,8 @@ async function allIds(call: Invocation, kind: Kind): Promise<string[]> {
 
 /** The ID of the record that -id or else -name selects. @throws CliError, UsageError */
 export async function selectedId(call: Invocation, kind: "policy" | "role"): Promise<string> {
-  const [id, name] = [call.flags.string("id"), call.flags.string("name")];
+  const id = call.flags.string("id");
+  const name = call.flags.string("name");
   if (id !== "") return fullId(call, kind, id);
   if (name === "") throw new UsageError("Must specify either the -id or -name flag");
   const { acl } = await call.client();

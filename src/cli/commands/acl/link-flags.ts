@@ -157,7 +157,8 @@ export async function readTemplates(
   nameFlag: string,
   fileFlag: string,
 ): Promise<AclTemplatedPolicy[]> {
-  const [name, path] = [call.flags.string(nameFlag), call.flags.string(fileFlag)];
+  const name = call.flags.string(nameFlag);
+  const path = call.flags.string(fileFlag);
   if (name !== "" && path !== "") throw new UsageError(`Cannot combine -${nameFlag} with -${fileFlag}`);
   if (name !== "") return [{ TemplateName: name, TemplateVariables: variablesOf(call.flags.map("var")) }];
   if (path === "") return [];

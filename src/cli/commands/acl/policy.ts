@@ -96,7 +96,8 @@ async function readPolicy(call: Invocation, base?: AclPolicy): Promise<AclPolicy
 
 /** Reads -rules. As in Consul, a policy may have none, but an empty file is more often a mistake. */
 async function readRules(call: Invocation): Promise<string | undefined> {
-  const [given, rules] = [call.flags.string("rules"), await dataFlag(call, "rules")];
+  const given = call.flags.string("rules");
+  const rules = await dataFlag(call, "rules");
   const hint = await missingAtHint(call, given);
   // Rules have braces, "=" or "#", so a bare file name is never valid.
   if (hint !== "" && !/[=#]|^\s*\/[/*]/.test(given)) throw new CliError(`-rules takes the rules themselves.${hint}`);

@@ -130,7 +130,8 @@ export class CatalogFindings {
     // A copy, so that the work ends even if writes never do.
     for (const node of Array.from(this.#changed)) {
       this.#changed.delete(node);
-      const [before, after] = [this.#rows.get(node) ?? [], this.#rowsOf(node)];
+      const before = this.#rows.get(node) ?? [];
+      const after = this.#rowsOf(node);
       for (const row of before) this.#builder.change(row, undefined);
       for (const row of after) this.#builder.change(undefined, row);
       if (after.length === 0) this.#rows.delete(node);
@@ -158,7 +159,8 @@ export class CatalogFindings {
       const instance = check.ServiceID === "" ? null : state.instance(Node, check.ServiceID);
       if (instance !== null) instances.add(instance);
       const { CheckID, Name, Status, Notes } = check;
-      const [ServiceID, sinceMs] = [instance?.ID ?? check.ServiceID, state.statusTimes.get(check)];
+      const ServiceID = instance?.ID ?? check.ServiceID;
+      const sinceMs = state.statusTimes.get(check);
       rows.push({ Node, CheckID, Name, Status, Notes, ServiceID, Output: "", sinceMs } as TimedCheck);
     }
     for (const { ID, Service } of instances)

@@ -47,7 +47,8 @@ export function postOf(receiver: ReceiverConfig, all: readonly AlertMessage[], d
   }
   const message = messages[0]!;
   const body = JSON.stringify(webhookOf(message, dropped, from));
-  const [id, seconds] = [`msg_${message.ID}`, String(Math.floor(from.wallMs / 1000))];
+  const id = `msg_${message.ID}`;
+  const seconds = String(Math.floor(from.wallMs / 1000));
   headers.push(["webhook-id", id], ["webhook-timestamp", seconds]);
   if (secret !== "") {
     const signature = hmac(sha256, decodeBase64(secret.replace("whsec_", "")), utf8(`${id}.${seconds}.${body}`));

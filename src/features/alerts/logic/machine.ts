@@ -186,7 +186,8 @@ export class AlertMachine {
     for (const receiver of new Set([...told.keys(), ...(finding?.wanted.keys() ?? [])])) {
       // Another leader may have this receiver. It keeps what it was told until the problem ends.
       if (finding !== null && !this.#timing.receivers.includes(receiver)) continue;
-      const [was, is] = [told.get(receiver) ?? 0, rankOf(finding?.wanted.get(receiver))];
+      const was = told.get(receiver) ?? 0;
+      const is = rankOf(finding?.wanted.get(receiver));
       if (was !== is) clocks.push(`${is > was ? "up" : "down"} ${receiver} ${was}`);
     }
     if (clocks.length > 0 || finding === null || alert === null) return clocks;

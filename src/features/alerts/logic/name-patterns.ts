@@ -16,7 +16,8 @@ export function nameMatcher(patterns: readonly string[]): (name: string) => bool
 const inOneCase = (text: string): string => text.toUpperCase();
 
 function hasParts(name: string, parts: readonly string[]): boolean {
-  const [first, last] = [parts[0]!, parts.at(-1)!];
+  const first = parts[0]!;
+  const last = parts.at(-1)!;
   if (!name.startsWith(first) || !name.endsWith(last)) return false;
   let at = first.length;
   for (const part of parts.slice(1, -1)) {

@@ -147,7 +147,9 @@ export class Alerting implements ServerPart {
     const { platform, datacenter } = agent;
     const receiver = settings.receivers.find((each) => each.name === name);
     if (receiver === undefined) return null;
-    const [ID, wallMs, startedMs] = [uuid(platform.random(16)), platform.wall(), platform.now()];
+    const ID = uuid(platform.random(16));
+    const wallMs = platform.wall();
+    const startedMs = platform.now();
     const message = {
       ...({ Event: "test", Kind: "datacenter", Name: "test", Was: "", Ending: "", Change: "", Output: "" } as const),
       ID,

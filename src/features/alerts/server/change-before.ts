@@ -35,10 +35,12 @@ export async function changesBefore(
     .map((decision) => ({ ...decision.finding!.problem!, sinceMs: beganMs(decision, wallMs), decision }));
   if (asked.length === 0 || journal?.isOn !== true) return sentences;
   const starts = asked.flatMap(({ sinceMs, reasons }) => [sinceMs, ...reasons.flatMap((each) => each.sinceMs ?? [])]);
-  const [fromMs, untilMs] = [Math.min(...starts) - HINT_MS, Math.max(...starts)];
+  const fromMs = Math.min(...starts) - HINT_MS;
+  const untilMs = Math.max(...starts);
   const names = new RegExp(asked.map(({ name }) => name.slice(0, 64).replace(/\W/g, "\\$&")).join("|"));
   const newestFirst: Change[] = [];
-  let [decoded, isOver] = [0, false];
+  let decoded = 0;
+  let isOver = false;
   const search = async (): Promise<void> => {
     await journal.prepare(0);
     const view = journal.view(0);

@@ -160,7 +160,8 @@ export class Leading {
 
   /** Ends the work early if its store or its settings are replaced. Another look follows then. */
   *#whileCurrent(work: Work<void>): Work<void> {
-    const [findings, { settings }] = [this.#findings, this.#host];
+    const findings = this.#findings;
+    const { settings } = this.#host;
     while (!this.#isStopped && findings === this.#findings && settings === this.#host.settings) {
       const step = work.next();
       if (step.done === true) return;

@@ -122,7 +122,9 @@ export class AlertOutbox {
 
   async #deliver(queue: readonly QueuedMessage[]): Promise<void> {
     const { agent, log } = this.#host;
-    const [receiver, name, first] = [this.#receiver, this.#name, queue[0]!];
+    const receiver = this.#receiver;
+    const name = this.#name;
+    const first = queue[0]!;
     let batch = queue.slice(0, receiver === undefined ? 1 : BATCH_MAX[receiver.format]);
     const attempts = first.Attempts + 1;
     const attempt = receiver && (await this.#post(receiver, batch, first.Dropped));
@@ -162,7 +164,8 @@ export class AlertOutbox {
   }
 
   async #repeat(): Promise<void> {
-    const [receiver, open] = [this.#receiver, this.#open()];
+    const receiver = this.#receiver;
+    const open = this.#open();
     this.#wait("repeat", REPEAT_MS);
     if (receiver === undefined) return;
     while (open.length > 0) {

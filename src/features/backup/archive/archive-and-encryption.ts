@@ -83,7 +83,8 @@ export class Archive {
     const path = this.#path(name);
     const bytes = await this.#access.storage.get(path);
     if (bytes === null) return null;
-    const [content, checksum] = [bytes.subarray(0, -CHECKSUM_BYTES), bytes.subarray(-CHECKSUM_BYTES)];
+    const content = bytes.subarray(0, -CHECKSUM_BYTES);
+    const checksum = bytes.subarray(-CHECKSUM_BYTES);
     if (!equal(checksumOf(path, content), checksum)) throw new ArchiveDamaged(name, "has a wrong checksum");
     if (!equal(content.subarray(0, MAGIC.length), MAGIC))
       throw new OperationalError(

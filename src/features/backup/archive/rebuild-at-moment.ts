@@ -73,7 +73,8 @@ export async function replay(archive: Archive, options: ReplayOptions = {}): Pro
     found.problems.find(
       (each) => each.run > after && each.run < before && (!isOwn || each.timeline === "" || each.timeline === timeline),
     )?.error;
-  const [target, next] = [path[place.stretch], path[place.stretch + 1]?.run];
+  const target = path[place.stretch];
+  const next = path[place.stretch + 1]?.run;
   if (target === undefined) throw hiddenAfter(0, next?.record.number) ?? tooEarly(next as Run);
   const { run, pieces } = target;
 
@@ -85,7 +86,8 @@ export async function replay(archive: Archive, options: ReplayOptions = {}): Pro
   const { store, atMs } = playback;
   const isAtGap = !hasArrived && (next?.parent ?? null) === null;
   if (isAtGap) {
-    const [after, before] = [run.record.number, next?.record.number];
+    const after = run.record.number;
+    const before = next?.record.number;
     const end = { logIndex: playback.logIndex, hash: store.hash() };
     const untilMs = at !== undefined && "atMs" in at ? at.atMs : Infinity;
     const error =

@@ -34,7 +34,8 @@ export async function listBackups(call: Invocation): Promise<number> {
   for (const [id, origin] of origins) {
     const periods = await periodsOf(archive, found, id, damage);
     const gaps = periods.slice(1).flatMap(({ first }, at) => {
-      const [from, to] = [(periods[at] as Period).end, first.record.start];
+      const from = (periods[at] as Period).end;
+      const to = first.record.start;
       return first.parent === null ? [`A gap or a restore lies between index ${from.index} and ${to.index}.`] : [];
     });
     const isDamaged =
@@ -90,7 +91,8 @@ async function periodsOf(archive: Archive, found: Survey, timeline: string, dama
 
 function rowOf(period: Period): string[] {
   const { first, next, bytes, keyIds } = period;
-  const [from, to] = [first.record.start, next?.record.start ?? period.end];
+  const from = first.record.start;
+  const to = next?.record.start ?? period.end;
   const size = bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
   // Rounded up, so that -at accepts the time that is shown.
   const time = ({ atMs }: Position): string => localTime(Math.ceil(atMs / 1000) * 1000);

@@ -6,7 +6,8 @@ import { replayAsked } from "./replay.ts";
 /** Runs the command until it is interrupted. */
 export async function openBackup(call: Invocation): Promise<number> {
   // Not the usual ports, because the machine may run an agent too.
-  const [http, dns] = [call.flags.number("http-port", 8700), call.flags.number("dns-port", 8753)];
+  const http = call.flags.number("http-port", 8700);
+  const dns = call.flags.number("dns-port", 8753);
   if ([http, dns].some((port) => port < 1 || port > 65_535)) throw new UsageError("A port must be between 1 and 65535");
   const opened = await openArchive(call, call.args[0]);
   const { store } = await replayAsked(call, opened);

@@ -30,7 +30,8 @@ const setConfig: Command = {
   ],
   http: true,
   async run(call) {
-    const [path, rotate] = [call.flags.string("config-file"), call.flags.bool("rotate")];
+    const path = call.flags.string("config-file");
+    const rotate = call.flags.bool("rotate");
     if (path === "" && !rotate) throw new UsageError("The -config-file flag is required");
     const given = path === "" ? await current(call) : parsed(await readText(call, path));
     const forced = call.flags.bool("force-without-cross-signing") && { ForceWithoutCrossSigning: true };

@@ -187,7 +187,9 @@ async function scanBack(
   pass: Pass,
 ): Promise<{ sinceMs: number; isCut: boolean }> {
   let sinceMs = Math.max(fromMs, journal.start.atMs);
-  let [work, isCut, isOver] = [0, false, false];
+  let work = 0;
+  let isCut = false;
+  let isOver = false;
   await journal.scan({
     after: 0,
     until: journal.index,

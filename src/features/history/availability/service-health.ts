@@ -6,7 +6,12 @@ import type { AvailabilityState } from "../../../types/availability.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 
 /** An instance has the highest level among its own checks and those of its node. */
-const [PASSING, WARNING, WAITING, CRITICAL, MAINTENANCE, UNKNOWN] = [0, 1, 2, 3, 4, 5] as const;
+const PASSING = 0;
+const WARNING = 1;
+const WAITING = 2;
+const CRITICAL = 3;
+const MAINTENANCE = 4;
+const UNKNOWN = 5;
 
 /** How many there are at each level. */
 type Counts = [number, number, number, number, number, number];

@@ -37,7 +37,8 @@ export async function showDiff(call: Invocation): Promise<number> {
 /** One paragraph for each record that differs. */
 export function differences(from: Items, to: Items): string[] {
   return [...new Set([...from.keys(), ...to.keys()])].sort().flatMap((name) => {
-    const [before, after] = [from.get(name), to.get(name)];
+    const before = from.get(name);
+    const after = to.get(name);
     if (sameData(before, after)) return [];
     const lines = changedLines(before?.lines ?? [], after?.lines ?? []);
     const title = `${name}: ${before === undefined ? "created" : after === undefined ? "deleted" : "changed"}`;

@@ -67,6 +67,7 @@ function valueChange(before: Side, after: Side): string {
   const sizes = `${sizeText(before)} → ${sizeText(after)}`;
   if (before["Withheld"] || after["Withheld"]) return `${sizes}, not shown`;
   if (before["Value"] === after["Value"]) return "";
-  const [old, next] = [valueLines(valueIn(before)), valueLines(valueIn(after))];
+  const old = valueLines(valueIn(before));
+  const next = valueLines(valueIn(after));
   return old && next ? shortChange(old, next) : sizes;
 }

@@ -83,7 +83,8 @@ export function shortChange(before: readonly string[], after: readonly string[])
       .find((line) => line.startsWith(sign))!
       .slice(2)
       .split(/([\s,:={}]+)/);
-  const [old, next] = [words("-"), words("+")];
+  const old = words("-");
+  const next = words("+");
   const [start, end] = commonEnds(old, next);
   const part = (list: string[], from: number): string =>
     clipped(list.slice(from, list.length - end).join(""), 40) || '""';

@@ -148,7 +148,9 @@ const SEES: Record<RowKind, (rights: Rights, record: never) => boolean> = {
 /** Builds a test that is false for rows that are certainly hidden. It needs no decoded records. */
 export function mayBeVisible(rights: Rights): (head: Pick<JournalHead, "table" | "key">) => boolean {
   const seesAny = (resource: Resource): boolean => rights.meets({ ...toRead(resource), scope: "any" });
-  const [node, session, acl] = [seesAny("node"), seesAny("session"), seesAcls(rights)];
+  const node = seesAny("node");
+  const session = seesAny("session");
+  const acl = seesAcls(rights);
   const kinds: Partial<Record<string, boolean>> = {
     node,
     service: node,

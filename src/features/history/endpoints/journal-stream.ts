@@ -75,7 +75,9 @@ async function readPage(journal: JournalView, args: PageArgs, state: StateStore)
   let { start } = journal;
   let from = { index: Math.max(args.after, start.index), atMs: start.atMs };
   const runs = args.fold === true ? new Runs<JournalRow>() : null;
-  let [work, lastIndex, isSpent] = [0, 0, false];
+  let work = 0;
+  let lastIndex = 0;
+  let isSpent = false;
   await journal.scan({
     after: args.after,
     until,

@@ -102,13 +102,11 @@ export function copyRows(rows: readonly PlacedHead[], bodies: Uint8Array): Block
 function readKey(body: Decoder, Key: string): object | null {
   const LockIndex = body.read();
   if (LockIndex === null) return null;
-  const [Flags, Value, Session, CreateIndex, ModifyIndex] = [
-    body.read(),
-    body.read(),
-    body.read(),
-    body.read(),
-    body.read(),
-  ];
+  const Flags = body.read();
+  const Value = body.read();
+  const Session = body.read();
+  const CreateIndex = body.read();
+  const ModifyIndex = body.read();
   return Session === null
     ? { LockIndex, Key, Flags, Value, CreateIndex, ModifyIndex }
     : { LockIndex, Key, Flags, Value, Session, CreateIndex, ModifyIndex };

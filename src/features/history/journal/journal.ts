@@ -154,7 +154,8 @@ export class Journal {
     by: Author | undefined,
     bytesMax: number,
   ): Promise<void> {
-    let [count, bytes] = [0, rows.bytes];
+    let count = 0;
+    let bytes = rows.bytes;
     for (const change of changes) {
       if (change !== null) rows.change(index, atMs, by, change, bytesMax);
       if (++count < SLICE_RECORDS && rows.bytes - bytes < SLICE_BYTES) continue;

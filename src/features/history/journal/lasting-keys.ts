@@ -9,7 +9,8 @@ const expires = (side: object | null): boolean => (side as KVEntry | null)?.Expi
 export function lastingChange(change: KeptChange): KeptChange | null {
   const { table, key, before, after } = change;
   if (!expires(before) && !expires(after)) return change;
-  const [from, to] = [ifLasting(before as KVEntry | null), ifLasting(after as KVEntry | null)];
+  const from = ifLasting(before as KVEntry | null);
+  const to = ifLasting(after as KVEntry | null);
   if (from !== null) return { table, key, before: from, after: null, expiresAtMs: (after as KVEntry).ExpiresAtMs };
   return to === null ? null : { table, key, before: null, after: to };
 }

@@ -90,7 +90,8 @@ export class PastStore extends StateStore {
     const old = await oldRecords(source, index, scope, past.unknown);
     const replaced: NonNullable<ReturnType<OldRecords["get"]>> = old.get("kv") ?? new Map();
     // On storage nothing pauses, and copies would take memory.
-    let [count, newer] = [0, present.isStored ? 0 : expiring];
+    let count = 0;
+    let newer = present.isStored ? 0 : expiring;
     for (const { record } of replaced.values()) if (record === null) newer++;
     if (scope.onlyScans === true && newer <= NEWER_SLICES_MAX * source.sliceRecords)
       past.#beneath = { keys, replaced, hasExpiring: expiring > 0 };
@@ -149,7 +150,8 @@ function overlaid(old: Keys, { keys: present, replaced, hasExpiring }: Beneath):
     },
     visitKeys(from, to, visit) {
       const olds = keysOf(old, from ?? "", to);
-      let [next, goesOn] = [olds.next(), true];
+      let next = olds.next();
+      let goesOn = true;
       const upTo = (end: string | null): boolean => {
         for (; goesOn && next.done !== true && next.value <= (end ?? next.value); next = olds.next())
           goesOn = visit(next.value) !== false;

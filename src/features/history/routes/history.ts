@@ -130,7 +130,8 @@ async function read(c: Context, of: HistorySubject): Promise<Reply> {
 
 async function availability(c: Context): Promise<Reply> {
   const service = c.requireTail("Missing service name");
-  const [node, id] = [c.query.get("node") ?? "", c.query.get("id") ?? ""];
+  const node = c.query.get("node") ?? "";
+  const id = c.query.get("id") ?? "";
   if ((node === "") !== (id === ""))
     throw new OperationalError("invalid-request", "Set both ?node= and ?id= for one instance, or neither");
   // The sums are made of the rows that these paths would hide.
@@ -232,9 +233,10 @@ function overwritesNewer(writes: readonly KeyWrite[], now: readonly KVEntry[], i
 /** The writes that lead back. Both lists are sorted by key. @throws OperationalError `payload-too-large` */
 function* undoWrites(now: readonly KVEntry[], { entries: then, skipped }: KeptKeys): Work<KeyWrite[]> {
   const isSkipped = skipTest(skipped);
-  const [deletions, sets] = [[] as KeyWrite[], [] as KeyWrite[]];
+  const deletions = [] as KeyWrite[];
+  const sets = [] as KeyWrite[];
   let bytes = 0;
-  for (let [n, t] = [0, 0]; n < now.length || t < then.length;) {
+  for (let n = 0, t = 0; n < now.length || t < then.length;) {
     const key = t === then.length || (n < now.length && now[n]!.Key < then[t]!.Key) ? now[n]!.Key : then[t]!.Key;
     const present = now[n]?.Key === key ? now[n++] : undefined;
     const old = then[t]?.Key === key ? then[t++] : undefined;

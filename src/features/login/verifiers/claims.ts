@@ -45,7 +45,9 @@ export function mapClaims(claims: unknown, config: JwtConfig): LoginIdentity {
 }
 
 function checkTimes(claims: unknown, config: JwtConfig, now: number): void {
-  const [iat, nbf, exp] = [timeMs(claims, "iat"), timeMs(claims, "nbf"), timeMs(claims, "exp")];
+  const iat = timeMs(claims, "iat");
+  const nbf = timeMs(claims, "nbf");
+  const exp = timeMs(claims, "exp");
   if (iat === 0 && nbf === 0 && exp === 0) throw refused("the JWT needs at least one of the claims iat, nbf and exp");
   if (exp === 0 && config.keys.from === "discovery") throw refused("an OIDC token needs the claim exp");
   const start = Math.max(iat, nbf) || exp - config.notBeforeLeewayMs;

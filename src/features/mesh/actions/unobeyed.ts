@@ -40,7 +40,8 @@ type Subject = readonly [record: object, Kind: string, Name: string, needs: read
 
 async function rowsOf({ timers }: Agent, subjects: readonly Subject[]): Promise<Row[]> {
   if (subjects.length === 0) return [];
-  const [{ denyingFirst, judgeEntry, judgeProxy, shownProblem }, pace] = [await loadBuilders(), pacer(timers)];
+  const { denyingFirst, judgeEntry, judgeProxy, shownProblem } = await loadBuilders();
+  const pace = pacer(timers);
   const rows: Row[] = [];
   for (const [record, Kind, Name, Needs] of subjects) {
     if (!judged.has(record)) {

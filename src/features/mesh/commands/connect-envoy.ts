@@ -84,7 +84,8 @@ Install Envoy yourself. Options after -- go to it.
     step(
       `Envoy will reach the agent at ${JSON.stringify(connection.agent)}, ${connection.tls ? "with" : "without"} TLS`,
     );
-    const [readyHost, readyPort] = [flags.string("envoy-ready-bind-address"), flags.number("envoy-ready-bind-port")];
+    const readyHost = flags.string("envoy-ready-bind-address");
+    const readyPort = flags.number("envoy-ready-bind-port");
     const settings = flags.bool("no-central-config") ? {} : await settingsOf(call, proxy);
     const { bootstrap, warnings } = envoyBootstrap({
       ...connection,

@@ -63,7 +63,8 @@ async function askAgent(call: Invocation, http: URL, hasCa: boolean): Promise<[s
     return [guess, wantsTls];
   }
   const { GRPCAddrs, GRPCTLSAddrs } = self.value.DebugConfig as Record<string, string[] | undefined>;
-  const [plain, secure] = [GRPCAddrs ?? [], GRPCTLSAddrs ?? []];
+  const plain = GRPCAddrs ?? [];
+  const secure = GRPCTLSAddrs ?? [];
   const isTls = secure.length > 0 && (wantsTls || plain.length === 0);
   const all = (isTls ? secure : plain).map((url) =>
     url.replace(/^tcp:\/\//, "").replace(/^(?:0\.0\.0\.0|\[::\])(?=:)/, http.hostname),
@@ -78,7 +79,8 @@ async function askAgent(call: Invocation, http: URL, hasCa: boolean): Promise<[s
 /** How Envoy serves its metrics. @throws CliError */
 export async function prometheusOf(call: Invocation): Promise<BootstrapInput["prometheus"]> {
   const { flags } = call;
-  const [path, port] = [flags.string("prometheus-scrape-path") || "/metrics", flags.string("prometheus-backend-port")];
+  const path = flags.string("prometheus-scrape-path") || "/metrics";
+  const port = flags.string("prometheus-backend-port");
   if (!path.startsWith("/")) throw new UsageError("-prometheus-scrape-path must start with /");
   if (!/^\d*$/.test(port) || Number(port) > 65_535) throw new UsageError("-prometheus-backend-port must be a port");
   const own = await pairOf(call, "prometheus-cert-file", "prometheus-key-file");

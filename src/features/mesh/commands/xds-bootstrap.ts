@@ -34,7 +34,8 @@ listeners. For a sidecar, use "proconsul connect envoy" instead.
     ...grpcFlags,
   ],
   async run(call) {
-    const [isEnvoy, polls] = [call.flags.bool("envoy"), call.flags.bool("poll")];
+    const isEnvoy = call.flags.bool("envoy");
+    const polls = call.flags.bool("poll");
     if (!isEnvoy && (polls || call.args.length > 0)) throw new UsageError("-poll and SERVICE need -envoy");
     if (call.args.includes("")) throw new UsageError("A SERVICE must not be empty");
     const id = call.flags.string("id") || (isEnvoy ? "envoy" : "grpc");

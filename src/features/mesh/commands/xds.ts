@@ -65,7 +65,8 @@ client has rejected something, or denies traffic because of a problem.`,
   ],
   async run(call) {
     const isJson = wantsJson(call.flags);
-    const [service, node] = [call.flags.string("service"), call.flags.string("node") || undefined];
+    const service = call.flags.string("service");
+    const node = call.flags.string("node") || undefined;
     if (service === "" && node !== undefined) throw new UsageError("-node needs -service");
     const { agent } = await call.client();
     const { value } = await attempt<{ value: XdsClient[] | XdsServiceStatus }>("Failed to list the xDS clients", () =>
@@ -88,7 +89,8 @@ keys are left out. It needs agent:write.`,
   flagsAnywhere: true,
   flags: [formatFlag],
   async run(call) {
-    const [isJson, id] = [wantsJson(call.flags), call.operand("ID")];
+    const isJson = wantsJson(call.flags);
+    const id = call.operand("ID");
     const { agent } = await call.client();
     const { value } = await attempt("Failed to read the xDS client", () => agent.xdsClient(id));
     if (isJson) call.print(JSON.stringify(value, null, 4));

@@ -270,7 +270,8 @@ class Compiler {
     const Subset = subset === "" ? {} : ownValue(entry.Subsets, subset);
     if (Subset === undefined)
       throw this.#fault(`needs the subset ${quote(subset)}, which service ${quote(service)} does not have`);
-    const [defaults, common] = [this.#view("service-defaults", service), this.#view("proxy-defaults", "global")];
+    const defaults = this.#view("service-defaults", service);
+    const common = this.#view("proxy-defaults", "global");
     const external = peer === "" ? defaults?.["ExternalSNI"] : undefined;
     const Mode =
       external === undefined &&
@@ -380,7 +381,8 @@ export function moved(
 function nested(outer: SplitEntry, { Definition: inner, Weight, NextNode }: Split): Split {
   const Definition = { ...inner };
   for (const field of ["RequestHeaders", "ResponseHeaders"] as const) {
-    const [first, second] = [outer[field], inner[field]];
+    const first = outer[field];
+    const second = inner[field];
     if (first === undefined) continue;
     Definition[field] =
       second === undefined

@@ -106,7 +106,11 @@ export function visitReach(
  * @param askedChars the length of the request's texts, which every target repeats.
  */
 export function chainRows(view: EntryView, service: string, askedChars: number, max: number): number {
-  let [entries, routes, splits, failovers, chars] = [0, 1, 1, 0, 0];
+  let entries = 0;
+  let routes = 1;
+  let splits = 1;
+  let failovers = 0;
+  let chars = 0;
   const rows = (): number => entries + (routes + splits) * (1 + failovers) * (1 + (askedChars + chars) / COSTLY_CHARS);
   visitReach(view, service, (kind, _name, entry) => {
     if (entry === null) return true;
@@ -126,7 +130,8 @@ export function chainRows(view: EntryView, service: string, askedChars: number, 
  */
 export function leadingTo(service: string, naming: (service: string) => readonly ConfigEntryInput[]): Set<string> {
   // Requests pass through the splitters and resolvers of other services, but not through their routers.
-  const [roots, passed] = [new Set([fold(service)]), new Set([fold(service)])];
+  const roots = new Set([fold(service)]);
+  const passed = new Set([fold(service)]);
   for (const name of passed)
     for (const { Kind, Name } of naming(name)) {
       roots.add(fold(Name));

@@ -60,7 +60,8 @@ export function checkTlsVersions(
   where: string,
   faults: string[],
 ): void {
-  const [from, to] = [TLS_VERSIONS.indexOf(min ?? ""), TLS_VERSIONS.indexOf(max ?? "")];
+  const from = TLS_VERSIONS.indexOf(min ?? "");
+  const to = TLS_VERSIONS.indexOf(max ?? "");
   // Index 0 is TLS_AUTO, which sets no limit.
   if (from > 0 && to > 0 && from > to) faults.push(`${where}: TLSMinVersion ${min} is above TLSMaxVersion ${max}`);
 }

@@ -94,7 +94,8 @@ export function checkApiGateway(entry: EntryFields, faults: string[]): void {
   checkGatewayTls(entry, faults);
   const listeners = items<ApiListener>(entry, "Listeners");
   if (listeners.length === 0) faults.push("api gateway must have at least one listener");
-  const [names, ports] = [new Set<string>(), new Map<number, string>()];
+  const names = new Set<string>();
+  const ports = new Map<number, string>();
   for (const { Name, Hostname, Port, Protocol, TLS } of listeners) {
     if (names.has(Name)) faults.push(`found multiple listeners with the name ${quote(Name)}`);
     names.add(Name);

@@ -115,7 +115,9 @@ export function withProxyDefaults(
 ): NodeService {
   budget.nextProxy();
   budget.spend(defaults.global, defaults.own);
-  const [global, own, given] = [block(defaults.global), block(defaults.own), instance.Proxy];
+  const global = block(defaults.global);
+  const own = block(defaults.own);
+  const given = instance.Proxy;
   const each = (field: string): unknown[] => [global[field], own[field], given[field]];
   const Mode = each("Mode").findLast(isSet);
   const merged = setFields({

@@ -39,7 +39,8 @@ export const discoveryChain: QueryEndpoint<ChainRequest, object> = {
 };
 
 function chainRead(state: StateStore, request: ChainRequest): Read<Work<Shown<object>>> {
-  const [view, ips] = [state.configSnapshot(), state.virtualIp(request.service)];
+  const view = state.configSnapshot();
+  const ips = state.virtualIp(request.service);
   const read: string[] = [];
   let count = 0;
   const isNarrow = visitReach(view, request.service, (kind, name) => {

@@ -54,7 +54,8 @@ const gateways = new WeakMap<ConfigEntry, Gateway>();
 function gatewayOf(entry: ConfigEntry): Gateway {
   const known = gateways.get(entry);
   if (known !== undefined) return known;
-  const [gateway, kind] = [entry.Name, entry.Kind as GatewayLink["kind"]];
+  const gateway = entry.Name;
+  const kind = entry.Kind as GatewayLink["kind"];
   const listeners =
     kind === "ingress-gateway"
       ? items<Listener>(entry, "Listeners")
@@ -62,7 +63,9 @@ function gatewayOf(entry: ConfigEntry): Gateway {
   const listed = listeners.flatMap(({ Port: port, Protocol: protocol, Services }) => {
     const except = new Set((Services ?? []).map(({ Name = "" }) => Name));
     return (Services ?? []).map(({ Name: service = "", Hosts, CAFile, CertFile, KeyFile, SNI, ...more }) => {
-      const [hosts, tls, isFromWildcard] = [Hosts ?? [], { CAFile, CertFile, KeyFile, SNI }, service === WILDCARD];
+      const hosts = Hosts ?? [];
+      const tls = { CAFile, CertFile, KeyFile, SNI };
+      const isFromWildcard = service === WILDCARD;
       const rewritesHost = kind === "terminating-gateway" && !more.DisableAutoHostRewrite;
       return [{ gateway, kind, service, hosts, protocol, port, isFromWildcard, rewritesHost, tls }, except] as const;
     });

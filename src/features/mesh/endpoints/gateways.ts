@@ -24,7 +24,8 @@ export const catalogGatewayServices: QueryEndpoint<string, readonly ShownLink[]>
     rows: (state, gateway) => GatewayLinks.rows(state, gateway),
     read(state, gateway, rights) {
       const links = GatewayLinks.read(state, gateway);
-      const [topics, kinds] = [[] as string[], new Map<string, string | undefined>()];
+      const topics = [] as string[];
+      const kinds = new Map<string, string | undefined>();
       for (const { kind, service } of links.value.gateways.flatMap(({ named }) => named))
         if (kind === "terminating-gateway") kinds.set(service, serviceKind(state, service, topics));
       return state.alsoOn({ ...links, value: shownLinks(links.value, kinds, rights) }, topics);
@@ -58,7 +59,8 @@ const byServiceAndPort = (a: GatewayLink, b: GatewayLink): number =>
  * @param topics receives what that depends on.
  */
 function serviceKind(state: StateStore, service: string, topics: string[]): string | undefined {
-  const [registered, defaults] = [state.hasService(service), state.configEntry("service-defaults", service)];
+  const registered = state.hasService(service);
+  const defaults = state.configEntry("service-defaults", service);
   topics.push(...registered.topics, ...defaults.topics);
   if (registered.value) return "service";
   return defaults.value?.["Destination"] ? "destination" : undefined;
@@ -81,7 +83,8 @@ function ingressGateways(state: StateStore, service: string): Read<string[]> {
     const read = state.configEntriesWith("ingress-gateway", ...names.map(linkTerm));
     return { ...read, value: read.value.map(({ Name }) => Name) };
   };
-  const [all, wildcards] = [listing(service, "*"), listing("*")];
+  const all = listing(service, "*");
+  const wildcards = listing("*");
   if (wildcards.value.length === 0) return all;
   const own = state.serviceNodes(service);
   const isTypical = own.value.some(({ Service }) => Service.Kind === "" && Service.Service !== "consul");

@@ -177,7 +177,8 @@ export const intentionList: QueryEndpoint<string, readonly Intention[]> = {
       return rows;
     },
     read(state, filter, rights) {
-      const [entries, matches] = [state.configEntries(INTENTIONS), compileFilter(filter, intentionFields)];
+      const entries = state.configEntries(INTENTIONS);
+      const matches = compileFilter(filter, intentionFields);
       function* work(): Work<Shown<Intention[]>> {
         const all = yield* inOrderInSteps(entries.value, anySource);
         return yield* shownRows(all, (row) => seesIntention(rights, row), matches);

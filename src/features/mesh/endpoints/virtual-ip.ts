@@ -22,7 +22,8 @@ export const virtualIpGet: QueryEndpoint<string, { address: string; isAwaited: b
   needs: (service) => [toRead("service", service)],
   visible: everything,
   run(state, service) {
-    const [ips, awaits] = [state.virtualIp(service), state.awaitsVirtualIp(service)];
+    const ips = state.virtualIp(service);
+    const awaits = state.awaitsVirtualIp(service);
     return joined({ address: ips.value?.Address ?? "", isAwaited: awaits.value }, ips, awaits);
   },
   key: (service) => keyOf("virtual-ip.get", service),

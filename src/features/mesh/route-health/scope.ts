@@ -31,7 +31,8 @@ function around(state: StateStore, service: string): Scope | null {
   const topics = new Set<string>();
   let lookups = 0;
   // Requests pass through the splitters and resolvers of other services, but not through their routers.
-  const [roots, passed] = [new Set([fold(service)]), new Set([fold(service)])];
+  const roots = new Set([fold(service)]);
+  const passed = new Set([fold(service)]);
   for (const name of passed)
     for (const kind of ROUTING_KINDS) {
       topics.add(configTermTopic(kind, linkTerm(name)));

@@ -77,7 +77,8 @@ export class Walk {
     const { service, subset } = from.place;
     const splitter = subset === "" && !isOwn ? this.#view("service-splitter", service) : null;
     if (splitter === null) return yield { ...this.#resolved(from), route, percent };
-    const [path, entry] = [[...from.path, service], `service-splitter/${service}`];
+    const path = [...from.path, service];
+    const entry = `service-splitter/${service}`;
     for (const split of items<ChainReference & { Weight?: number }>(splitter, "Splits")) {
       this.#step(path);
       // Weights have two decimals.

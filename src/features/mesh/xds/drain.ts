@@ -60,7 +60,8 @@ export class Drain {
     );
     if (admitted !== null && admitted !== this.#admitted) this.#take(admitted);
     const isAnswered = ({ kind, name }: Item["uses"][number]): boolean => {
-      const [own, item] = [subscriptions[kind], offer.items[kind].get(name)];
+      const own = subscriptions[kind];
+      const item = offer.items[kind].get(name);
       return kind === "cluster" || item === undefined || own.has(item) || own.hasRejected(item);
     };
     if (this.isDue && admitted !== null && (guarded?.uses.every(isAnswered) ?? true)) {
@@ -81,7 +82,8 @@ export class Drain {
   }
 
   #take(admitted: Admitted): void {
-    const [before, digest] = [this.#admitted, digestOf(admitted)];
+    const before = this.#admitted;
+    const digest = digestOf(admitted);
     this.isDue ||= before === null ? this.#digest !== "" && this.#digest !== digest : takesAway(before, admitted);
     this.#admitted = admitted;
     // If the stream breaks now, the old digest makes the next one drain.

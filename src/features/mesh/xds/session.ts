@@ -28,13 +28,16 @@ import type { ClientNode, Wire } from "./wire/messages.ts";
 const NAME_CHARS_MAX = 1024;
 const TOKEN_CHARS_MAX = 8192;
 /** The messages that wait, for a slice or for the check of a token: of all streams together, and of one. */
-const [WAITING_BYTES_MAX, WAITING_MAX] = [32 * 2 ** 20, 1024];
+const WAITING_BYTES_MAX = 32 * 2 ** 20;
+const WAITING_MAX = 1024;
 /** A stream with up to this many names and resources reads its messages at once. */
 const SMALL_MAX = 256;
 /** The streams of a token that may read no service. */
 const USELESS_MAX = 256;
 /** The costs of reading a message, and of a step of the machine. */
-const [MESSAGE_ROWS, BYTES_A_ROW, NAMES_A_ROW] = [16, 512, 4];
+const MESSAGE_ROWS = 16;
+const BYTES_A_ROW = 512;
+const NAMES_A_ROW = 4;
 
 /** What the streams of one agent have in common. */
 export interface SessionHost {
@@ -147,7 +150,9 @@ export class Session implements GrpcHandler {
 
   /** Returns the names that the stream may keep, and counts them. @throws LimitReached */
   #keep(request: Pick<StreamRequest, "kind" | "names">): readonly string[] {
-    const [{ feed }, { Kind, token }, { kind }] = [this.#host, this.client!, request];
+    const { feed } = this.#host;
+    const { Kind, token } = this.client!;
+    const { kind } = request;
     const { bytes = 0, refusedBytes = 0 } = this.#names.get(kind) ?? {};
     const before = { names: this.machine.subscriptions[kind].names, refusedBytes };
     const { names, example, ...kept } = keptNames(token, Kind === "sidecar", request, before);
@@ -237,7 +242,8 @@ export class Session implements GrpcHandler {
   }
 
   *#makeOffer(): Work<void> {
-    const [{ feed, token, tracing }, { subscriptions }] = [this.client!, this.machine];
+    const { feed, token, tracing } = this.client!;
+    const { subscriptions } = this.machine;
     this.#needsOffer = false;
     const encode: Feed["encode"] = (resource, last) => this.#host.feed.encode(resource, last);
     const made = yield* tracing.apply(yield* feed.offer(subscriptions), encode);

@@ -168,7 +168,8 @@ export class StreamMachine {
     const offered = this.#offer.items[kind];
     const items: Item[] = [];
     for (const name of own.names) {
-      const [next, last] = [offered.get(name), own.sent.get(name)];
+      const next = offered.get(name);
+      const last = own.sent.get(name);
       const isWorse = (next?.isStandIn === true && last?.isStandIn === false) || own.mayHaveBetter(next);
       const item = isWorse ? last : (next ?? last);
       if (item !== undefined && own.lacks(item)) items.push(item);
@@ -230,7 +231,8 @@ export class StreamMachine {
   #withWarmClusters(own: Subscription, items: Item[]): Item[] {
     // A client that asks for clusters by name learns the names from the routes, so it cannot warm them first.
     const canWarm = this.subscriptions.cluster.isWildcard;
-    const [unread, cold] = [new Set<Item>(), new Set<Item>()];
+    const unread = new Set<Item>();
+    const cold = new Set<Item>();
     for (const item of items) {
       const last = own.sent.get(item.name);
       if (last?.hash === item.hash) continue;
@@ -276,7 +278,8 @@ export class StreamMachine {
     // Envoy applies the valid clusters of a response that it rejects.
     if (item === undefined || !(cluster.accepted.has(name) || cluster.hasRejected(item))) return false;
     return item.uses.every((used) => {
-      const [own, offered] = [this.subscriptions[used.kind], this.#offer.items[used.kind].get(used.name)];
+      const own = this.subscriptions[used.kind];
+      const offered = this.#offer.items[used.kind].get(used.name);
       // What it has accepted may be a stand-in, or out of date.
       return own.mayHaveBetter(offered) || (own.accepted.has(used.name) && !(isReal(offered) && own.lacks(offered)));
     });

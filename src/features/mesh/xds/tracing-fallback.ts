@@ -75,7 +75,8 @@ export class TracingFallback {
     if (refusal.hashes === undefined) {
       refusal.hashes = hashes;
       for (const item of offered) {
-        const [{ name }, { body, tracing = "" }] = [item, split(item)];
+        const { name } = item;
+        const { body, tracing = "" } = split(item);
         if (tracings.has(tracing)) replacements.set(name, yield* encode({ kind: "listener", name, body }, undefined));
       }
     }

@@ -12,7 +12,10 @@ import type { RowSet } from "./row-set.ts";
 
 /** Removes references to missing rows. Our store assumes that there are none, and Consul refuses to restore some. */
 export function dropOrphans(rows: RowSet, losses: Losses): void {
-  const [nodes, services, sessions, keys] = [rows.of("nodes"), rows.of("services"), rows.of("sessions"), rows.of("kv")];
+  const nodes = rows.of("nodes");
+  const services = rows.of("services");
+  const sessions = rows.of("sessions");
+  const keys = rows.of("kv");
   for (const table of ["services", "checks", "sessions", "coordinates"] as const) {
     for (const [key, { Node }] of rows.of(table)) {
       if (nodes.has(fold(Node))) continue;

@@ -101,7 +101,8 @@ export class MigrationLeader {
     const { timers, config, log } = task.agent;
     const intervalMs = config.migration?.copyIntervalMs ?? WATCH_MS;
     for (let failures = 0; !task.signal.aborted;) {
-      let [startedMs, served] = [0, [] as (() => void)[]];
+      let startedMs = 0;
+      let served = [] as (() => void)[];
       try {
         await this.alone(() => {
           startedMs = timers.now;

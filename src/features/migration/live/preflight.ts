@@ -81,7 +81,8 @@ export const knownIndex = ({ ConsulIndex, ReturnIndex }: Migration, index: numbe
   Math.max(ConsulIndex, index >= ReturnIndex ? ReturnIndex : 0);
 
 function unmoved(rows: Rows): UnmovedMachine[] {
-  const [agents, staying] = [liveAgents(rows), infrastructure(rows)];
+  const agents = liveAgents(rows);
+  const staying = infrastructure(rows);
   const machines = new Map<string, UnmovedMachine>();
   for (const { Node } of rows.nodes)
     if (agents.has(fold(Node)) && !staying.has(fold(Node))) machines.set(fold(Node), { Node, Locks: 0 });

@@ -192,7 +192,8 @@ export class ConsulMembers {
 
   async #copyServices(Node: string): Promise<void> {
     const { consul, agent } = this.#task;
-    const [found, own] = [agent.server.state.nodeServices(Node), agent.server.state.nodeChecks(Node)];
+    const found = agent.server.state.nodeServices(Node);
+    const own = agent.server.state.nodeChecks(Node);
     const index = Math.max(found.index, own.index);
     const since = this.#copied.get(Node) ?? 0;
     if (found.value === null || index === since) return;

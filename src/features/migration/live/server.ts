@@ -133,7 +133,8 @@ export class ServerMigration implements MigrationServer, StepHost {
     if (!args.dryRun) leader.error = "";
     const keys = this.#agent.server.state.kvList("").value;
     const Locks = keys.filter(({ Session }) => Session !== undefined).length;
-    const [Checks, Obstacles] = [step.obstacles.map(([check]) => check), step.obstacles.map(([, reason]) => reason)];
+    const Checks = step.obstacles.map(([check]) => check);
+    const Obstacles = step.obstacles.map(([, reason]) => reason);
     return { ...this.#status(leader), Obstacles, Checks, Keys: keys.length, Locks, HeldMs: step.heldMs };
   }
 

@@ -53,7 +53,8 @@ function* lineOf(rules: string, error: string): Work<number> {
       }
     return false;
   }
-  let [low, high] = [1, lines.length];
+  let low = 1;
+  let high = lines.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (yield* hasError(middle)) high = middle;

@@ -67,13 +67,16 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
   const { alike, others } = yield* sortOut(proposal, tokens, yours);
   const effect = noEffect();
   const groups = new Map<string, TokenGroup>();
-  let [comparedRules, losesManager, keepsManager] = [0, false, false];
+  let comparedRules = 0;
+  let losesManager = false;
+  let keepsManager = false;
   for (const users of alike) {
     const first = users[0]!;
     const before = yield* engine.policiesOf(first, proposal.before);
     yield 4;
     const after = yield* engine.policiesOf(proposal.grantsAfter(first), proposal.after);
-    const [managed, manages] = [engine.manages(before), engine.manages(after)];
+    const managed = engine.manages(before);
+    const manages = engine.manages(after);
     const HasYours = first.AccessorID === yours;
     effect.Users += users.length;
     effect.LocksYouOut ||= HasYours && managed && !manages;
@@ -158,8 +161,10 @@ class Engine {
     const roles = (token.Roles ?? []).flatMap(({ ID }) => records.roles.get(ID) ?? []);
     const links = [token, ...roles].flatMap((owner) => owner.Policies ?? []);
     const policies = links.flatMap(({ ID }) => records.policies.get(ID) ?? []);
-    const [linked, { datacenter }] = [{ token, roles, policies }, this.#place];
-    const [all, stored]: [ParsedPolicy[], ParsedPolicy[]] = [[], []];
+    const linked = { token, roles, policies };
+    const { datacenter } = this.#place;
+    const all: ParsedPolicy[] = [];
+    const stored: ParsedPolicy[] = [];
     for (const { origin, rules } of yield* ruleSourcesInSteps(linked, datacenter)) {
       const policy = this.#parse(rules);
       all.push(policy);

@@ -46,7 +46,8 @@ export function* permissionChanges(before: Side, after: Side): Work<PermissionCh
   for (const Resource of RESOURCES) {
     const rows: PermissionChange[] = [];
     for (const target of yield* targetsOf(rules.filter(({ resource }) => resource === Resource))) {
-      const [Before, After] = [levelOf(old, Resource, target), levelOf(next, Resource, target)];
+      const Before = levelOf(old, Resource, target);
+      const After = levelOf(next, Resource, target);
       rows.push({ Resource, ...target, Before, After, Except: [], ExceptCount: 0 });
       yield 1;
     }

@@ -35,7 +35,8 @@ export class CatalogView {
   }
 
   static read(state: StateStore): Read<CatalogView> {
-    const [catalog, links] = [state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS), GatewayLinks.read(state)];
+    const catalog = state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS);
+    const links = GatewayLinks.read(state);
     return joined(new CatalogView(catalog.value, links.value), catalog, links);
   }
 

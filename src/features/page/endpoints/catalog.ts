@@ -157,8 +157,10 @@ function* countLinks(
 ): Work<{ linkCounts: Map<string, number>; behindGateway: Set<string>; hidesLinks: boolean }> {
   const isVisible = (service: string): boolean => seesService(rights, service);
   const visible = new Set(yield* filtered(typical, isVisible));
-  const [linkCounts, behindGateway] = [new Map<string, number>(), new Set<string>()];
-  let [hidesLinks, isAllBehind] = [false, false];
+  const linkCounts = new Map<string, number>();
+  const behindGateway = new Set<string>();
+  let hidesLinks = false;
+  let isAllBehind = false;
   for (const { name, named, wildcards } of gateways) {
     const hasTypical = wildcards.length > 0 && typical.length > 0;
     if (!isVisible(name)) {
@@ -220,11 +222,9 @@ export const uiCatalogOverview: QueryEndpoint<null, CatalogOverview> = {
 };
 
 function* overviewOf(catalog: CatalogSnapshot): Work<Shown<CatalogOverview>> {
-  const [ofNodes, services, byName] = [
-    newSummary(),
-    new Map<string, HealthSummary>(),
-    new Map<string, HealthSummary>(),
-  ];
+  const ofNodes = newSummary();
+  const services = new Map<string, HealthSummary>();
+  const byName = new Map<string, HealthSummary>();
   for (const node of catalog.nodes()) {
     const checks = catalog.checksOn(node.Node);
     addTally(ofNodes, worst(checks.filter(({ ServiceID }) => ServiceID === "")));

@@ -120,7 +120,8 @@ export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
   ...wideQuery<string, ServiceTopology>({
     rows: catalogRows,
     read(state, service, rights) {
-      const [own, callers] = [state.serviceNodes(service, { connect: true }), state.downstreamProxies(service)];
+      const own = state.serviceNodes(service, { connect: true });
+      const callers = state.downstreamProxies(service);
       const upstreams = new Set(own.value.flatMap(({ Service }) => (proxied(Service) ? upstreamNames(Service) : [])));
       const view = CatalogView.of(
         state,
@@ -156,7 +157,8 @@ function* shownTopology(mesh: Mesh, service: string, rights: Rights): Work<Shown
 
 function* topologyOf({ view, rules, protocol }: Mesh, service: string, rights: Rights): Work<ServiceTopology> {
   const summaries = new Summaries();
-  const [upstreams, downstreams] = [new Set<string>(), new Set<string>()];
+  const upstreams = new Set<string>();
+  const downstreams = new Set<string>();
   yield* view.visitInstances(rights, (instance) => {
     summaries.add(instance);
     const target = proxied(instance.Service);

@@ -64,7 +64,8 @@ datacenter or a token needs your help.`,
   ],
   async run(call) {
     const { flags } = call;
-    const [Node, file] = [flags.string("stolen"), flags.string("new-token-file")];
+    const Node = flags.string("stolen");
+    const file = flags.string("new-token-file");
     if (flags.has("stolen") && Node === "") throw new UsageError("-stolen is empty: name the server");
     if ((Node === "") !== (file === ""))
       throw new UsageError("-stolen and -new-token-file go together: a stolen server knows your management token");

@@ -49,7 +49,8 @@ Put both on each server, and make key_file the key's full path there.
     $ proconsul recovery-file backup -key-file backup.key dc1.recovery`,
   flags: [{ name: "key-file", type: "string", placeholder: "path", usage: "Where to write the archive's keys." }],
   async run(call) {
-    const [path, keyFile] = [call.operand("FILE"), call.flags.string("key-file")];
+    const path = call.operand("FILE");
+    const keyFile = call.flags.string("key-file");
     const { backup: saved } = parseRecovery(text(await call.readFile(path)));
     if (saved === null) throw new CliError(`${path} was saved without a backup: try an earlier recovery file`);
     const settings = Object.entries<string>(saved.settings);

@@ -121,7 +121,8 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const SetUpFor = await firstDatacenter(agent);
     const { caFile } = config.tls.internalRpc;
     const isBehind = agent.role.server?.reads.catchUp.isDone === false;
-    const [heap, disk] = [host?.heap?.(), usage?.disk];
+    const heap = host?.heap?.();
+    const disk = usage?.disk;
     const LostDatacenters = lostDatacenters(agent);
     const LockOut = followers.get(agent)?.facts();
     // A Worker's settings are not its owner's words.

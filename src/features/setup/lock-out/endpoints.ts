@@ -47,7 +47,8 @@ export const followers: WeakMap<object, Follower> = new WeakMap();
 export const rotators: WeakMap<object, Rotator> = new WeakMap();
 
 function partOf<T>(agent: Agent, parts: WeakMap<object, T>): T {
-  const [part, { nodeName }] = [parts.get(agent), agent.config];
+  const part = parts.get(agent);
+  const { nodeName } = agent.config;
   if (!followers.has(agent))
     throw new OperationalError("conflict", `This needs agents from "proconsul init", and ${nodeName} is not one`);
   if (part !== undefined) return part;

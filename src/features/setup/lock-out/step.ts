@@ -52,7 +52,8 @@ export function survey(agent: Agent, keeper: RotationKeeper, excluded: Excluded)
 /** See `rotationStep`. @throws OperationalError if too few servers follow, or another rotation has started. */
 export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotation, asker: Asker): Promise<Tally> {
   if (rotationForm(rotation) !== null || rotation.server === null) throw malformedCall();
-  const [own, { id, phase }] = [keeper.rotation, rotation];
+  const own = keeper.rotation;
+  const { id, phase } = rotation;
   const roster = own?.id === id ? (own.server?.roster ?? []) : rosterOf(agent, rotation, own);
   await keeper.adopt(withRoster(rotation, roster));
   const members = membersOf(agent, rotation).filter(({ name }) => name !== agent.config.nodeName);
@@ -100,7 +101,8 @@ function rosterOf(agent: Agent, rotation: Rotation, last: Rotation | null): List
 
 /** Why a member cannot be told, or null. */
 function absence({ datacenter }: Agent, { name, status, tags }: MemberView): MissedAgent | null {
-  const [Running, Recovers] = [status === "alive", tags[MACHINE_KEY_TAG] !== undefined];
+  const Running = status === "alive";
+  const Recovers = tags[MACHINE_KEY_TAG] !== undefined;
   if (Running && Recovers) return null;
   const Reason = Recovers ? `its status is ${status}` : 'it runs a version before 0.3.0, or "init" did not set it up';
   return { Node: name, Datacenter: datacenter, Reason, Running, Recovers };

@@ -58,7 +58,8 @@ export function rebuiltStore(
   for (const { ID: id } of store.invitations().value) apply({ type: "invitation.delete", id });
 
   const holder = { node: config.nodeName, datacenter, origin: "init" };
-  const [agent, dns] = [newToken("agent", holder, host), newToken("dns", holder, host)];
+  const agent = newToken("agent", holder, host);
+  const dns = newToken("dns", holder, host);
   const global = managementToken({
     AccessorID: uuid(host.random(16)),
     SecretID: uuid(host.random(16)),

@@ -17,7 +17,8 @@ export function recalling({ server, lan, timers, platform, log, datacenter }: Ag
   const ports = parseOwn(FILES.recall, file, list(number));
   let timer: Timer | null = null;
   let isStopped = false;
-  let [rounds, next] = [0, 0];
+  let rounds = 0;
+  let next = 0;
   const round = async (): Promise<void> => {
     const alive = lan.pool.members.flatMap(({ name, status }) => (status === "alive" ? [name] : []));
     const missing = poolNodes(datacenter, server.state, alive);

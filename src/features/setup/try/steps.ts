@@ -135,7 +135,8 @@ const lock: Step = {
   rights: [KEYS, SESSIONS],
   remedy: READ_LOG,
   async run(trial) {
-    const [holder, rival] = [await trial.session(), await trial.session()];
+    const holder = await trial.session();
+    const rival = await trial.session();
     confirm(await trial.put("lock", "", { acquire: holder }), "a free lock was refused");
     confirm(!(await trial.put("lock", "", { acquire: rival })), "the rival got a lock that was held");
     confirm(await trial.put("lock", "", { release: holder }), "the holder could not release its lock");
@@ -149,7 +150,8 @@ const sleep: Step = {
   rights: [KEYS, SESSIONS, ...SERVICE],
   remedy: `A deployment ends watches, so try again if there was one. ${READ_LOG}`,
   async run(trial, { isWorker, sleepMs }) {
-    const [holder, rival] = [await trial.session(), await trial.session()];
+    const holder = await trial.session();
+    const rival = await trial.session();
     confirm(await trial.put("held", "", { acquire: holder }), "a free lock was refused");
     const id = await trial.check("sleep", { TTL: ABANDONED_TTL, Status: "passing" });
     await checkWhen(trial, id, "the check to reach the catalog", ({ Status }) => Status === "passing");

@@ -50,7 +50,8 @@ export class Layer {
 /** The record with the values of its variables, all of those, and the ones that have no value. */
 export function resolved(draft: Draft, variables: Variables): { record: Wanted; sources: FromEnv[]; unset: FromEnv[] } {
   const secrets: Secret[] = [];
-  const [sources, unset]: [FromEnv[], FromEnv[]] = [[], []];
+  const sources: FromEnv[] = [];
+  const unset: FromEnv[] = [];
   const filled = (value: unknown, path: Secret["path"]): unknown => {
     if (value instanceof FromEnv) {
       const given = variables[value.variable];

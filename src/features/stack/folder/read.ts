@@ -146,7 +146,8 @@ export async function readFolder(
     return { stack: { name: "", env, records: [] }, problems: problems.list(dir) };
   }
   const walk = new FolderWalk(files, problems, dir);
-  const [base, overlay] = [new Layer(problems, variables), new Layer(problems, variables)];
+  const base = new Layer(problems, variables);
+  const overlay = new Layer(problems, variables);
   const top = await readTop(files, walk, dir, env, base);
   await readEntries(walk, base, top.entries, LAYOUT, ["env/", "proconsul.config.ts"]);
   const own = top.envFolders.find(({ name }) => name === env);
@@ -166,7 +167,8 @@ export async function readFolder(
         line.place,
         `${idOf(line)} is still in ${shownPlace(places.get(idOf(line))!)}: remove one of the two`,
       );
-  const [name, marks] = [stackName(dir, real, top, problems), await marksOf(files, dir, real, problems)];
+  const name = stackName(dir, real, top, problems);
+  const marks = await marksOf(files, dir, real, problems);
   const stack = { name, env, records: all, marks, releases, warnings: problems.warnings };
   return { stack, problems: problems.list(dir) };
 }

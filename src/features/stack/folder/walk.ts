@@ -67,7 +67,8 @@ export class FolderWalk {
   /** A dot file such as .env counts as outside, because it is no part of the stack. */
   async #isOutside(path: string): Promise<boolean> {
     const namesIn = (each: string): string[] => each.split(/[/\\]/).filter(Boolean);
-    const [root, names] = [namesIn(await this.#root), namesIn(await this.realPath(path))];
+    const root = namesIn(await this.#root);
+    const names = namesIn(await this.realPath(path));
     return root.some((name, at) => name !== names[at]) || names.slice(root.length).some(isHidden);
   }
 

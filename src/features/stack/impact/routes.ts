@@ -42,7 +42,8 @@ export async function addRouteImpact(
   if (entries.length === 0) return;
   for (const change of changes)
     if (change.before !== null && isRoutingKind(entryKindOf(change))) entries.push(change.before as ConfigEntryInput);
-  const [targets, sources] = [new Map<string, string[]>(), new Map<string, string[]>()];
+  const targets = new Map<string, string[]>();
+  const sources = new Map<string, string[]>();
   const spellings = new Map<string, string>();
   for (const entry of entries)
     for (const name of servicesIn(entry)) {

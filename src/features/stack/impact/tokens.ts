@@ -79,7 +79,8 @@ function replacements(changes: readonly Change[], tokens: readonly AclToken[]): 
   return (["policy", "role"] as const).flatMap((kind) => {
     const held = new Set(tokens.flatMap((token) => token[kind === "role" ? "Roles" : "Policies"]!.map(({ ID }) => ID)));
     const all = (action: string): Change[] => changes.filter((each) => each.kind === kind && each.action === action);
-    const [deleted, added] = [all("delete").filter(({ name }) => held.has(fold(name))), all("add")];
+    const deleted = all("delete").filter(({ name }) => held.has(fold(name)));
+    const added = all("add");
     if (deleted.length === 0 || added.length === 0) return [];
     return (
       `Tokens would lose ${namesOf(deleted)} for good, and would not get ${namesOf(added)}. To rename a ${kind}, ` +
@@ -140,7 +141,8 @@ function lostRights(token: AclToken, proposal: Proposal, { place, node }: Access
       place,
     );
   const grants = proposal.grantsAfter(token);
-  const [old, next] = [rulesOf(token, proposal.before), grants && rulesOf(grants, proposal.after)];
+  const old = rulesOf(token, proposal.before);
+  const next = grants && rulesOf(grants, proposal.after);
   const loses = (resource: "acl" | "key" | "session", name: string): boolean =>
     old.allows(resource, name, "write") && next?.allows(resource, name, "write") !== true;
   // The lock, and the stack's own list, may have rules of their own.

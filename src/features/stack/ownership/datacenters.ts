@@ -75,7 +75,8 @@ export const alone = (datacenter: string): Federation => ({
 export async function federationOf(api: Transport, datacenter: string): Promise<Federation> {
   const known = (await api.read<string[]>("catalog/datacenters")).value.filter((each) => each !== datacenter);
   const primary = (await primaryOf(api, datacenter)) || datacenter;
-  const [ledgers, unasked] = [new Map<string, Ledger>(), new Map<string, string>()];
+  const ledgers = new Map<string, Ledger>();
+  const unasked = new Map<string, string>();
   await mapReads([...new Set([primary, ...known])], async (other) => {
     if (other === datacenter) return;
     const ledger = await Ledger.read(new Forwarding(api, other)).catch((error: unknown) => {

@@ -24,7 +24,8 @@ export class Owners {
     const others = [...ledgers].sort(([a], [b]) => (this.#precedes(a, b) ? -1 : 1));
     for (const [datacenter, each] of [[me.datacenter, ledger] as const, ...others])
       for (const { stack, id, entry } of each.all) {
-        const [named, isHere] = [namedBy(id), datacenter === me.datacenter];
+        const named = namedBy(id);
+        const isHere = datacenter === me.datacenter;
         const key = identityOf(named);
         // Keys may be replicated, so a secret counts wherever it was applied.
         if (isSecretEntry(entry) && !this.#secrets.has(key)) this.#secrets.set(key, entry);

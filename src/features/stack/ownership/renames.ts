@@ -29,9 +29,11 @@ function grantsOf({ kind, body }: StackRecord, policies: ReadonlyMap<string, str
  * @param gone the owned records that would be deleted, and `fresh` those that would be added.
  */
 export function withRenames(owned: Entries, gone: readonly Present[], fresh: readonly StackRecord[]): Entries {
-  const [entries, policies] = [new Map(owned), new Map<string, string>()];
+  const entries = new Map(owned);
+  const policies = new Map<string, string>();
   for (const kind of ["policy", "role"]) {
-    const [olds, news] = [new Map<string, Present[]>(), new Map<string, StackRecord[]>()];
+    const olds = new Map<string, Present[]>();
+    const news = new Map<string, StackRecord[]>();
     for (const each of gone) if (each.kind === kind) addTo(olds, grantsOf(each, policies), each);
     for (const each of fresh) if (each.kind === kind) addTo(news, grantsOf(each, new Map()), each);
     for (const [grants, [old, ...more]] of olds) {

@@ -37,7 +37,8 @@ const wordsFor = ({ stack, datacenter }: Owner, here: string): string =>
   `stack ${quote(stack)}${datacenter === here ? "" : ` in the datacenter ${quote(datacenter)}`}`;
 
 function addOwners(stack: Stack, { datacenter, owners }: Survey, { plan, borrowed }: Compared): void {
-  const [used, disputed] = [new Map<string, Named[]>(), new Map<string, Named[]>()];
+  const used = new Map<string, Named[]>();
+  const disputed = new Map<string, Named[]>();
   for (const { record, isSame } of borrowed) {
     const owner = owners.ownerOf(record);
     if (owner === undefined) continue;

@@ -48,7 +48,8 @@ const sizeOf = (bytes: Uint8Array): string =>
 
 function valueDifference(before: Uint8Array | null, after: Uint8Array): Difference {
   if (sameData(before, after)) return { brief: "", lines: [] };
-  const [old, next] = [before === null ? "" : textOf(before), textOf(after)];
+  const old = before === null ? "" : textOf(before);
+  const next = textOf(after);
   const sides = before === null ? [after] : [before, after];
   if (old === null || next === null || (before !== null && old === next))
     return { brief: sides.map(sizeOf).join(" → "), lines: [] };
@@ -116,7 +117,8 @@ function fieldLines(path: string, before: unknown, after: unknown): string[] {
   if (before === undefined) return wholeLines("+", path, after);
   if (after === undefined) return wholeLines("-", path, before);
   if (isObject(before) && isObject(after)) {
-    const [old, next] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
+    const old = new Map(Object.entries(before));
+    const next = new Map(Object.entries(after));
     const keys = new Set([...old.keys(), ...next.keys()]);
     return [...keys].flatMap((key) => fieldLines(below(path, key), old.get(key), next.get(key)));
   }
@@ -128,7 +130,8 @@ function fieldLines(path: string, before: unknown, after: unknown): string[] {
 function itemLines(path: string, before: readonly unknown[], after: readonly unknown[]): string[] {
   if (before.length === after.length)
     return before.flatMap((item, at) => fieldLines(`${path}[${at}]`, item, after[at]));
-  let [old, next] = [-1, -1];
+  let old = -1;
+  let next = -1;
   return alignedLines(before.map(json), after.map(json)).flatMap(([sign]) => {
     if (sign !== "+") old += 1;
     if (sign !== "-") next += 1;

@@ -44,7 +44,8 @@ function fitted(ranked: readonly Change[], room: number): { shown: Map<Change, s
     room -= sizeOf(lines);
     shown.set(change, lines);
   }
-  let [tried, bare] = [0, 0];
+  let tried = 0;
+  let bare = 0;
   for (const [change, short] of shown) {
     if (change.after === null || change.action === "keep") continue;
     const lines = ++tried > DETAILED_MAX ? null : linesOf(change, true).map(written);
@@ -61,7 +62,8 @@ function fitted(ranked: readonly Change[], room: number): { shown: Map<Change, s
 export function markdownReport(plan: Plan): string {
   const { stack, env, datacenter, changes } = plan;
   const title = cut(visible(`# stack ${stack}${env && `, environment ${env}`}, datacenter ${datacenter}`), 300);
-  const [stops, notes] = [firstRemarks("-", plan.stops), firstRemarks("!", plan.notes)];
+  const stops = firstRemarks("-", plan.stops);
+  const notes = firstRemarks("!", plan.notes);
   const { shown, bare } = fitted(byWeight(changes), ROOM_CHARS - sizeOf(stops) - sizeOf(notes));
   const leftOut = [
     ...(plan.stops.length > stops.length ? [count(plan.stops.length - stops.length, "stop")] : []),

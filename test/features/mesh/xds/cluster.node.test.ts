@@ -8,12 +8,10 @@ test("without servers a client keeps what it has, also at a restarted agent, and
   const cluster = await Cluster.start(1);
   try {
     const server = await cluster.untilLeader();
-    const [agent, idle, old, gone] = [
-      await cluster.join("client"),
-      await cluster.join("client"),
-      await cluster.join("client"),
-      await cluster.join("client"),
-    ];
+    const agent = await cluster.join("client");
+    const idle = await cluster.join("client");
+    const old = await cluster.join("client");
+    const gone = await cluster.join("client");
     const register = (Port: number) => {
       const body = { Node: "x", Address: "10.9.0.1", Service: { ID: `${Port}`, Service: "api", Port } };
       return cluster.run(server.fetch("PUT", "/v1/catalog/register", body));

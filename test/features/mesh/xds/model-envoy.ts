@@ -40,7 +40,8 @@ export class ModelEnvoy {
 
   take({ kind, version, nonce, items }: Response): void {
     Object.assign(this.#last[kind], { version, nonce, isOwed: true });
-    const [active, warming] = [this.active[kind], this.warming[kind]];
+    const active = this.active[kind];
+    const warming = this.warming[kind];
     if (kind === "cluster" || kind === "listener") {
       for (const held of [active, warming])
         for (const name of held.keys()) if (!items.some((each) => each.name === name)) held.delete(name);

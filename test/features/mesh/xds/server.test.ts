@@ -87,7 +87,8 @@ test("a name that the token may not read blocks no other, and the status says wh
   withServer(async (server) => {
     await register(server, "api", 1);
     await register(server, "db", 9);
-    const [token, blind] = [await newToken(server, reads("api") + NODES), await newToken(server, reads("api"))];
+    const token = await newToken(server, reads("api") + NODES);
+    const blind = await newToken(server, reads("api"));
     const client = new FakeClient(server.agent, { services: ["api", "db"], token: token.secret });
     const other = new FakeClient(server.agent, { services: ["api"], token: blind.secret });
     await until(server, () => client.ports.length > 0 && other.has.endpoints.size > 0);
@@ -150,10 +151,8 @@ test("a rejection is logged once, counted and shown, to those who may read it", 
     assert.deepEqual(await errorsFor(reads("api")), []);
     assert.deepEqual(await errorsFor(reads("api") + NODES), [[]]);
     assert.deepEqual(await errorsFor(reads("api") + NODES + READ_AGENT), [["route: not to my taste"]]);
-    const [reader, admin] = [
-      await newToken(server, READ_AGENT),
-      await newToken(server, READ_AGENT.replace("read", "write")),
-    ];
+    const reader = await newToken(server, READ_AGENT);
+    const admin = await newToken(server, READ_AGENT.replace("read", "write"));
     assert.deepEqual(await clientsOf(server, reader.secret), []);
     for (const path of ["agent/xds/client/app", "xds/service/api"])
       for (const { secret } of [reader, admin]) assert.equal(await statusOf(server, path, secret), 403);
@@ -171,7 +170,8 @@ test("a client that follows only endpoints is hidden from a token that may not r
     client.ask("endpoints", ["api"]);
     await until(server, () => client.received.includes("endpoints"));
     const admin = READ_AGENT.replace("read", "write");
-    const [blind, seeing] = [await newToken(server, admin), await newToken(server, admin + reads("api"))];
+    const blind = await newToken(server, admin);
+    const seeing = await newToken(server, admin + reads("api"));
     assert.deepEqual(await clientsOf(server, blind.secret), []);
     assert.equal(await statusOf(server, "agent/xds/client/app", blind.secret), 403);
     assert.deepEqual((await clientsOf(server, seeing.secret))[0]!.InstancesOf, ["api"]);
@@ -284,7 +284,8 @@ const rulesOf = ({ has }: FakeClient) => JSON.stringify([...has.extension.values
 
 test("a sidecar waits for its proxy, needs service:write, and loses its listeners with the proxy", () =>
   withServer(async (server) => {
-    const [token, weak] = [await newToken(server, writes("web")), await newToken(server, reads("web"))];
+    const token = await newToken(server, writes("web"));
+    const weak = await newToken(server, reads("web"));
     const [sidecar, intruder] = [token, weak].map(
       ({ secret }) => new FakeClient(server.agent, { proxy: PROXY, token: secret }),
     );

@@ -75,7 +75,8 @@ test("an empty list is a wildcard only for clusters and listeners, and only unti
 });
 
 test("a version depends on the content alone, and only what has changed is sent", () => {
-  const [one, other] = [stream(), stream()];
+  const one = stream();
+  const other = stream();
   one.offer(["endpoints a 1", "endpoints b 1"]);
   one.ask("endpoints", ["a", "b"]);
   const first = one.machine.subscriptions.endpoints.version;
@@ -245,7 +246,9 @@ test("a name that is absent, broken or slow does not hold up the others for ever
 });
 
 test("without a proxy, a new sidecar waits, and one that has listeners loses them", () => {
-  const [fresh, back, running] = [stream(), stream(), settled()];
+  const fresh = stream();
+  const back = stream();
+  const running = settled();
   fresh.ask("listener", []);
   assert.deepEqual(fresh.offer([], { whole: "missing" }), []);
   assert.equal(fresh.machine.deadline, null);
@@ -258,7 +261,9 @@ test("without a proxy, a new sidecar waits, and one that has listeners loses the
 });
 
 test("a stand-in lets a new cluster get warm, and never replaces what the client may have", () => {
-  const [fresh, back, running] = [stream(), stream(), settled()];
+  const fresh = stream();
+  const back = stream();
+  const running = settled();
   const offer = sidecar("a").with(1, "endpoints a stand-in");
   fresh.offer(offer);
   assert.deepEqual(fresh.ask("endpoints", ["a"]), ["endpoints: a stand-in"]);
@@ -275,7 +280,8 @@ test("a stand-in lets a new cluster get warm, and never replaces what the client
 });
 
 test("incomplete endpoints replace those that were sent, but not those from an earlier stream", () => {
-  const [back, running] = [stream(), settled()];
+  const back = stream();
+  const running = settled();
   const offer = sidecar("a").with(1, "endpoints a incomplete");
   assert.deepEqual(running.offer(offer), ["endpoints: a incomplete"]);
   back.offer(offer);
@@ -315,7 +321,8 @@ function randomOffer(random: Random): Offer {
     return `cluster:${name}`;
   };
   for (const name of ["l0", "l1", "l2"]) {
-    const [form, route] = [pick(4), `${name}-r${pick(2)}`];
+    const form = pick(4);
+    const route = `${name}-r${pick(2)}`;
     if (form === 1) texts.push(`listener ${name} ${pick(2)} ${cluster()}`);
     if (form > 1)
       texts.push(`listener ${name} ${pick(2)} route:${route}`, `route ${route} 1 ${cluster()} ${cluster()}`);
@@ -327,7 +334,9 @@ function randomOffer(random: Random): Offer {
 
 test("under random changes and delays, Envoy never has a path to a missing cluster, and ends up with the offer", () => {
   for (let seed = 200; seed < 260; seed++) {
-    const [random, machine, envoy] = [new Random(seed), new StreamMachine(), new ModelEnvoy()];
+    const random = new Random(seed);
+    const machine = new StreamMachine();
+    const envoy = new ModelEnvoy();
     const inbox: Response[] = [];
     // The clock stands still, so no timeout can hide a deadlock.
     const step = (input: StreamInput) => inbox.push(...machine.step(0, input).filter((each) => each.type === "send"));

@@ -24,7 +24,9 @@ function traced(fallback: TracingFallback, listeners: Item[]): string {
   return [...offer.items.listener.values()].flatMap(({ name, json }) => (json.includes("tracing") ? name : [])).join();
 }
 
-const [raw, usual, tcp] = [listener("raw", { provider: 1 }), listener("usual", USUAL_TRACING), listener("tcp")];
+const raw = listener("raw", { provider: 1 });
+const usual = listener("usual", USUAL_TRACING);
+const tcp = listener("tcp");
 
 test("a port that is in use, or a fault without raw tracing, changes no listener", () => {
   const fallback = new TracingFallback(false);

@@ -22,8 +22,11 @@ type Counts = typeof TURN_MAX;
 /** Connects the clients, and counts until the agent is idle. Returns the largest turn and the total. */
 async function counted(server: TestAgent, connect: () => () => boolean): Promise<{ most: Counts; total: Counts }> {
   const zero = (): Counts => ({ written: 0, encoded: 0, compiled: 0, reads: 0 });
-  const [most, total, turn] = [zero(), zero(), zero()];
-  const [{ stringify, parse }, { compile }] = [JSON, RE2JS];
+  const most = zero();
+  const total = zero();
+  const turn = zero();
+  const { stringify, parse } = JSON;
+  const { compile } = RE2JS;
   JSON.stringify = ((...words: [unknown]) => {
     const text = stringify(...words);
     turn.written += text?.length ?? 0;
@@ -146,7 +149,8 @@ test("clients with different tokens share the work for their routes and intentio
     });
     return total;
   };
-  const [one, five] = [await totalWith(1), await totalWith(5)];
+  const one = await totalWith(1);
+  const five = await totalWith(5);
   assert.equal(five.compiled, one.compiled);
   for (const key of ["written", "encoded"] as const) assert.ok(five[key] < 1.5 * one[key], `${key}: ${five[key]}`);
 });

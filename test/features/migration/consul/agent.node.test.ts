@@ -276,7 +276,8 @@ test("migrating an agent again after a rollback replaces its registrations with 
 test("taking over from Consul refuses a wrong directory or a damaged file before writing anything", async (t) => {
   const dir = temporaryDir();
   t.after(dir.remove);
-  const [consul, link] = [join(dir.path, "consul"), join(dir.path, "link")];
+  const consul = join(dir.path, "consul");
+  const link = join(dir.path, "link");
   mkdirSync(consul);
   symlinkSync(consul, link);
   for (const own of [consul, join(link, "new")]) assert.throws(() => new ConsulDataDir(consul, own), /add -data-dir/);

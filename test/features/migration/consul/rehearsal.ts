@@ -201,7 +201,8 @@ export class Rehearsal {
   /** Runs `act`, then checks the side that is now the source of truth. Returns the longest pause in writes. */
   async #stage(title: string, truth: LabAgent["program"], act: () => Promise<unknown>): Promise<number> {
     const clients = this.#clients;
-    const [startMs, failedBefore] = [performance.now(), clients.counts.failedRequests];
+    const startMs = performance.now();
+    const failedBefore = clients.counts.failedRequests;
     await act();
     const pauseMs = await clients.longestPauseMs(startMs);
     const failed = clients.counts.failedRequests - failedBefore;
@@ -245,7 +246,8 @@ export class Rehearsal {
 
   /** Kills a leader while writes are held, and then repeats the step as an operator would. */
   async #disturbedStep(step: Step, servers: readonly LabAgent[]): Promise<void> {
-    const [victim, leader] = [await leaderOf(servers), await leaderOf(this.#new)];
+    const victim = await leaderOf(servers);
+    const leader = await leaderOf(this.#new);
     await this.#stage(`${step}, with ${victim.name} killed`, step === "back" ? "consul" : "proconsul", async () => {
       let outcome = "";
       const logged = leader.log().length;

@@ -83,7 +83,9 @@ export async function roundTrip(lab: Lab, keys: number, print: (line: string) =>
     lab.server("proconsul", "here", { connect }),
     lab.server("consul", "second", { connect }),
   ]);
-  const [there, back, untouched] = [lab.path("there.snap"), lab.path("back.snap"), lab.path("untouched.snap")];
+  const there = lab.path("there.snap");
+  const back = lab.path("back.snap");
+  const untouched = lab.path("untouched.snap");
 
   await fillSample(first.ask, certificate().cert);
   await fillKeys(first.ask, keys);

@@ -118,7 +118,8 @@ test("a live migration detects migrated records changed directly in Consul, but 
     await put(`kv/${Name}?acquire=${ID}`, "held");
     return ID;
   };
-  const [ended, released] = [await session("ended"), await session("released")];
+  const ended = await session("ended");
+  const released = await session("released");
   const expiring = [await session("freed", { TTL: "1h" }), await session("gone", { TTL: "1h", Behavior: "delete" })];
   const query = { Name: "q", Session: released, Service: { Service: "db" } };
   const { ID: queryId } = (await w.ok(consul, "POST", "/v1/query", query)).json();

@@ -85,7 +85,8 @@ test("a datacenter in a migration also refuses those that another one forwards",
       }),
   });
   t.after(() => cluster.stop());
-  const [target, origin] = [cluster.leaderOf("dc1")!, cluster.leaderOf("dc2")!];
+  const target = cluster.leaderOf("dc1")!;
+  const origin = cluster.leaderOf("dc2")!;
   await cluster.run(target.running!.agent.serverRole.forming.reachLevel(2, "the migration"));
   for (const [epoch, Phase] of (["copy", "front", "lead"] as const).entries()) {
     const record = { ...NO_MIGRATION, Phase, Epoch: epoch + 1 };

@@ -108,7 +108,8 @@ test("live migration: a leader that cannot reach Consul transfers leadership", a
 
 test("live migration: the switch waits for in-flight writes and queues new writes", async (t) => {
   const w = await World.start(t);
-  const [write, snapshot] = [w.stall("PUT /v1/kv/a", "request"), w.stall("GET /v1/snapshot", "reply", "switching")];
+  const write = w.stall("PUT /v1/kv/a", "request");
+  const snapshot = w.stall("GET /v1/snapshot", "reply", "switching");
   const early = w.send(w.client, "PUT", "/v1/kv/a", "early");
   await write.reached();
   const switched = w.begin("switch");

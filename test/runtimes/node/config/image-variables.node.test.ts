@@ -59,7 +59,8 @@ test("what else Consul's image would read gets a warning, unless its flag is giv
 });
 
 test("a configured data_dir is used if it has data, or if the image's folder is not the user's choice", (t) => {
-  const [own, image] = [temporaryDir(), temporaryDir()];
+  const own = temporaryDir();
+  const image = temporaryDir();
   t.after(() => [own, image].map((dir) => dir.remove()));
   const chosen = { PROCONSUL_IMAGE_DATA_IS_CHOSEN: "1" };
   const configured = `-hcl=data_dir = "${own.path}"`;

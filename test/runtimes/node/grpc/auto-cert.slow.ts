@@ -17,7 +17,8 @@ test("the TLS port presents the issued certificate only with use_auto_cert", asy
     (name, at) => `-${name}-port=${others[at]}`,
   );
   const [program, ...tool] = toolCommand("node") as [string, ...string[]];
-  const [config, env] = [join(dir.path, "config"), childEnvironment()];
+  const config = join(dir.path, "config");
+  const env = childEnvironment();
   const places = [`-config-dir=${config}`, `-data-dir=${dir.path}/data`, "-advertise=127.0.0.1", "-bind=127.0.0.1"];
   execFileSync(program, [...tool, "init", ...places, ...ports], { env });
   const agent = spawn(program, [...tool, "agent", `-config-dir=${config}`, `-grpc-tls-port=${port}`], { env });

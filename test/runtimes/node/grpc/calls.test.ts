@@ -51,7 +51,8 @@ test("frames give the same messages wherever their bytes are cut", () => {
   const messages = ["", "a", "b".repeat(300), "", "cd"];
   const bytes = Buffer.concat(messages.map((message) => frame(message)));
   for (let size = 1; size <= bytes.length; size++) {
-    const [frames, taken] = [new GrpcFrames(), [] as Uint8Array[]];
+    const frames = new GrpcFrames();
+    const taken = [] as Uint8Array[];
     for (let at = 0; at < bytes.length; at += size)
       assert.equal(
         frames.push(bytes.subarray(at, at + size), (message) => taken.push(message)),
@@ -148,7 +149,8 @@ test("a client that answers no ping is dropped, and one that answers is pinged a
 
 test("a stop ends calls with UNAVAILABLE, and does not wait for a client that reads nothing", async () => {
   await using server = await echoServer();
-  const [reading, stuck] = [bareCall(server.session), bareCall(server.session)];
+  const reading = bareCall(server.session);
+  const stuck = bareCall(server.session);
   stuck.stream.pause();
   await eventually("both open", () => server.opened.length === 2);
   server.opened[1]!.call.send(new Uint8Array(1_000_000));

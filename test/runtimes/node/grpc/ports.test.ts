@@ -24,7 +24,8 @@ after(() => dir.remove());
 const freePort = async () => (await freePorts(1))[0]!;
 
 async function takePort() {
-  const [server, port] = [createServer(), await freePort()];
+  const server = createServer();
+  const port = await freePort();
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   return { port, free: () => new Promise<number>((done) => server.close(() => done(port))) };
 }
@@ -68,7 +69,8 @@ async function subscribe(to: { port: number } | { path: string }, tls?: Connecti
 }
 
 test("an agent serves xDS on its port and its socket, and ends the streams when it stops", async () => {
-  const [port, path] = [await freePort(), join(dir.path, "grpc.sock")];
+  const port = await freePort();
+  const path = join(dir.path, "grpc.sock");
   await using agent = await agentWith("plain", {
     ports: { grpc: port, http: await freePort() },
     addresses: { grpc: `127.0.0.1 unix://${path}` },
@@ -85,7 +87,9 @@ test("an agent serves xDS on its port and its socket, and ends the streams when 
 test("an agent starts without the gRPC ports that it cannot open, and a reload tries them again", async () => {
   const { pem, issue } = await testAuthority(dir.path);
   const { files } = await issue("agent");
-  const [taken, tlsPort, cert_file] = [await takePort(), await freePort(), join(dir.path, "late.pem")];
+  const taken = await takePort();
+  const tlsPort = await freePort();
+  const cert_file = join(dir.path, "late.pem");
   await using agent = await agentWith("faulty", {
     ports: { grpc: taken.port, grpc_tls: tlsPort, http: await freePort() },
     tls: { grpc: { ...files, cert_file } },
@@ -113,8 +117,11 @@ test("an agent starts without the gRPC ports that it cannot open, and a reload t
 });
 
 test("the TLS port verifies callers, and a reload replaces its certificate unless the new one is bad", async () => {
-  const [ours, other] = [await testAuthority(dir.path), await testAuthority(dir.path)];
-  const [{ files }, caller, stranger] = [await ours.issue("agent"), await ours.issue("a"), await other.issue("agent")];
+  const ours = await testAuthority(dir.path);
+  const other = await testAuthority(dir.path);
+  const { files } = await ours.issue("agent");
+  const caller = await ours.issue("a");
+  const stranger = await other.issue("agent");
   const port = await freePort();
   await using agent = await agentWith("tls", {
     ports: { grpc_tls: port },

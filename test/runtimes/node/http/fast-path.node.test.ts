@@ -158,7 +158,8 @@ test("HTTP fast path: a request that arrives in two pieces is answered once", as
 
 test("HTTP fast path: a body that follows its head is served without node:http, unless it is late", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const [seen, handedOn] = [[] as string[], [] as string[]];
+  const seen = [] as string[];
+  const handedOn = [] as string[];
   const socket = Object.assign(new Duplex({ read() {}, write: (_bytes, _encoding, done) => done() }), {
     setTimeout() {},
   });

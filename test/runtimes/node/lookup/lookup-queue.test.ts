@@ -7,7 +7,8 @@ const FOUND = [{ address: "10.0.0.1", family: 4 }];
 
 /** A queue with two threads. The system holds each name that starts with "silent" until it is released. */
 function queueWith(t: TestContext, forecasts: Record<string, Forecast> = {}) {
-  const [asked, foreseen]: [string[], string[]] = [[], []];
+  const asked: string[] = [];
+  const foreseen: string[] = [];
   const held: (() => void)[] = [];
   let isOver = false;
   const queue = new LookupQueue({

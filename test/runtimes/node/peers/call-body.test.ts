@@ -36,7 +36,8 @@ test("a large RPC call arrives intact, and counts against the memory budget unti
 });
 
 test("a large RPC call is buffered in full only if it is encrypted with the agent's key", async (t) => {
-  const [ours, other] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
+  const ours = new Uint8Array(32).fill(1);
+  const other = new Uint8Array(32).fill(2);
   const settings = { encrypt: Buffer.from(ours).toString("base64") };
   const { agent, platform, stop } = await startTestAgent({ settings, platform: { cipher } });
   t.after(stop);

@@ -262,7 +262,9 @@ async function startPool(
 }
 
 test("gossip: three members join over real sockets, and detect a failure and a leave", async () => {
-  const [a, b, c] = [await startPool("a", 1), await startPool("b", 2), await startPool("c", 3)];
+  const a = await startPool("a", 1);
+  const b = await startPool("b", 2);
+  const c = await startPool("c", 3);
   for (const { pool } of [b, c]) assert.equal((await pool.join([a.address, "127.0.0.1:1"], true)).contacted, 1);
   const counts = (pool: GossipPool, alive: number): boolean => pool.counts.alive === alive;
   await eventually("all know all", () => [a, b, c].every(({ pool }) => counts(pool, 3)));

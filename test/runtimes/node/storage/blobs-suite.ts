@@ -189,7 +189,8 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
   });
 
   suiteTest("concurrent writers of a blob do not mix their data, and the later commit wins", async (blobs) => {
-    const [one, two] = [await blobs.create("a"), await blobs.create("a")];
+    const one = await blobs.create("a");
+    const two = await blobs.create("a");
     await Promise.all([one.write(bytes("one ")), two.write(bytes("two "))]);
     await Promise.all([one.write(bytes("more one")), two.write(bytes("more two"))]);
     await two.commit();
@@ -207,7 +208,8 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
   suiteTest("an open reader still sees the old blob after a replacement or deletion", async (blobs) => {
     await blobs.write("a", new Uint8Array(600_000).fill(1));
     await blobs.write("b", new Uint8Array(600_000).fill(2));
-    const [a, b] = [await blobs.open("a"), await blobs.open("b")];
+    const a = await blobs.open("a");
+    const b = await blobs.open("b");
     assert.ok(a !== null && b !== null);
     await blobs.write("a", new Uint8Array(600_000).fill(9));
     await blobs.delete("b");

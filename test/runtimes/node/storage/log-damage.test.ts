@@ -219,7 +219,8 @@ test("damaged Raft log: a missing segment is reported by name", SLOW, async () =
 test("damaged Raft log: swapped segments are detected", SLOW, async () => {
   for (let a = 0; a < FILES.length; a += 1) {
     for (let b = a + 1; b < FILES.length; b += 1) {
-      const [one, two] = [FILES[a] as string, FILES[b] as string];
+      const one = FILES[a] as string;
+      const two = FILES[b] as string;
       const error = await assertDamaged(diskWith([one, bytesOf(two)], [two, bytesOf(one)]), `${one} and ${two}`, one);
       assert.match(error.message, /holds what belongs in/);
     }

@@ -45,7 +45,8 @@ test(`Raft log on disk: after a failed write or sync, every call fails and durab
       disk.before = (what) => {
         if (what === kind) throw diskError(code);
       };
-      const [first, sameTurn] = [put(store, 2), put(store, 3)];
+      const first = put(store, 2);
+      const sameTurn = put(store, 3);
       assert.equal((await first)?.code, "storage-failed");
       assert.equal((await sameTurn)?.code, "storage-failed");
       disk.before = null;

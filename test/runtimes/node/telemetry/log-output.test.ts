@@ -27,7 +27,8 @@ test("log rotation keeps at most log_rotate_max_files old files", async () => {
 
 test("log rotation recreates a deleted log file, and writes no line to another file", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));
-  const [path, other] = [join(dir, "agent.log"), join(dir, "other")];
+  const path = join(dir, "agent.log");
+  const other = join(dir, "other");
   let descriptor: number | undefined;
   try {
     const options = { level: "info", json: false, rotateBytes: 1, rotateDurationMs: 0, rotateMaxFiles: 0 } as const;

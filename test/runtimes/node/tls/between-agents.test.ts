@@ -22,8 +22,11 @@ import { configWith, fixture, holder, LOCAL } from "./support.ts";
 const { dir, ours, other, server, client, portOf } = await fixture();
 const remote = await ours.issue("server.dc2.consul");
 const STRICT = { verify_incoming: true, verify_server_hostname: true };
-const [FORWARD, RAFT, SNAPSHOT] = ["/rpc/1/forward", "/raft/1/message", "/raft/1/snapshot"];
-const [LAN, WAN] = ["/gossip/1/lan", "/gossip/1/wan"];
+const FORWARD = "/rpc/1/forward";
+const RAFT = "/raft/1/message";
+const SNAPSHOT = "/raft/1/snapshot";
+const LAN = "/gossip/1/lan";
+const WAN = "/gossip/1/wan";
 const plain = { peers: withGossip(dialledPeers(dial)) };
 
 let handled = 0;
@@ -135,10 +138,8 @@ test("CVE-2021-37219: client agents and other datacenters cannot make server-onl
 test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs one agent URI, and cannot pose as a server", async () => {
   const tls = holder({ ...server.files, ...STRICT });
   const address = await serve(tls);
-  const [agent, service] = [
-    "spiffe://1.consul/agent/client/dc/dc1/id/a",
-    "spiffe://1.consul/ns/default/dc/dc1/svc/web",
-  ];
+  const agent = "spiffe://1.consul/agent/client/dc/dc1/id/a";
+  const service = "spiffe://1.consul/ns/default/dc/dc1/svc/web";
   const issued = async (uris: string[]): Promise<NodeTls> => {
     const { cert, key } = await other.issue("server.dc1.consul", { uris });
     const enrolled = holder({ ca_file: ours.file });
@@ -174,7 +175,8 @@ test("only an auto_encrypt enrolment may call a server over TLS without a client
 
 test("TLS between agents: a reload applies verify settings to connections that are already open", async () => {
   const tls = holder(server.files);
-  const [address, plainAddress] = [await serve(tls), await serve(null)];
+  const address = await serve(tls);
+  const plainAddress = await serve(null);
   const anonymous = await withStreams(holder({ ca_file: ours.file }), address);
   await call(tls, plainAddress, FORWARD);
   tls.prepareReload(configWith({ ...server.files, ...STRICT }))();
@@ -184,7 +186,8 @@ test("TLS between agents: a reload applies verify settings to connections that a
 
 test("verify_gossip requires certificates in both directions, and server certificates on the WAN", async () => {
   const tls = holder({ ...server.files, ...STRICT, verify_gossip: true });
-  const [lan, wan] = [await serve(tls, LAN), await serve(tls, WAN)];
+  const lan = await serve(tls, LAN);
+  const wan = await serve(tls, WAN);
   await call(holder(client.files), lan, LAN);
   await call(holder(remote.files), wan, WAN);
   await refused(call(plain, lan, LAN), /verify_gossip/, "outcome-unknown");

@@ -140,7 +140,8 @@ test(
   async () => {
     const impatient = await serve(holder(server.files, { limits: { https_handshake_timeout: "50ms" } }));
     const port = await serve(holder(server.files), { headersTimeoutMs: 100, idleTimeoutMs: 100, readTimeoutMs: 100 });
-    const [hello, headers] = [connectTcp(impatient, "127.0.0.1"), open(port)];
+    const hello = connectTcp(impatient, "127.0.0.1");
+    const headers = open(port);
     hello.write(Uint8Array.of(0x16, 3, 1));
     headers.write("GET / HTTP/1.1\r\nHo");
     const body = open(port);
@@ -183,7 +184,8 @@ test("the HTTPS listener enforces TLS versions, cipher suites and curves, or ref
 test("HTTPS listener: a reload changes the certificate without closing open connections", async () => {
   const tls = holder(server.files);
   const port = await serve(tls);
-  const [socket, session] = [open(port), openHttp2(port)];
+  const socket = open(port);
+  const session = openHttp2(port);
   await Promise.all([exchange(socket), ask(session, "/a")]);
   tls.prepareReload(configWith((await other.issue("new")).files))();
   assert.throws(
@@ -214,7 +216,8 @@ test("enable_agent_tls_for_checks gives checks the agent's certificate and roots
       wake() {},
       tls: holder(client.files, settings),
     });
-    const [tls, signal] = [{ tlsServerName, tlsSkipVerify: false }, new AbortController().signal];
+    const tls = { tlsServerName, tlsSkipVerify: false };
+    const signal = new AbortController().signal;
     const request = { url: `https://127.0.0.1:${at}/`, method: "GET", headers: [], body: "", followRedirects: false };
     const outcomes = await Promise.allSettled([
       http.request({ ...request, ...tls, signal, withoutAgentTls }),
@@ -224,10 +227,8 @@ test("enable_agent_tls_for_checks gives checks the agent's certificate and roots
     return outcomes.map(({ status }) => status === "fulfilled");
   };
   const on = { enable_agent_tls_for_checks: true };
-  const [ALL, NONE] = [
-    [true, true, true],
-    [false, false, false],
-  ];
+  const ALL = [true, true, true];
+  const NONE = [false, false, false];
   const named = async (name: string) => serve(holder((await ours.issue(name, { ipAddresses: [] })).files));
   assert.deepEqual(await run({}), NONE);
   assert.deepEqual(await run(on), ALL);

@@ -244,7 +244,8 @@ test("on Deno, a certificate in an unusual DER encoding is refused because Deno 
     Buffer.concat([der, Buffer.alloc(2)]),
     Buffer.concat([Buffer.from([0x30, 0x83, 0]), der.subarray(2)]),
   ];
-  const [leaf, issuer] = [derOf(any), derOf(b)];
+  const leaf = derOf(any);
+  const issuer = derOf(b);
   assert.deepEqual([leaf, ...recoded(leaf)].map(isPlainVersion3), [true, false, false]);
   if (!IS_DENO) return;
   const leads = (...chain: Buffer[]) => chainFault(peerOf(chain), [new X509Certificate(a.pem)], "server") === null;

@@ -37,7 +37,9 @@ for (const runtime of RUNTIMES)
       });
       return Object.assign(agent, { files });
     };
-    const [dc1, dc2, dc3] = [await create("dc1"), await create("dc2"), await create("dc3")];
+    const dc1 = await create("dc1");
+    const dc2 = await create("dc2");
+    const dc3 = await create("dc3");
     t.after(remove);
     dc1.configure({
       auto_reload_config: true,

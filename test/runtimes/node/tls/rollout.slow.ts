@@ -102,7 +102,8 @@ test("a running datacenter can enable TLS and rotate its CA", { timeout: 600_000
   for (const agent of agents) await agent.answers("/v1/operator/autopilot/health", /"FailureTolerance":\s*1/);
   for (const writer of writers.values()) writer.start();
 
-  const [first, second] = [await testAuthority(dir), await testAuthority(dir)];
+  const first = await testAuthority(dir);
+  const second = await testAuthority(dir);
   const outgoing = { verify_server_hostname: true };
   const strict = { ...outgoing, verify_incoming: true, verify_gossip: true };
   await round(servers, restart, first, {});

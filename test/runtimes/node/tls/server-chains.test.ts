@@ -32,7 +32,8 @@ function sign(name: string, key: string, issuer: string, issuerKey: string, exte
 }
 
 // The twin has the name of our authority, but another key.
-const [serverKey, twinKey] = [server.files.key_file, client.files.key_file];
+const serverKey = server.files.key_file;
+const twinKey = client.files.key_file;
 openssl("req -x509 -out twin.pem -key", twinKey, "-subj", `/${new X509Certificate(ours.pem).subject}`);
 const forged = sign("localhost", serverKey, "twin", twinKey);
 

@@ -12,7 +12,8 @@ const { dir, ours, other, server, client } = await fixture();
 
 test("each error in the TLS configuration names its setting", () => {
   const { files } = server;
-  const [missing, truncated] = [join(dir, "missing"), join(dir, "truncated")];
+  const missing = join(dir, "missing");
+  const truncated = join(dir, "truncated");
   writeFileSync(truncated, ours.pem + other.pem.slice(0, 200));
   const cases: [Record<string, unknown>, RegExp, object?][] = [
     [{ ...files, cert_file: missing }, /cert_file: open .*missing: no such file/],

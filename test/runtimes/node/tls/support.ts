@@ -18,8 +18,10 @@ interface Fixture {
 
 export async function fixture(): Promise<Fixture> {
   const { path: dir, remove } = temporaryDir();
-  const [ours, other] = [await testAuthority(dir), await testAuthority(dir)];
-  const [server, client] = [await ours.issue("server.dc1.consul"), await ours.issue("client.dc1.consul")];
+  const ours = await testAuthority(dir);
+  const other = await testAuthority(dir);
+  const server = await ours.issue("server.dc1.consul");
+  const client = await ours.issue("client.dc1.consul");
   const listeners: { close(): Promise<void> }[] = [];
   after(() => Promise.all(listeners.map((each) => each.close())).then(remove));
   const portOf: Fixture["portOf"] = async (opening) => {

@@ -3,7 +3,8 @@ import type { Item } from "../offer.ts";
 
 const MIB = 2 ** 20;
 /** The streams' part of the heap, and one token's part of that. */
-const [HEAP_SHARE, TOKEN_SHARE] = [1 / 3, 3 / 4];
+const HEAP_SHARE = 1 / 3;
+const TOKEN_SHARE = 3 / 4;
 /** For a platform that does not know its heap. */
 const HEAP_BYTES = 1536 * MIB;
 

@@ -14,7 +14,8 @@ import { type Routing, workingRouting } from "./working-routes.ts";
 /** What a client other than a sidecar may ask for. */
 const BY_NAME: readonly ResourceKind[] = ["listener", "route", "cluster", "endpoints"];
 /** The cost of leaving a source, and of offering items. */
-const [LEAVE_ROWS, ITEMS_A_ROW] = [4, 16];
+const LEAVE_ROWS = 4;
+const ITEMS_A_ROW = 16;
 
 /** The first such field is the listener's own. */
 const isOutbound = ({ json }: Item): boolean => /"traffic_direction":"(\w+)"/.exec(json)?.[1] === "OUTBOUND";
@@ -101,7 +102,8 @@ export class ClientFeed implements Watcher {
       bytes: 0,
     };
     const { items, behind, withheld } = found;
-    let [whole, lacking]: [Offer["whole"], Offer["lacking"]] = ["known", []];
+    let whole: Offer["whole"] = "known";
+    let lacking: Offer["lacking"] = [];
     if (this.#proxySource === null) lacking = yield* this.#useNames(asked, found);
     else {
       this.proxy = this.#watch(this.#proxySource);

@@ -13,7 +13,8 @@ import { type TokenUser, TokenFeed } from "./token-feed.ts";
 /** A turn ends after this many rows, or after 4 ms. */
 const TURN_ROWS = 2048;
 /** How many warnings of one topic are logged in this time. */
-const [LINES_MAX, LINES_MS] = [20, 10_000];
+const LINES_MAX = 20;
+const LINES_MS = 10_000;
 
 /** How many of each the streams may need. */
 const LIMITS = { sourcesOfToken: 40_000, readingsOfToken: 25_000, ofAllTokens: 200_000 };

@@ -11,7 +11,8 @@ import { ANY_SERVICE, type TokenFeed, type TokenUser } from "./token-feed.ts";
 /** How long a client is followed. The time starts again if the servers are away at its end. */
 export const KEPT_MS: number = 5 * 60_000;
 /** The most clients, and their part of the budget. */
-const [KEPT_MAX, BUDGET_SHARE] = [1000, 1 / 4];
+const KEPT_MAX = 1000;
+const BUDGET_SHARE = 1 / 4;
 
 interface Kept extends Watcher, TokenUser {
   readonly isSidecar: boolean;

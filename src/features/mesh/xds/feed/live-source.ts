@@ -16,7 +16,8 @@ import type { Routing } from "./working-routes.ts";
 /** How long a source may wait for readings that disagree, before they are read again from the start. */
 const STALL_MS = 5000;
 /** How many new problems of one build are logged, and how much of its key. */
-const [LOGGED_MAX, KEY_CHARS_MAX] = [10, 200];
+const LOGGED_MAX = 10;
+const KEY_CHARS_MAX = 200;
 /** The most that the resources of one source may take. A response copies them in one step. */
 const ITEMS_MIB_MAX = 96;
 /** The least cost of a build, which may start a few readings. */
@@ -177,7 +178,8 @@ export class LiveSource implements Reader, ReadingUser {
     const hasNewer = (): boolean => [...using.readings].some(([{ current }, used]) => current !== used);
     this.isBehind = this.#isLagging || (this.isBehind && hasNewer());
     if (limit !== null) for (const each of Array.from(this.#watchers)) each.end("resourceExhausted", limit.message);
-    const [parts, before] = [this.result?.parts ?? NONE, result?.parts ?? NONE];
+    const parts = this.result?.parts ?? NONE;
+    const before = result?.parts ?? NONE;
     const isSame =
       state === this.state &&
       isBehind === this.isBehind &&
@@ -272,7 +274,8 @@ export class LiveSource implements Reader, ReadingUser {
   }
 
   *#leave(readings: readonly LiveReading<unknown>[]): Work<void> {
-    let [current, kept] = [this.#readings, new Set(this.#readings)];
+    let current = this.#readings;
+    let kept = new Set(this.#readings);
     for (const reading of readings) {
       // A later build may use it again.
       if (current !== this.#readings) [current, kept] = [this.#readings, new Set(this.#readings)];

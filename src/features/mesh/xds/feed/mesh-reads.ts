@@ -102,7 +102,8 @@ function withTrustedJson(agent: Agent, user: ReadingUser, service: NodeService):
 
 /** The mesh as one token sees it. */
 export function meshFor(feed: Pick<Feed, "agent" | "recent" | "canonical">, token: TokenFeed, user: ReadingUser): Mesh {
-  const [{ agent, recent, canonical }, { asker }] = [feed, token];
+  const { agent, recent, canonical } = feed;
+  const { asker } = token;
   const { route, config, datacenter: home } = agent;
   const local = askedBy(asker);
   const anybody = askedBy("");

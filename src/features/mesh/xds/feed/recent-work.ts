@@ -9,7 +9,8 @@ import { jsonInSteps } from "../wire/pieces.ts";
 
 const SHARED_MS = 2000;
 /** How many bytes are hashed in one step, and for one row. */
-const [STEP_BYTES, ROW_BYTES] = [65_536, 1024];
+const STEP_BYTES = 65_536;
+const ROW_BYTES = 1024;
 
 /** Encodes a resource. */
 export type Encode = (resource: Resource) => Work<Uint8Array>;

@@ -89,7 +89,8 @@ export class TokenFeed {
     this.#unwatch = gate.watch({ ...unshared({ value: null, index: 0, topics: [] }), rights }, () => this.#load());
     // These say nothing about the token, unless `down_policy` lets it in.
     const isUnknown = rights.accessorId === UNRESOLVED_ACCESSOR && !rights.meets(ANY_SERVICE);
-    const [before, after] = [this.rights, rights.accessorId === INACTIVE_ACCESSOR ? ALL_RIGHTS : rights];
+    const before = this.rights;
+    const after = rights.accessorId === INACTIVE_ACCESSOR ? ALL_RIGHTS : rights;
     if (isUnknown && before === null) return;
     this.rights = after;
     if (before !== null && before.fingerprint === after.fingerprint) return;

@@ -47,12 +47,14 @@ export function* workingRouting(last: Routing, next: Routing, unread: Unread): W
   if (kept.length === 0) return next;
 
   const withheld = new Set(kept.map(({ kind }) => kind));
-  const [offered, partsOf] = [yield* indexed(next.items), new Map(next.partsOf)];
+  const offered = yield* indexed(next.items);
+  const partsOf = new Map(next.partsOf);
   // The list grows, because a listener may name routes that are gone too.
   for (const item of kept) {
     offered[item.kind].set(item.name, item);
     for (const { kind, name } of item.uses) {
-      const [used, parts] = [before[kind].get(name), last.partsOf.get(name)];
+      const used = before[kind].get(name);
+      const parts = last.partsOf.get(name);
       if (kind === "cluster" && parts !== undefined && !partsOf.has(name)) partsOf.set(name, parts);
       if (used === undefined || offered[kind].has(name)) continue;
       offered[kind].set(name, used);

@@ -70,7 +70,8 @@ export function routeMatch(match: RouteMatch, flavour: Flavour, isUsable: Patter
 }
 
 function headerMatchers(name: string, header: HeaderMatch, flavour: Flavour): EnvoyJson[] {
-  const [present, inverted] = [{ name, present_match: true }, header.Invert && { invert_match: true }];
+  const present = { name, present_match: true };
+  const inverted = header.Invert && { invert_match: true };
   if (header.Present) return [{ ...present, ...inverted }];
   const matcher = { name, string_match: stringMatcher(header), ...inverted };
   // A missing header meets no condition on its value, even an inverted one. gRPC for Node alone would say it does.

@@ -27,7 +27,8 @@ const ONLY_STORED: ReadonlyMap<string, string> = new Map([
   ["jwt-provider", "sidecars check no JWT"],
 ]);
 /** Two datacenters that need not exist. Some fields matter only for another one. */
-const [HERE, THERE] = ["here", "elsewhere"];
+const HERE = "here";
+const THERE = "elsewhere";
 /** Where a sidecar's report says that a field is, which the caller knows already. */
 const PLACE = /^(?:Proxy\.|mesh entry: |service-\w+ "(?:[^"\\]|\\.)*"[:,] )+/;
 const OF_TARGET = /\btarget "/;

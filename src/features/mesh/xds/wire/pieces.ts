@@ -6,9 +6,11 @@ import { utf8 } from "../../../../util/bytes.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 
 /** The most values in a piece. This many characters of a text count as one. */
-const [PIECE_VALUES_MAX, VALUE_CHARS] = [512, 256];
+const PIECE_VALUES_MAX = 512;
+const VALUE_CHARS = 256;
 /** Encoding a piece takes about as long as handling this many rows. So does copying this many bytes for one row. */
-const [PIECE_ROWS, ROW_BYTES] = [64, 16_384];
+const PIECE_ROWS = 64;
+const ROW_BYTES = 16_384;
 const JSON_MIB_MAX = 32;
 
 type Entry = readonly [key: string, value: unknown];
@@ -29,7 +31,8 @@ const isWhole = (value: unknown): boolean => typeof value !== "object" || weight
 
 /** The entries of an object or a list, in order. Small ones come in groups, and each that must be cut comes alone. */
 function* piecesOf(value: object): Generator<{ group: Entry[] } | { large: Entry }> {
-  let [group, weight] = [[] as Entry[], 0];
+  let group = [] as Entry[];
+  let weight = 0;
   for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
     const entry = [String(key), (value as Record<string, unknown>)[key]] as const;
     if (entry[1] === undefined) continue;
@@ -141,7 +144,8 @@ export class PieceEncoder {
       if ("group" in piece) parts.push(yield* this.#whole(type, around(partOf(items, piece.group))));
       else {
         if (field.message === undefined) throw new Error(`${type.typeName}.${field.name} takes no objects`);
-        const [key, bytes] = [utf8(piece.large[0]), yield* this.message(field.message, piece.large[1])];
+        const key = utf8(piece.large[0]);
+        const bytes = yield* this.message(field.message, piece.large[1]);
         const pair: Part[] = [
           [1, key],
           [2, bytes],

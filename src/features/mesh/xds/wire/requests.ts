@@ -9,7 +9,8 @@ export const NAMES_MAX = 10_000;
 /** The most entries of a node's metadata. */
 const METADATA_MAX = 1000;
 /** Texts that only describe something are cut to this length. */
-const [LABEL_BYTES_MAX, REASON_BYTES_MAX] = [1024, 4096];
+const LABEL_BYTES_MAX = 1024;
+const REASON_BYTES_MAX = 4096;
 
 /** A subscription, which may also accept or reject the last response. */
 export interface DiscoveryRequest {
@@ -42,7 +43,10 @@ export interface ClientNode {
 const KINDS = new Map<string, ResourceKind>(
   Object.entries(TYPE_URLS).map(([kind, url]) => [url, kind as ResourceKind]),
 );
-const [VARINT, FIXED_64, BYTES, FIXED_32] = [0, 1, 2, 5];
+const VARINT = 0;
+const FIXED_64 = 1;
+const BYTES = 2;
+const FIXED_32 = 5;
 
 function malformed(why: string): never {
   throw invalid(`The message is not a valid DiscoveryRequest: ${why}`);
@@ -119,7 +123,9 @@ class ProtobufFields {
 
 /** @throws OperationalError "invalid-request" if the message is malformed or names too many resources */
 export function decodeRequest(message: Uint8Array): DiscoveryRequest {
-  let [typeUrl, version, nonce] = ["", "", ""];
+  let typeUrl = "";
+  let version = "";
+  let nonce = "";
   let error: string | null = null;
   let node: Uint8Array | null = null;
   const names: string[] = [];
@@ -150,7 +156,10 @@ function reasonOf(status: ProtobufFields): string {
 
 /** @throws OperationalError "invalid-request" if the node is malformed or has too much metadata */
 export function decodeNode(node: Uint8Array): ClientNode {
-  let [id, cluster, agentName, agentVersion] = ["", "", "", ""];
+  let id = "";
+  let cluster = "";
+  let agentName = "";
+  let agentVersion = "";
   const metadata = new Map<string, string | number | boolean>();
   for (const field = new ProtobufFields(node); field.next();) {
     if (field.number === 1) id = field.text();

@@ -45,7 +45,8 @@ const whereIs = ({ DestinationName, SourceName }: Intention): string =>
 /** Decides as `intention check` does: the first intention that names the source or has a wildcard wins. */
 export function* accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination, report: Report): Work<Access | null> {
   if (isClosed) return NOBODY;
-  const [intentions, policy] = [mesh.intentions(service), mesh.allowsByDefault()];
+  const intentions = mesh.intentions(service);
+  const policy = mesh.allowsByDefault();
   if (intentions.state === "loading" || policy.state === "loading") return null;
   if (intentions.state === "failed") {
     const why = intentions.error.message;
@@ -109,7 +110,8 @@ export const intentionsSource = (destination: Destination): Source => ({
 });
 
 function* filtersOf(access: Access): Work<Built> {
-  const [report, isUsable] = [new Report(), patternCheck()];
+  const report = new Report();
+  const isUsable = patternCheck();
   const ofRequests = (intention: Intention): Work<EnvoyJson | null> =>
     allowedRequests(intention.Permissions as Permission[], access.byDefault, isUsable, report.at(whereIs(intention)));
   const resources = [

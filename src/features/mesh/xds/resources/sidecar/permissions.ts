@@ -66,7 +66,8 @@ function firstAllows(steps: readonly Step[]): EnvoyJson | null {
   if (!steps.some(({ allows }) => allows)) return null;
   if (steps.every(({ allows }) => allows)) return anyOf(steps.map(({ rule }) => rule));
   const before = steps.slice(0, steps.length >> 1);
-  const [early, late] = [firstAllows(before), firstAllows(steps.slice(before.length))];
+  const early = firstAllows(before);
+  const late = firstAllows(steps.slice(before.length));
   if (late === null) return early;
   const denials = before.filter(({ allows }) => !allows).map(({ rule }) => rule);
   const reached = denials.length === 0 ? late : allOf([{ not_rule: anyOf(denials) }, late]);

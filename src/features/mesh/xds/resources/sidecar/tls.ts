@@ -193,7 +193,8 @@ export const clientsSource = (destination: Destination): Source => ({
   key: JSON.stringify(["clients", destination]),
   *build(mesh) {
     const report = new Report();
-    const [known, access] = [mesh.datacenters(), yield* accessTo(mesh, destination, new Report())];
+    const known = mesh.datacenters();
+    const access = yield* accessTo(mesh, destination, new Report());
     const roots = yield* rootsOf(mesh, [mesh.datacenter, ...(known.state === "loaded" ? known.value : [])], report);
     if (known.state === "loading" || access === null || roots === null) return null;
     if (known.state === "failed")

@@ -56,7 +56,8 @@ function* addUpstream(
   if (datacenter !== mesh.datacenter && isGatewayMode(upstream.MeshGateway?.Mode))
     report.warn("MeshGateway.Mode", DIRECTLY);
 
-  const [protocol, timeout] = [config.protocol(), config.milliseconds("connect_timeout_ms")];
+  const protocol = config.protocol();
+  const timeout = config.milliseconds("connect_timeout_ms");
   const overrides = {
     ...(protocol && { OverrideProtocol: protocol }),
     ...(timeout && timeout !== "0s" && { OverrideConnectTimeout: timeout }),

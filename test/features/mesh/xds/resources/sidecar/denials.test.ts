@@ -8,7 +8,9 @@ import { testConfig } from "../../../../../support/agent.ts";
 
 test("sidecars deny by default if their agent or the servers do, unless the servers override an ACL default", () => {
   const [off, on] = [false, true].map((enabled) => ({ acl: { enabled, default_policy: "deny" } }));
-  const [unset, explicit, old] = [false, true, undefined];
+  const unset = false;
+  const explicit = true;
+  const old = undefined;
   for (const [settings, defaultAllow, isExplicit, allows] of [
     [{}, true, unset, true],
     [{ default_intention_policy: "allow" }, false, explicit, false],

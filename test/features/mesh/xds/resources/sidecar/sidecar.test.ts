@@ -40,10 +40,8 @@ test("settings that could guard a service close it, whatever the default", () =>
   const close = (proxy: object) => build({ Upstreams: [upstream("db", 90)], ...proxy }, [ALLOWED], open)!;
   assertClosed(close({ Config: { Envoy_Public_Listener_JSON: "{}" } }), /denied: .*envoy_public_listener_json/);
   assertClosed(close({ Config: { envoy_local_cluster_json: "{}" } }), /denied: .*envoy_local_cluster_json/);
-  const [authz, lua] = [
-    close({ EnvoyExtensions: [{ Name: "builtin/ext-authz" }] }),
-    close({ EnvoyExtensions: [{ Name: "builtin/lua", Required: true }] }),
-  ];
+  const authz = close({ EnvoyExtensions: [{ Name: "builtin/ext-authz" }] });
+  const lua = close({ EnvoyExtensions: [{ Name: "builtin/lua", Required: true }] });
   assertClosed(authz, /denied: .*ext-authz.*inbound/);
   assertClosed(lua, /denied: .*lua.*all traffic/);
   const outbound = close({
@@ -152,7 +150,8 @@ test("a change of intentions, roots or certificate changes no listener and no cl
     leaf: () => loaded({ CertPEM: "new", PrivateKeyPEM: "new" }),
     datacenters: () => loaded(["dc1", "dc3"]),
   };
-  const [before, after] = [build(proxy)!, build(proxy, [ALLOWED], renewed)!];
+  const before = build(proxy)!;
+  const after = build(proxy, [ALLOWED], renewed)!;
   const changed = after.resources.filter((each, at) => JSON.stringify(each) !== JSON.stringify(before.resources[at]));
   assert.deepEqual(
     changed.map(({ name }) => name),

@@ -53,7 +53,8 @@ export function build(proxy: Loose, entries: readonly Loose[] = [], reads: Parti
   };
   const Proxy = { DestinationServiceName: "web", LocalServicePort: 80, ...proxy };
   const instance: Loose = { Kind: "connect-proxy", Address: "", Port: 21_000, Proxy };
-  const [global, own] = [entry("proxy-defaults", "global"), entry("service-defaults", "web")];
+  const global = entry("proxy-defaults", "global");
+  const own = entry("service-defaults", "web");
   const whole = finish(sidecarOf(mesh, withProxyDefaults(instance, { global, own, protocols: [] })));
   if (whole === null) return null;
   const all: Built[] = [whole, ...whole.parts.flatMap((part) => finish(part.build(mesh)) ?? [])];
