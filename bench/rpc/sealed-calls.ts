@@ -6,7 +6,7 @@
 import { cipher } from "../../runtimes/node/cipher.ts";
 import { RefusalLog } from "../../src/rpc/refusal-log.ts";
 import { Seal } from "../../src/rpc/seal.ts";
-import { type DoorHandle, SealedDoor, SealedPeers } from "../../src/rpc/sealed-peers.ts";
+import { type CallHandler, SealedDispatcher, SealedPeers } from "../../src/rpc/sealed-peers.ts";
 
 const SIZES = [200, 2048, 16_384, 65_536, 1_048_576];
 const RUN_MS = 500;
@@ -30,9 +30,9 @@ const options = (name: string) => ({
   refusals,
 });
 
-const handle: DoorHandle = () => Promise.resolve(answer);
-const door = new SealedDoor(handle, options("b"), false);
-const peers = new SealedPeers({ call: (_address, path, body) => door.handle(path, body, "") }, options("a"));
+const handle: CallHandler = () => Promise.resolve(answer);
+const dispatcher = new SealedDispatcher(handle, options("b"), false);
+const peers = new SealedPeers({ call: (_address, path, body) => dispatcher.handle(path, body, "") }, options("a"));
 
 async function microseconds(body: Uint8Array): Promise<{ clock: number; cpu: number }> {
   let calls = 0;

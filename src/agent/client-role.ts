@@ -1,7 +1,7 @@
 // What only a client agent has: the list of servers that it forwards to, kept in line with the LAN pool.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
 import { PING_PATH } from "../rpc/forward-request.ts";
-import type { Peer, PeerClient } from "../rpc/peer-door.ts";
+import type { Peer, PeerClient } from "../rpc/peer-calls.ts";
 import { ReadReplicaList } from "../rpc/read-replica-list.ts";
 import { ServerList } from "../rpc/server-list.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";

@@ -4,9 +4,9 @@ import type { Peers } from "../platform.ts";
 import { CallDrain } from "../rpc/drain-forwarded.ts";
 import { serveAction } from "../rpc/serve-forwarded.ts";
 import { SNAPSHOT_PART_PATH } from "../rpc/forward-request.ts";
-import { type GatewayCaller, GatewayDoor } from "../rpc/gateway-incoming.ts";
+import { type GatewayCaller, GatewayDispatcher } from "../rpc/gateway-incoming.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
-import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
+import { PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/deduplicate-commands.ts";
 import type { AnyEndpoint } from "../rpc/request.ts";
 import type { Route } from "../rpc/route.ts";
@@ -40,16 +40,16 @@ export class PeerNetwork implements Part {
   /** Calls members of the LAN pool at their gossip addresses. */
   readonly memberClient: PeerClient;
   /** Takes the calls that arrive on the server port. */
-  readonly door: PeerDoor;
-  readonly gateway: GatewayDoor;
+  readonly dispatcher: PeerDispatcher;
+  readonly gateway: GatewayDispatcher;
   readonly drain: CallDrain;
-  readonly behindGateway: Record<GatewayCaller, PeerDoor>;
+  readonly behindGateway: Record<GatewayCaller, PeerDispatcher>;
   readonly outcomes: RequestOutcomes;
   /** By path, the handlers of calls from agents that have no gossip key yet. Null leaves a call to the sealed way. */
   readonly unsealed: Map<string, (bytes: Uint8Array, from: string) => Promise<Uint8Array> | null> = new Map();
   /** Set by a feature. Returns its own transport for an address in another datacenter, or null. */
   transportTo: (address: string, datacenter: string) => Peers | null = () => null;
-  readonly #memberDoor: PeerDoor;
+  readonly #memberDispatcher: PeerDispatcher;
   #config: AgentConfig;
 
   constructor({ config, platform, timers, logger, answerGossip }: PeerNetworkOptions) {
@@ -61,7 +61,7 @@ export class PeerNetwork implements Part {
       handle: (path, bytes, from, isSealed) =>
         answerMember(path, bytes, from) ??
         answerGossip(path, bytes, from, isSealed) ??
-        this.door.handle(path, bytes, from),
+        this.dispatcher.handle(path, bytes, from),
     });
     const { peers: others, refusals } = this.encryption;
     const identity = {
@@ -92,18 +92,18 @@ export class PeerNetwork implements Part {
     this.drain = new CallDrain(timers);
     const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
     const refused = (from: string, why: string): void => refusals.note(from, why);
-    const newDoor = (): PeerDoor => new PeerDoor(identity, bug, refused);
-    this.door = newDoor();
-    this.behindGateway = { reader: newDoor(), writer: newDoor(), unchecked: newDoor() };
-    this.#memberDoor = newDoor();
-    const answerMember = memberHandler(this.#memberDoor, config.datacenter);
+    const newDispatcher = (): PeerDispatcher => new PeerDispatcher(identity, bug, refused);
+    this.dispatcher = newDispatcher();
+    this.behindGateway = { reader: newDispatcher(), writer: newDispatcher(), unchecked: newDispatcher() };
+    this.#memberDispatcher = newDispatcher();
+    const answerMember = memberHandler(this.#memberDispatcher, config.datacenter);
     this.memberClient = new PeerClient(
       identity,
       memberPeers(this.encryption, config.datacenter),
       this.client.requestIds.forMembers(),
     );
-    this.gateway = new GatewayDoor({
-      doors: this.behindGateway,
+    this.gateway = new GatewayDispatcher({
+      dispatchers: this.behindGateway,
       token: config.gatewayToken,
       paths: GATEWAY_PATHS,
       refusals,
@@ -112,7 +112,7 @@ export class PeerNetwork implements Part {
 
   /** Lets the members of the LAN pool call `memberActions`. */
   serveMembers(route: Route): void {
-    serveAction(this.#memberDoor, this.memberActions, { route, outcomes: this.outcomes });
+    serveAction(this.#memberDispatcher, this.memberActions, { route, outcomes: this.outcomes });
   }
 
   /** Answers a call from another agent. `from` is its IP address. Errors become replies, so it never rejects. */

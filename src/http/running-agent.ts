@@ -9,7 +9,7 @@ import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import { ConfiguredWatches } from "../agent/watch/watches.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { loadPatterns } from "../filter/regex.ts";
-import type { GatewayDoor } from "../rpc/gateway-incoming.ts";
+import type { GatewayDispatcher } from "../rpc/gateway-incoming.ts";
 import { lazy } from "../util/lazy.ts";
 import { HttpApp } from "./app.ts";
 import type { Api, Feature, FeaturePart } from "./feature.ts";
@@ -34,7 +34,7 @@ export interface RunningAgent {
    */
   peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array>;
   /** Authorises and handles calls from datacenters that reach this one through a single address. */
-  readonly gateway: GatewayDoor;
+  readonly gateway: GatewayDispatcher;
   /** Called when the platform's timer fires. */
   wake(): void;
   /** Applies the reloadable settings. @throws OperationalError for an invalid definition. */

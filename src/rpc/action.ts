@@ -1,7 +1,7 @@
 // Actions: endpoints that work on an agent rather than on the store, such as firing an event or saving a snapshot. They
 // are defined in `agent/actions`.
 import type { Guarded } from "../endpoint/endpoint.ts";
-import type { Peer, PeerClient } from "./peer-door.ts";
+import type { Peer, PeerClient } from "./peer-calls.ts";
 import type { RpcRequest } from "./request.ts";
 
 /** An action that runs on an agent of type `S`. */

@@ -8,7 +8,7 @@ import type { Topology } from "./route-dependencies.ts";
 import { PING_PATH } from "./forward-request.ts";
 import { DatacenterServers, type KnownServer } from "./datacenter-servers.ts";
 import { isNotCaughtUp, noPath } from "./errors.ts";
-import type { Peer, PeerClient } from "./peer-door.ts";
+import type { Peer, PeerClient } from "./peer-calls.ts";
 import { type Delivery, retry, type RetryLink, unlessLost } from "./retry-loop.ts";
 
 /** Another datacenter and its servers. */

@@ -9,7 +9,7 @@ import type { Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
 import { ChangeSignal } from "./change-signal.ts";
-import type { Peer } from "./peer-door.ts";
+import type { Peer } from "./peer-calls.ts";
 
 /** What this agent knows about a server. */
 export interface KnownServer {

@@ -4,7 +4,7 @@ import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { backoffMs } from "../util/backoff.ts";
 import type { Authority, Upstream } from "./route-dependencies.ts";
 import { isNotCaughtUp, noLeader, noServers } from "./errors.ts";
-import type { Peer } from "./peer-door.ts";
+import type { Peer } from "./peer-calls.ts";
 import { type Delivery, NO_SERVER, type RetryLink, unlessLost } from "./retry-loop.ts";
 
 /** The first and the longest pause between attempts. */

@@ -4,7 +4,7 @@ import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
 import { FORWARD_PATH, PING_PATH } from "./forward-request.ts";
 import { encodeError } from "./envelope.ts";
-import type { PeerDoor } from "./peer-door.ts";
+import type { PeerDispatcher } from "./peer-calls.ts";
 import type { RefusalLog } from "./refusal-log.ts";
 import type { AnyRequest } from "./request.ts";
 
@@ -21,9 +21,9 @@ export const SAME_WORKER = "this Worker";
 /** What a caller may do, by its address. */
 export type GatewayCaller = "reader" | "writer" | "unchecked";
 
-/** Options of `GatewayDoor`. */
-export interface GatewayDoorOptions {
-  readonly doors: Readonly<Record<GatewayCaller, PeerDoor>>;
+/** Options of `GatewayDispatcher`. */
+export interface GatewayDispatcherOptions {
+  readonly dispatchers: Readonly<Record<GatewayCaller, PeerDispatcher>>;
   /** The token that callers must present, or "" to allow any caller. */
   readonly token: string;
   /** Paths to allow in addition to forwarded requests and pings. */
@@ -35,15 +35,15 @@ const UNAUTHORIZED = 401;
 const NOT_FOUND = 404;
 
 /** Handles incoming calls from other datacenters. */
-export class GatewayDoor {
+export class GatewayDispatcher {
   /** Set by the HTTP API before the agent starts. */
   guard: GatewayGuard | null = null;
-  readonly #options: GatewayDoorOptions;
+  readonly #options: GatewayDispatcherOptions;
   readonly #paths: ReadonlySet<string>;
   #token = "";
   #shown = utf8("");
 
-  constructor(options: GatewayDoorOptions) {
+  constructor(options: GatewayDispatcherOptions) {
     this.#options = options;
     this.#paths = new Set([FORWARD_PATH, PING_PATH, ...options.paths]);
     this.setToken(options.token);
@@ -76,7 +76,7 @@ export class GatewayDoor {
   /** Handles an allowed call from the IP address `from`. Never rejects: errors are encoded in the reply. */
   handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     const caller = from === SAME_WORKER ? "unchecked" : this.guard?.mayWrite(from) === false ? "reader" : "writer";
-    if (this.#paths.has(path)) return this.#options.doors[caller].handle(path, bytes, from);
+    if (this.#paths.has(path)) return this.#options.dispatchers[caller].handle(path, bytes, from);
     const error = new OperationalError("unsupported", `a gateway does not accept calls to ${path}`);
     return Promise.resolve(encodeError(error));
   }

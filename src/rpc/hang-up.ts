@@ -5,7 +5,7 @@ import type { Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
 import type { QueryOptions } from "./answer.ts";
 import { isRequestId, type RequestId } from "./deduplicate-commands.ts";
-import type { Peer, PeerClient } from "./peer-door.ts";
+import type { Peer, PeerClient } from "./peer-calls.ts";
 import { type AnyRequest, onGoneOf } from "./request.ts";
 
 /** The name of the call whose arguments are the ids of abandoned queries. */

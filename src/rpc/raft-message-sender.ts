@@ -6,7 +6,7 @@
 import { batchPieces, decodeBatch, encodeMessage } from "../codec/raft-message.ts";
 import type { Message } from "../raft/types.ts";
 import { OperationalError } from "../types/error.ts";
-import type { PeerClient } from "./peer-door.ts";
+import type { PeerClient } from "./peer-calls.ts";
 
 /** The path for Raft messages. The request and the reply each hold one batch. */
 export const MESSAGE_PATH = "/raft/1/message";

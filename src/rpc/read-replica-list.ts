@@ -7,7 +7,7 @@ import type { Timer, Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
 import { SILENT, whileUpstream } from "./forward-in-datacenter.ts";
 import type { Freshness } from "./forward-request.ts";
-import type { Peer } from "./peer-door.ts";
+import type { Peer } from "./peer-calls.ts";
 import type { ReadReplicas } from "./route-dependencies.ts";
 import { ServerList, type ServerListOptions } from "./server-list.ts";
 

@@ -2,7 +2,7 @@
 // over. A link supplies the servers to try: `forward-in-datacenter.ts` for this datacenter, and `datacenter-router.ts`
 // for other datacenters.
 import { OperationalError } from "../types/error.ts";
-import type { Peer } from "./peer-door.ts";
+import type { Peer } from "./peer-calls.ts";
 
 /** A request to deliver. */
 export interface Delivery<T> {

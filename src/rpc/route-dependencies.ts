@@ -3,7 +3,7 @@ import type { Rights } from "../acl/rights.ts";
 import type { Forwarded } from "../endpoint/federation.ts";
 import type { Answer, Consistency, SharedRead } from "./answer.ts";
 import type { Freshness } from "./forward-request.ts";
-import type { Peer } from "./peer-door.ts";
+import type { Peer } from "./peer-calls.ts";
 import type { CommandRequest, QueryRequest } from "./request.ts";
 
 /** Where an agent forwards requests: a server to its leader, a client agent to the server that it uses. */

@@ -20,7 +20,7 @@ import type { DatacenterRouter } from "./datacenter-router.ts";
 import type { Gate } from "./acl-gate.ts";
 import { isSilence, type Question } from "./answer-cache-entry.ts";
 import { isHungUp } from "./hang-up.ts";
-import type { Peer, PeerClient } from "./peer-door.ts";
+import type { Peer, PeerClient } from "./peer-calls.ts";
 import type { RequestLimits } from "./rate-limits.ts";
 import {
   type ActionRequest,

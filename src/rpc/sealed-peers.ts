@@ -1,4 +1,4 @@
-// The encryption layer below `PeerClient` and `PeerDoor`. `SealedPeers` handles outgoing calls and `SealedDoor`
+// The encryption layer below `PeerClient` and `PeerDispatcher`. `SealedPeers` handles outgoing calls and `SealedDispatcher`
 // incoming ones. An agent without a key skips this layer.
 //
 // A call is sealed for one run of one agent. To learn the run id at an address, the caller sends an empty probe
@@ -34,9 +34,9 @@ import {
 } from "./sealed-form.ts";
 
 /** Handles a call from an IP address. `isSealed` means that the caller proved it has a key. Never rejects. */
-export type DoorHandle = (path: string, bytes: Uint8Array, from: string, isSealed: boolean) => Promise<Uint8Array>;
+export type CallHandler = (path: string, bytes: Uint8Array, from: string, isSealed: boolean) => Promise<Uint8Array>;
 
-/** Dependencies of `SealedPeers` and `SealedDoor`. */
+/** Dependencies of `SealedPeers` and `SealedDispatcher`. */
 export interface SealedOptions {
   seal: Seal;
   now: Platform["now"];
@@ -167,13 +167,13 @@ export class SealedPeers implements Peers {
 }
 
 /** Opens incoming calls and seals their replies. */
-export class SealedDoor {
-  readonly #handle: DoorHandle;
+export class SealedDispatcher {
+  readonly #handle: CallHandler;
   readonly #options: SealedOptions;
   readonly #takesClear: boolean;
 
   /** @param takesClear whether to accept unencrypted calls too (`encrypt_verify_incoming` is false). */
-  constructor(handle: DoorHandle, options: SealedOptions, takesClear: boolean) {
+  constructor(handle: CallHandler, options: SealedOptions, takesClear: boolean) {
     this.#handle = handle;
     this.#options = options;
     this.#takesClear = takesClear;

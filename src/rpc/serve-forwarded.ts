@@ -26,7 +26,7 @@ import { notLeader } from "./errors.ts";
 import type { Gate } from "./acl-gate.ts";
 import { HANG_UP, type OnGone, OpenQueries } from "./hang-up.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
-import type { Peer, PeerClient, PeerDoor } from "./peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
 import {
   type ActionRequest,
@@ -74,13 +74,13 @@ export interface CallServer {
 }
 
 /** Serves forwarded requests and pings. */
-export function serveCalls(door: PeerDoor, host: CallServer): void {
+export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   const open = new OpenQueries();
-  door.serve(PING_PATH, () => new Uint8Array(0));
-  door.serve(FORWARD_PATH, (from, body) => {
+  dispatcher.serve(PING_PATH, () => new Uint8Array(0));
+  dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
     if (call.name === PAGE) return answerPage(host, call, from.id);
-    if (call.name === BATCH) return answerBatch(door, host, call);
+    if (call.name === BATCH) return answerBatch(dispatcher, host, call);
     if (call.name === HANG_UP) {
       open.hangUp(from.id, call.args);
       return encode({ value: null });
@@ -89,9 +89,11 @@ export function serveCalls(door: PeerDoor, host: CallServer): void {
     const id = call.options === undefined ? call.readId : call.id;
     return isRequestId(id) ? open.run(from.id, id, answer) : answer();
   });
-  door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
+  dispatcher.serve(LEGACY_LEADER_PATH, (_from, body) =>
+    answerCall(host, { ...readCall(body), leaderOnly: true }, encode),
+  );
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
-    door.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
+    dispatcher.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
 }
 
 /** Reads a page here, or at the server that has its answer. */
@@ -122,11 +124,11 @@ function answerPage(
 
 /** Serves actions that have no result. They need no server. */
 export function serveAction(
-  door: PeerDoor,
+  dispatcher: PeerDispatcher,
   actions: ReadonlyMap<string, AnyEndpoint>,
   { route, outcomes }: Pick<CallServer, "route" | "outcomes">,
 ): void {
-  door.serve(FORWARD_PATH, async (_from, body) => {
+  dispatcher.serve(FORWARD_PATH, async (_from, body) => {
     const { name, id, args, token = "" } = readCall(body);
     const action = actions.get(name);
     if (action?.kind !== "action") throw unknownEndpoint(name);
@@ -139,7 +141,11 @@ export function serveAction(
 }
 
 /** Runs the writes of `write-batcher.ts` in order, on the leader. One that fails does not affect the others. */
-function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: WireRequest): Promise<Uint8Array> {
+function answerBatch(
+  dispatcher: PeerDispatcher,
+  host: CallServer,
+  { id, args: items }: WireRequest,
+): Promise<Uint8Array> {
   const { server, gate, outcomes, drain } = host;
   if (!isRequestId(id) || !Array.isArray(items)) throw malformedCall();
   if (!server.leading) throw notLeader();
@@ -159,7 +165,7 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
       host.route.limits.admit(request);
       return { value: await server.requests.command(request as CommandRequest<unknown, unknown>) };
     } catch (error) {
-      return door.errorReply(error);
+      return dispatcher.errorReply(error);
     }
   };
   const writes = items.map(fieldsOf);

@@ -7,7 +7,7 @@ import type { Timer, Timers } from "../host/timers.ts";
 import type { Random } from "../util/random.ts";
 import type { ReadReplicas, Upstream } from "./route-dependencies.ts";
 import { ChangeSignal } from "./change-signal.ts";
-import type { Peer } from "./peer-door.ts";
+import type { Peer } from "./peer-calls.ts";
 
 /** The interval between shuffles, plus up to 50% jitter. */
 const REBALANCE_MS = 120_000;

@@ -5,7 +5,7 @@ import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
 import type { Gate } from "../rpc/acl-gate.ts";
-import type { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
+import type { PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
 import type { KVRuleInput } from "../types/records.ts";
 import type { Meter } from "../util/metric-instruments.ts";
 import type { Remote } from "./federation/datacenter-link.ts";
@@ -47,7 +47,7 @@ export interface ServerOptions extends ServerSettings {
   /** Makes calls to other servers. */
   client: PeerClient;
   /** Takes their calls. */
-  door: PeerDoor;
+  dispatcher: PeerDispatcher;
   /** Returns a server's current address, or null to use the one in the Raft configuration. */
   address(id: string): string | null;
   /** Authorizes requests. */

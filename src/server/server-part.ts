@@ -1,11 +1,11 @@
 // What a server tells its parts. The leader's duties, reads and features all listen in this one way.
-import type { PeerDoor } from "../rpc/peer-door.ts";
+import type { PeerDispatcher } from "../rpc/peer-calls.ts";
 import type { Change } from "../state/change.ts";
 
 /** Parts are called in the order in which they were added. None may throw, or propose while an entry is applied. */
 export interface ServerPart {
   /** Registers the calls that it takes from other agents. */
-  serve?(door: PeerDoor): void;
+  serve?(dispatcher: PeerDispatcher): void;
   /** The log and the store are loaded. */
   started?(): void;
   /** This server leads, and has applied everything from earlier terms. */

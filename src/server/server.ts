@@ -6,7 +6,7 @@ import type { Configuration, SnapshotPoint } from "../raft/types.ts";
 import type { Authority } from "../rpc/route-dependencies.ts";
 import { noLeader } from "../rpc/errors.ts";
 import type { Gate } from "../rpc/acl-gate.ts";
-import type { Peer } from "../rpc/peer-door.ts";
+import type { Peer } from "../rpc/peer-calls.ts";
 import type { CommandValue } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/topic-waiters.ts";
@@ -116,7 +116,7 @@ export class Server implements Authority {
   /** Adds a part, before the server starts. */
   add(part: ServerPart): void {
     (this.parts as ServerPart[]).push(part);
-    part.serve?.(this.#options.door);
+    part.serve?.(this.#options.dispatcher);
   }
 
   get state(): StateStore {

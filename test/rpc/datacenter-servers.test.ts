@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Timers } from "../../src/host/timers.ts";
 import { DatacenterServers, type KnownServer } from "../../src/rpc/datacenter-servers.ts";
-import type { Peer } from "../../src/rpc/peer-door.ts";
+import type { Peer } from "../../src/rpc/peer-calls.ts";
 import { Random } from "../../src/util/random.ts";
 
 const server = (id: string, isAlive: boolean): KnownServer => ({

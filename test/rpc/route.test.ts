@@ -7,7 +7,7 @@ import type { Authority, Upstream } from "../../src/rpc/route-dependencies.ts";
 import { PING_PATH } from "../../src/rpc/forward-request.ts";
 import { ChangeSignal } from "../../src/rpc/change-signal.ts";
 import { Gate } from "../../src/rpc/acl-gate.ts";
-import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
+import type { Peer, PeerClient } from "../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../src/rpc/deduplicate-commands.ts";
 import { RequestLimits } from "../../src/rpc/rate-limits.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PING_PATH } from "../../src/rpc/forward-request.ts";
 import { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
-import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
+import type { Peer, PeerClient } from "../../src/rpc/peer-calls.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local/local-fixture.ts";

@@ -3,7 +3,7 @@ import { cipher as realCipher } from "../../runtimes/node/cipher.ts";
 import type { Cipher, Peers } from "../../src/platform.ts";
 import { RefusalLog } from "../../src/rpc/refusal-log.ts";
 import { Seal } from "../../src/rpc/seal.ts";
-import { SealedDoor, SealedPeers } from "../../src/rpc/sealed-peers.ts";
+import { SealedDispatcher, SealedPeers } from "../../src/rpc/sealed-peers.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 
@@ -11,7 +11,7 @@ export const START_MS: number = Date.UTC(2030, 0, 1);
 export const KEY: Uint8Array = Uint8Array.from({ length: 32 }, (_, i) => i);
 export const OTHER_KEY: Uint8Array = Uint8Array.from({ length: 16 }, (_, i) => 200 - i);
 
-export type Door = (path: string, bytes: Uint8Array, from: string) => Promise<Uint8Array>;
+export type Dispatcher = (path: string, bytes: Uint8Array, from: string) => Promise<Uint8Array>;
 /** Intercepts a message and returns the bytes to deliver. */
 export type Tamper = (message: Uint8Array) => Uint8Array;
 
@@ -44,7 +44,7 @@ export class SealedAgent {
   readonly logs: { message: string; fields: Record<string, unknown> }[] = [];
   readonly refusals: RefusalLog;
   readonly peers: Peers;
-  readonly door: Door;
+  readonly dispatcher: Dispatcher;
   readonly handled: { path: string; body: Uint8Array; from: string }[] = [];
   /** How far this agent's wall clock is off. */
   offMs = 0;
@@ -68,7 +68,7 @@ export class SealedAgent {
     );
     const options = { seal: this.seal, now: () => clock.nowMs, wall: platform.wall, refusals: this.refusals };
     this.peers = new SealedPeers(network.peers, options);
-    const door = new SealedDoor(
+    const dispatcher = new SealedDispatcher(
       (path, body, from) => {
         this.handled.push({ path, body, from });
         return Promise.resolve(Uint8Array.of(body.length, ...body.subarray(0, 4), 9));
@@ -76,14 +76,14 @@ export class SealedAgent {
       options,
       takesClear,
     );
-    this.door = (path, bytes, from) => door.handle(path, bytes, from);
-    network.doors.set(name, this.door);
+    this.dispatcher = (path, bytes, from) => dispatcher.handle(path, bytes, from);
+    network.dispatchers.set(name, this.dispatcher);
   }
 }
 
-/** Delivers calls to each `Door` by name, and records them. */
+/** Delivers calls to each `Dispatcher` by name, and records them. */
 export class Network {
-  readonly doors: Map<string, Door> = new Map();
+  readonly dispatchers: Map<string, Dispatcher> = new Map();
   readonly requests: Uint8Array[] = [];
   readonly replies: Uint8Array[] = [];
   onRequest: Tamper = (bytes) => bytes;
@@ -94,10 +94,10 @@ export class Network {
   readonly peers: Peers = {
     call: async (address, path, body) => {
       if (this.failure !== null) throw this.failure;
-      const door = this.doors.get(address);
-      if (door === undefined) throw new OperationalError("unreachable", `${address}: connection refused`);
+      const dispatcher = this.dispatchers.get(address);
+      if (dispatcher === undefined) throw new OperationalError("unreachable", `${address}: connection refused`);
       this.requests.push(body.slice());
-      const reply = await door(path, this.onRequest(body.slice()), "192.0.2.1");
+      const reply = await dispatcher(path, this.onRequest(body.slice()), "192.0.2.1");
       this.replies.push(reply.slice());
       return this.onReply(reply.slice());
     },

@@ -73,10 +73,11 @@ test("encrypted RPC: a call with any modified byte is refused", async () => {
   for (let at = 0; at < sent.length; at += 1) {
     const changed = sent.slice();
     changed[at] = (changed[at] as number) ^ (1 << (at % 8));
-    await b.door(PATH, changed, "192.0.2.1");
+    await b.dispatcher(PATH, changed, "192.0.2.1");
   }
-  for (let length = 0; length < sent.length; length += 1) await b.door(PATH, sent.subarray(0, length), "192.0.2.1");
-  await b.door(PATH, Uint8Array.of(...sent, 0), "192.0.2.1");
+  for (let length = 0; length < sent.length; length += 1)
+    await b.dispatcher(PATH, sent.subarray(0, length), "192.0.2.1");
+  await b.dispatcher(PATH, Uint8Array.of(...sent, 0), "192.0.2.1");
   assert.equal(b.handled.length, 0);
   assert.equal(b.refusals.count, sent.length * 2 + 1);
 });
@@ -112,7 +113,7 @@ test("encrypted RPC: the reply to a different call is rejected", async () => {
 
 test("encrypted RPC: a replayed call is refused and not run twice", async () => {
   const { b, sent } = await acquainted();
-  for (let i = 0; i < 3; i += 1) await b.door(PATH, sent, "203.0.113.9");
+  for (let i = 0; i < 3; i += 1) await b.dispatcher(PATH, sent, "203.0.113.9");
   assert.equal(b.handled.length, 0);
   assert.equal(b.refusals.count, 3);
   assert.match(String(b.logs[0]?.fields.reason), /^from a: .*a replay/);
@@ -128,14 +129,14 @@ test("encrypted RPC: a flood of old calls from other agents does not disable rep
     recorded.push((await seal.request(PATH, seed % 2 === 0 ? b.seal.life : NOBODY, BODY)).bytes);
   }
   clock.nowMs = 0;
-  for (const bytes of [...recorded, sent]) await b.door(PATH, bytes, "203.0.113.9");
+  for (const bytes of [...recorded, sent]) await b.dispatcher(PATH, bytes, "203.0.113.9");
   assert.equal(b.handled.length, 0);
 });
 
 test("encrypted RPC: a call overtaken by its replay runs once, and the sender gets an unknown outcome", async () => {
   const { network, a, b } = await acquainted();
   network.onRequest = (bytes) => {
-    void b.door(PATH, bytes, "203.0.113.9");
+    void b.dispatcher(PATH, bytes, "203.0.113.9");
     return bytes;
   };
   await assert.rejects(
@@ -150,7 +151,7 @@ test("encrypted RPC: a call is valid only for its target agent, and only until t
   const c = new SealedAgent(network, "c");
   const again = new SealedAgent(network, "b", { seed: 2 });
   for (const other of [c, again]) {
-    await other.door(PATH, sent, "203.0.113.9");
+    await other.dispatcher(PATH, sent, "203.0.113.9");
     assert.equal(other.handled.length, 0);
     assert.equal(other.refusals.count, 1);
   }
@@ -167,7 +168,7 @@ test("encrypted RPC: calls continue after the other agent restarts", async () =>
 
 test("encrypted RPC: a call that is reflected back to its sender is refused", async () => {
   const { a, sent } = await acquainted();
-  await a.door(PATH, sent, "203.0.113.9");
+  await a.dispatcher(PATH, sent, "203.0.113.9");
   assert.equal(a.handled.length, 0);
 });
 
@@ -176,13 +177,13 @@ test("encrypted RPC: a call that is redirected to another path is refused", asyn
   const { b: fresh, network, a } = pair();
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
   const kept = fresh.handled.length;
-  network.doors.set("b", (_path, bytes, from) => fresh.door("/rpc/1/restore", bytes, from));
+  network.dispatchers.set("b", (_path, bytes, from) => fresh.dispatcher("/rpc/1/restore", bytes, from));
   await assert.rejects(
     a.peers.call("b", PATH, BODY, TIMEOUT_MS),
     refusedWith("refused", /peer has no key that decrypts/),
   );
   assert.equal(fresh.handled.length, kept);
-  await b.door("/rpc/1/restore", sent, "192.0.2.1");
+  await b.dispatcher("/rpc/1/restore", sent, "192.0.2.1");
   assert.equal(b.handled.length, 0);
 });
 
@@ -242,7 +243,7 @@ test("encrypted RPC: a wrong key and a wrong authentication tag get the same ref
   wrongTag[wrongTag.length - 1] = (wrongTag.at(-1) as number) ^ 1;
   const wrongKey = sent.slice();
   wrongKey[6] = (wrongKey[6] as number) ^ 1;
-  const answers = [await b.door(PATH, wrongTag, "x"), await b.door(PATH, wrongKey, "x")];
+  const answers = [await b.dispatcher(PATH, wrongTag, "x"), await b.dispatcher(PATH, wrongKey, "x")];
   assert.deepEqual(answers[0], answers[1]);
   assert.equal(answers[0]?.length, 7);
   assert.equal(network.requests.length, 2);
@@ -297,7 +298,7 @@ test("encrypted RPC: no call is lost during a key rotation", async () => {
 
 test("encrypted RPC: an agent with a key refuses a plaintext call with a readable error", async () => {
   const { b } = pair();
-  const reply = await b.door(PATH, Uint8Array.of(0x50, 1, 0), "198.51.100.7");
+  const reply = await b.dispatcher(PATH, Uint8Array.of(0x50, 1, 0), "198.51.100.7");
   assert.throws(
     () => decodeReply(reply),
     refusedWith("refused", /takes encrypted calls only: give .*same `encrypt` key/),
@@ -310,19 +311,19 @@ test("encrypted RPC: without incoming verification, a plaintext call gets a plai
   clock.nowMs = 0;
   const network = new Network();
   const lenient = new SealedAgent(network, "b", { takesClear: true });
-  assert.deepEqual([...(await lenient.door(PATH, Uint8Array.of(7), "x"))], [1, 7, 9]);
+  assert.deepEqual([...(await lenient.dispatcher(PATH, Uint8Array.of(7), "x"))], [1, 7, 9]);
   const a = new SealedAgent(network, "a");
   assert.deepEqual([...(await a.peers.call("b", PATH, BODY, TIMEOUT_MS))], [5, 1, 2, 3, 4, 9]);
 });
 
 test("encrypted RPC: an agent without a key refuses an encrypted call, and reports the missing key", async () => {
   const { network, a } = pair();
-  network.doors.set("b", (_path, bytes) => noKeyHere(bytes) ?? Promise.resolve(Uint8Array.of(1)));
+  network.dispatchers.set("b", (_path, bytes) => noKeyHere(bytes) ?? Promise.resolve(Uint8Array.of(1)));
   await assert.rejects(
     a.peers.call("b", PATH, BODY, TIMEOUT_MS),
     refusedWith("refused", /has no `encrypt` key, but this/),
   );
-  network.doors.set("b", () => Promise.resolve(Uint8Array.of(0x50, 1, 0, 1)));
+  network.dispatchers.set("b", () => Promise.resolve(Uint8Array.of(0x50, 1, 0, 1)));
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /answered in the clear/));
   assert.equal(noKeyHere(Uint8Array.of(0x50, 1, 0)), null);
 });
@@ -339,9 +340,11 @@ test("encrypted RPC: a call that fails before sending is reported as not deliver
 
 test("encrypted RPC: a call fails instead of looping when several agents share one address", async () => {
   const { network, a } = pair();
-  const doors = [1, 2].map((seed) => new SealedAgent(network, "b", { seed }));
+  const dispatchers = [1, 2].map((seed) => new SealedAgent(network, "b", { seed }));
   let turn = 0;
-  network.doors.set("b", (path, bytes, from) => (doors[turn++ % 2] as SealedAgent).door(path, bytes, from));
+  network.dispatchers.set("b", (path, bytes, from) =>
+    (dispatchers[turn++ % 2] as SealedAgent).dispatcher(path, bytes, from),
+  );
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("unreachable", /kept changing/));
 });
 
@@ -349,12 +352,12 @@ test("encrypted RPC: repeated refusals are logged only a few times, with a count
   const { b, sent } = await acquainted();
   const wrong = sent.slice();
   wrong[sent.length - 1] = (wrong.at(-1) as number) ^ 1;
-  for (let i = 0; i < 1000; i += 1) await b.door(PATH, wrong, "203.0.113.9");
+  for (let i = 0; i < 1000; i += 1) await b.dispatcher(PATH, wrong, "203.0.113.9");
   assert.equal(b.logs.length, 1);
-  for (let i = 0; i < 100; i += 1) await b.door(PATH, wrong, `203.0.113.${i}`);
+  for (let i = 0; i < 100; i += 1) await b.dispatcher(PATH, wrong, `203.0.113.${i}`);
   assert.equal(b.logs.length, 4, "of many addresses a few");
   clock.nowMs += 5000;
-  await b.door(PATH, wrong, "203.0.113.9");
+  await b.dispatcher(PATH, wrong, "203.0.113.9");
   assert.equal(b.logs.length, 5);
   const more = b.logs.reduce((sum, { fields }) => sum + Number(fields.more ?? 0), 0);
   assert.equal(b.logs.length + more, 1101);
@@ -368,12 +371,12 @@ test("encrypted RPC: an agent tracks a limited number of peers, and no callers w
     const stranger = sent.slice();
     stranger[14] = i & 255;
     stranger[15] = i >> 8;
-    await b.door(PATH, stranger, "x");
+    await b.dispatcher(PATH, stranger, "x");
   }
   assert.equal(b.seal.lives, before);
   for (let i = 0; i < 200; i += 1) {
     const life = new SealedAgent(network, "z", { seed: i });
-    await b.door(PATH, (await life.seal.request(PATH, b.seal.life, BODY)).bytes, "x");
+    await b.dispatcher(PATH, (await life.seal.request(PATH, b.seal.life, BODY)).bytes, "x");
   }
   assert.ok(b.seal.lives <= 64, String(b.seal.lives));
 });
@@ -396,7 +399,7 @@ test("encrypted RPC: calls to 5,000 members in turn learn each member's run only
   const network = new Network();
   const [a, b] = ["a", "b"].map((name) => new SealedAgent(network, name, { cipher: NO_CIPHER }));
   const addresses = Array.from({ length: 5000 }, (_, at) => `member-${at}`);
-  for (const address of addresses) network.doors.set(address, b!.door);
+  for (const address of addresses) network.dispatchers.set(address, b!.dispatcher);
   for (const address of [...addresses, ...addresses]) await a!.peers.call(address, PATH, BODY, TIMEOUT_MS);
   assert.equal(network.requests.length, 3 * addresses.length);
 });
@@ -408,7 +411,7 @@ test("encrypted RPC: random bytes after a valid prefix cause no crash", async ()
     const length = random.below(200);
     const rubbish = Uint8Array.from({ length }, () => random.next());
     rubbish.set(sent.subarray(0, Math.min(length, random.below(70))));
-    await b.door(PATH, rubbish, "x");
+    await b.dispatcher(PATH, rubbish, "x");
   }
   assert.equal(b.handled.length, 0);
 });

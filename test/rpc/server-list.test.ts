@@ -5,7 +5,7 @@ import { pingServer } from "../../src/agent/client-role.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { whileUpstream } from "../../src/rpc/forward-in-datacenter.ts";
 import { ServerList } from "../../src/rpc/server-list.ts";
-import type { Peer } from "../../src/rpc/peer-door.ts";
+import type { Peer } from "../../src/rpc/peer-calls.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 

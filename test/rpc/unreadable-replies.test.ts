@@ -7,7 +7,7 @@ import { kvGet, kvPut } from "../../src/endpoint/kv.ts";
 import type { Peers } from "../../src/platform.ts";
 import { callCommand, callQuery, type CallTarget, FORWARD_PATH } from "../../src/rpc/forward-request.ts";
 import { encodeAnswer } from "../../src/rpc/envelope.ts";
-import { PeerClient, PeerDoor } from "../../src/rpc/peer-door.ts";
+import { PeerClient, PeerDispatcher } from "../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../src/rpc/deduplicate-commands.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { utf8 } from "../../src/util/bytes.ts";
@@ -44,8 +44,8 @@ for (const [name, bytes] of UNREADABLE)
 
 test("RPC: a call that is corrupted in transit is not run, and may be retried", async () => {
   let served = 0;
-  const door = new PeerDoor({ ...identity, id: "b" }, (error) => assert.fail(String(error)));
-  door.serve(FORWARD_PATH, () => {
+  const dispatcher = new PeerDispatcher({ ...identity, id: "b" }, (error) => assert.fail(String(error)));
+  dispatcher.serve(FORWARD_PATH, () => {
     served += 1;
     return new Uint8Array(0);
   });
@@ -54,7 +54,9 @@ test("RPC: a call that is corrupted in transit is not run, and may be retried", 
     (bytes: Uint8Array) => bytes.subarray(0, 1),
     (bytes: Uint8Array) => bytes.fill(0xff, 3, 5),
   ]) {
-    const { client, peer } = target((_address, path, body) => door.handle(path, garble(body.slice()), "10.0.0.1"));
+    const { client, peer } = target((_address, path, body) =>
+      dispatcher.handle(path, garble(body.slice()), "10.0.0.1"),
+    );
     await assert.rejects(client.call(peer, FORWARD_PATH, new Uint8Array(3), 1000), { code: "unreachable" });
   }
   assert.equal(served, 0);

@@ -4,7 +4,7 @@
 import { type Need, toWrite } from "../../acl/rights.ts";
 import { callAction } from "../../rpc/forward-request.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
-import type { Peer } from "../../rpc/peer-door.ts";
+import type { Peer } from "../../rpc/peer-calls.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import { fold } from "../../state/row-key.ts";
 import { OperationalError } from "../../types/error.ts";

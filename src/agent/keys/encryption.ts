@@ -6,7 +6,13 @@ import type { Peers, Platform } from "../../platform.ts";
 import { RefusalLog } from "../../rpc/refusal-log.ts";
 import { Seal } from "../../rpc/seal.ts";
 import { isSealed } from "../../rpc/sealed-form.ts";
-import { type DoorHandle, noKeyHere, SealedDoor, type SealedOptions, SealedPeers } from "../../rpc/sealed-peers.ts";
+import {
+  type CallHandler,
+  noKeyHere,
+  SealedDispatcher,
+  type SealedOptions,
+  SealedPeers,
+} from "../../rpc/sealed-peers.ts";
 import { OperationalError } from "../../types/error.ts";
 import { assert } from "../../util/assert.ts";
 import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
@@ -37,7 +43,7 @@ export interface EncryptionOptions {
   platform: Platform;
   logger: Logger;
   /** Handles an incoming call after decryption. */
-  handle: DoorHandle;
+  handle: CallHandler;
 }
 
 /** The keys of one agent. `start` must finish before any call is made or handled. */
@@ -57,7 +63,7 @@ export class Encryption {
   #sealedOut: Peers;
   /** Serialises keyring changes. */
   #changing: Promise<void> = Promise.resolve();
-  #door: SealedDoor | null = null;
+  #dispatcher: SealedDispatcher | null = null;
 
   constructor(options: EncryptionOptions) {
     this.#options = options;
@@ -98,14 +104,14 @@ export class Encryption {
       };
       this.#sealedOut = new SealedPeers(platform.peers, options);
       if (config.encryptVerifyOutgoing) this.#out = this.#sealedOut;
-      this.#door = new SealedDoor(handle, options, !config.encryptVerifyIncoming);
+      this.#dispatcher = new SealedDispatcher(handle, options, !config.encryptVerifyIncoming);
     }
     this.#isStarted = true;
   }
 
   /** Handles a call from another agent. Never rejects. */
   peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
-    if (this.#door !== null) return this.#door.handle(path, bytes, from);
+    if (this.#dispatcher !== null) return this.#dispatcher.handle(path, bytes, from);
     const refusal = noKeyHere(bytes);
     if (refusal === null) return this.#options.handle(path, bytes, from, false);
     this.refusals.note(

@@ -2,7 +2,7 @@
 // pool's path, like a keyring operation. The gossip key and `verify_gossip` protect it.
 import type { Peers } from "../../platform.ts";
 import { FORWARD_PATH } from "../../rpc/forward-request.ts";
-import type { PeerDoor } from "../../rpc/peer-door.ts";
+import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { openAnswer, openQuery, queryHead, sealAnswer } from "../pool/datacenter-label.ts";
@@ -23,15 +23,15 @@ export const memberPeers = (encryption: Encryption, datacenter: string): Peers =
   },
 });
 
-/** Returns a handler that passes calls from `memberPeers` to `door`. The handler returns null for any other call. */
+/** Returns a handler that passes calls from `memberPeers` to `dispatcher`. The handler returns null for any other call. */
 export function memberHandler(
-  door: PeerDoor,
+  dispatcher: PeerDispatcher,
   datacenter: string,
 ): (path: string, bytes: Uint8Array, from: string) => Promise<Uint8Array> | null {
   const scope = { kind: "lan", datacenter } as const;
   return (path, bytes, from) => {
     const query = path === LAN_PATH ? openQuery(bytes, scope) : null;
     if (query?.[0] !== MARK || typeof query === "string") return null;
-    return door.handle(FORWARD_PATH, query.subarray(1), from).then((reply) => sealAnswer(marked(reply)));
+    return dispatcher.handle(FORWARD_PATH, query.subarray(1), from).then((reply) => sealAnswer(marked(reply)));
   };
 }

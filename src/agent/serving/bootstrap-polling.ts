@@ -10,7 +10,7 @@ import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { isConfiguration, isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
-import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -130,8 +130,8 @@ export class BootstrapDirectory {
     this.#options = options;
   }
 
-  serve(door: PeerDoor): void {
-    door.serve(HELLO_PATH, (_from, body) => {
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(HELLO_PATH, (_from, body) => {
       this.#note(unwrapped(decode(body)));
       return encode(this.#hello());
     });

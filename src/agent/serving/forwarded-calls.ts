@@ -2,7 +2,7 @@
 import { OpenAnswers } from "../../rpc/forward-in-pages.ts";
 import { type CallServer, serveCalls } from "../../rpc/serve-forwarded.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
-import type { Peer } from "../../rpc/peer-door.ts";
+import type { Peer } from "../../rpc/peer-calls.ts";
 import type { AnyRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { Server } from "../../server/server.ts";
@@ -31,15 +31,15 @@ export function serveForwarded(agent: CalledAgent, server: Server): void {
   const loadRest: CallServer["loadRest"] = () => agent.loadRest?.();
   const ready = config.readReplica ? replicaReadiness(server, () => platform.now()) : undefined;
   const host: CallServer = { route, server, gate, agent, endpoints, loadRest, outcomes, drain, answers, ready };
-  serveCalls(network.door, host);
+  serveCalls(network.dispatcher, host);
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);
   const others = platform.tables === undefined ? { client: network.client, servers } : undefined;
-  for (const [caller, door] of Object.entries(network.behindGateway)) {
+  for (const [caller, dispatcher] of Object.entries(network.behindGateway)) {
     const admits: CallServer["admits"] = (request) => {
       if (caller !== "unchecked") gateway.guard?.check(request, caller === "writer");
       return isAllowedAtGateway(request, datacenter);
     };
-    serveCalls(door, { ...host, admits, others });
+    serveCalls(dispatcher, { ...host, admits, others });
   }
 }
 

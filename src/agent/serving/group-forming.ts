@@ -1,6 +1,6 @@
 // Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its level and its witness.
 import { notLeader } from "../../rpc/errors.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";

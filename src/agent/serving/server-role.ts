@@ -78,7 +78,7 @@ export class ServerRole implements Role {
 
   constructor(agent: ServingAgent, { bootstrap, pools }: ServerRoleOptions) {
     const { config, platform, timers, random, logs, metrics: meter, lan, gate, network } = agent;
-    const { client, door } = network;
+    const { client, dispatcher } = network;
     const logger = (this.#logger = logs.logger("agent.server"));
     const log: ServerOptions["log"] = (level, message, fields) => logger[level](message, fields);
     const shared = { config, platform, timers, client, meter, log, failed: (error: unknown) => agent.failed(error) };
@@ -96,7 +96,7 @@ export class ServerRole implements Role {
     const server = (this.server = new Server({
       ...shared,
       ...serverSettings(config, bootstrap),
-      door,
+      dispatcher,
       gate,
       remote: () => agent.route,
       // If all servers change their addresses, no leader exists to update the group's configuration.
@@ -159,7 +159,7 @@ export class ServerRole implements Role {
 
   async open(): Promise<void> {
     serveForwarded(this.#agent, this.server);
-    for (const door of Object.values(this.#agent.network.behindGateway)) this.downloads.serve(door);
+    for (const dispatcher of Object.values(this.#agent.network.behindGateway)) this.downloads.serve(dispatcher);
     await this.server.start();
     await this.wan.start(this.#tags);
   }

@@ -6,7 +6,7 @@ import type { Platform } from "../../platform.ts";
 import type { Callee } from "../../rpc/action.ts";
 import { SNAPSHOT_PART_PATH } from "../../rpc/forward-request.ts";
 import { noLeader } from "../../rpc/errors.ts";
-import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { checkFence } from "../../server/source-of-truth-fence.ts";
 import type { Server } from "../../server/server.ts";
 import { type StagedSnapshot, stageSnapshot } from "../../server/snapshots/staged-snapshot.ts";
@@ -57,8 +57,8 @@ export class SnapshotDownloads {
   }
 
   /** Registers the handler through which other agents pull a snapshot. */
-  serve(door: PeerDoor): void {
-    door.serve(SNAPSHOT_PART_PATH, (_from, body) => this.#part((decode(body) as { id: string }).id));
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(SNAPSHOT_PART_PATH, (_from, body) => this.#part((decode(body) as { id: string }).id));
   }
 
   /** Stages a snapshot. @throws OperationalError `no-leader` if it must be current and that cannot be confirmed. */

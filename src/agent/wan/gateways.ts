@@ -4,7 +4,7 @@
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { PING_PATH } from "../../rpc/forward-request.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import type { Random } from "../../util/random.ts";

@@ -9,7 +9,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { Peers } from "../../platform.ts";
 import { DatacenterRouter, type KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import type { KnownServer } from "../../rpc/datacenter-servers.ts";
-import type { PeerClient } from "../../rpc/peer-door.ts";
+import type { PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate, UserMap } from "../../types/records.ts";
 import type { Counter, Labels, Meter } from "../../util/metric-instruments.ts";

@@ -42,7 +42,9 @@ export class EnrolmentServer {
   constructor(agent: Agent, authority: ServerCa) {
     this.#agent = agent;
     this.#authority = authority;
-    agent.network.door.serve(ENROLL_PATH, async (_from, body) => encode(await this.#enrol(decode(body) as Enrolment)));
+    agent.network.dispatcher.serve(ENROLL_PATH, async (_from, body) =>
+      encode(await this.#enrol(decode(body) as Enrolment)),
+    );
   }
 
   /** Passes an introduction on to the leader. Errors become replies, so it never rejects. */

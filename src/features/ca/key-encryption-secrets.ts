@@ -3,7 +3,7 @@
 // directory and handed from server to server.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Agent } from "../../agent/agent.ts";
-import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { CaRecord, WrappedKey } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
@@ -27,13 +27,13 @@ export class CaSecrets {
   readonly #configured: readonly Uint8Array[];
   #exchange: Promise<KeyExchange> | null = null;
 
-  constructor(agent: Agent, client: PeerClient, door: PeerDoor) {
+  constructor(agent: Agent, client: PeerClient, dispatcher: PeerDispatcher) {
     this.#agent = agent;
     this.#client = client;
     this.#configured = agent.config.connect.caSecrets.map(decodeBase64);
-    door.serve(EXCHANGE_PATH, async () => (await this.#ownExchange()).publicKey);
-    door.serve(SECRET_PATH, (from, body) => this.#handOver(from.id, text(body)));
-    door.serve(OFFER_PATH, (_from, body) => this.#fetch(text(body)).then(() => new Uint8Array(0)));
+    dispatcher.serve(EXCHANGE_PATH, async () => (await this.#ownExchange()).publicKey);
+    dispatcher.serve(SECRET_PATH, (from, body) => this.#handOver(from.id, text(body)));
+    dispatcher.serve(OFFER_PATH, (_from, body) => this.#fetch(text(body)).then(() => new Uint8Array(0)));
   }
 
   /** True if the configured secret differs from the one that encrypts this key. */

@@ -12,8 +12,8 @@ export { checkAuthorization } from "./enrolment-server.ts";
 
 /** @throws OperationalError if the settings are invalid. */
 export function attachAuthority(agent: Agent): Part {
-  const { client, door, unsealed } = agent.network;
-  const authority = new ServerCa(agent, new CaSecrets(agent, client, door));
+  const { client, dispatcher, unsealed } = agent.network;
+  const authority = new ServerCa(agent, new CaSecrets(agent, client, dispatcher));
   const enrolment = new EnrolmentServer(agent, authority);
   serverParts.set(agent, { authority, enrolment });
   unsealed.set(ENROLL_PATH, (bytes, from) => {

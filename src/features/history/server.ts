@@ -1,7 +1,7 @@
 // Connects a server to its journal, to the reads of it, and to the transfer of its files. A client agent never loads
 // this.
 import type { Agent } from "../../agent/agent.ts";
-import type { Peer } from "../../rpc/peer-door.ts";
+import type { Peer } from "../../rpc/peer-calls.ts";
 import type { JournalHost } from "./journal/host.ts";
 import { Journal } from "./journal/journal.ts";
 import { PastReads } from "./journal/past-reads.ts";
@@ -31,7 +31,7 @@ export function attachJournal({ config, platform, timers, logs, network, server,
   server.store.recorder = journal;
   server.requests.past = reads;
   server.add({
-    serve: (door) => transfer?.serve(door),
+    serve: (dispatcher) => transfer?.serve(dispatcher),
     changed(_changes, _topics, index) {
       if (journal.mark.lastIndex === index) server.watches.notify(JOURNAL_TOPICS, index);
     },

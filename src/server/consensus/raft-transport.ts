@@ -5,7 +5,7 @@ import type { Platform } from "../../platform.ts";
 import { findServer, isVoter, NO_SERVERS } from "../../raft/configuration.ts";
 import type { Message, SnapshotPoint } from "../../raft/types.ts";
 import { MESSAGE_PATH, MessageSender } from "../../rpc/raft-message-sender.ts";
-import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";
@@ -111,8 +111,8 @@ export class RaftTransport {
   }
 
   /** Registers the handlers for incoming calls. */
-  serve(door: PeerDoor): void {
-    door.serve(MESSAGE_PATH, (from, body) => {
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(MESSAGE_PATH, (from, body) => {
       const messages = decodeBatch(body);
       if (messages === null)
         throw new OperationalError(
@@ -129,7 +129,7 @@ export class RaftTransport {
         return encodeBatch(ready.map(encodeMessage));
       });
     });
-    door.serve(SNAPSHOT_PATH, (from, body) => {
+    dispatcher.serve(SNAPSHOT_PATH, (from, body) => {
       this.#options.guard(from);
       this.#heard(from);
       return this.#snapshotReceiver.handle(from.id, body);

@@ -4,7 +4,7 @@
 // spread it if the leader's store is the corrupt one.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import type { PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 
@@ -67,8 +67,8 @@ export class StateCheck {
     this.#hashes[index % KEPT] = hash;
   }
 
-  serve(door: PeerDoor): void {
-    door.serve(PATH, (from, body) => {
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(PATH, (from, body) => {
       const { index, wanted } = decode(body) as Question;
       const own = this.hashAt(index);
       // Stop only if the caller is in the group and our hash at that index really differs.

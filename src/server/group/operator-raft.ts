@@ -3,7 +3,7 @@ import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange, Server as RaftServer } from "../../raft/types.ts";
 import { isVoter, isWitness } from "../../raft/configuration.ts";
 import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
-import type { PeerDoor } from "../../rpc/peer-door.ts";
+import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
@@ -88,9 +88,9 @@ export class RaftMembers implements ServerGroup, ServerPart {
     }
   }
 
-  serve(door: PeerDoor): void {
-    this.recovery.serve(door);
-    this.stateCheck.serve(door);
+  serve(dispatcher: PeerDispatcher): void {
+    this.recovery.serve(dispatcher);
+    this.stateCheck.serve(dispatcher);
   }
 
   started(): void {

@@ -7,7 +7,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { ConfigurationChange, Server } from "../../raft/types.ts";
-import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { utf8 } from "../../util/bytes.ts";
@@ -155,8 +155,8 @@ export class Recovery {
     this.#host.timers.cancel(this.#timer);
   }
 
-  serve(door: PeerDoor): void {
-    door.serve(RECOVERY_PATH, async (from, body) => encode(await this.#obey(from, decode(body) as Order)));
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(RECOVERY_PATH, async (from, body) => encode(await this.#obey(from, decode(body) as Order)));
   }
 
   /** True if a recovery dropped this server, so no Raft messages are exchanged with it. */

@@ -9,7 +9,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { type Answer, type Consistency, currentAnswer } from "../../rpc/answer.ts";
 import { callQuery } from "../../rpc/forward-request.ts";
 import { noLeader } from "../../rpc/errors.ts";
-import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { deferred, type Deferred } from "../../util/deferred.ts";
@@ -68,8 +68,8 @@ export class FollowerReads {
   }
 
   /** Serves the other servers' read index calls. */
-  serve(door: PeerDoor): void {
-    door.serve(READ_INDEX_PATH, async (_from, body) => {
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(READ_INDEX_PATH, async (_from, body) => {
       const { consistent } = decode(body) as ReadIndexCall;
       return encode(await this.#host.readIndex(consistent === true));
     });

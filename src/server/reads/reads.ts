@@ -7,7 +7,7 @@ import type { Platform } from "../../platform.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Answer, Consistency, SharedRead } from "../../rpc/answer.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
-import type { PeerDoor } from "../../rpc/peer-door.ts";
+import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { afterHold, type QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -67,8 +67,8 @@ export class Reads implements ServerPart {
   }
 
   /** Serves the other servers' read index calls. */
-  serve(door: PeerDoor): void {
-    this.#follower.serve(door);
+  serve(dispatcher: PeerDispatcher): void {
+    this.#follower.serve(dispatcher);
   }
 
   applied(index: number): void {

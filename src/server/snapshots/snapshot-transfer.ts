@@ -6,7 +6,7 @@ import { pacer, pushInTurns } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { BlobWriter, Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";

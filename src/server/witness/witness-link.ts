@@ -5,7 +5,7 @@ import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Message } from "../../raft/types.ts";
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
-import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
 
 /** Dependencies of `WitnessLink`. */

@@ -11,7 +11,7 @@ import { isVoter } from "../../raft/configuration.ts";
 import { reconcileLog } from "../../raft/options.ts";
 import type { Message, SnapshotPoint } from "../../raft/types.ts";
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
-import { type Peer, PeerDoor } from "../../rpc/peer-door.ts";
+import { type Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
@@ -65,7 +65,7 @@ const LIMITS = { maxInflight: 4, maxInflightBytes: 4 * 1024 * 1024, trailingByte
 export class Witness {
   readonly #options: WitnessOptions;
   readonly #identity: Identity;
-  readonly #door: PeerDoor;
+  readonly #dispatcher: PeerDispatcher;
   readonly #consensus: Consensus;
   readonly #letters: WitnessOutbox;
   readonly #receiver: SnapshotReceiver<null>;
@@ -102,7 +102,7 @@ export class Witness {
     this.#options = options;
     this.#identity = identity;
     this.#letters = new WitnessOutbox(() => platform.now());
-    this.#door = new PeerDoor({ id: identity.id, datacenter, address: "" }, failed);
+    this.#dispatcher = new PeerDispatcher({ id: identity.id, datacenter, address: "" }, failed);
     this.#receiver = new SnapshotReceiver({
       blobs: platform.blobs,
       isEmpty: () => this.#consensus.isVirgin,
@@ -137,7 +137,7 @@ export class Witness {
 
   /** Handles a call from a server. Never rejects. */
   handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
-    return this.#door.handle(path, bytes, from);
+    return this.#dispatcher.handle(path, bytes, from);
   }
 
   /** Stops the witness. */
@@ -155,19 +155,19 @@ export class Witness {
   }
 
   #serve(): void {
-    const door = this.#door;
-    door.serve(MESSAGE_PATH, async (from, body) => {
+    const dispatcher = this.#dispatcher;
+    dispatcher.serve(MESSAGE_PATH, async (from, body) => {
       const messages = decodeBatch(body);
       if (messages === null) throw new OperationalError("invalid-request", "a batch of Raft messages is malformed");
       this.#requireEnlisted();
       const answers: readonly Message[] = await this.#consensus.received(from.id, messages);
       return encodeBatch([...this.#letters.take(from.id), ...answers].map(encodeMessage));
     });
-    door.serve(SNAPSHOT_PATH, (from, body) => {
+    dispatcher.serve(SNAPSHOT_PATH, (from, body) => {
       this.#requireEnlisted();
       return this.#receiver.handle(from.id, body);
     });
-    door.serve(RECOVERY_PATH, async ({ id }, body) => {
+    dispatcher.serve(RECOVERY_PATH, async ({ id }, body) => {
       const { type } = orderOf(body);
       const isFellow = this.raft.configuration.servers.some((server) => server.id === id);
       if (type !== "dropped" || !isFellow)
@@ -176,7 +176,7 @@ export class Witness {
       await this.#options.forget();
       return NOTHING;
     });
-    door.serve(WITNESS_PATH, async (from, body) => encode(await this.#obey(from, orderOf(body) as WitnessOrder)));
+    dispatcher.serve(WITNESS_PATH, async (from, body) => encode(await this.#obey(from, orderOf(body) as WitnessOrder)));
   }
 
   /** A cluster must enlist the witness first, because another cluster may use the same datacenter name. */

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { decode, encode } from "../../../src/codec/value.ts";
 import type { Peers } from "../../../src/platform.ts";
-import { PeerClient } from "../../../src/rpc/peer-door.ts";
+import { PeerClient } from "../../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { type WitnessOrder, WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
 import { eventuallyWorks } from "../../support/eventually.ts";

@@ -7,7 +7,7 @@ import type { RunningAgent } from "../../../src/index.ts";
 import type { QueryOptions } from "../../../src/rpc/answer.ts";
 import { encodeAnswer } from "../../../src/rpc/envelope.ts";
 import { Gate } from "../../../src/rpc/acl-gate.ts";
-import { type Peer, PeerClient } from "../../../src/rpc/peer-door.ts";
+import { type Peer, PeerClient } from "../../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { Blocking } from "../../../src/server/reads/blocking-queries.ts";

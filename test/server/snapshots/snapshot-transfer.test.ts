@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { encode } from "../../../src/codec/value.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
-import { PeerClient, PeerDoor } from "../../../src/rpc/peer-door.ts";
+import { PeerClient, PeerDispatcher } from "../../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import type { Consensus } from "../../../src/server/consensus/consensus.ts";
 import { RaftTransport } from "../../../src/server/consensus/raft-transport.ts";
@@ -17,10 +17,10 @@ const NAME = "snapshots/0000000000000005-1.snap";
 const POINT = { index: 5, term: 1, configuration: { servers: [] }, configurationIndex: 1 };
 
 const identityOf = (id: string) => ({ id, datacenter: "dc1", address: `${id}:8300` });
-const door = new PeerDoor(identityOf("b"), (error) => assert.ifError(error));
+const dispatcher = new PeerDispatcher(identityOf("b"), (error) => assert.ifError(error));
 const client = new PeerClient(
   identityOf("a"),
-  { call: (_address, path, bytes) => door.handle(path, bytes, "10.0.0.1") },
+  { call: (_address, path, bytes) => dispatcher.handle(path, bytes, "10.0.0.1") },
   new RequestIds((length) => new Uint8Array(length)),
 );
 
@@ -35,7 +35,7 @@ test("a multi-part snapshot can be received a second time", async () => {
     decoder: () => ({ push: () => {}, finish: () => ({ point: POINT, store: null }) }),
     received: (from, term, { index }) => ended.push(`received ${index} from ${from} in ${term}`),
   });
-  door.serve(SNAPSHOT_PATH, (from, body) => receiver.handle(from.id, body));
+  dispatcher.serve(SNAPSHOT_PATH, (from, body) => receiver.handle(from.id, body));
   for (let round = 0; round < 2; round++) {
     await new Promise<void>((resolve) => {
       const sender = new SnapshotSender({
@@ -80,7 +80,7 @@ test("the leader does not send a newer snapshot while an earlier snapshot is in 
       sent: () => resolve(),
       log: () => {},
     });
-    door.serve(SNAPSHOT_PATH, async (from, body) => {
+    dispatcher.serve(SNAPSHOT_PATH, async (from, body) => {
       parts += 1;
       if (parts === 2) {
         await here.write("snapshots/0000000000000009-1.snap", new Uint8Array(5 * 1024 * 1024).fill(9));

@@ -8,7 +8,7 @@ import { Timers } from "../../../src/host/timers.ts";
 import { encodeConfiguration } from "../../../src/raft/configuration.ts";
 import type { AppendEntries, Entry, Message } from "../../../src/raft/types.ts";
 import { MESSAGE_PATH } from "../../../src/rpc/raft-message-sender.ts";
-import { PeerClient } from "../../../src/rpc/peer-door.ts";
+import { PeerClient } from "../../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
 import { Witness } from "../../../src/server/witness/witness.ts";

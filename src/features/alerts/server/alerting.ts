@@ -4,7 +4,7 @@ import { RoundClock } from "../../../check/round-clock.ts";
 import type { AlertsConfig } from "../../../config/alerts.ts";
 import type { Timer } from "../../../host/timers.ts";
 import { wakingOf } from "../../../host/waking.ts";
-import type { PeerDoor } from "../../../rpc/peer-door.ts";
+import type { PeerDispatcher } from "../../../rpc/peer-calls.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
 import { alertKey, alerts as alertsTable } from "../../../state/tables/alerts.ts";
@@ -82,8 +82,8 @@ export class Alerting implements ServerPart {
     if (this.#host.agent.server.leading) this.led();
   }
 
-  serve(door: PeerDoor): void {
-    door.serve(REPORT_PATH, () => encodedReport(this.#host));
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(REPORT_PATH, () => encodedReport(this.#host));
   }
 
   started(): void {

@@ -2,7 +2,7 @@
 // backup falls apart at the next election.
 import { decode, encode } from "../../../codec/value.ts";
 import { shownUrl } from "../../../config/backup.ts";
-import type { Peer, PeerDoor } from "../../../rpc/peer-door.ts";
+import type { Peer, PeerDispatcher } from "../../../rpc/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import type { Archive } from "../archive/archive-and-encryption.ts";
@@ -28,9 +28,9 @@ interface Answer {
 }
 
 /** Answers the leader's questions. @param open gives this server's archive, with its current keys */
-export function serveAgreement({ server, config }: BackupHost, door: PeerDoor, open: () => Archive): void {
+export function serveAgreement({ server, config }: BackupHost, dispatcher: PeerDispatcher, open: () => Archive): void {
   let seenId = "";
-  door.serve(PATH, async (from, body) => {
+  dispatcher.serve(PATH, async (from, body) => {
     if (from.id !== server.leader) throw new OperationalError("refused", "only the leader asks for backup settings");
     const { number, id, keyId } = decode(body) as Question;
     const archive = open();

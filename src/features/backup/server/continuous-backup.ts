@@ -4,7 +4,7 @@ import { shownUrl } from "../../../config/backup.ts";
 import type { Timer } from "../../../host/timers.ts";
 import type { ArchivePlace } from "../../../platform.ts";
 import { notLeader } from "../../../rpc/errors.ts";
-import type { PeerDoor } from "../../../rpc/peer-door.ts";
+import type { PeerDispatcher } from "../../../rpc/peer-calls.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -124,9 +124,9 @@ export class ContinuousBackup implements ServerPart {
       await this.#options.timers.sleep(DRAIN_STEP_MS);
   }
 
-  serve(door: PeerDoor): void {
-    this.#prover.serve(door);
-    serveAgreement(this.#options, door, () => this.#archive());
+  serve(dispatcher: PeerDispatcher): void {
+    this.#prover.serve(dispatcher);
+    serveAgreement(this.#options, dispatcher, () => this.#archive());
   }
 
   applied(logIndex: number): void {

@@ -1,7 +1,7 @@
 // Runs proofs on this server, in a process of its own, and asks other servers to run them.
 import { decode, encode } from "../../../codec/value.ts";
 import type { ArchivePlace } from "../../../platform.ts";
-import type { Peer, PeerDoor } from "../../../rpc/peer-door.ts";
+import type { Peer, PeerDispatcher } from "../../../rpc/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { type BackupHost, otherServers } from "./host.ts";
@@ -32,9 +32,9 @@ export class Prover {
     return this.#prove !== undefined;
   }
 
-  serve(door: PeerDoor): void {
+  serve(dispatcher: PeerDispatcher): void {
     const { server, timers } = this.#host;
-    door.serve(PATH, async (from) => {
+    dispatcher.serve(PATH, async (from) => {
       if (from.id !== server.leader) throw new OperationalError("refused", "only the leader asks for a proof");
       const waited = timers.sleep(WAIT_MS).then(() => null);
       return encode((await Promise.race([this.#proveHere(), waited])) satisfies Progress);

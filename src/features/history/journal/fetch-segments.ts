@@ -3,7 +3,7 @@
 import { decode, encode } from "../../../codec/value.ts";
 import type { Timer } from "../../../host/timers.ts";
 import { malformedCall } from "../../../rpc/legacy-calls.ts";
-import type { Peer, PeerClient, PeerDoor } from "../../../rpc/peer-door.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../../../rpc/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { concat } from "../../../util/bytes.ts";
@@ -45,8 +45,8 @@ export class JournalTransfer implements GapFiller {
     this.#journal = journal;
   }
 
-  serve(door: PeerDoor): void {
-    door.serve(PATH, async (from, body) => {
+  serve(dispatcher: PeerDispatcher): void {
+    dispatcher.serve(PATH, async (from, body) => {
       const { index, offset } = (decode(body) ?? {}) as { index: number; offset: number };
       if (!Number.isSafeInteger(index) || !Number.isSafeInteger(offset) || offset < 0) throw malformedCall();
       if (!this.#host.peers().some(({ id }) => id === from.id))

@@ -1,4 +1,4 @@
-// Calls between agents. `PeerDoor` dispatches incoming calls by path, and `PeerClient` makes outgoing calls.
+// Calls between agents. `PeerDispatcher` dispatches incoming calls by path, and `PeerClient` makes outgoing calls.
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { join, listOf, type Pieces } from "../util/pieces.ts";
@@ -27,7 +27,7 @@ export interface Peer {
 }
 
 /** Dispatches incoming calls to their handlers. */
-export class PeerDoor {
+export class PeerDispatcher {
   readonly #identity: PeerIdentity;
   readonly #handlers = new Map<string, PeerHandler>();
   readonly #bug: (error: unknown) => void;
