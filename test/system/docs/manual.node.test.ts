@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { flagsOf } from "../../../src/cli/help.ts";
 import { agentFlagSpecs } from "../../../src/config/agent-flags.ts";
-import { captures, pages, read, root, source } from "./files.ts";
+import { anchorsOf, captures, pages, read, releasedLinks, root, source } from "./files.ts";
 import { commandTable } from "../../support/commands.ts";
 
 /** Asserts that `pattern` occurs in the manual, and that every occurrence is valid. */
@@ -19,20 +19,20 @@ function assertAll(pattern: RegExp, isValid: (text: string, page: string) => boo
   );
 }
 
-const anchorsOf = (page: string): string[] =>
-  captures(read(page).replaceAll(/^```[^]*?^```/gm, ""), /^#+ (.*)$/gm).map((heading) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\w -]/g, "")
-      .replaceAll(" ", "-"),
-  );
-
 test("manual: links lead to existing files and headings", () => {
   assertAll(/\]\((?!https?:)([^)\s]+)\)/g, (link, page) => {
     const [file, anchor] = link.split("#");
     const target = file ? join(dirname(page), file) : page;
     return existsSync(join(root, target)) && (anchor === undefined || anchorsOf(target).includes(anchor));
   });
+});
+
+test("manual: the pages and headings of released versions can still be linked to", () => {
+  const lost = releasedLinks().flatMap(([page, anchors]) => {
+    if (!existsSync(join(root, page))) return [page];
+    return anchors.filter((anchor) => !anchorsOf(page).includes(anchor)).map((anchor) => `${page}#${anchor}`);
+  });
+  assert.deepEqual(lost, [], 'put <a id="old-name"></a> above the heading that took its place');
 });
 
 test("manual: the README is short, and every page is two clicks from it", () => {
