@@ -1,5 +1,5 @@
-// The encryption layer below `PeerClient` and `PeerDispatcher`. `SealedPeers` handles outgoing calls and `SealedDispatcher`
-// incoming ones. An agent without a key skips this layer.
+// The encryption layer below `PeerClient` and `PeerDispatcher`. `SealedPeers` handles outgoing calls and
+// `SealedDispatcher` incoming ones. An agent without a key skips this layer.
 //
 // A call is sealed for one run of one agent. To learn the run id at an address, the caller sends an empty probe
 // addressed to `NOBODY`. A call addressed to an earlier run also returns the current id, and is then sealed again.

@@ -23,7 +23,7 @@ export const memberPeers = (encryption: Encryption, datacenter: string): Peers =
   },
 });
 
-/** Returns a handler that passes calls from `memberPeers` to `dispatcher`. The handler returns null for any other call. */
+/** Returns a handler that passes calls from `memberPeers` to `dispatcher`. It returns null for any other call. */
 export function memberHandler(
   dispatcher: PeerDispatcher,
   datacenter: string,

@@ -20,14 +20,14 @@ export const CLIENT_BUGS: readonly Bug[] = [
   bug(
     "failed-read-ends-lock",
     "a holder gives its lock up at the first error",
-    "lock.ts",
+    "locks/lock.ts",
     "monitorRetries = Infinity",
     "monitorRetries = 0",
   ),
   bug(
     "holder-outlives-ttl",
     "a holder that is cut off believes in its lock long after the TTL",
-    "held-session.ts",
+    "locks/held-session.ts",
     "endsAt = sentAt + ttlMs;",
     "endsAt = sentAt + 5 * ttlMs;",
   ),
@@ -41,7 +41,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
   bug(
     "leader-keeps-lock-at-close",
     "a leader that shuts down leaves its lock to the TTL",
-    "lead.ts",
+    "locks/lead.ts",
     "while ((await held.release()",
     "while (!stop.aborted && (await held.release()",
   ),

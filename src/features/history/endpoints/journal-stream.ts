@@ -128,7 +128,7 @@ async function readPage(journal: JournalView, args: PageArgs, state: StateStore)
     fromMs: from.atMs,
     until,
     rows,
-    ...(isSpent && { isSpent }),
+    ...(isSpent ? { isSpent } : {}),
   };
 }
 
