@@ -3,35 +3,27 @@ import type { Timer } from "../../../../host/timers.ts";
 import type { OperationalError } from "../../../../types/error.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Item } from "../offer.ts";
-import type { Built, Problem, Reading, Source } from "../resources/source.ts";
-import { mapped } from "../resources/steps.ts";
+import type { Problem, Source } from "../resources/source.ts";
 import { BYTES, LimitReached } from "./budget.ts";
 import type { Feed } from "./feed.ts";
-import type { LiveReading, Question, Reader } from "./live-reading.ts";
-import { meshFor, type ReadingUser } from "./mesh-reads.ts";
+import type { LiveReading, Reader } from "./live-reading.ts";
 import { SlicedJob, startNow } from "./sliced-job.ts";
+import { type BuildOutcome, type BuildResult, SourceBuild } from "./source-build.ts";
 import type { TokenFeed } from "./token-feed.ts";
 import type { Routing } from "./working-routes.ts";
 
 /** How long a source may wait for readings that disagree, before they are read again from the start. */
 const STALL_MS = 5000;
-/** How many new problems of one build are logged, and how much of its key. */
+/** How many new problems of one build are logged. */
 const LOGGED_MAX = 10;
+/** How much of a source's key appears in messages. */
 const KEY_CHARS_MAX = 200;
-/** The most that the resources of one source may take. A response copies them in one step. */
-const ITEMS_MIB_MAX = 96;
 /** The least cost of a build, which may start a few readings. */
 const BUILD_ROWS = 16;
 const NONE: readonly never[] = [];
 
-/** What a build has used so far. A reading keeps its first value, even if it changes between two steps. */
-interface Using {
-  readonly readings: Map<LiveReading<unknown>, Reading<unknown>>;
-  readonly chains: Set<string>;
-  readonly shown: Set<string>;
-  /** They are counted in the budget. */
-  items: Item[];
-}
+/** What a stream uses of a source. It hears only of changes to these. */
+type Offered = Pick<LiveSource, "state" | "isBehind" | "items" | "result">;
 
 /** A stream that uses a source. */
 export interface Watcher {
@@ -40,14 +32,14 @@ export interface Watcher {
 }
 
 /** One source, for all streams of one token. */
-export class LiveSource implements Reader, ReadingUser {
+export class LiveSource implements Reader {
   readonly key: string;
   /** How its last build ended. Unless it was "denied", an earlier result stays. */
   state: "loading" | "built" | "denied" | "broken" = "loading";
   /** Why it is denied or broken. */
   fault = "";
   /** The last result without its resources, or null. */
-  result: Omit<Built, "resources"> | null = null;
+  result: BuildResult | null = null;
   items: readonly Item[] = NONE;
   /** How many results it has had. */
   builds = 0;
@@ -68,7 +60,8 @@ export class LiveSource implements Reader, ReadingUser {
   readonly #token: TokenFeed;
   #readings: readonly LiveReading<unknown>[] = NONE;
   #stall: Timer | null = null;
-  #using: Using | null = null;
+  /** The build that is under way. */
+  #build: SourceBuild | null = null;
 
   /** Finds or starts a source, and adds a watcher to it. @throws LimitReached */
   static watch(feed: Feed, token: TokenFeed, source: Source, watcher: Watcher): LiveSource {
@@ -132,68 +125,6 @@ export class LiveSource implements Reader, ReadingUser {
     for (const watcher of Array.from(this.#watchers)) watcher.end("permissionDenied", message);
   }
 
-  use<T>(key: string, question: () => Question<T>, isPublic: boolean = false): Reading<T> {
-    const reading = this.#feed.reading(isPublic ? null : this.#token, key, question);
-    reading.readers.add(this);
-    const { readings } = this.#using!;
-    if (!readings.has(reading)) readings.set(reading, reading.current);
-    return readings.get(reading) as Reading<T>;
-  }
-
-  follows(service: string): void {
-    this.#using!.chains.add(service);
-  }
-
-  shows(service: string): void {
-    this.#using!.shown.add(service);
-  }
-
-  *#run(): Work<void> {
-    yield BUILD_ROWS;
-    const { state, fault, items, result, isBehind } = this;
-    const feed = this.#feed;
-    const using: Using = (this.#using = { readings: new Map(), chains: new Set(), shown: new Set(), items: [] });
-    feed.agent.timers.cancel(this.#stall);
-    let limit: LimitReached | null = null;
-    try {
-      const mesh = meshFor(feed, this.#token, this);
-      const built = yield* this.#source.build(mesh, result?.memory);
-      if (built === null) this.#wait(using);
-      else yield* this.#take(built, using);
-    } catch (error) {
-      if (error instanceof LimitReached) limit = error;
-      this.state = "broken";
-      this.fault = `Cannot build ${this.#shortKey}: ${(error as Error).message}`;
-      if (this.fault !== fault && limit === null)
-        feed.log.error("failed to build xDS resources", { source: this.#shortKey, error });
-    }
-    this.#using = null;
-    const readings = new Set(using.readings.keys());
-    // A build that stopped early will need the other readings again, and without servers their values would be lost.
-    if (this.state !== "built") for (const reading of this.#readings) readings.add(reading);
-    if (this.state === "built" || using.chains.size > this.chains.length) this.chains = [...using.chains];
-    this.shown = [...(this.state === "built" ? using.shown : new Set([...this.shown, ...using.shown]))];
-    this.#keep(readings, using.items);
-    // A value that came during the build is not in the items yet.
-    const hasNewer = (): boolean => [...using.readings].some(([{ current }, used]) => current !== used);
-    this.isBehind = this.#isLagging || (this.isBehind && hasNewer());
-    if (limit !== null) for (const each of Array.from(this.#watchers)) each.end("resourceExhausted", limit.message);
-    const parts = this.result?.parts ?? NONE;
-    const before = result?.parts ?? NONE;
-    const isSame =
-      state === this.state &&
-      isBehind === this.isBehind &&
-      items.length === this.items.length &&
-      items.every((item, at) => item === this.items[at]) &&
-      before.length === parts.length &&
-      before.every(({ key }, at) => key === parts[at]!.key);
-    if (!isSame) for (const watcher of this.#watchers) watcher.changed();
-  }
-
-  get #shortKey(): string {
-    return this.key.slice(0, KEY_CHARS_MAX);
-  }
-
   leave(watcher: Watcher): void {
     if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
     this.#token.sources.delete(this.key);
@@ -201,58 +132,98 @@ export class LiveSource implements Reader, ReadingUser {
     this.#feed.budget.add(this.#token, -BYTES.source(this.key));
     this.#job.stop();
     this.#feed.agent.timers.cancel(this.#stall);
-    const { readings = new Map(), items = NONE } = this.#using ?? {};
-    this.#using = null;
-    this.#readings = [...this.#readings, ...readings.keys()];
-    this.#keep(new Set(), [...this.items, ...items]);
-    this.items = NONE;
+    this.#readings = [...this.#readings, ...(this.#build?.readings.keys() ?? NONE)];
+    this.#build?.abandon();
+    this.#build = null;
+    this.#replaceItems(NONE);
+    this.#keepOnly(new Set());
   }
 
-  /** Afterwards `using.items` are the earlier items. */
-  *#take({ resources, ...result }: Built, using: Using): Work<void> {
-    const feed = this.#feed;
-    const known = new Map(yield* mapped(this.items, (item) => [`${item.kind} ${item.name}`, item] as const));
-    let bytes = 0;
-    for (const resource of resources) {
-      const item = yield* feed.encode(resource, known.get(`${resource.kind} ${resource.name}`));
-      if ((bytes += BYTES.item(item)) > ITEMS_MIB_MAX * 2 ** 20)
-        throw new Error(`its resources take more than ${ITEMS_MIB_MAX} MiB: make its entries smaller`);
-      feed.budget.hold(this.#token, item);
-      using.items.push(item);
+  get #shortKey(): string {
+    return this.key.slice(0, KEY_CHARS_MAX);
+  }
+
+  /** Only the build pauses. Its outcome takes effect in one step, so no stream sees a part of it. */
+  *#run(): Work<void> {
+    yield BUILD_ROWS;
+    const before: Offered = { state: this.state, isBehind: this.isBehind, items: this.items, result: this.result };
+    this.#feed.agent.timers.cancel(this.#stall);
+    const build = new SourceBuild(this.#feed, this.#token, this);
+    this.#build = build;
+    const outcome = yield* build.run(this.#source, this.result?.memory, this.items);
+    this.#build = null;
+
+    this.#commit(outcome, build);
+    this.#follow(build);
+    if (outcome.kind === "threw" && outcome.error instanceof LimitReached)
+      for (const watcher of Array.from(this.#watchers)) watcher.end("resourceExhausted", outcome.error.message);
+    if (!isSameOffer(before, this)) for (const watcher of this.#watchers) watcher.changed();
+  }
+
+  #commit(outcome: BuildOutcome, build: SourceBuild): void {
+    switch (outcome.kind) {
+      case "built":
+        this.#logNewProblems(outcome.result.problems, build);
+        this.#replaceItems(outcome.items);
+        this.result = outcome.result;
+        this.bytes = outcome.bytes + BYTES.source(this.key) + build.readings.size * BYTES.reading("");
+        this.builds++;
+        if (outcome.result.partsOf === undefined) this.routing = null;
+        return this.#setState("built");
+      case "loading":
+        return this.#setState("loading");
+      case "inconsistent":
+        this.#watchForStall([...build.readings.keys()]);
+        return this.#setState("loading");
+      case "denied":
+        this.#replaceItems(NONE);
+        this.result = null;
+        this.routing = null;
+        return this.#setState("denied", outcome.message);
+      case "read-failed":
+        return this.#setState("broken");
+      case "threw": {
+        const { error } = outcome;
+        const fault = `Cannot build ${this.#shortKey}: ${error.message}`;
+        if (fault !== this.fault && !(error instanceof LimitReached))
+          this.#feed.log.error("failed to build xDS resources", { source: this.#shortKey, error });
+        return this.#setState("broken", fault);
+      }
     }
-    [this.items, using.items] = [using.items, [...this.items]];
-    this.bytes = bytes + BYTES.source(this.key) + using.readings.size * BYTES.reading("");
+  }
+
+  #setState(state: LiveSource["state"], fault: string = ""): void {
+    this.state = state;
+    this.fault = fault;
+  }
+
+  #replaceItems(items: readonly Item[]): void {
+    for (const item of this.items) this.#feed.budget.release(this.#token, item);
+    this.items = items;
+  }
+
+  #logNewProblems(problems: readonly Problem[], { readings }: SourceBuild): void {
     // A stream logs the names that it may not ask for in one line.
-    const isRefusedName =
-      this.#source.isGuard !== true && [...using.readings.keys()].some(({ isRefused }) => isRefused);
+    if (this.#source.isGuard !== true && [...readings.keys()].some(({ isRefused }) => isRefused)) return;
     const logged = new Set(this.result?.problems.map(({ message }) => message));
-    const fresh = isRefusedName ? NONE : result.problems.filter(({ message }) => !logged.has(message));
-    for (const { message } of fresh.slice(0, LOGGED_MAX))
-      feed.warn("an xDS client has a problem", { source: this.#shortKey, problem: message });
-    this.state = "built";
-    this.fault = "";
-    this.result = result;
-    this.builds++;
-    if (result.partsOf === undefined) this.routing = null;
+    for (const { message } of problems.filter((each) => !logged.has(each.message)).slice(0, LOGGED_MAX))
+      this.#feed.warn("an xDS client has a problem", { source: this.#shortKey, problem: message });
   }
 
-  #wait(using: Using): void {
-    const values = [...using.readings.values()];
-    if (values.every(({ state }) => state === "loaded")) this.#watchForStall([...using.readings.keys()]);
-    // While it waits for one reading, another that has failed may be one that it can do without.
-    const settled = values.some(({ state }) => state === "loading") ? [] : values;
-    const errors = settled.flatMap((current) => (current.state === "failed" ? [current.error] : []));
-    const refusal = errors.find(({ code }) => code === "permission-denied");
-    if (refusal === undefined) {
-      this.state = errors.length > 0 ? "broken" : "loading";
-      // The failed reading says why.
-      this.fault = "";
-      return;
+  /** From now on, the source follows what this build has read. */
+  #follow(build: SourceBuild): void {
+    if (this.state === "built") {
+      this.chains = [...build.chains];
+      this.shown = [...build.shown];
+      this.#keepOnly(new Set(build.readings.keys()));
+    } else {
+      // A build that stopped early will need the other readings again, and without servers their values would be lost.
+      if (build.chains.size > this.chains.length) this.chains = [...build.chains];
+      this.shown = [...new Set([...this.shown, ...build.shown])];
+      this.#keepOnly(new Set([...build.readings.keys(), ...this.#readings]));
     }
-    this.state = "denied";
-    this.fault = refusal.message;
-    this.result = this.routing = null;
-    [this.items, using.items] = [NONE, [...this.items]];
+    // A value that came during the build is not in the items yet.
+    this.isBehind = this.#isLagging || (this.isBehind && build.isOutdated);
   }
 
   /** A blocking read can miss a change that lowers its index, such as a restore between two requests. */
@@ -260,27 +231,42 @@ export class LiveSource implements Reader, ReadingUser {
     this.#stall = this.#feed.agent.timers.after(STALL_MS, () => {
       if (readings.some(({ warning }) => warning !== "")) return this.#watchForStall(readings);
       for (const reading of readings) reading.isRetired = true;
-      this.#keep(new Set(this.#readings.filter(({ isRetired }) => !isRetired)));
+      this.#keepOnly(new Set(this.#readings.filter(({ isRetired }) => !isRetired)));
       this.changed();
     });
   }
 
-  /** Leaves all other readings, and gives back the memory of `items`. */
-  #keep(readings: ReadonlySet<LiveReading<unknown>>, items: readonly Item[] = NONE): void {
-    const left = this.#readings.filter((reading) => !readings.has(reading));
+  /** Leaves all other readings. */
+  #keepOnly(readings: ReadonlySet<LiveReading<unknown>>): void {
+    const unused = this.#readings.filter((reading) => !readings.has(reading));
     this.#readings = [...readings];
-    for (const item of items) this.#feed.budget.release(this.#token, item);
-    if (left.length > 0) startNow(this.#feed.queue, this.#leave(left));
+    if (unused.length > 0) startNow(this.#feed.queue, this.#leaveReadings(unused));
   }
 
-  *#leave(readings: readonly LiveReading<unknown>[]): Work<void> {
+  *#leaveReadings(unused: readonly LiveReading<unknown>[]): Work<void> {
     let current = this.#readings;
-    let kept = new Set(this.#readings);
-    for (const reading of readings) {
+    let kept = new Set(current);
+    for (const reading of unused) {
       // A later build may use it again.
-      if (current !== this.#readings) [current, kept] = [this.#readings, new Set(this.#readings)];
-      if (!kept.has(reading) && this.#using?.readings.has(reading) !== true) reading.leave(this);
+      if (current !== this.#readings) {
+        current = this.#readings;
+        kept = new Set(current);
+      }
+      if (!kept.has(reading) && this.#build?.readings.has(reading) !== true) reading.leave(this);
       yield 2;
     }
   }
+}
+
+function isSameOffer(a: Offered, b: Offered): boolean {
+  const partsOfA = a.result?.parts ?? NONE;
+  const partsOfB = b.result?.parts ?? NONE;
+  return (
+    a.state === b.state &&
+    a.isBehind === b.isBehind &&
+    a.items.length === b.items.length &&
+    a.items.every((item, at) => item === b.items[at]) &&
+    partsOfA.length === partsOfB.length &&
+    partsOfA.every(({ key }, at) => key === partsOfB[at]!.key)
+  );
 }
