@@ -8,7 +8,7 @@ import type { LiveReading } from "./feed/live-reading.ts";
 import type { LiveSource } from "./feed/live-source.ts";
 import { followedDefaults, serviceOfProxy } from "./feed/mesh-reads.ts";
 import { type Item, KINDS } from "./offer.ts";
-import type { Problem } from "./resources/source.ts";
+import type { RuleProblem } from "./resources/source.ts";
 import type { RunningStreams, ServiceReport, UnparsedDetail } from "./running-streams.ts";
 import type { Session, SessionHost } from "./session.ts";
 
@@ -20,20 +20,20 @@ const LISTINGS_MAX = 16;
 const CHECKED_CHAINS_MAX = 32;
 const CHECK_MS = 1000;
 
-const CLOSED: Problem = {
+const CLOSED: RuleProblem = {
   effect: "denied",
   message: "The sidecar's configuration cannot be built, so it has no inbound listener until that is mended",
 };
-const NO_WILDCARD: Problem = {
+const NO_WILDCARD: RuleProblem = {
   effect: "warning",
   message: "Only a sidecar gets all clusters or listeners. Other clients must ask for them by name",
 };
 
-const UNCHECKED: Problem = {
+const UNCHECKED: RuleProblem = {
   effect: "warning",
   message: "The client gets nothing until a server has checked its token",
 };
-const droppedNames = (count: number): Problem => ({
+const droppedNames = (count: number): RuleProblem => ({
   effect: "denied",
   message: `The client asks for ${count} more names that its token may not read. They get no answer`,
 });

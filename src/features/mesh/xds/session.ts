@@ -27,16 +27,19 @@ import type { ClientNode, Wire } from "./wire/messages.ts";
 
 const NAME_CHARS_MAX = 1024;
 const TOKEN_CHARS_MAX = 8192;
-/** The messages that wait, for a slice or for the check of a token: of all streams together, and of one. */
+/** The size of the messages of all streams that wait for a slice, or for the check of a token. */
 const WAITING_BYTES_MAX = 32 * 2 ** 20;
+/** How many messages of one stream may wait. */
 const WAITING_MAX = 1024;
 /** A stream with up to this many names and resources reads its messages at once. */
 const SMALL_MAX = 256;
 /** The streams of a token that may read no service. */
 const USELESS_MAX = 256;
-/** The costs of reading a message, and of a step of the machine. */
+/** The least cost of reading a message. */
 const MESSAGE_ROWS = 16;
+/** Reading this many bytes of a message takes about as long as handling a row. */
 const BYTES_A_ROW = 512;
+/** The same for the names in a step of the machine. */
 const NAMES_A_ROW = 4;
 
 /** What the streams of one agent have in common. */

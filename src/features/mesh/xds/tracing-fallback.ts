@@ -4,7 +4,7 @@ import type { Work } from "../../../util/interruptible-work.ts";
 import type { Item, Offer } from "./offer.ts";
 import { LISTENER_TRACING } from "./resources/raw-json.ts";
 import { USUAL_TRACING } from "./resources/sidecar/listeners.ts";
-import type { Problem, Resource } from "./resources/source.ts";
+import type { RuleProblem, Resource } from "./resources/source.ts";
 
 const USUAL = JSON.stringify(USUAL_TRACING);
 const REASON_CHARS_MAX = 400;
@@ -31,7 +31,7 @@ function gistOf(reason: string): string {
 interface Refusal {
   /** The tracing that the rejected listeners had, as text. */
   readonly tracings: ReadonlySet<string>;
-  readonly problem: Problem;
+  readonly problem: RuleProblem;
   /** The listeners that it holds for. When they change, tracing gets another try, since the cause may be another. */
   hashes?: string;
   readonly replacements: Map<string, Item>;
@@ -48,7 +48,7 @@ export class TracingFallback {
   }
 
   /** For `xds status`, while tracing is left out. */
-  get problems(): Problem[] {
+  get problems(): RuleProblem[] {
     return this.#refusal === null ? [] : [this.#refusal.problem];
   }
 

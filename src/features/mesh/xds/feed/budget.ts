@@ -2,8 +2,9 @@
 import type { Item } from "../offer.ts";
 
 const MIB = 2 ** 20;
-/** The streams' part of the heap, and one token's part of that. */
+/** The streams' part of the heap. */
 const HEAP_SHARE = 1 / 3;
+/** One token's part of the streams' memory. */
 const TOKEN_SHARE = 3 / 4;
 /** For a platform that does not know its heap. */
 const HEAP_BYTES = 1536 * MIB;

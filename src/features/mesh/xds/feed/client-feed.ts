@@ -13,8 +13,9 @@ import { type Routing, workingRouting } from "./working-routes.ts";
 
 /** What a client other than a sidecar may ask for. */
 const BY_NAME: readonly ResourceKind[] = ["listener", "route", "cluster", "endpoints"];
-/** The cost of leaving a source, and of offering items. */
+/** Leaving a source takes about as long as handling this many rows. */
 const LEAVE_ROWS = 4;
+/** Offering this many items takes about as long as handling a row. */
 const ITEMS_A_ROW = 16;
 
 /** The first such field is the listener's own. */

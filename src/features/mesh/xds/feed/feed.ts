@@ -12,7 +12,7 @@ import { type TokenUser, TokenFeed } from "./token-feed.ts";
 
 /** A turn ends after this many rows, or after 4 ms. */
 const TURN_ROWS = 2048;
-/** How many warnings of one topic are logged in this time. */
+/** How many warnings of one topic are logged in `LINES_MS`. */
 const LINES_MAX = 20;
 const LINES_MS = 10_000;
 

@@ -10,8 +10,9 @@ import { ANY_SERVICE, type TokenFeed, type TokenUser } from "./token-feed.ts";
 
 /** How long a client is followed. The time starts again if the servers are away at its end. */
 export const KEPT_MS: number = 5 * 60_000;
-/** The most clients, and their part of the budget. */
+/** The most clients that are kept. */
 const KEPT_MAX = 1000;
+/** Their part of the budget. */
 const BUDGET_SHARE = 1 / 4;
 
 interface Kept extends Watcher, TokenUser {

@@ -3,7 +3,7 @@ import type { Timer } from "../../../../host/timers.ts";
 import type { OperationalError } from "../../../../types/error.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Item } from "../offer.ts";
-import type { Problem, Source } from "../resources/source.ts";
+import type { RuleProblem, Source } from "../resources/source.ts";
 import { BYTES, LimitReached } from "./budget.ts";
 import type { Feed } from "./feed.ts";
 import type { LiveReading, Reader } from "./live-reading.ts";
@@ -103,9 +103,12 @@ export class LiveSource implements Reader {
     return this.#readings.filter(({ question }) => question.chain !== undefined);
   }
 
-  get problems(): Problem[] {
+  get problems(): RuleProblem[] {
     const warnings = [this.fault, ...this.#readings.map(({ warning }) => warning)].filter((text) => text !== "");
-    return [...(this.result?.problems ?? []), ...warnings.map((message): Problem => ({ effect: "warning", message }))];
+    return [
+      ...(this.result?.problems ?? []),
+      ...warnings.map((message): RuleProblem => ({ effect: "warning", message })),
+    ];
   }
 
   changed(): void {
@@ -202,7 +205,7 @@ export class LiveSource implements Reader {
     this.items = items;
   }
 
-  #logNewProblems(problems: readonly Problem[], { readings }: SourceBuild): void {
+  #logNewProblems(problems: readonly RuleProblem[], { readings }: SourceBuild): void {
     // A stream logs the names that it may not ask for in one line.
     if (this.#source.isGuard !== true && [...readings.keys()].some(({ isRefused }) => isRefused)) return;
     const logged = new Set(this.result?.problems.map(({ message }) => message));

@@ -8,8 +8,9 @@ import type { Resource } from "../resources/source.ts";
 import { jsonInSteps } from "../wire/pieces.ts";
 
 const SHARED_MS = 2000;
-/** How many bytes are hashed in one step, and for one row. */
+/** How many bytes are hashed in one step. */
 const STEP_BYTES = 65_536;
+/** Hashing this many bytes takes about as long as handling a row. */
 const ROW_BYTES = 1024;
 
 /** Encodes a resource. */

@@ -11,7 +11,7 @@ import { quote } from "../../../../util/quote.ts";
 import { textSize } from "../../config-entry/text-size.ts";
 import { envoyDuration, type Flavour, SAME_STREAM, type Warn } from "./envoy-values.ts";
 import { warnInto } from "./routes.ts";
-import type { EnvoyJson, Problem } from "./source.ts";
+import type { EnvoyJson, RuleProblem } from "./source.ts";
 
 /** The defaults and the limit of Envoy and gRPC. */
 const RING_SIZE = { least: 1024, most: 8_388_608 };
@@ -75,8 +75,8 @@ export function clusterOf(
   chain: DiscoveryChain,
   node: ResolverNode,
   flavour: Flavour,
-): { cluster: EnvoyJson; problems: Problem[] } {
-  const problems: Problem[] = [];
+): { cluster: EnvoyJson; problems: RuleProblem[] } {
+  const problems: RuleProblem[] = [];
   const target = chain.Targets[node.Resolver.Target]!;
   const warn = warnInto(problems, `service-resolver ${quote(target.Service)}: `);
   if (node.Resolver.Failover?.Policy?.Mode === "order-by-locality")

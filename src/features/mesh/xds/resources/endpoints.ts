@@ -6,7 +6,7 @@ import type { ChainTarget } from "../../../../types/discovery-chain.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { formatIp, parseIp } from "../../../../util/ip-address.ts";
 import { quote } from "../../../../util/quote.ts";
-import type { Built, EnvoyJson, Mesh, Problem, Source } from "./source.ts";
+import type { Built, EnvoyJson, Mesh, RuleProblem, Source } from "./source.ts";
 import { mapped, shared } from "./steps.ts";
 
 /** The limit of a registration. The catalog's own API has none, and a sum of weights must fit 32 bits. */
@@ -54,7 +54,7 @@ export function* endpointsOf(
   targets: readonly Target[],
   options: EndpointOptions,
 ): Work<Built | null> {
-  const problems: Problem[] = [];
+  const problems: RuleProblem[] = [];
   const groups: InstanceGroup[] = [];
   let isLoading = false;
   let absent = "";
@@ -107,7 +107,7 @@ export function* assignmentOf(
   groups: readonly InstanceGroup[],
   { weighsLocalities = false }: Omit<EndpointOptions, "connect"> = {},
 ): Work<Built> {
-  const problems: Problem[] = [];
+  const problems: RuleProblem[] = [];
   const endpoints: EnvoyJson[] = [];
   // gRPC rejects an address that occurs twice, even in different priorities, and a gap between priorities.
   const seen = new Set<string>();

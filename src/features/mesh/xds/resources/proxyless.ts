@@ -10,7 +10,7 @@ import { type Dialled, dialledService, meaningsOf, targetOf } from "./dialled-na
 import { assignmentOf, type EndpointOptions, endpointsOf, serviceSource, type Target } from "./endpoints.ts";
 import { SAME_STREAM } from "./envoy-values.ts";
 import { routesOf } from "./routes.ts";
-import type { Built, EnvoyJson, Problem, ResourceKind, Source } from "./source.ts";
+import type { Built, EnvoyJson, RuleProblem, ResourceKind, Source } from "./source.ts";
 import { mapped, shared } from "./steps.ts";
 
 const EXTENSIONS = "type.googleapis.com/envoy.extensions.filters";
@@ -46,7 +46,7 @@ const listenerSource = (listener: string): Source => ({
 /** Routes, and the clusters that they name. A new route waits until their endpoints are read. */
 interface Routes {
   readonly routes: EnvoyJson[];
-  readonly problems: Problem[];
+  readonly problems: RuleProblem[];
   readonly clusters: Iterable<string>;
 }
 

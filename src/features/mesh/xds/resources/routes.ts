@@ -16,7 +16,7 @@ import { patternCheck } from "./envoy-patterns.ts";
 import { envoyDuration, type Flavour, isHeaderName, literal, type Warn } from "./envoy-values.ts";
 import { headerEdits } from "./header-edits.ts";
 import { routeMatch } from "./route-match.ts";
-import type { EnvoyJson, Problem } from "./source.ts";
+import type { EnvoyJson, RuleProblem } from "./source.ts";
 
 /** The conditions of a retry that are statuses of gRPC. */
 const GRPC_RETRIES = ["cancelled", "deadline-exceeded", "internal", "resource-exhausted", "unavailable"];
@@ -30,7 +30,7 @@ const ROW_CHARS = 64;
 
 /** Collects warnings about one entry, each once. `where` is such as `service-router "web": Routes[0].Match.HTTP.` */
 export const warnInto =
-  (problems: Problem[], where: string): Warn =>
+  (problems: RuleProblem[], where: string): Warn =>
   (field, what) => {
     const message = `${where}${field} ${what}`;
     if (problems.length < 100 && !problems.some((each) => each.message === message))
@@ -42,8 +42,8 @@ export function* routesOf(
   chain: DiscoveryChain,
   clusterName: (resolverKey: string) => string,
   flavour: Flavour,
-): Work<{ routes: EnvoyJson[]; problems: Problem[] }> {
-  const problems: Problem[] = [];
+): Work<{ routes: EnvoyJson[]; problems: RuleProblem[] }> {
+  const problems: RuleProblem[] = [];
   const isUsable = patternCheck();
   const start = chain.Nodes[chain.StartNode]!;
   const steps = start.Type === "router" ? start.Routes : [{ Definition: {}, NextNode: chain.StartNode }];

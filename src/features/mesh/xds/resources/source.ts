@@ -43,7 +43,7 @@ export interface Resource {
 }
 
 /** A rule that is not obeyed as written. `xds status` shows it. */
-export interface Problem {
+export interface RuleProblem {
   /** "denied" if traffic is refused because of it. */
   readonly effect: "denied" | "warning";
   /** Names the entry and the field, and says what happens instead. */
@@ -127,7 +127,7 @@ export interface Admitted {
 /** What a source gives. */
 export interface Built {
   readonly resources: readonly Resource[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly RuleProblem[];
   /** Sources that change by themselves, such as a cluster's endpoints. They give no clusters and no listeners. */
   readonly parts: readonly Source[];
   /** For listeners and routes: the parts that each of their clusters needs. They go on while an old route names it. */

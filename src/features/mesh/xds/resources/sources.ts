@@ -1,9 +1,9 @@
 // The source that a sidecar's stream starts with. Other clients get one for each name, from proxyless.ts.
 import { sidecarOf } from "./sidecar/sidecar.ts";
-import type { Problem, Source } from "./source.ts";
+import type { RuleProblem, Source } from "./source.ts";
 
 /** The problems of a sidecar without a proxy. The feed knows this result by them. */
-export const NOT_REGISTERED: readonly Problem[] = [
+export const NOT_REGISTERED: readonly RuleProblem[] = [
   { effect: "denied", message: "No proxy with this ID is registered at this agent, so the sidecar gets no listeners" },
 ];
 

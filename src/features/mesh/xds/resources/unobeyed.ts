@@ -12,7 +12,7 @@ import { upstreamOverrides, withProxyDefaults } from "../../config-entry/proxy-m
 import { items } from "../../config-entry/rule-helpers.ts";
 import type { Upstream } from "./sidecar/registration.ts";
 import { sidecarOf } from "./sidecar/sidecar.ts";
-import type { Mesh, Problem, Reading } from "./source.ts";
+import type { Mesh, RuleProblem, Reading } from "./source.ts";
 
 const OVERRIDES_MAX = 200;
 const PROBLEMS_MAX = 20;
@@ -37,10 +37,10 @@ const loaded = <T>(value: T): Reading<T> => ({ state: "loaded", value });
 const LOADING = { state: "loading" } as const;
 
 /** The problems of a valid entry in its stored form. Each message starts with the field. */
-export const unobeyedInEntry = (entry: ConfigEntryInput): Problem[] => finish(judgeEntry(entry));
+export const unobeyedInEntry = (entry: ConfigEntryInput): RuleProblem[] => finish(judgeEntry(entry));
 
 /** Like `unobeyedInEntry`, in steps. */
-export function* judgeEntry(entry: ConfigEntryInput): Work<Problem[]> {
+export function* judgeEntry(entry: ConfigEntryInput): Work<RuleProblem[]> {
   const { Kind, Name } = entry;
   const why = ONLY_STORED.get(Kind);
   if (why !== undefined) return [{ effect: "warning", message: `The entry is stored, but no proxy obeys it: ${why}` }];
@@ -55,10 +55,10 @@ export function* judgeEntry(entry: ConfigEntryInput): Work<Problem[]> {
 }
 
 /** The problems of a registered proxy or gateway, without its central defaults. */
-export const judgeProxy = (instance: NodeService): Work<Problem[]> => problemsOf(() => instance, null);
+export const judgeProxy = (instance: NodeService): Work<RuleProblem[]> => problemsOf(() => instance, null);
 
 /** A problem in the API's form. */
-export const shownProblem = ({ effect, message }: Problem): XdsProblem => ({ Effect: effect, Message: message });
+export const shownProblem = ({ effect, message }: RuleProblem): XdsProblem => ({ Effect: effect, Message: message });
 
 const denies = ({ Problems }: XdsUnobeyed): number => Number(Problems.some(({ Effect }) => Effect === "denied"));
 
@@ -76,8 +76,8 @@ function upstreamsFor(service: string, entry: ConfigEntryInput): Upstream[] {
   }));
 }
 
-function* problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null): Work<Problem[]> {
-  let problems: Problem[];
+function* problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null): Work<RuleProblem[]> {
+  let problems: RuleProblem[];
   try {
     const mesh = yield* meshWith(entry);
     const whole = (yield* sidecarOf(mesh, instance()))!;
@@ -91,7 +91,7 @@ function* problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null
   const modes = problems.filter(({ message }) => message.includes("MeshGateway.Mode is not supported"));
   const hasOwnMode = entry !== null && modes.some(({ message }) => plain(message).startsWith("MeshGateway."));
   const hasSource = modes.some(({ message }) => !OF_TARGET.test(message));
-  const isInherited = ({ message }: Problem): boolean =>
+  const isInherited = ({ message }: RuleProblem): boolean =>
     OF_TARGET.test(message) ? hasSource : hasOwnMode && !plain(message).startsWith("MeshGateway.");
   const isMode = new Set(modes);
   const written = problems.filter((problem) => !(isMode.has(problem) && isInherited(problem)));

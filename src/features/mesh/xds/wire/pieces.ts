@@ -5,11 +5,13 @@ import type { DescField, DescMessage, Registry } from "@bufbuild/protobuf";
 import { utf8 } from "../../../../util/bytes.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 
-/** The most values in a piece. This many characters of a text count as one. */
+/** The most values in a piece. */
 const PIECE_VALUES_MAX = 512;
+/** This many characters of a text count as one value. */
 const VALUE_CHARS = 256;
-/** Encoding a piece takes about as long as handling this many rows. So does copying this many bytes for one row. */
+/** Encoding a piece takes about as long as handling this many rows. */
 const PIECE_ROWS = 64;
+/** Copying this many bytes takes about as long as handling a row. */
 const ROW_BYTES = 16_384;
 const JSON_MIB_MAX = 32;
 

@@ -9,7 +9,7 @@ import type { EnvoyJson, Resource } from "../source.ts";
 import type { Report } from "./settings.ts";
 
 /** Where to listen or to connect. A path wins. */
-export interface Place {
+export interface SocketAddress {
   readonly host: string;
   readonly port: number;
   readonly path?: string | undefined;
@@ -57,7 +57,7 @@ export const http2Options = (followsClient: boolean): EnvoyJson => ({
 });
 
 /** Envoy's form of a place, or what is wrong with it. */
-export function addressOf({ host, port, path, mode = "0" }: Place): EnvoyJson | string {
+export function addressOf({ host, port, path, mode = "0" }: SocketAddress): EnvoyJson | string {
   if (path) {
     if (utf8(path).length > SOCKET_PATH_BYTES_MAX || path.includes("\0"))
       return `has a socket path of more than ${SOCKET_PATH_BYTES_MAX} bytes, or with a null byte`;
@@ -89,7 +89,12 @@ export class Listeners {
   }
 
   /** Adds a listener with one filter chain. Returns why it cannot be added, or null. */
-  add(label: string, place: Place, chain: EnvoyJson, { isInbound = false, isBalanced = false }: Role): string | null {
+  add(
+    label: string,
+    place: SocketAddress,
+    chain: EnvoyJson,
+    { isInbound = false, isBalanced = false }: Role,
+  ): string | null {
     const address = addressOf(place);
     if (typeof address === "string") return address;
     const [key, ip] = place.path ? [place.path, null] : [place.port, parseIp(place.host)!];

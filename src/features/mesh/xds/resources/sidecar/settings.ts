@@ -5,17 +5,17 @@ import { quote } from "../../../../../util/quote.ts";
 import { PROTOCOLS } from "../../../config-entry/field-rules.ts";
 import { foldedKey } from "../../../config-entry/opaque-config.ts";
 import { envoyDuration } from "../envoy-values.ts";
-import type { Problem } from "../source.ts";
+import type { RuleProblem } from "../source.ts";
 
 const PROBLEMS_MAX = 200;
 const UINT32_MAX = 2 ** 32 - 1;
 
 /** Collects what a sidecar does not obey. Each message starts with the field. */
 export class Report {
-  readonly problems: Problem[];
+  readonly problems: RuleProblem[];
   readonly #where: string;
 
-  constructor(where: string = "", problems: Problem[] = []) {
+  constructor(where: string = "", problems: RuleProblem[] = []) {
     this.#where = where;
     this.problems = problems;
   }
@@ -33,7 +33,7 @@ export class Report {
     this.add({ effect: "denied", message: `${this.#where}${field} ${what}` });
   }
 
-  add(...problems: readonly Problem[]): void {
+  add(...problems: readonly RuleProblem[]): void {
     for (const problem of problems) {
       // Warnings must not crowd out the reason for a denial.
       const isFull = this.problems.length >= PROBLEMS_MAX * (problem.effect === "denied" ? 2 : 1);
