@@ -48,7 +48,7 @@ export const ROUTE_NOTES: Notes = {
 export const COMMAND_NOTES: Notes = {
   missing: {
     "connect proxy, connect redirect-traffic, connect expose":
-      "The only proxy is an Envoy sidecar. There are [no gateways](way-in.md) and no transparent proxy.",
+      "The only proxy is an Envoy sidecar. There are [no mesh or ingress gateways](way-in.md) and no transparent proxy.",
     "troubleshoot proxy, troubleshoot upstreams":
       "`xds status` and `xds show` say what a proxy was sent, and what it rejected.",
     "peering *, services imported-services": NO_PEERING,
@@ -57,7 +57,7 @@ export const COMMAND_NOTES: Notes = {
   },
   differs: {
     "connect envoy":
-      "It runs [no gateways](way-in.md), ignores `envoy_bootstrap_json_tpl`, obeys [raw JSON](operating/xds.md#who-may-write-raw-json) only from trusted writers, and only warns about an untested Envoy.",
+      "It runs [no mesh or ingress gateways](way-in.md), ignores `envoy_bootstrap_json_tpl`, applies [raw JSON](operating/xds.md#who-may-write-raw-json) only from trusted writers, and only warns about an untested Envoy.",
     agent: "It cannot join Consul's agents. See [coming from Consul](operating/moving-from-consul.md).",
     "acl auth-method create, login": LOGIN,
     "connect ca *": CA,
@@ -104,7 +104,7 @@ export const KEY_NOTES: Notes = {
     disable_coordinates: "`coordinate/update` still works.",
     "telemetry.prometheus_retention_time": "The Prometheus format is available without it.",
     "telemetry.*stat*_addr*": "Sinks get a summary every ten seconds.",
-    "ui_config.metrics_provider": "It configures the metrics proxy, but adds no graphs to the page.",
-    "ui, ui_config.enabled": "They turn on [Proconsul's own page](web-page.md).",
+    "ui_config.metrics_provider": "It configures the metrics proxy, but adds no graphs to the web UI.",
+    "ui, ui_config.enabled": "They turn on [Proconsul's own web UI](web-page.md).",
   },
 };
