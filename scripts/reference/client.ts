@@ -1,26 +1,38 @@
 // docs/reference/client.md: the exports of the entry points for applications, from their types and doc comments.
+// client-tasks.ts says which section each one goes in.
 import ts from "typescript";
+import { SHARED, type Task, TASKS } from "./client-tasks.ts";
 import { type Declared, exportsOf, resolve } from "./declarations.ts";
 import { code, page, plain, table } from "./markdown.ts";
 
-/** The name, source and introduction of each entry point. */
+/** The import path, source and contents of each entry point. */
 const ENTRIES: readonly (readonly [string, string, string])[] = [
   ["proconsul/client", "src/client/index.ts", "The client for applications."],
-  ["proconsul/client/admin", "src/client/admin.ts", "All of the above, with the operator APIs and semaphores."],
+  [
+    "proconsul/client/admin",
+    "src/client/admin.ts",
+    "All of `proconsul/client`, plus the operator APIs and semaphores.",
+  ],
   [
     "proconsul/client/routing",
     "src/client/routing/index.ts",
-    "All of `proconsul/client`, but it obeys routes and splits.",
+    "All of `proconsul/client`, with a client that obeys routes and splits.",
   ],
   ["proconsul/hono", "runtimes/hono/index.ts", "Middleware that sets `c.var.consul`, and a proxy to a service."],
   [
     "proconsul/unstorage-driver",
     "runtimes/adapters/unstorage-driver.ts",
-    "Its default export makes a driver for unstorage, Nitro and Nuxt.",
+    "A driver for unstorage, Nitro and Nuxt. `unstorageDriver` is its default export.",
   ],
-  ["proconsul/better-auth", "runtimes/adapters/better-auth.ts", "A secondary storage for Better Auth."],
+  ["proconsul/better-auth", "runtimes/adapters/better-auth.ts", "Secondary storage for Better Auth."],
   ["proconsul/testing", "runtimes/testing/index.ts", "A real agent for an application's tests."],
 ];
+
+/** A name on the page. */
+interface Item extends Declared {
+  /** The first entry point that exports it. A type that only appears in signatures has none. */
+  importPath?: string;
+}
 
 /** Source text on one line, without comments and modifiers. */
 const oneLine = (source: string): string =>
@@ -88,18 +100,20 @@ function shapeOf(
   return { bases, members };
 }
 
-function blocksOf({ name, nodes }: Declared, exported: ReadonlySet<ts.Node>): string[] {
+function blocksOf({ name, nodes, importPath }: Item, exported: ReadonlySet<ts.Node>): string[] {
   const [node] = nodes;
+  const origin = importPath === undefined ? "Not exported." : `From ${code(importPath)}.`;
   if (!hasMembers(node)) {
     // Callers cannot use the implementation of an overloaded function.
     const shown = nodes.length > 1 && ts.isFunctionDeclaration(node!) ? nodes.slice(0, -1) : nodes;
-    return [`### ${name}`, ...shown.flatMap((each) => [`\`\`\`ts\n${signatureOf(each)}\n\`\`\``, docOf(each)])];
+    return [`### ${name}`, origin, ...shown.flatMap((each) => [`\`\`\`ts\n${signatureOf(each)}\n\`\`\``, docOf(each)])];
   }
   const { bases, members } = shapeOf(node, exported);
   const parameters = node.typeParameters?.map((each) => each.getText()).join(", ");
   const rows = members.map((member) => [code(signatureOf(member)), docOf(member)]);
   return [
     `### ${name}${parameters ? plain(`<${parameters}>`) : ""}`,
+    origin,
     [docOf(node), bases.length > 0 ? `Extends ${bases.map(code).join(", ")}.` : ""].join(" ").trim(),
     rows.some(([, doc]) => doc !== "") ? table(["member", "meaning"], rows) : rows.map(([text]) => text).join(", "),
   ];
@@ -108,9 +122,10 @@ function blocksOf({ name, nodes }: Declared, exported: ReadonlySet<ts.Node>): st
 const isValue = ({ nodes: [node] }: Declared): boolean =>
   ts.isFunctionDeclaration(node!) || ts.isVariableDeclaration(node!);
 
-/** The types that signatures name and no entry point exports. */
-function unexported(exported: ReadonlySet<ts.Node>): Declared[] {
-  const seen = new Set(exported);
+/** The types that the signatures of `roots` name, directly or through other types. It does not enter those in `known`. */
+function typesNamedBy(roots: Iterable<ts.Node>, known: Iterable<ts.Node>): Declared[] {
+  const pending = new Set(roots);
+  const seen = new Set([...pending, ...known]);
   const found: Declared[] = [];
   const visit = (node: ts.Node): void => {
     if (ts.isBlock(node) || (ts.isPropertyDeclaration(node) && ts.isPrivateIdentifier(node.name))) return;
@@ -125,44 +140,102 @@ function unexported(exported: ReadonlySet<ts.Node>): Declared[] {
     if (name === "EntryOfKind") return;
     const nodes = resolve(node.getSourceFile(), name).filter((each) => !seen.has(each));
     if (nodes.length > 0) found.push({ name, nodes });
-    for (const each of nodes) seen.add(each);
+    for (const each of nodes) {
+      seen.add(each);
+      pending.add(each);
+    }
     ts.forEachChild(node, visit);
   };
   // The loop also reaches what `visit` adds.
-  for (const node of seen) visit(node);
+  for (const node of pending) visit(node);
   return found;
 }
 
-/** Renders the page. In each entry point, functions and constants come before types. */
+const nodesOf = (items: readonly Item[]): ts.Node[] => items.flatMap(({ nodes }) => nodes);
+
+/** The exports of all entry points. What an entry point exports again is listed once. */
+function allExports(): Item[] {
+  const items: Item[] = [];
+  for (const [importPath, path] of ENTRIES) {
+    const listed = new Set(nodesOf(items));
+    for (const declared of exportsOf(path))
+      if (!declared.nodes.some((node) => listed.has(node))) items.push({ ...declared, importPath });
+  }
+  return items;
+}
+
+/**
+ * Puts each item in exactly one section: that of the task that names it, or else of the task that owns its file, or else
+ * of the only task whose signatures use it, or else the shared one. @throws Error if a task names what does not exist
+ */
+function sectionsOf(items: readonly Item[]): Map<Task, Item[]> {
+  const tasks = new Map<Item, Task>();
+  for (const task of TASKS)
+    for (const name of task.first) {
+      // Only the first of a name: each of the three clients has its own `createClient`.
+      const item = items.find((each) => each.name === name);
+      if (item === undefined) throw new Error(`client-tasks.ts: "${task.title}" names ${name}, which does not exist`);
+      tasks.set(item, task);
+    }
+  for (const item of items) {
+    const owner = TASKS.find(({ files }) => files?.test(item.nodes[0]!.getSourceFile().fileName));
+    if (owner !== undefined && !tasks.has(item)) tasks.set(item, owner);
+  }
+  const placed = [...tasks.keys()];
+  // `Client`, in the first task, has a member for nearly every other task, so what it names says nothing.
+  const uses = TASKS.slice(1).map((task) => {
+    const own = placed.filter((item) => tasks.get(item) === task);
+    return { task, used: new Set(nodesOf(typesNamedBy(nodesOf(own), nodesOf(placed)))) };
+  });
+  const onlyUserOf = ({ nodes: [node] }: Item): Task | undefined => {
+    const users = uses.filter(({ used }) => used.has(node!));
+    return users.length === 1 ? users[0]!.task : undefined;
+  };
+  const taskOf = (item: Item): Task => tasks.get(item) ?? onlyUserOf(item) ?? SHARED;
+  return new Map([...TASKS, SHARED].map((task) => [task, items.filter((item) => taskOf(item) === task)]));
+}
+
+/** Orders a section: its client, its main names, other functions and constants, other types, and unexported types. */
+function inReadingOrder({ first }: Task, items: readonly Item[]): Item[] {
+  const rankOf = (item: Item): number => {
+    if (item.name === "createClient") return -2;
+    if (item.name === "Client") return -1;
+    if (first.includes(item.name)) return first.indexOf(item.name);
+    if (item.importPath === undefined) return first.length + 2;
+    return first.length + (isValue(item) ? 0 : 1);
+  };
+  return items.toSorted((a, b) => rankOf(a) - rankOf(b) || a.name.localeCompare(b.name, "en"));
+}
+
+const linkTo = ({ title }: Task): string => `[${title}](#${title.toLowerCase().replaceAll(" ", "-")})`;
+
+/** Renders the page, with one section for each task. */
 export function clientPage(): string {
-  const exported = new Set<ts.Node>();
-  const entries = ENTRIES.map(([title, path, summary]) => {
-    // What an entry point exports again is described once.
-    const all = exportsOf(path).filter(({ nodes }) => !nodes.some((node) => exported.has(node)));
-    for (const node of all.flatMap(({ nodes }) => nodes)) exported.add(node);
-    return { title, summary, all };
-  });
-  entries.push({
-    title: "Other types",
-    summary: "These appear above, but are not exported.",
-    all: unexported(exported),
-  });
+  const exports = allExports();
+  const exported = new Set(nodesOf(exports));
+  const items: Item[] = [...exports, ...typesNamedBy(exported, [])];
+  const sections = [...sectionsOf(items)];
   const text = page(
     "Client reference",
     "[The client's guide](../client.md) shows how these fit together. Fields with capital letters are those of [the HTTP API](http.md).",
-    ...entries.flatMap(({ title, summary, all }) => [
-      `## ${title}`,
-      summary,
-      ...all
-        .toSorted((a, b) => Number(isValue(b)) - Number(isValue(a)) || a.name.localeCompare(b.name, "en"))
-        .flatMap((each) => blocksOf(each, exported)),
+    table(
+      ["task", "where to start"],
+      sections.map(([task]) => [linkTo(task), task.summary]),
+    ),
+    "Each name below says which import path it comes from.",
+    table(
+      ["import path", "what it has"],
+      ENTRIES.map(([importPath, , summary]) => [code(importPath), summary]),
+    ),
+    ...sections.flatMap(([task, all]) => [
+      `## ${task.title}`,
+      task.summary,
+      ...inReadingOrder(task, all).flatMap((item) => blocksOf(item, exported)),
     ]),
   );
   // A type may be exported under another name than its own.
-  return entries
-    .flatMap(({ all }) => all)
-    .reduce((renamed, { name, nodes: [node] }) => {
-      const own = (node as ts.NamedDeclaration).name!.getText();
-      return own === name ? renamed : renamed.replaceAll(new RegExp(`\\b${own}\\b`, "g"), name);
-    }, text);
+  return items.reduce((renamed, { name, nodes: [node] }) => {
+    const own = (node as ts.NamedDeclaration).name!.getText();
+    return own === name ? renamed : renamed.replaceAll(new RegExp(`\\b${own}\\b`, "g"), name);
+  }, text);
 }
