@@ -25,7 +25,7 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[], isUndo 
     notify(
       text,
       isUndo ? undefined : () => writeKeys(`Undone: ${text}`, reverse.toReversed(), true),
-      expired > 0 ? `Left out ${count(expired, "key")} whose time was up.` : "",
+      expired > 0 ? `Left out ${count(expired, "key")} that had expired.` : "",
     );
   try {
     for (const batch of batchesOf(edits)) {

@@ -19,7 +19,7 @@ export function backupVerdict(status: BackupStatus | null): BackupVerdict {
   // The leader reports that it is healthy for the first minute of an outage.
   if (LagMs && LastFailure && LastFailure.AgeMs < LagMs)
     return { status: "warning", title: "The newest writes have not reached the archive, because of an error" };
-  if (ProvenAgeMs === null) return { status: "warning", title: "No backup has been proven to restore" };
+  if (ProvenAgeMs === null) return { status: "warning", title: "No backup has passed a test restore" };
   const title = `The last proven backup is ${duration(ProvenAgeMs)} old`;
   return { status: ProvenAgeMs <= FRESH_PROOF_MS ? "passing" : null, title };
 }

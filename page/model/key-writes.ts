@@ -107,6 +107,6 @@ export function conflictText({ key, before }: KeyEdit, reason: string, nowMs: nu
 /** The words for a datacenter that cannot take a TTL now. Null if the server's error is about something else. */
 export function ttlRefusal(error: string): string | null {
   if (/unknown field "TTL"|unknown KV operation|-expiring needs a TTL/.test(error))
-    return "Keys cannot expire here: this is a Consul, or an agent is older than Proconsul 0.4.0.";
+    return "Keys cannot expire here: this is Consul, or an agent is older than Proconsul 0.4.0.";
   return /expiring keys.* cannot be used until/i.test(error) ? `${error.trim()}.` : null;
 }

@@ -96,7 +96,7 @@ function View() {
     default:
       return (
         <div class="pane">
-          <Head title="No such view" text={`This page has no view named “${view}”. Choose one above.`} />
+          <Head title="No such view" text={`The web UI has no view named “${view}”. Choose one above.`} />
         </div>
       );
   }
@@ -130,7 +130,7 @@ function Outage() {
   return (
     <p class="outage" role="alert">
       No {noLeaderSince.value === null ? "connection" : "leader"} since {clockTime(since)}. What you see may be out of
-      date, and you cannot make changes. The page will recover by itself.
+      date, and you cannot make changes. The web UI will reconnect by itself.
     </p>
   );
 }

@@ -19,7 +19,7 @@ async function examine(): Promise<Report & { node?: string }> {
   const report = judge(facts);
   const applies = (check: string): boolean => !agent.value?.Sleeps || !MACHINE_CHECKS.includes(check);
   const Unchecked = report.Unchecked.filter(
-    ({ Check, Reason }) => applies(Check) && !(agent.value?.Sleeps && Reason.startsWith("Cloudflare keeps")),
+    ({ Check, Reason }) => applies(Check) && !(agent.value?.Sleeps && Reason.startsWith("Cloudflare replicates")),
   );
   return {
     ...report,
@@ -41,7 +41,7 @@ export function Doctor() {
         <a class="link" href={href("cluster", "doctor", {}, own)}>
           its own datacenter, {own}
         </a>
-        . To check {datacenter.value}, open the page of one of its agents.
+        . To check {datacenter.value}, open the web UI of one of its agents.
       </Empty>
     </div>
   );

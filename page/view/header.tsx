@@ -119,7 +119,7 @@ function Liveness() {
       title={
         agent.value?.Sleeps
           ? "The datacenter sleeps while nothing changes. The next change wakes it, and appears here."
-          : "The page updates as things change."
+          : "The web UI updates as things change."
       }
     >
       {isAsleep.value ? (
@@ -174,7 +174,7 @@ const SHORTCUTS = {
 const Settings = () => (
   <Dialog label="Settings">
     <h2>Settings</h2>
-    {whyReadOnly.value && <p class="dim">This page is read-only, because {whyReadOnly.value}.</p>}
+    {whyReadOnly.value && <p class="dim">The web UI is read-only, because {whyReadOnly.value}.</p>}
     {(agent.value?.ACLs || token) && <SignIn />}
     <div class="fields">
       <label>

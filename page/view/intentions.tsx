@@ -292,7 +292,7 @@ function Question({ isPrimary, ...given }: { source?: string; destination?: stri
   const question = asked ? JSON.stringify([asked, source, destination]) : "";
   // An answer follows later changes of the intentions, so it is never left standing when it is no longer true.
   const read = async () =>
-    question && explain(source, destination).catch((error) => `The page could not check this. ${messageOf(error)}`);
+    question && explain(source, destination).catch((error) => `The web UI could not check this. ${messageOf(error)}`);
   const answer = useRead(question, read, lastConfigChange(), REFRESH_MS);
   const run = async (action?: "allow" | "deny"): Promise<void> => {
     setFault("");

@@ -49,7 +49,7 @@ export function KeyHistory({
       {expires && (
         <p class="holder dim">
           An expiring key has no history, so that logins and one-time codes do not stay readable.
-          {hasValues && " These values are from when it was lasting."}
+          {hasValues && " These values are from before it had a TTL."}
         </p>
       )}
       {value === undefined ? (

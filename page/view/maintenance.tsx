@@ -30,7 +30,9 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
   const set = async (enable: boolean, reason = "") => {
     // The agent may have been rolled back since the page loaded. Only agents with this route know `?node=`.
     if ((await get("internal/ui/self", {}, null)) === null)
-      throw new Error(`The agent that serves this page cannot forward the request. Run "proconsul maint" on ${node}.`);
+      throw new Error(
+        `The agent that serves this web UI cannot forward the request. Run "proconsul maint" on ${node}.`,
+      );
     await put(path, { enable: String(enable), reason, node });
   };
   const change = async (reason = ""): Promise<void> => {
@@ -41,7 +43,7 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
     dialog.value = (
       <Dialog label="Maintenance">
         <h2>Run this command on {node}</h2>
-        <p class="dim">The agent that serves this page cannot forward the request to that node.</p>
+        <p class="dim">The agent that serves this web UI cannot forward the request to that node.</p>
         <p>
           <Copy
             text={`${agent.value?.isConsul ? "consul" : "proconsul"} maint ${current ? "-disable" : "-enable"}${instance ? ` -service=${shellWord(name)}` : ""}`}

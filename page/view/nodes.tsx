@@ -167,7 +167,7 @@ function askToRemove({ name, instances, checks }: CatalogNode, sessions: number)
       // The leader would register a failed member again, so it must leave the pool first.
       if (checks.some(({ CheckID }) => CheckID === "serfHealth")) {
         if (datacenter.value !== agent.value?.Datacenter)
-          throw new Error(`Open the page of an agent in ${datacenter.value} to remove one of its members.`);
+          throw new Error(`Open the web UI of an agent in ${datacenter.value} to remove one of its members.`);
         const members = await get<{ Name: string }[]>("agent/members");
         if (members.some(({ Name }) => Name === name))
           await put(`agent/force-leave/${encodeURIComponent(name)}`, { prune: true });

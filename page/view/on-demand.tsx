@@ -4,7 +4,7 @@ import type { ComponentChildren, ComponentType, FunctionComponent } from "preact
 import { dialog } from "./dialog.tsx";
 import { Button } from "./parts.tsx";
 
-const NOT_LOADED = "This part of the page did not load. The agent is not answering, or it has been upgraded.";
+const NOT_LOADED = "This part of the web UI did not load. The agent is not answering, or it has been upgraded.";
 
 /** Opens a dialog once its code has been fetched. @throws Error */
 export async function showOnDemand(loading: Promise<ComponentChildren>): Promise<void> {

@@ -96,7 +96,7 @@ export function RemoveUrl({ of: { id, node, service, address } }: { of: Instance
     return (
       <Cannot title={title}>
         <p>
-          The agent on {node} holds this URL, and would register it again. Open that agent's page, or run this command
+          The agent on {node} holds this URL, and would register it again. Open that agent's web UI, or run this command
           there:
         </p>
         <p>
@@ -149,7 +149,7 @@ export function FirstService() {
   const named = useDatacenters().length > 1 && Sleeps ? Datacenter : "";
   const code = registrationCode(isProxied ? "http://127.0.0.1:8500" : apiAddress(), variable, named);
   if (datacenter.value !== Datacenter)
-    return <Empty>There are no services. To add one, open the page of an agent in {datacenter.value}.</Empty>;
+    return <Empty>There are no services. To add one, open the web UI of an agent in {datacenter.value}.</Empty>;
   return (
     <div class="empty first">
       <p>Your services appear here once they are registered. A service can be a URL, or a process that you run.</p>

@@ -57,7 +57,7 @@ function withoutToken(uses: readonly OpenUse[]): string[] {
   return [
     "## Without a token",
     `A request without a token has the rights of \`acl.tokens.default\`, or else of the anonymous token. Even if that has none
-and ACLs deny by default, anybody who reaches the port gets the web page's files and these routes. Close one with
+and ACLs deny by default, anybody who reaches the port gets the web UI's files and these routes. Close one with
 \`http_config.block_endpoints\`. \`bootstrap\` works only once, \`login\` needs a bearer token, and \`logout\` a token from a login.`,
     table(
       ["route", "purpose"],

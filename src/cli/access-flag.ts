@@ -9,7 +9,7 @@ export const accessFlag: FlagSpec = {
   type: "string",
   placeholder: "mode",
   usage:
-    'What a restore does to tokens and policies: "keep" the present ones, "merge" the old ones into them, or "replace" them. A datacenter from init never brings back a deleted token unless you set this. Others replace.',
+    'What a restore does to tokens and policies: "keep" the current ones, "merge" the old ones into them, or "replace" them. A datacenter from init never brings back a deleted token unless you set this. Others replace.',
 };
 
 /** The mode that the flag gives. @throws UsageError */

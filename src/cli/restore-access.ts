@@ -41,7 +41,7 @@ export async function previewAccess(
   file: Uint8Array,
 ): Promise<AccessReport | null> {
   if (protection === "open")
-    call.print("Access: no token is in force here. The snapshot's will count once ACLs are on.");
+    call.print("Access: no token is in force here. The snapshot's tokens will apply once ACLs are on.");
   else if (protection !== "protected") call.warn(`Could not check what happens to access: ${whyUnknown(protection)}`);
   if (protection !== "protected") return null;
   const { Access } = await snapshot.restoreWith(file, { access: accessOf(call), dryRun: true });
@@ -75,7 +75,7 @@ export function accessText({ Mode, Added, LeftOut, Removed, Stayed, Anonymous, C
       `Tokens that become valid: ${Added}.${Mode === "replace" ? " Any that were deleted since are among them." : ""}`,
     LeftOut > 0 &&
       `Tokens of the snapshot that stay invalid: ${LeftOut}.${Mode === "keep" || Mode === "undo" ? " To bring them back, restore with -access=merge." : ""}`,
-    Removed > 0 && `Tokens that end: ${Removed}. To spare them, restore with -access=keep or -access=merge.`,
+    Removed > 0 && `Tokens that are revoked: ${Removed}. To keep them, restore with -access=keep or -access=merge.`,
     Mode === "replace" && Stayed > 0 && `Tokens that stay, because they are yours or an agent's: ${Stayed}.`,
     Anonymous === "snapshot" && "The anonymous token gets the rights that it has in the snapshot.",
     Anonymous === "datacenter" && "The anonymous token keeps its rights, which differ from those in the snapshot.",

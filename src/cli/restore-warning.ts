@@ -25,8 +25,7 @@ export async function warnOfReplication(call: Invocation, { operator }: Client):
   }
   const shared = [...new Set(links.flatMap(({ Mode, Prefix = "" }) => (Mode === "two-way" ? [Prefix] : [])))];
   const lines = [...links.flatMap(copiedLine), ...shared.flatMap((prefix) => sharedLines(call, prefix, links))];
-  if (lines.length > 0)
-    call.warn(["Part of this restore will not hold, because of replication:", ...lines].join("\n  "));
+  if (lines.length > 0) call.warn(["Replication will overwrite part of this restore:", ...lines].join("\n  "));
   return shared;
 }
 

@@ -42,7 +42,7 @@ export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
     Severity: "critical",
     Problem: `The Worker's secret ${name} is short or repetitive, so anybody could guess it.`,
     Remedy:
-      "Make a random one, and set it in the Worker's project. The old one ends at once, so update all who use it.",
+      "Generate a random secret, and set it in the Worker's project. The old secret stops working at once, so update every client that uses it.",
     Commands: ["openssl rand -hex 32", `npx wrangler secret put ${forShell(name)}`],
   });
   return WeakSecrets?.map(finding) ?? null;
@@ -118,10 +118,10 @@ export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter
     return [
       {
         Severity,
-        Problem: `The ${isAuthority ? "authority" : "certificate"} in ${File} ${ends}.`,
+        Problem: `The ${isAuthority ? "CA certificate" : "certificate"} in ${File} ${ends}.`,
         Remedy: isAuthority
-          ? "Create a new authority in an empty folder, and add it to every agent's ca_file. Then give each agent a certificate from it, and reload after each step."
-          : "Create a new one in the authority's folder, put it and its key in the place of the old files, and reload.",
+          ? "Create a new CA in an empty folder, and add it to every agent's ca_file. Then give each agent a certificate from it, and reload after each step."
+          : "Create a new certificate in the CA's folder, replace the old files with it and its key, and reload.",
         Commands: [...(isAuthority ? [`proconsul tls ca create${domain}`] : []), issue, "proconsul reload"],
       },
     ];
@@ -147,14 +147,14 @@ export function lockOut({ LockOut }: AgentFacts): Verdict {
   if (OpenTokens > 0)
     findings.push({
       Severity: "critical",
-      Problem: `A stolen server can get in again with replication tokens that it knew: ${OpenTokens}.`,
+      Problem: `A compromised server can regain access with replication tokens that it knew: ${OpenTokens}.`,
       Remedy: "Give each other datacenter a new one, and delete the old ones. Then replace the keys once more.",
       Commands: ["proconsul authority replace"],
     });
   if (OutdatedFile !== "")
     findings.push({
       Severity: "warning",
-      Problem: `${OutdatedFile} has an authority that was replaced. The agent ignores it, but other programs trust it.`,
+      Problem: `${OutdatedFile} holds a CA certificate that was replaced. The agent ignores it, but other programs trust it.`,
       Remedy: "Replace the file, and its copies.",
       Commands: [`proconsul authority show -out=${forShell(OutdatedFile)}`, "proconsul reload"],
     });

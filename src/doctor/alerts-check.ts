@@ -16,7 +16,7 @@ export function alerts({ agent }: Facts): Verdict | null {
   const [model] = known.filter(({ key }) => key !== "").toSorted((a, b) => shares(b.key) - shares(a.key));
   if (model === undefined) return null;
   const silent = Servers.filter(({ Settings, ReadReplica }) => Settings === null && !ReadReplica).map(
-    ({ Node, Error }) => new Unknown(`${Node} did not tell its receivers: ${Error}`),
+    ({ Node, Error }) => new Unknown(`${Node} did not report its alert receivers: ${Error}`),
   );
   const odd = leaders.filter(({ key }) => key !== model.key);
   if (odd.length === 0) return silent;
@@ -25,7 +25,7 @@ export function alerts({ agent }: Facts): Verdict | null {
   const others = odd.filter(({ key }) => key !== "");
   const Problem = [
     `${model.Node} sends alerts to ${some(model.Receivers.map(({ Name }) => Name))}, but only the leader's settings count.`,
-    ...(without.length > 0 ? [`Under ${names(without)}, nobody is told.`] : []),
+    ...(without.length > 0 ? [`Under ${names(without)}, no alerts are sent.`] : []),
     ...(others.length > 0
       ? [`The receivers of ${names(others)} differ in name, URL, format, severity or services.`]
       : []),

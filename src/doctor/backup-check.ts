@@ -40,8 +40,8 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
     return [
       {
         Severity: "warning",
-        Problem: `${Problem} This data has had one, but no running server has its backup block.`,
-        Remedy: `Go on with that archive and its key. ${copyFrom("a former server")}${known.Managed ? " The first command gets both from the recovery file instead." : ""}`,
+        Problem: `${Problem} This datacenter had one before, but no running server has its backup block.`,
+        Remedy: `Keep using that archive and its key. ${copyFrom("a former server")}${known.Managed ? " The first command gets both from the recovery file instead." : ""}`,
         Commands: [
           ...(known.Managed ? ["proconsul recovery-file backup -key-file=backup.key <recovery file>"] : []),
           RESTART,
@@ -70,9 +70,9 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
       Severity: "warning",
       Problem:
         ageMs === null
-          ? `No snapshot in ${backup.To} has been proven to restore.`
+          ? `No snapshot in ${backup.To} has passed a test restore.`
           : `The newest proven snapshot in ${backup.To} is ${Math.floor(ageMs / DAY_MS)} days old.`,
-      Remedy: `Prove it, ${WHERE}.`,
+      Remedy: `Verify the archive, ${WHERE}.`,
       Commands: [verify(backup, known, " -unproven")],
     },
   ];

@@ -78,7 +78,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
 const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files"];
 /** These fail under another datacenter's name, and their remedies would only entrench it. */
 const NAMED_CHECKS = ["agent-token", "dns-token", "registrations", "backup", "recovery-file"];
-const FOLDED = "The finding above must be mended first";
+const FOLDED = "The finding above must be fixed first";
 
 /** Runs every check. */
 export function judge(facts: Facts): Report {

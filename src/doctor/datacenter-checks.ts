@@ -14,11 +14,11 @@ type Voters = GroupFacts["Servers"];
 /** A witness is among the voters. */
 function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: number) => Verdict): Verdict {
   if (!(agent instanceof Unknown) && agent.OnWorkers)
-    return [new Unknown("Cloudflare keeps the copies of a datacenter on Workers")];
+    return [new Unknown("Cloudflare replicates the storage of a datacenter on Workers")];
   if (group instanceof Unknown) return [group];
   const voters = group.Servers.filter(({ Voter }) => Voter);
   return voters.length === 0
-    ? [new Unknown("The leader has not judged its servers yet")]
+    ? [new Unknown("The leader has not checked the servers' health yet")]
     : judge(voters, group.FailureTolerance);
 }
 
@@ -61,11 +61,11 @@ export const failureTolerance = (facts: Facts): Verdict =>
       const Problem = `One more failed server stops the datacenter. Not healthy: ${some(sick)}.`;
       // A restart mends neither a lost log nor a full disk, and only that server knows of them.
       if (sick.every((name) => answers(facts, name))) {
-        const Remedy = "Each of those runs, and knows more. Run this there.";
+        const Remedy = "Each of those servers is running. Run this there for the cause.";
         return [{ Severity: "critical", Problem, Remedy, Commands: ["proconsul doctor"] }];
       }
       const Remedy =
-        "Run this on each of those. If one runs already, run doctor there first. If one is gone for good, replace it.";
+        "Run this on each of those servers. If one is already running, run doctor there first. If one is gone for good, replace it.";
       return [{ Severity: "critical", Problem, Remedy, Commands: [RESTART] }];
     }
     const has = voters.length === 1 ? "only one voting server" : `only ${voters.length} voting servers`;
@@ -94,14 +94,14 @@ export function clocks({ agent, group }: Facts): Verdict {
 
   const skewed = (Severity: Finding["Severity"], Problem: string): Finding => ({
     Severity,
-    Problem: `${Problem} Agents with a gossip key refuse each other from 60 s. Keys with a TTL end early or late by the difference.`,
+    Problem: `${Problem} Agents with a gossip key refuse each other's calls once their clocks differ by 60 s. Keys with a TTL expire early or late by the difference.`,
     Remedy: "Turn time synchronization on, on every machine.",
     Commands: [SET_CLOCK],
   });
   const verdict = Clocks.filter(({ OffsetMs }) => OffsetMs === null).map(({ Node, Error }) =>
     REFUSED_FOR_SKEW.test(Error)
       ? skewed("critical", `${Node} refuses calls from ${agent.Node}, because their clocks differ.`)
-      : new Unknown(`${Node} did not tell its time: ${Error}`),
+      : new Unknown(`${Node} did not report its time: ${Error}`),
   );
   const names = some(unasked.map(({ Name, Address }) => Name || Address));
   if (unasked.length > 0) verdict.push(new Unknown(`The agent cannot reach ${names}`));

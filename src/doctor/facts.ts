@@ -112,7 +112,7 @@ export interface LockOutFacts {
   Datacenter: string;
   Nodes: readonly string[];
   ReplacesAuthority: boolean;
-  /** The agent's `ca_file` if it has an authority that was replaced, or "". */
+  /** The agent's `ca_file` if it holds a CA certificate that was replaced, or "". */
   OutdatedFile: string;
   /** How many replication tokens a stolen server knew. Only servers count them. */
   OpenTokens: number;

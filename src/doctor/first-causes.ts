@@ -78,7 +78,7 @@ export function firstCauses(facts: Facts): Cause[] {
 const uncheckedToken = critical(
   "quorum",
   "The agent reaches no leader, so it cannot check the token.",
-  'Ask again as root on its machine, to learn the cause, such as a wrong clock. If "init" did not set it up, use the token in its acl.tokens.agent_recovery instead.',
+  'Run doctor again as root on its machine, to learn the cause, such as a wrong clock. If "init" did not set it up, use the token in its acl.tokens.agent_recovery instead.',
   "proconsul doctor -data-dir=<data directory>",
 );
 
@@ -124,12 +124,11 @@ function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentF
   if (fault === "own-certificate") {
     const Problem = `The certificate of ${Node} is refused by ${who} (${detail}).`;
     if (!agent.Managed || agent.Server) {
-      const Remedy =
-        "Check the clocks first. Then give this agent a current certificate from their authority, and reload.";
+      const Remedy = "Check the clocks first. Then give this agent a current certificate from their CA, and reload.";
       return critical("certificates", Problem, Remedy);
     }
     const Remedy =
-      "If the clocks are right, it is renewed within a minute, unless the agent token has ended. Then create a new one on a server, and run the rest here.";
+      "If the clocks are right, it is renewed within a minute, unless the agent token has expired or was revoked. Then create a new one on a server, and run the rest here.";
     return critical("certificates", Problem, Remedy, createToken("agent", agent), configFile("agent", agent), RESTART);
   }
   if (fault === "expired") {
@@ -139,7 +138,7 @@ function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentF
   if (fault === "authority") {
     const Remedy = agent.Managed
       ? 'They may belong to different datacenters. Set the stray machine up again with "proconsul init -join", in new directories.'
-      : "Give both the same authority in ca_file, and certificates from it. Then reload.";
+      : "Give both the same CA in ca_file, and certificates from it. Then reload.";
     return critical("certificates", `${Node} does not trust the certificate of ${who} (${detail}).`, Remedy);
   }
   if (fault === "foreign") {
@@ -174,7 +173,7 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
   if (silent.length > 0) {
     problems.push(`No answer comes from ${names(silent)}.`);
     remedies.push(
-      `Check this machine's network and the way to ${addresses}. Start those machines if they are off. If they have new addresses, put one in retry_join, and restart.`,
+      `Check this machine's network and the route to ${addresses}. Start those machines if they are off. If they have new addresses, put one in retry_join, and restart.`,
     );
   }
   const Remedy = `${remedies.join(" ")} Nothing is lost if a majority of the servers returns.`;

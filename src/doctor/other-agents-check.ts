@@ -7,6 +7,6 @@ export function otherAgents({ agent, members }: Facts): Verdict | null {
   if (agent instanceof Unknown || members instanceof Unknown) return null;
   const names = (members.troubled ?? []).filter((name) => name !== agent.Node);
   if (names.length === 0) return null;
-  const Problem = `A client agent has lost its address, its way to the servers or a token: ${some(names)}.`;
+  const Problem = `A client agent has lost its address, its route to the servers or a token: ${some(names)}.`;
   return [{ Severity: "critical", Problem, Remedy: "Run doctor there.", Commands: [] }];
 }

@@ -46,7 +46,7 @@ function findingOf({ Name, Primary, ByGateway, Members, Advice }: LostDatacenter
       : `The datacenter ${Name} cannot be reached.`,
     Remedy: ByGateway
       ? "Run doctor there, and check its address and token in remote_datacenters."
-      : "Run doctor there. If it is well, as after a rebuild at new addresses, join it again. Use a token from before the loss, or join from its side.",
+      : "Run doctor there. If it is healthy, as after a rebuild at new addresses, join it again. Use a token from before the loss, or join from its side.",
     Commands: ByGateway ? [] : ["proconsul join -wan <address of its server>"],
   };
   if (Advice !== undefined) return { ...finding, Remedy: `${Advice}.`, Commands: [] };

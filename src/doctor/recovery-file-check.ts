@@ -13,10 +13,10 @@ export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): Ve
         Severity: "warning",
         Problem: "The saved recovery file has a backup's URL or key that the leader lacks.",
         Remedy:
-          "Keep that file: it may be the only way into the archive. Give the servers its backup block and key, and restart them one at a time. This gets both from the file.",
+          "Keep that file: it may be the only way to read the archive. Give the servers its backup block and key, and restart them one at a time. This gets both from the file.",
         Commands: ["proconsul recovery-file backup -key-file=backup.key <recovery file>", RESTART],
         Otherwise: {
-          Remedy: "If you have left that archive or key on purpose, save a new file beside the old one.",
+          Remedy: "If you stopped using that archive or key on purpose, save a new file beside the old one.",
           Commands: ["proconsul recovery-file save -force proconsul-new.recovery"],
         },
       },

@@ -145,7 +145,7 @@ test("web page: Undo and Restore bring back a lasting key, and an expired one do
   await using visitor = await open("kv/setting?edit");
   await chooseTtl(visitor, "1h");
   await visitor.click("button", "Save");
-  await visitor.sees(/when it was lasting.*Given a TTL at/s);
+  await visitor.sees(/from before it had a TTL.*Given a TTL at/s);
   await visitor.click("button", /^Restore without a TTL/);
   await lasts("setting");
   await visitor.sees("Same as the current value");

@@ -66,7 +66,7 @@ test("the web page offers a reload if the code of a view cannot be fetched", asy
   await visitor.sees("No problems");
   await visitor.page.route(/page-\w+\.js$/, (route) => route.fulfill({ status: 404 }));
   await visitor.click("link", "Keys");
-  await visitor.sees("This part of the page did not load");
+  await visitor.sees("This part of the web UI did not load");
   await visitor.page.unrouteAll();
   await visitor.click("button", "Reload the page");
   await visitor.sees("There are no keys here");

@@ -159,7 +159,7 @@ test("web page: intentions by keyboard, from Consul's address, and with tokens t
   await reader.sees("Any other service: denied", CALLERS);
   await reader.page.locator(`${CALLED} input`).fill("api");
   await reader.page.keyboard.press("Enter");
-  await reader.sees(/The page could not check this\. Permission denied/, CALLED);
+  await reader.sees(/The web UI could not check this\. Permission denied/, CALLED);
   assert.equal(await reader.page.getByRole("button", { name: /^(Allow|Deny|Remove)/ }).count(), 0);
   const rules = 'service_prefix "" { policy = "read" intentions = "deny" }\nnode_prefix "" { policy = "read" }';
   await using outsider = await open("services/web", await tokenWith(rules));

@@ -15,7 +15,7 @@ export function NewSecret({ id }: { id: string }) {
   return secret === "" ? null : (
     <section class="note" aria-label="Secret" ref={box}>
       <p>
-        <b>Copy the token's secret now.</b> This page will not show it again.
+        <b>Copy the token's secret now.</b> The web UI will not show it again.
       </p>
       <pre>{secret}</pre>
       <div class="actions">

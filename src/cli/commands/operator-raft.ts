@@ -62,9 +62,14 @@ Prefer "force-leave" when the server is still a member.`,
 
 const transferLeader: Command = {
   name: "operator raft transfer-leader",
-  synopsis: "Makes another server the leader",
+  synopsis: "Transfers leadership to another server",
   flags: [
-    { name: "id", type: "string", placeholder: "id", usage: "The server to lead. Without it, the leader picks one." },
+    {
+      name: "id",
+      type: "string",
+      placeholder: "id",
+      usage: "The ID of the new leader. Without it, the leader picks one.",
+    },
   ],
   http: true,
   async run(call) {

@@ -97,7 +97,7 @@ command then lists anything that it could not restore.
 
 Data that is replicated from another datacenter comes back from there. The
 command says which, and what to do. With ACLs, it also says which tokens
-start and end. -dry-run shows both beforehand.`,
+become valid and which are revoked. -dry-run shows both beforehand.`,
   flags: [
     accessFlag,
     {

@@ -109,7 +109,7 @@ export const alertsApi: Api = {
       path: "/v1/alerts/retire/*",
       tail: "service",
       params: [],
-      summary: "Says that a service loses its last instance on purpose; not in Consul",
+      summary: "Retires a service, so that losing its last instance raises no alert; not in Consul",
       handle: (c) => c.replyOf(alertsRetire, c.requireTail("Missing service name")),
     },
   ],

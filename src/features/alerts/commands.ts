@@ -66,7 +66,7 @@ const test: Command = {
 
 const retire: Command = {
   name: "alerts retire",
-  synopsis: "Says that a service is removed on purpose",
+  synopsis: "Retires a service, so that its removal raises no alert",
   operands: "[options] SERVICE",
   help: `Run it after the last instance is deregistered, or up to a day before. The
 service then gets no alert for having no instance, until it is registered

@@ -23,6 +23,6 @@ export const leafCaches: WeakMap<object, LeafCache> = new WeakMap();
 /** @throws AssertionError on a client agent. */
 export function caOf(agent: object): ServerParts {
   const parts = serverParts.get(agent);
-  assert(parts !== undefined, "a client agent has no certificate authority");
+  assert(parts !== undefined, "a client agent has no service CA");
   return parts;
 }

@@ -30,14 +30,14 @@ export const caRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/connect/ca/configuration",
     params: ["dc"],
-    summary: "Reads the configuration of the certificate authority",
+    summary: "Reads the configuration of the service CA",
     handle: (c) => c.replyOf(caConfigGet, null),
   },
   {
     method: "PUT",
     path: "/v1/connect/ca/configuration",
     params: ["dc", "rotate"],
-    summary: "Configures the certificate authority, or rotates its root",
+    summary: "Configures the service CA, or rotates its root",
     handle: configure,
   },
   {

@@ -200,7 +200,7 @@ export class ServerCa {
 
   async #create(settings: CaSettings): Promise<Unindexed<CaRecord>> {
     const { platform, serverRole } = this.#agent;
-    await serverRole.forming.reachLevel(2, "the certificate authority");
+    await serverRole.forming.reachLevel(2, "the service CA");
     const ClusterID = settings.clusterId || this.#derivedId || uuid(platform.random(16));
     const { root, key } = await newRoot(platform, ClusterID, settings);
     const Key = await this.#secrets.wrap(root.ID, key, null);
@@ -250,7 +250,7 @@ export class ServerCa {
       this.#failures = 0;
     } catch (error) {
       // A single failure is normal while the group changes.
-      if (this.#failures > 0) log.error("failed to maintain the certificate authority", { error });
+      if (this.#failures > 0) log.error("failed to maintain the service CA", { error });
       delayMs = backoffMs(this.#failures++, RETRY_MS, RETRY_MS_MAX);
     }
     if (timer === this.#timer) this.#schedule(delayMs);

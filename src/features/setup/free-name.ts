@@ -49,7 +49,7 @@ function describeHold({ UsedBy, Uses, ExpirationTime }: Invitation, node: string
   const left = nowMs < ExpirationTime ? Uses - UsedBy.length : 0;
   const cost =
     left > 0
-      ? `Deleting it withdraws it for everyone, with ${left} of ${Uses} uses left: wait instead, or hand out a new one afterwards.`
+      ? `Deleting it revokes it for everyone, with ${left} of ${Uses} uses left: wait instead, or hand out a new one afterwards.`
       : "It admits nobody else, so deleting it does no harm.";
   return `An invitation holds the name for ${minutes} more min, for the machine that joined with it. ${cost} Other machines that have joined stay. `;
 }

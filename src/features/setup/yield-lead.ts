@@ -23,11 +23,14 @@ export function yieldingLead(agent: Agent): ServerPart {
     }
     if (!isRetry) {
       termsWithoutAddress += 1;
-      log.error("this machine no longer has the agent's address, so the server gives up the lead: restart the agent");
+      log.error(
+        "this machine no longer has the agent's address, so the server transfers leadership: restart the agent",
+      );
     }
     server.group.transfer(null).catch((error: unknown) => {
       // A new leader cannot reach this server, so a transfer that has worked can time out too.
-      if (server.leading && !isRetry) log.warn("no other server has taken the lead yet: trying again", { error });
+      if (server.leading && !isRetry)
+        log.warn("no other server has taken over leadership yet: trying again", { error });
     });
   };
   return {

@@ -136,7 +136,7 @@ async function requireNoNewRival(api: Transport, { plan, survey, steps }: Planne
   if (claimed.length === 0 || federation.ledgers.size === 0) return;
   const owners = new Owners({ stack: plan.stack, datacenter }, ledger, await federationOf(api, datacenter));
   const taken = claimed.filter((step) => owners.rivalFor(step));
-  if (taken.length > 0) throw new CliError(`a stack in another datacenter has just listed ${some(taken)}`);
+  if (taken.length > 0) throw new CliError(`a stack in another datacenter has just claimed ${some(taken)}`);
 }
 
 /** A server of another kind or version may take a write, and store less. */

@@ -27,10 +27,10 @@ const HAS_CHANGES = 2;
 const stackFlags: readonly FlagSpec[] = [
   { name: "env", type: "string", placeholder: "name", usage: "Also use the files in env/NAME." },
   { name: "stack", type: "string", placeholder: "name", usage: "The stack's name, instead of the folder's." },
-  { name: "overwrite", type: "bool", usage: "Undo the changes that were made by hand." },
-  { name: "delete-all", type: "bool", usage: "Allow a plan that deletes all that the stack owns." },
+  { name: "overwrite", type: "bool", usage: "Overwrite drift: the changes that were made by hand." },
+  { name: "delete-all", type: "bool", usage: "Allow a plan that deletes everything that the stack owns." },
   { name: "switch-env", type: "bool", usage: "Allow another -env than the last apply had." },
-  { name: "take-over", type: "bool", usage: "Become the stack of this name, though another folder applied it." },
+  { name: "take-over", type: "bool", usage: "Take over the stack of this name, even if another folder applied it." },
 ];
 
 const waiversOf = ({ flags }: Invocation, isAsked: boolean, saved?: Waivers): Waivers => ({
@@ -109,7 +109,7 @@ async function savedPlanAt(call: Invocation, path: string): Promise<SavedPlan | 
 
 const applyCommand: Command = {
   name: "apply",
-  synopsis: "Makes a datacenter match a folder of settings",
+  synopsis: "Makes a datacenter match a folder of settings (GitOps)",
   operands: "[options] DIR_OR_PLAN",
   help: `Shows the plan, asks, and writes it. It deletes only what this stack has
 applied. If it is stopped, the same command finishes the work. A plan from

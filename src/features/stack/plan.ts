@@ -117,7 +117,7 @@ function withDependents(unknown: ReadonlySet<string>, refused: readonly Step[]):
 function notesOf({ warnings = [] }: Stack, { unknown, owners }: Survey, { leftOut }: Rehearsal): string[] {
   const notes = warnings.map((warning) => `${shownPlace(warning)}: ${warning.message}`);
   for (const [id, why] of leftOut)
-    notes.push(`The rehearsal is without ${id}, which it refused${owners.secretIn(namedBy(id)) ? "." : `: ${why}`}`);
+    notes.push(`The dry run leaves out ${id}, which it refused${owners.secretIn(namedBy(id)) ? "." : `: ${why}`}`);
   if (unknown.size > 0)
     notes.push(`Not compared: ${count(unknown.size, "record")} with secrets. They get the values that apply is given.`);
   return notes;

@@ -33,7 +33,8 @@ export function running(call: Invocation, work: (run: Run) => Promise<number>): 
       progress.step(what, done, total);
     },
     async startAgent(datacenter) {
-      if (io.memoryAgent === undefined) throw new CliError("This runtime cannot run the agent that a rehearsal needs.");
+      if (io.memoryAgent === undefined)
+        throw new CliError("This runtime cannot run the in-memory agent that a dry run needs.");
       return io.memoryAgent(datacenter);
     },
     pause: () => progress.end(),

@@ -384,7 +384,7 @@ test("`history -archive` prints the journal's rows without forgotten values", as
   for (const value of "1234") await server.put("a/2", value);
   await server.put("a/1", "new");
   await server.fetch("PUT", "/v1/catalog/register", { Node: "m", Address: "127.0.0.1", Service: { Service: "web" } });
-  assert.match(await server.cli("history forget -yes kv a/1"), /^0: .*leave the archive by 2030-/s);
+  assert.match(await server.cli("history forget -yes kv a/1"), /^0: .*leave the backup archive by 2030-/s);
   await server.advance(300);
   const page = async (words: string) => ({
     ...JSON.parse((await server.cli(`history -format=json ${words}`)).slice(3)),
@@ -454,7 +454,7 @@ test("an idle datacenter and its restored copy both warn when they share a backu
   t.mock.method(continuousBackups.get(original.agent)!, "status", refuse, { times: 1 });
   assert.match(await original.cli("restore s3://b"), /^1: .*this datacenter's own[^]*the agent did not say/);
   assert.deepEqual(warnings(), [0, 0], "so far, it may be a rebuild");
-  assert.match(await copy.cli("verify -at=0s s3://b"), /^0: [^]*If it is only a rehearsal/);
+  assert.match(await copy.cli("verify -at=0s s3://b"), /^0: [^]*If that was only a restore drill/);
   await original.advance(60_000);
   await copy.advance(60_000);
   assert.deepEqual(warnings(), [1, 1]);

@@ -270,7 +270,7 @@ test("1,000 routes with 1,000 failover targets each are checked while healthy, a
     t.diagnostic(`${steps.length} steps in ${Math.round(performance.now() - startMs)} ms`);
     assert.ok(steps.length > 10_000 && steps.length < 50_000, `${steps.length} steps`);
     assert.deepEqual(await lines(agent), [
-      "unchecked: big has routing entries that are too large or too tangled to follow.",
+      "unchecked: big has routing entries that are too large or too complex to evaluate.",
     ]);
   }));
 

@@ -178,7 +178,7 @@ test("`init` refuses bad input without changing files or consuming the invitatio
 
   await refuses(machine.init(invitation.slice(0, -12)), /incomplete/);
   const changed = (fields: object): string => formatInvitation({ ...parseInvitation(invitation), ...fields });
-  await refuses(machine.init(changed({ authorityHash: new Uint8Array(32) })), /was not sent: .* another authority/);
+  await refuses(machine.init(changed({ authorityHash: new Uint8Array(32) })), /was not sent: .* another CA/);
   assert.ok(!existsSync(machine.dataDir) && !existsSync(machine.configDir));
   await refuses(
     machine.init(changed({ secret: new Uint8Array(32) })),

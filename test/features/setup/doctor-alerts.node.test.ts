@@ -22,7 +22,7 @@ test("`doctor` names the servers that have no receivers or other ones, until the
   await cluster.advance(15_000);
   for (const node of [s1, s2, client]) {
     const { Problem, Remedy, Commands } = await found(node, "alerts");
-    assert.match(Problem, /^s1 sends alerts to ops, .* Under s2, s3, nobody is told\.$/);
+    assert.match(Problem, /^s1 sends alerts to ops, .* Under s2, s3, no alerts are sent\.$/);
     assert.match(Remedy, /that of s1 .* to s2, s3\./);
     assert.deepEqual(Commands, ["proconsul reload"]);
   }

@@ -64,7 +64,7 @@ test("each `backup verify` that `doctor` prints has the key file", async (t) => 
     const { code, err } = await type(leader, Commands[0]!, { archive, wall: () => START_MS + cluster.nowMs });
     assert.equal(code, 0, err);
   };
-  await works(/No snapshot .* proven/);
+  await works(/No snapshot .* has passed a test restore/);
   storage.before = () => Promise.reject(new Error("no route to the bucket"));
   await cluster.run(leader.fetch("PUT", "/v1/kv/a", "1"));
   await cluster.advance(120_000);

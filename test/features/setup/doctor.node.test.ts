@@ -179,7 +179,7 @@ test("`doctor` reports an unverified or failing backup", async (t) => {
     platform: { openArchive: async () => storage.place(() => START_MS) },
   });
   const { running } = agent;
-  const [prove = ""] = finding(await examine(running), "backup", /No snapshot .* proven/).Commands;
+  const [prove = ""] = finding(await examine(running), "backup", /No snapshot .* has passed a test restore/).Commands;
   const proved = await cli(running, prove, ROOT, { archive: async () => storage.access(), wall: () => START_MS });
   assert.equal(proved.code, 0, proved.err);
   for (let minutes = 0; minutes < 70 && !(await examine(running)).Passed.includes("backup"); minutes++)
@@ -255,7 +255,7 @@ test("`doctor` detects a wrong clock from a client agent, even if a server refus
   finding(
     await cluster.run(examine(client.running!)),
     "clocks",
-    new RegExp(`clock of ${name} is 5 s ahead.* Keys with a TTL end early or late`),
+    new RegExp(`clock of ${name} is 5 s ahead.* Keys with a TTL expire early or late`),
   );
   skews.set(name, -90_000);
   assert.equal(finding(await report(), "clocks", /clocks differ/).Severity, "critical");

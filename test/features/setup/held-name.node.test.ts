@@ -21,7 +21,7 @@ test("a held name says how long it is held, and what deleting the invitation cos
   }
   await assert.rejects(
     free("s3", 10),
-    /50 more min.*withdraws it for everyone, with 2 of 3 uses left.*\n.*delete id-s3$/,
+    /50 more min.*revokes it for everyone, with 2 of 3 uses left.*\n.*delete id-s3$/,
   );
   await assert.rejects(free("s3", 40), /20 more min.*does no harm/);
   await assert.rejects(free("s2", 10), /does no harm/);

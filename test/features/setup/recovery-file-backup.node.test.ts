@@ -56,7 +56,7 @@ test("`doctor` leads back to the archive and its key, and saving does not replac
   for (const path of [block, key]) rmSync(path);
   await restart();
   const [backup, recovery] = await findings();
-  assert.match(backup!.Remedy, /^Go on with that archive and its key/);
+  assert.match(backup!.Remedy, /^Keep using that archive and its key/);
   assert.match(recovery!.Remedy, /^Keep that file/);
   assert.deepEqual(recovery!.Commands, backup!.Commands);
   const refused = await type(`proconsul recovery-file save ${file}`);

@@ -166,7 +166,8 @@ test("`doctor` suggests working fixes for the open-file limit, the heap and expi
   await type(machine, issue);
   install("dc2-server-corp-0");
   await type(machine, reload);
-  const [found, reissue, reloadAgain] = (await doctor.finds(/^WARNING certificates: The authority in corp-/m)).commands;
+  const [found, reissue, reloadAgain] = (await doctor.finds(/^WARNING certificates: The CA certificate in corp-/m))
+    .commands;
   const { Certificates } = (await machine.api("GET", "agent/doctor", "")).json;
   assert.ok(Certificates.find(({ Kind }) => Kind === "cert").ExpiresMs > Date.now() + 300 * DAY_MS);
   await type(machine, `mkdir new; cd new; ${found}; ${reissue}`);

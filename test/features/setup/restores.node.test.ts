@@ -68,7 +68,7 @@ test("in a datacenter from init, only -access brings back what was deleted", asy
   assert.deepEqual(await valid(), [true, true, true, true]);
   assert.equal((await dc.ask("GET kv/a", "")).status, 403);
 
-  assert.match((await dc.cli("snapshot restore -access=replace -", file)).err, /Tokens that end: 1\./);
+  assert.match((await dc.cli("snapshot restore -access=replace -", file)).err, /Tokens that are revoked: 1\./);
   assert.deepEqual(await valid(), [true, false, true, true]);
   assert.equal((await dc.ask("GET kv/a", "")).status, 404);
   assert.deepEqual(await dc.ok("GET operator/invitations"), []);

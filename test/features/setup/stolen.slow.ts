@@ -122,7 +122,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     }
     assert.equal((await s2.api("PUT", "operator/lock-out", appToken, { Node: "thief" })).status, 403);
     const known = { Node: "s1", ReplaceAuthority: true, NewToken: token };
-    assert.match((await s2.api("PUT", "operator/lock-out", token, known)).text, /stolen server may know it/);
+    assert.match((await s2.api("PUT", "operator/lock-out", token, known)).text, /compromised server may know it/);
     assert.match((await cli(s2, "lock-out", "-dry-run", "thief")).out, /Would lock out thief\.\n5 of 5 agents/);
     assert.deepEqual(keysOf(s2), before);
   });
@@ -181,7 +181,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     const authority = fileOf(s1, "agent-authority.pem");
     const stop = application(t, [c1, s2, s3], firstCa, appToken);
     const { out, err } = await cli(s2, "authority", "replace", "-stolen=s1", "-new-token-file=new.token");
-    assert.match(out, /^Locked out s1\.\n3 of 4 agents have the new authority/, err);
+    assert.match(out, /^Locked out s1\.\n3 of 4 agents have the new agent CA/, err);
     token = readFileSync(join(s2.dir, "new.token"), "utf8").trim();
     assert.equal(await voters(), "s2,s3");
     assert.equal((await c1.api("PUT", "operator/invitation", stolenToken, {})).status, 403);
@@ -236,7 +236,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
       /"s2".*?"Status":1/.test((await s3.api("GET", "agent/members", token)).text),
     );
     const { out, err } = await cli(s3, "authority", "replace");
-    assert.match(out, /agents have the new authority/, err);
+    assert.match(out, /agents have the new agent CA/, err);
     for (const machine of [s4, away]) machine.start();
     const rest = [s2, s3, s4, c1, away];
     for (const machine of rest) {
@@ -304,13 +304,13 @@ test("a lock-out reaches a second datacenter, and certificates are still renewed
   for (const _run of ["first", "repeat"]) {
     const { code, out, err } = await s1.run(words, { env: { CONSUL_HTTP_TOKEN: token } });
     assert.deepEqual(
-      [code, /can get in again.*\n.*Replication token of datacenter "dc2"/.test(out)],
+      [code, /can regain access.*\n.*Replication token of datacenter "dc2"/.test(out)],
       [2, true],
       out + err,
     );
   }
   const { out } = await s1.run(["doctor", "-token-file=new.token"]);
-  assert.match(out, /CRITICAL certificates: A stolen server can get in again/);
+  assert.match(out, /CRITICAL certificates: A compromised server can regain access/);
 });
 
 test("after a lock-out, the gateway takes a proxy's certificate, but not the stolen one", async (t) => {

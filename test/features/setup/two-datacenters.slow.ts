@@ -199,7 +199,7 @@ for (const isUpgraded of [false, true])
     await t.test("after a stolen server, the old management token ends in both datacenters", async () => {
       const old = admin.token;
       const { code, out, err } = await cli(a2, "authority replace -stolen=a3 -new-token-file=new.token");
-      assert.deepEqual([code, /can get in again.*(?:\n .*)*mine/.test(out)], [2, true], out + err);
+      assert.deepEqual([code, /can regain access.*(?:\n .*)*mine/.test(out)], [2, true], out + err);
       await a3.kill();
       admin.token = readFileSync(join(a2.dir, "new.token"), "utf8").trim();
       await b4.until("it ends", async () => (await b4.api("GET", "acl/token/self", old)).status === 403);

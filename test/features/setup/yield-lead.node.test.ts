@@ -39,7 +39,7 @@ test("a transfer that times out after the lead has passed gives no warning", asy
   moved.add(leader);
   await cluster.advance(5000);
   assert.notEqual((await cluster.untilLeader()).name, leader.name);
-  assert.deepEqual([times(leader, "gives up the lead"), times(leader, "trying again")], [1, 0]);
+  assert.deepEqual([times(leader, "transfers leadership"), times(leader, "trying again")], [1, 0]);
 });
 
 test("a server without its address gives up the lead each time it gets it", async (t) => {
@@ -57,7 +57,7 @@ test("servers that have all lost their address hold the lead for longer each tim
   const { cluster, nodes, moved } = await start(t);
   for (const node of nodes) moved.add(node);
   await cluster.advance(60_000);
-  const transfers = nodes.reduce((sum, node) => sum + times(node, "gives up the lead"), 0);
+  const transfers = nodes.reduce((sum, node) => sum + times(node, "transfers leadership"), 0);
   // Each holds it for 3, 6 and 12 s. With a fixed pause, there would be twenty transfers.
   assert.ok(transfers > 3 && transfers <= 9, `${transfers} transfers`);
 });

@@ -89,7 +89,7 @@ export const REBUILD_DAYS: readonly Day[] = [
       await site.type(site.at("s1"), `${save}/old; proconsul authority replace`);
       assert.match(
         await site.type(site.at("c1"), "proconsul doctor || true"),
-        /outdated.*the authority, the gossip key/,
+        /outdated.*the agent CA, the gossip key/,
       );
       for (const machine of site.machines.values())
         await site.type(

@@ -11,7 +11,7 @@ import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { runTool } from "./tool.ts";
 
 const WARNINGS = [
-  /Part of this restore will not hold/,
+  /Replication will overwrite part of this restore/,
   /Configuration entries are copied from dc1 again/,
   /The keys under copy\/ are copied from dc1 again/,
   /The keys under both\/ get their newer versions back from dc1/,

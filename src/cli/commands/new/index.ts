@@ -6,7 +6,7 @@ import { hint } from "../../shell-hints.ts";
 
 /** The names that Cloudflare allows for a Worker with a workers.dev address. */
 const WORKER_NAME = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/;
-const USE_PACKAGE = "Name a git URL or a packed archive of Proconsul with -package.";
+const USE_PACKAGE = "Name a git URL or a tarball of Proconsul with -package.";
 
 const newWorker: Command = {
   name: "new worker",
@@ -31,7 +31,7 @@ In a clone, that is built first, which may download the build's tools.
       name: "package",
       type: "string",
       placeholder: "source",
-      usage: "Depend on this git URL, archive URL or .tgz file instead.",
+      usage: "Depend on this git URL, tarball URL or .tgz file instead.",
     },
   ],
   flagsAnywhere: true,

@@ -27,7 +27,7 @@ const GITIGNORE = `node_modules/
 .yarn/install-state.gz
 .dev.vars*
 .env*
-# Other machines need the archive, even if a rule further up ignores such files.
+# Other machines need the tarball, even if a rule further up ignores such files.
 !/vendor/
 !/vendor/*.tgz
 `;
@@ -168,7 +168,7 @@ A Proconsul datacenter on Cloudflare Workers. Wrangler needs Node 22.19 or later
 \`\`\`sh
 npm install           # or pnpm, yarn or bun
 npm test
-npx wrangler dev      # the API and the web page, at http://localhost:8787
+npx wrangler dev      # the API and the web UI, at http://localhost:8787
 \`\`\`
 
 ## Deploy
@@ -196,8 +196,8 @@ Routes, policies and outside services go there too: see \`docs/plan-apply.md\` i
 
 ## Upgrade
 
-1. Take the newer archive from a release, or build it with \`npm run archive\` in a clone of Proconsul.
-2. Put it into \`vendor/\` **under a new name,** because installers cache the old one. Delete the old archive.
+1. Take the newer tarball from a release, or build it with \`npm run archive\` in a clone of Proconsul.
+2. Put it into \`vendor/\` **under a new name,** because installers cache the old one. Delete the old tarball.
 3. In \`package.json\`, set the dependency \`proconsul\` to \`file:vendor/NAME.tgz\`.
 4. Run \`npm install\`, then deploy. The data stays.
 

@@ -136,7 +136,8 @@ export class Alerting implements ServerPart {
   status(): LeaderStatus | null {
     const { agent, settings } = this.#host;
     if (settings.receivers.length === 0) return null;
-    const frozen = "Consul is still in charge in this phase of the migration, so nodes and services get no alerts.";
+    const frozen =
+      "Consul is still the source of truth in this phase of the migration, so nodes and services get no alerts.";
     const reason = this.#blocked || (agent.server.state.isFrozen ? frozen : "");
     return statusOf(this.#host, this.#leading?.dispatcher.outboxes, reason);
   }

@@ -77,7 +77,7 @@ ${WHERE}`,
     name: "backup open",
     synopsis: "Serves a backup read-only on this machine",
     help: `Serves the newest state in the archive, or the one at a moment, through the
-API, the web page and DNS on 127.0.0.1. Nothing in it changes or expires.
+API, the web UI and DNS on 127.0.0.1. Nothing in it changes or expires.
 ACLs are off, so every user of this machine can read all of it.
 
     $ proconsul backup open -at=2h s3://acme-backup/consul

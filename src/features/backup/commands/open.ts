@@ -11,7 +11,7 @@ export async function openBackup(call: Invocation): Promise<number> {
   if ([http, dns].some((port) => port < 1 || port > 65_535)) throw new UsageError("A port must be between 1 and 65535");
   const opened = await openArchive(call, call.args[0]);
   const { store } = await replayAsked(call, opened);
-  call.print(`Serving it read-only at http://127.0.0.1:${http}/ui/ and by DNS on port ${dns}. Ctrl-C ends it.`);
+  call.print(`Serving it read-only at http://127.0.0.1:${http}/ui/ and by DNS on port ${dns}. Press Ctrl-C to stop.`);
   const words = ["-dev", "-node=backup", "-log-level=warn", `-datacenter=${opened.archive.datacenter}`];
   words.push(`-http-port=${http}`, `-dns-port=${dns}`, "-serf-wan-port=-1");
   return call.interruptible(async (signal) => {

@@ -33,7 +33,7 @@ export function printEnd(call: Invocation, opened: OpenArchive, found: Survey, t
     return;
   }
   if (found.isListed) call.print(`${end} The storage lists nothing newer.`);
-  else call.print(`${end} The storage cannot list, so newer objects behind a long hole cannot be ruled out.`);
+  else call.print(`${end} The storage cannot list, so newer objects after a long gap cannot be ruled out.`);
   const why = status === null ? unasked : "its servers did not say how far they have stored it";
   call.print(`Not proven: that no objects were lost from its very end, because ${why}.`);
 }

@@ -27,7 +27,7 @@ export async function replayAsked(call: Invocation, opened: OpenArchive): Promis
   );
   const origin = survey.records.findLast((record) => record.timeline === replayed.timeline)?.origin;
   if (origin && timeline === "" && whose === "" && survey.runs.some(({ record }) => record.timeline === origin))
-    call.warn(`It was restored from timeline ${origin}. If it is only a rehearsal, pass -timeline=${origin}.`);
+    call.warn(`It was restored from timeline ${origin}. If that was only a restore drill, pass -timeline=${origin}.`);
   if (!replayed.isTimeCertain)
     call.warn(
       "Not proven: that the leader's clock never went back past this time, because part of the log is missing or was not read.",

@@ -1,4 +1,4 @@
-// `connect ca`: reads and changes the configuration of the certificate authority.
+// `connect ca`: reads and changes the configuration of the service CA.
 // https://developer.hashicorp.com/consul/commands/connect/ca
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { failed } from "../../../cli/error-text.ts";
@@ -8,7 +8,7 @@ import { stringifyJson } from "../../../util/json.ts";
 
 const getConfig: Command = {
   name: "connect ca get-config",
-  synopsis: "Prints the configuration of the certificate authority",
+  synopsis: "Prints the configuration of the service CA",
   http: true,
   async run(call) {
     call.print(stringifyJson(await current(call), true));
@@ -18,7 +18,7 @@ const getConfig: Command = {
 
 const setConfig: Command = {
   name: "connect ca set-config",
-  synopsis: "Configures the certificate authority, or rotates its root",
+  synopsis: "Configures the service CA, or rotates its root",
   flags: [
     { name: "config-file", type: "string", usage: "JSON file with the new configuration." },
     { name: "rotate", type: "bool", usage: "Generate a new root. Without -config-file, keep the configuration." },
@@ -59,7 +59,7 @@ function parsed(text: string): Partial<CaConfiguration> {
 /** The `connect` commands. */
 export const connectCa: readonly Command[] = [
   { name: "connect", synopsis: "Manages the certificates of services" },
-  { name: "connect ca", synopsis: "Shows and changes the certificate authority" },
+  { name: "connect ca", synopsis: "Shows and changes the service CA" },
   getConfig,
   setConfig,
 ];

@@ -23,7 +23,7 @@ const domainFlag: FlagSpec = {
 
 const caCreate: Command = {
   name: "tls ca create",
-  synopsis: "Creates a certificate authority",
+  synopsis: "Creates a certificate authority (CA) for agents",
   help: `Writes a new CA to consul-agent-ca.pem and its key to consul-agent-ca-key.pem.
 Existing files are never overwritten.
 

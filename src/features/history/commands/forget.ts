@@ -21,7 +21,7 @@ export async function forgetValues(call: Invocation): Promise<number> {
   const backup = await client.operator.backup().catch(() => null);
   if (backup !== null)
     call.print(
-      `They leave the archive by ${localTime(call.io.wall() + backup.RetentionMs).slice(0, 10)}, if its proofs keep passing.`,
+      `They leave the backup archive by ${localTime(call.io.wall() + backup.RetentionMs).slice(0, 10)}, if its test restores keep passing.`,
     );
   return 0;
 }

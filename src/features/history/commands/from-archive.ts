@@ -62,7 +62,9 @@ export async function archivedHistory(call: Invocation, subject: Subject, limit:
   });
   const others = new Set(end.survey.runs.map(({ record }) => record.timeline));
   if (timeline === "" && others.size > 1)
-    call.warn(`This is the past of timeline ${end.timeline}. "backup list" shows the others, and -timeline picks one.`);
+    call.warn(
+      `This is the history of timeline ${end.timeline}. "backup list" shows the others, and -timeline picks one.`,
+    );
   if ((previous ?? end.store) !== end.store)
     call.warn("The archive ends with a restore or a gap. Its changes are not listed.");
   const backward = new HistoryFilter(selection, end.store);

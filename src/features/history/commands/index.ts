@@ -67,7 +67,7 @@ value stays, so change or delete it first.
   {
     ...shared,
     name: "diff",
-    synopsis: "Compares an earlier moment with the present",
+    synopsis: "Compares an earlier point in time with the present",
     operands: "[options] kv|health|catalog|config [NAME]",
     help: `Shows how the present differs from a moment.
 
@@ -81,7 +81,7 @@ ${MOMENTS}
   {
     ...shared,
     name: "undo",
-    synopsis: "Puts keys or a configuration entry back, or undoes a restore",
+    synopsis: "Rolls back keys or a configuration entry, or undoes a restore",
     operands: "[options] kv|config|restore [NAME]",
     help: `Shows what it will write, and asks. It writes nothing if the data has
 changed in between.

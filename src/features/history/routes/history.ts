@@ -91,7 +91,7 @@ export const historyRoutes: readonly RouteRow[] = [
     path: "/v1/history/undo/kv/*",
     tail: "key",
     params: ["recurse", "to", "cas"],
-    summary: "Puts a key or a folder back as it was at a moment",
+    summary: "Rolls a key or a folder back to a point in time",
     handle: explained(undoKeys),
   },
   {

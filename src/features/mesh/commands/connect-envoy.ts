@@ -19,7 +19,7 @@ import { warnOfToken } from "./token-warnings.ts";
 
 const flag = (name: string, usage: string, type: FlagType = "string"): FlagSpec => ({ name, type, usage });
 const NO_EFFECT = "No effect. It is accepted for compatibility.";
-const REFUSED = "Refused, because there are no gateways. See docs/way-in.md.";
+const REFUSED = "Refused, because there are no mesh, ingress, terminating or API gateways. See docs/way-in.md.";
 const GATEWAY_FLAGS = [
   ...["gateway", "service", "wan-address", "bind-address"].map((name) => flag(name, REFUSED)),
   ...["mesh-gateway", "register", "expose-servers"].map((name) => flag(name, REFUSED, "bool")),

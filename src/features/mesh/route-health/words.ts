@@ -171,7 +171,7 @@ export function problemOf({ outcome, stops, datacenter, uses }: Cause, view: Vie
 /** A service whose routes were not followed. */
 export const tooLarge = (service: string): RouteProblem => ({
   ...blank(service),
-  Cause: "has routing entries that are too large or too tangled to follow",
+  Cause: "has routing entries that are too large or too complex to evaluate",
   Remedy: "Use fewer routes, splits or failover targets.",
 });
 

@@ -7,8 +7,8 @@ import { failed } from "../../../cli/error-text.ts";
 /** The `ui` command. */
 export const ui: Command = {
   name: "ui",
-  synopsis: "Opens the web page, signed in",
-  help: `Serves the web page on 127.0.0.1 and opens it in a browser, until it is
+  synopsis: "Opens the web UI, signed in",
+  help: `Serves the web UI on 127.0.0.1 and opens it in a browser, until it is
 interrupted. Requests go to the agent with this command's token and
 certificates. The agent may be a Consul, and does not need -ui.
 

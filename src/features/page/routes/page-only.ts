@@ -15,7 +15,7 @@ export const ownRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/internal/ui/self",
     params: ["rights"],
-    summary: "Tells the web page its datacenter and whether it may write; not in Consul",
+    summary: "Tells the web UI its datacenter and whether it may write; not in Consul",
     handle: async (c) =>
       c.reply({
         Datacenter: c.agent.datacenter,

@@ -76,10 +76,10 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     checkRebuildFlags(call);
     const isReadReplica = flags.bool("read-replica");
     if (isReadReplica && !flags.has("join"))
-      throw new UsageError("-read-replica needs -join: a read replica cannot found a datacenter");
+      throw new UsageError("-read-replica needs -join: a read replica cannot be a datacenter's first server");
     if (!flags.has("join") && io.env[INVITATION_VARIABLE] !== undefined)
       throw new CliError(
-        `${INVITATION_VARIABLE} is set, but without -join, init founds a new datacenter. To join, run ` +
+        `${INVITATION_VARIABLE} is set, but without -join, init creates a new datacenter. To join, run ` +
           (hasWindowsShell(io.env)
             ? '"proconsul init -join=-" and paste its value'
             : `"printenv ${INVITATION_VARIABLE} | proconsul init -join=-"`) +

@@ -13,13 +13,13 @@ const CHECK_DIGITS = 4;
 
 const FLAGS: readonly FlagSpec[] = [
   { name: "dry-run", type: "bool", usage: "Says what would happen, and changes nothing." },
-  { name: "force", type: "bool", usage: "Goes on although the node is unknown, or running agents would be cut off." },
+  { name: "force", type: "bool", usage: "Proceeds even if the node is unknown, or running agents would be cut off." },
   formatFlag,
 ];
 
 const lockOut: Command = {
   name: "lock-out",
-  synopsis: "Locks a stolen client agent out",
+  synopsis: "Locks out a compromised client agent",
   operands: "[options] NODE",
   help: `Deletes the machine's tokens and invitation, and gives all other agents a new
 gossip key and new certificates. Then it removes the node. The machine may still
@@ -28,8 +28,8 @@ be running. Agents that are off catch up when they return.
     $ proconsul lock-out web-7
 
 Send it to a server, with a management token. It is safe to repeat. It exits
-with 2 if an agent or a datacenter needs your help. For a stolen server, see
-"authority replace".`,
+with 2 if an agent or a datacenter needs your help. For a compromised server,
+see "authority replace".`,
   http: true,
   flagsAnywhere: true,
   flags: FLAGS,
@@ -38,22 +38,27 @@ with 2 if an agent or a datacenter needs your help. For a stolen server, see
 
 const replace: Command = {
   name: "authority replace",
-  synopsis: "Replaces the agents' authority, and locks a stolen server out",
-  help: `Gives all agents a new authority, new certificates and a new gossip key, while
+  synopsis: "Rotates the agent CA, and locks out a compromised server",
+  help: `Gives all agents a new agent CA, new certificates and a new gossip key, while
 they keep working. Agents that are off catch up when they return.
 
     $ proconsul authority replace -stolen=s3 -new-token-file management-2.token
 
-A stolen server knows every token. So -stolen also writes a new management token
-to the file, and deletes all other tokens that can manage ACLs or read the gossip
-key. -dry-run lists them.
+A compromised server knows every token. So -stolen also writes a new management
+token to the file, and deletes all other tokens that can manage ACLs or read the
+gossip key. -dry-run lists them.
 
 Send it to a server that you trust, with a management token. If it is
 interrupted, repeat it with the same flags. It exits with 2 if an agent, a
 datacenter or a token needs your help.`,
   http: true,
   flags: [
-    { name: "stolen", type: "string", placeholder: "node", usage: "The server that must not get the new keys." },
+    {
+      name: "stolen",
+      type: "string",
+      placeholder: "node",
+      usage: "The compromised server, which must not get the new keys.",
+    },
     {
       name: "new-token-file",
       type: "string",
@@ -68,7 +73,7 @@ datacenter or a token needs your help.`,
     const file = flags.string("new-token-file");
     if (flags.has("stolen") && Node === "") throw new UsageError("-stolen is empty: name the server");
     if ((Node === "") !== (file === ""))
-      throw new UsageError("-stolen and -new-token-file go together: a stolen server knows your management token");
+      throw new UsageError("-stolen and -new-token-file go together: a compromised server knows your management token");
     wantsJson(flags);
     return send(call, { Node, ReplaceAuthority: true, NewToken: file === "" ? "" : await newToken(call, file, Node) });
   },
@@ -76,15 +81,15 @@ datacenter or a token needs your help.`,
 
 const show: Command = {
   name: "authority show",
-  synopsis: "Prints the certificate of the agents' authority",
-  help: `After "authority replace", put it wherever the old one was trusted:
+  synopsis: "Prints the certificate of the agent CA",
+  help: `After "authority replace", put it wherever the old CA was trusted:
 
     $ proconsul authority show -out /etc/proconsul.d/tls/agent-ca.pem`,
   http: true,
   flags: [{ name: "out", type: "string", placeholder: "path", usage: "Replaces this file instead of printing." }],
   async run(call) {
     const { transport } = await call.client();
-    const { value } = await attempt("Failed to read the authority", () =>
+    const { value } = await attempt("Failed to read the agent CA", () =>
       transport.read<{ Certificate: string }>("agent/authority"),
     );
     const out = call.flags.string("out");
@@ -120,7 +125,7 @@ async function send(call: Invocation, what: Omit<LockOutRequest, "Force" | "DryR
     what.NewToken !== "" &&
     (await transport.read("acl/token/self", { token: what.NewToken }).then(Boolean, () => false));
   const report = await attempt(
-    what.ReplaceAuthority ? "Failed to replace the authority" : "Failed to lock the machine out",
+    what.ReplaceAuthority ? "Failed to replace the agent CA" : "Failed to lock the node out",
     () =>
       transport.write<LockOutReport>(
         "PUT",
@@ -152,7 +157,7 @@ function linesOf(report: LockOutReport, request: LockOutRequest, tokenFile: stri
   return [
     ...(DryRun ? ["This is a dry run. Nothing was changed."] : []),
     ...Nodes.map((node) => (DryRun ? `Would lock out ${node}.` : `Locked out ${node}.`)),
-    `${Updated} of ${Updated + MissedCount} agents ${have} the new ${ReplaceAuthority ? "authority and " : ""}gossip key.`,
+    `${Updated} of ${Updated + MissedCount} agents ${have} the new ${ReplaceAuthority ? "agent CA and " : ""}gossip key.`,
     ...section("These fetch the new keys by themselves, once they reach a server:", missed(true)),
     ...section('These need a new invitation and "proconsul init -join":', missed(false)),
     ...section(
@@ -162,18 +167,16 @@ function linesOf(report: LockOutReport, request: LockOutRequest, tokenFile: stri
     ...section(`${deleted} these tokens:`, tokens(DeletedTokens)),
     ...section(`${deleted} these invitations:`, DeletedInvitations),
     ...section(
-      "With these tokens the thief can get in again. Other datacenters need them, so replace them now:",
+      "With these tokens an attacker can regain access. Other datacenters need them, so replace them now:",
       tokens(OpenTokens),
     ),
     ...section("The machine still has the tokens of these services. Replace them:", Services),
     ...(NewToken === "" || DryRun ? [] : [`The new management token is in ${tokenFile}. Keep a copy elsewhere.`]),
     ...(NewToken === ""
       ? []
-      : ["The server also had all data, all other tokens and the key of the services' authority. Replace those next."]),
+      : ["The server also had all data, all other tokens and the key of the service CA. Replace those next."]),
     ...(ReplaceAuthority && !DryRun
-      ? [
-          'Programs with a copy of agent-ca.pem still trust the old authority. "proconsul authority show" prints the new one.',
-        ]
+      ? ['Programs with a copy of agent-ca.pem still trust the old CA. "proconsul authority show" prints the new one.']
       : []),
   ];
 }
@@ -181,7 +184,7 @@ function linesOf(report: LockOutReport, request: LockOutRequest, tokenFile: stri
 /** The commands. */
 export const lockOutCommands: readonly Command[] = [
   lockOut,
-  { name: "authority", synopsis: "Shows or replaces the authority of a secure datacenter" },
+  { name: "authority", synopsis: "Shows or rotates the agent CA of a secure datacenter" },
   replace,
   show,
 ];

@@ -7,7 +7,7 @@ import type { IssuedRecoveryFile } from "../rebuild/routes.ts";
 
 const save: Command = {
   name: "recovery-file save",
-  synopsis: "Saves the keys that rebuild a secure datacenter",
+  synopsis: "Saves the keys that are needed to rebuild a secure datacenter",
   operands: "[options] FILE",
   help: `Writes the datacenter's keys, and the backup's URL and key, to one file. With
 it and a backup, "init -rebuild" brings the datacenter back on a new machine.
@@ -70,7 +70,7 @@ Put both on each server, and make key_file the key's full path there.
 
 /** The commands. */
 export const recoveryFileCommands: readonly Command[] = [
-  { name: "recovery-file", synopsis: "Prepares a secure datacenter for the loss of every server" },
+  { name: "recovery-file", synopsis: "Prepares a secure datacenter for disaster recovery" },
   backup,
   save,
 ];

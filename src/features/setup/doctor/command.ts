@@ -16,7 +16,7 @@ const LOCAL = /^(?:unix:\/\/.*|(?:https?:\/\/)?(?:127\.0\.0\.1|localhost|\[::1\]
 /** The command. */
 export const doctor: Command = {
   name: "doctor",
-  synopsis: "Finds what is unsafe or about to fail, and says how to mend it",
+  synopsis: "Finds what is unsafe or about to fail, and says how to fix it",
   help: `Checks an agent, its machine and its datacenter. It prints the worst finding
 first, each with its remedy, and changes nothing. The token needs agent:read,
 operator:read and node:read. An agent that reaches no server cannot check it.

@@ -106,7 +106,7 @@ async function probePort(
     const fault = FAULTS.find(([words]) => words.test(message))?.[1] ?? "other";
     // Any reply that is not a member's reads so. Only from a known server does it mean an old version.
     if (isStranger && message.includes("a version before"))
-      return { ...well, Fault: "foreign", Detail: "it is no agent of this datacenter, or it wants a gossip key" };
+      return { ...well, Fault: "foreign", Detail: "it is not an agent of this datacenter, or it wants a gossip key" };
     // A member serves no pings on its gossip port, but to say so it has had to accept the call.
     if (code === "unsupported" && fault === "other") return well;
     // Calls to members are sealed even while keys are being rolled out.

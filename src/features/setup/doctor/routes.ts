@@ -195,7 +195,7 @@ export const doctorRoutes: readonly RouteRow[] = [
     method: "GET",
     path: "/v1/agent/doctor",
     params: [],
-    summary: "Reads the facts that `doctor` judges; not in Consul",
+    summary: "Reads the facts that `doctor` checks; not in Consul",
     handle: (c) => c.replyOf(c.asker.startsWith(KEY_PREFIX) ? factsByKey : agentFacts, null),
   },
 ];

@@ -38,7 +38,7 @@ export async function pinnedAuthority(
     const read = (der: Uint8Array): CertificateInfo => pki.readCertificate(toPem("CERTIFICATE", der));
     // This only makes for a clear error. The next connection verifies the server.
     if (authority === undefined || (given && read(chain[0]!).issuerCommonName !== read(given).commonName)) {
-      reasons.push(`${address} has a certificate of another authority`);
+      reasons.push(`${address} has a certificate from another CA`);
       continue;
     }
     // The server's own check of the clock comes only after a handshake, which this would fail.
@@ -74,7 +74,7 @@ export async function welcomeFor(
     if (clock.now() >= untilMs)
       throw new OperationalError(
         "unreachable",
-        `No server has decided, so run the same command again: ${reasons.join("; ")}`,
+        `No server has accepted or refused the invitation, so run the same command again: ${reasons.join("; ")}`,
       );
   }
 }

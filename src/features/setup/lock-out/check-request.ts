@@ -28,11 +28,13 @@ export function planOf(agent: Agent, request: LockOutRequest, last: Rotation | n
   const { Node, ReplaceAuthority, NewToken } = request;
   if (Node === "" && !ReplaceAuthority) throw invalid("Name the node to lock out");
   if ((NewToken !== "") !== (ReplaceAuthority && Node !== ""))
-    throw invalid("A stolen server needs Node, ReplaceAuthority and NewToken together");
+    throw invalid("A compromised server needs Node, ReplaceAuthority and NewToken together");
   if (NewToken !== "" && !isUuid(NewToken)) throw invalid("NewToken must be a UUID");
   const resumed = last !== null && isRepeat(agent, request, last) ? last : null;
   if (agent.server.state.aclTokenBySecret(NewToken).value !== null && !(resumed && hasNewToken(agent, request)))
-    throw conflict("The new token exists already, so the stolen server may know it. Name a file that does not exist");
+    throw conflict(
+      "The new token exists already, so the compromised server may know it. Name a file that does not exist",
+    );
   if (resumed !== null) return { nodes: resumed.nodes, resumed };
 
   const unfinished = last?.phase === PHASE.done ? null : last;
@@ -60,7 +62,7 @@ function checkMayOvertake(agent: Agent, { Node, ReplaceAuthority }: LockOutReque
   if (datacenter !== agent.datacenter)
     throw conflict(`A lock-out in ${datacenter} has not finished. Repeat its command there first`);
   if (retiring.length > 0 && (!ReplaceAuthority || (nodes.length > 0 && Node === "")))
-    throw conflict('A replacement of the authority has not finished. Repeat it first, as "proconsul doctor" says');
+    throw conflict('A rotation of the agent CA has not finished. Repeat it first, as "proconsul doctor" says');
 }
 
 function checkNode(agent: Agent, { Node, ReplaceAuthority, Force }: LockOutRequest, last: Rotation | null): void {
@@ -75,7 +77,7 @@ function checkNode(agent: Agent, { Node, ReplaceAuthority, Force }: LockOutReque
     );
   if (role === "server" && !ReplaceAuthority)
     throw conflict(
-      `${Node} is a server, so it has the authority's key and every token. ` +
+      `${Node} is a server, so it has the agent CA's key and every token. ` +
         `Run "proconsul authority replace -stolen ${Node} -new-token-file FILE"`,
     );
 }

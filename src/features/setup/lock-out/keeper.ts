@@ -192,7 +192,10 @@ export class RotationKeeper implements Part, Follower {
       await this.#apply(each);
     }
     if (rotation.phase === PHASE.done)
-      log.info("took the keys of a lock-out", { generation: rotation.generation, nodes: rotation.nodes.join(",") });
+      log.info("installed the new keys from a lock-out", {
+        generation: rotation.generation,
+        nodes: rotation.nodes.join(","),
+      });
     this.#lookSoon();
   }
 

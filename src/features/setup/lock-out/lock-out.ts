@@ -134,7 +134,7 @@ class LockOut {
       } catch (error) {
         const Reason = messageOf(error);
         if (!Force)
-          throw conflict(`${Datacenter} cannot take the new keys: ${Reason}. Mend that, or add -force to cut it off`);
+          throw conflict(`${Datacenter} cannot take the new keys: ${Reason}. Fix that, or add -force to cut it off`);
         this.#skipped.push({ Datacenter, Reason });
       }
     }

@@ -145,14 +145,14 @@ export const earlierFor = ({ since }: Listed, { earlier }: NonNullable<Rotation[
 export const whyClosed = (rotation: Progress | null): string | null =>
   progressOf(rotation).phase === PHASE.done
     ? null
-    : 'A lock-out has not finished. Wait for it, or repeat its command: "proconsul doctor" shows that';
+    : 'A lock-out has not finished. Wait for it, or repeat its command: "proconsul doctor" shows the command';
 
 /** A refusal for the state of the datacenter. */
 export const conflict = (message: string): OperationalError => new OperationalError("conflict", message);
 
 /** The error of a lock-out that has lost against another. */
 export const overtaken = (): OperationalError =>
-  conflict("Another lock-out has overtaken this one. Wait for its end, and repeat the command");
+  conflict("Another lock-out has superseded this one. Wait for it to finish, and repeat the command");
 
 /** True if a list has the name, as the catalog compares names. */
 export const isAmong = (nodes: readonly string[], name: string): boolean =>

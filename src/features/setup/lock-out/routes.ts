@@ -11,14 +11,14 @@ export const lockOutRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/operator/lock-out",
     params: [],
-    summary: "Locks a stolen machine out, or replaces the agents' authority; not in Consul",
+    summary: "Locks out a compromised node, or rotates the agent CA; not in Consul",
     handle: async (c) => c.replyOf(lockOutAction, await c.optionalJson(body)),
   },
   {
     method: "GET",
     path: "/v1/agent/authority",
     params: [],
-    summary: "Reads the certificate of the agents' authority; not in Consul",
+    summary: "Reads the certificate of the agent CA; not in Consul",
     handle: (c) => c.replyOf(authorityRead, null),
   },
 ];

@@ -99,7 +99,7 @@ export class Signer {
     const advice = 'If it is yours, set it up again with "proconsul init -join"';
     const entry = server?.roster.find((each) => fold(each.node) === fold(node));
     if (!server || entry === undefined || !isStillListed(entry, this.#agent.platform.wall()))
-      throw denied(`${quote(node)} was locked out, or was no member at the last lock-out. ${advice}`);
+      throw denied(`${quote(node)} was locked out, or was not a member at the last lock-out. ${advice}`);
     const { publicKey, commonName } = await subjectOf(signature);
     const isProven = (secret: string): boolean => isSameSecret(proof, proofOf(secret, node));
     const mayServe = !entry.isServer || [secretOf(this.authority), ...earlierFor(entry, server)].some(isProven);

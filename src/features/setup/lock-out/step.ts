@@ -146,6 +146,6 @@ export function refuseWithoutQuorum(agent: Agent, excluded: Excluded, missed: re
   throw new OperationalError(
     "conflict",
     `Only ${remaining.length} of the ${voters.length} voting servers of ${agent.datacenter} would have the new keys, ` +
-      `which is no majority.${reasons.join("")} Start or add a server, and repeat the command`,
+      `which is not a majority.${reasons.join("")} Start or add a server, and repeat the command`,
   );
 }

@@ -20,7 +20,7 @@ export const rebuildFlags: readonly FlagSpec[] = [
   text("snapshot", "path", "With -rebuild: a snapshot file to use instead of the archive."),
   text("at", "moment", "With -rebuild: an index, an age or a time in the archive. The default is its newest state."),
   text("timeline", "id", 'With -rebuild: the timeline to read, if "backup list" shows several.'),
-  { name: "force", type: "bool", usage: "With -rebuild: goes on although a newer recovery file was saved." },
+  { name: "force", type: "bool", usage: "With -rebuild: proceeds even if a newer recovery file was saved." },
 ];
 
 /** @throws UsageError if they do not fit the other flags. */

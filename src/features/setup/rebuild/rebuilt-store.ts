@@ -52,7 +52,7 @@ export function rebuiltStore(
   if (store.nodeNamed(config.nodeName) !== null)
     throw new OperationalError(
       "conflict",
-      `The backup has a node ${quote(config.nodeName)} that was no server: choose another name with -node`,
+      `The backup has a node ${quote(config.nodeName)} that was not a server: choose another name with -node`,
     );
   // They may have been spent or deleted since.
   for (const { ID: id } of store.invitations().value) apply({ type: "invitation.delete", id });

@@ -100,7 +100,7 @@ export function parseRecovery(given: string): Recovery {
 
 /** The parts without which a rebuild would fail, by their names in messages. */
 const ESSENTIALS: Readonly<Record<string, (recovery: Recovery) => unknown>> = {
-  "the authority": ({ authority }) => authority.trim(),
+  "the agent CA": ({ authority }) => authority.trim(),
   "the gossip key": ({ gossipKey }) => gossipKey,
   "the CA's secret": ({ caSecrets }) => caSecrets.toSorted(),
   "the backup's URL": ({ backup }) => backup?.settings.to,

@@ -126,7 +126,7 @@ const watch: Step = {
     const change = await openWatches(trial, "watch");
     await trial.io.sleep(ARRIVAL_MS, trial.signal);
     await change();
-    return "a blocking query and a stream both told of a change";
+    return "a blocking query and a stream both reported a change";
   },
 };
 
@@ -138,10 +138,10 @@ const lock: Step = {
     const holder = await trial.session();
     const rival = await trial.session();
     confirm(await trial.put("lock", "", { acquire: holder }), "a free lock was refused");
-    confirm(!(await trial.put("lock", "", { acquire: rival })), "the rival got a lock that was held");
+    confirm(!(await trial.put("lock", "", { acquire: rival })), "a second session got a lock that was held");
     confirm(await trial.put("lock", "", { release: holder }), "the holder could not release its lock");
-    confirm(await trial.put("lock", "", { acquire: rival }), "the rival did not get the released lock");
-    return "a rival got the lock only after its release";
+    confirm(await trial.put("lock", "", { acquire: rival }), "a second session did not get the released lock");
+    return "a second session got the lock only after its release";
   },
 };
 
@@ -161,7 +161,7 @@ const sleep: Step = {
     const after = isWorker ? await startOf(trial) : null;
 
     confirm((await read(trial, "held")).value?.Session === holder, "the lock was lost");
-    confirm(!(await trial.put("held", "", { acquire: rival })), "the rival got a lock that was held");
+    confirm(!(await trial.put("held", "", { acquire: rival })), "a second session got a lock that was held");
     await change();
     const { value: checks } = await trial.expect("the agent's checks", (options) =>
       trial.client.agent.checks({ ...options, filter: `ServiceID == "${trial.name}"` }),
@@ -182,11 +182,16 @@ const sleep: Step = {
 const ttlCheck: Step = {
   name: "ttl-check",
   rights: SERVICE,
-  remedy: `On Cloudflare, the object's alarm ends a TTL. ${READ_LOG}`,
+  remedy: `On Cloudflare, the object's alarm makes a TTL expire. ${READ_LOG}`,
   async run(trial) {
     const id = await trial.check("ttl", { TTL: `${TTL_SECONDS}s`, Status: "passing" });
-    await checkWhen(trial, id, "the TTL to end", ({ Status, Output }) => Status === "critical" && /TTL/.test(Output));
-    return `a TTL of ${TTL_SECONDS} s ended by itself`;
+    await checkWhen(
+      trial,
+      id,
+      "the TTL to expire",
+      ({ Status, Output }) => Status === "critical" && /TTL/.test(Output),
+    );
+    return `a TTL of ${TTL_SECONDS} s expired by itself`;
   },
 };
 
