@@ -1,12 +1,12 @@
 // The current address as a signal, and navigation without reloading.
 import { computed, type ReadonlySignal, signal } from "@preact/signals";
-import { addressOf, type Place, placeOf } from "../model/address.ts";
+import { addressOf, type PageLocation, placeOf } from "../model/address.ts";
 import { entry } from "../../src/causes/catalog.ts";
 
 /** The page's root as the browser sees it, including a proxy's prefix. */
 export const root = new URL(".", import.meta.url).pathname;
 
-const read = (): Place => placeOf(location.pathname.slice(root.length), location.search);
+const read = (): PageLocation => placeOf(location.pathname.slice(root.length), location.search);
 export const place = signal(read());
 /** Fixed once known: another datacenter loads the page again. */
 export const datacenter = signal(place.value.datacenter);

@@ -1,7 +1,7 @@
 // Converts between addresses and views. Verbs go in the query, so that no name is reserved.
 
 /** What an address shows. */
-export interface Place {
+export interface PageLocation {
   /** Empty for the agent's own. */
   readonly datacenter: string;
   readonly view: string;
@@ -17,7 +17,7 @@ const CONSUL_VIEWS = new Map([
 ]);
 
 /** Parses a path below the page's root. Accepts the addresses of Consul's page too. */
-export function placeOf(path: string, search: string): Place {
+export function placeOf(path: string, search: string): PageLocation {
   const [datacenter = "", view = "", ...rest] = path.split("/").map(decode);
   const query = new URLSearchParams(search);
   const renamed = CONSUL_VIEWS.get(view);

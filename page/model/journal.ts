@@ -2,7 +2,7 @@
 import { RUN_KEPT, Runs } from "../../src/causes/busy-keys.ts";
 import type { Catalog, CheckRow } from "../../src/causes/catalog.ts";
 import { type Change, changeBefore, changeOf, type JournalRow, timeOf } from "../../src/causes/changes.ts";
-import type { Problem } from "../../src/causes/problems.ts";
+import type { HealthProblem } from "../../src/causes/problems.ts";
 import { compare } from "./words.ts";
 
 const ROWS_MAX = 10_000;
@@ -92,7 +92,7 @@ export class History {
   }
 
   /** The last key, entry or registration with the service's name that changed shortly before it failed. */
-  hint(problem: Problem): Change | undefined {
+  hint(problem: HealthProblem): Change | undefined {
     return changeBefore(problem, this.changes);
   }
 

@@ -4,7 +4,7 @@ import { isObject, onNode } from "../data/agent.ts";
 import { href, place } from "../data/place.ts";
 import { journal } from "../data/store.ts";
 import { leadOf } from "../../src/causes/changes.ts";
-import { type Problem, routeText } from "../../src/causes/problems.ts";
+import { type HealthProblem, routeText } from "../../src/causes/problems.ts";
 import { count, firstLine, someOf } from "../model/words.ts";
 import { useHeld } from "./held.ts";
 import { instanceHref } from "./instances.tsx";
@@ -19,7 +19,7 @@ const REASONS_MAX = 4;
 const LINKS_MAX = 3;
 
 /** `inFull` shows whole outputs and leaves the instances to the table below. */
-export function Problems({ of, inFull = false }: { of: readonly Problem[]; inFull?: boolean }) {
+export function Problems({ of, inFull = false }: { of: readonly HealthProblem[]; inFull?: boolean }) {
   const { rows, waiting, classOf } = useHeld(of, ({ key }) => key);
   const [most, setMost] = useState(PAGE);
   if (rows.length === 0) return null;
@@ -51,7 +51,7 @@ function ProblemRow({
   isOpen,
   inFull,
 }: {
-  problem: Problem;
+  problem: HealthProblem;
   state: string;
   isOpen: boolean;
   inFull: boolean;

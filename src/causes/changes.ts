@@ -2,7 +2,7 @@
 import type { JournalRow as ApiRow } from "../types/journal.ts";
 import type { Uint64 } from "../types/records.ts";
 import { addressOf, type CheckRow, type ServiceRow, type Status, statusOfCheck } from "./catalog.ts";
-import type { Problem } from "./problems.ts";
+import type { HealthProblem } from "./problems.ts";
 import { duration, firstLine } from "./words.ts";
 
 interface KeyRow {
@@ -164,7 +164,7 @@ export function changeBefore(
     status,
     sinceMs,
     reasons = [],
-  }: Pick<Problem, "view" | "name" | "status" | "sinceMs"> & Partial<Problem>,
+  }: Pick<HealthProblem, "view" | "name" | "status" | "sinceMs"> & Partial<HealthProblem>,
   oldestFirst: readonly Change[],
 ): Change | undefined {
   if (sinceMs === undefined || view !== "services" || status === "maintenance") return undefined;

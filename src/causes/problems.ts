@@ -16,7 +16,7 @@ import {
 import { byName, count, firstLine, numbers, someOf } from "./words.ts";
 
 /** One cause of trouble. It belongs to a node or to a service. */
-export interface Problem {
+export interface HealthProblem {
   readonly key: string;
   readonly view: "services" | "nodes";
   readonly name: string;
@@ -56,8 +56,8 @@ export interface Reason {
 type Since = (check: CheckRow) => number | undefined;
 
 /** The problems, most urgent first. Maintenance comes last. */
-export function problemsOf(catalog: Catalog, since: Since): Problem[] {
-  const problems: Problem[] = [];
+export function problemsOf(catalog: Catalog, since: Since): HealthProblem[] {
+  const problems: HealthProblem[] = [];
   for (const node of catalog.nodes.values())
     if (node.status !== "passing") problems.push(problemOfNode(node, catalog, since));
   for (const service of catalog.services.values())
@@ -66,7 +66,7 @@ export function problemsOf(catalog: Catalog, since: Since): Problem[] {
 }
 
 /** Sorts the most urgent problem first. */
-export const byUrgency = (a: Problem, b: Problem): number =>
+export const byUrgency = (a: HealthProblem, b: HealthProblem): number =>
   +b.isOutage - +a.isOutage ||
   STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status) ||
   b.share - a.share ||
@@ -74,13 +74,13 @@ export const byUrgency = (a: Problem, b: Problem): number =>
   byName(a.key, b.key);
 
 /** The problems that belong to one service, worst first. */
-export function problemsOfService(service: Group, catalog: Catalog, since: Since): Problem[] {
+export function problemsOfService(service: Group, catalog: Catalog, since: Since): HealthProblem[] {
   if (service.status === "passing" || isLostWithOneNode(service)) return [];
   return isDown(service) ? [ofOutage(service, catalog, since)] : ofService(service, since);
 }
 
 /** The whole problem as plain text. It never contains a check's output. */
-export function sentencesOf(problem: Problem): string {
+export function sentencesOf(problem: HealthProblem): string {
   const { name, summary, effect, reasons, routes = [] } = problem;
   const named = reasons.slice(0, REASONS_MAX).map(({ text }) => ` ${text}.`);
   const rest = reasons.slice(REASONS_MAX).reduce((sum, { instances }) => sum + instances.length, 0);
@@ -91,7 +91,7 @@ export function sentencesOf(problem: Problem): string {
 const REASONS_MAX = 3;
 
 /** Which requests fail, and why, unless the problem's summary has said that. */
-export const routeText = ({ name, summary }: Problem, { Service, Cause, Effect }: RouteProblem): string =>
+export const routeText = ({ name, summary }: HealthProblem, { Service, Cause, Effect }: RouteProblem): string =>
   Service === name && Cause === summary ? Effect : `${Service} ${Cause}. ${Effect}`;
 
 /** No instance gets traffic. A service that is wholly in maintenance was taken out on purpose, and does not count. */
@@ -124,7 +124,7 @@ function stateOfNode(check: CheckRow, isOne = true): string {
 }
 
 /** The problem of a node that does not pass. */
-export function problemOfNode(node: CatalogNode, { services }: Catalog, since: Since): Problem {
+export function problemOfNode(node: CatalogNode, { services }: Catalog, since: Since): HealthProblem {
   const { name, status, checks, instances } = node;
   const check = mainCheckOf(node);
   const hit = new Map<Group, number>();
@@ -187,7 +187,7 @@ function causesOf(service: Group, nodes?: Catalog["nodes"]): [key: string, cause
 const outputOf = (check: CheckRow): string =>
   statusOfCheck(check) === "maintenance" ? "" : check.Output.trim() || `The check “${check.Name}” gave no output.`;
 
-function ofService(service: Group, since: Since): Problem[] {
+function ofService(service: Group, since: Since): HealthProblem[] {
   const total = sizeOf(service);
   return causesOf(service).map(([key, { instances, checks }]) => {
     const { status } = instances[0]!;
@@ -215,7 +215,7 @@ function ofService(service: Group, since: Since): Problem[] {
 
 const keepsTrafficAway = ({ Status }: CheckRow): boolean => Status !== "passing" && Status !== "warning";
 
-function ofOutage(service: Group, { nodes }: Catalog, since: Since): Problem {
+function ofOutage(service: Group, { nodes }: Catalog, since: Since): HealthProblem {
   const rank = ({ status }: Reason): number => (status === "critical" ? 0 : status === "hit" ? 1 : 2);
   const reasons = causesOf(service, nodes)
     .map(([key, cause]) => reasonOf(key, cause, since))

@@ -1,21 +1,21 @@
 // Joins the routes that lead nowhere with the problems of the catalog, so that each cause still appears once.
 import type { RouteProblem } from "../types/route-health.ts";
 import { type Catalog, entry, orderOf } from "./catalog.ts";
-import type { Problem } from "./problems.ts";
+import type { HealthProblem } from "./problems.ts";
 
 /** Whether it counts as a problem. */
 const isTrouble = ({ State }: RouteProblem): boolean => State === "failing" || State === "failover";
 
 /** A route's problem belongs to the failing node or instances that explain it. Otherwise it is a problem of its own. */
-export function withRoutes(problems: readonly Problem[], routes: readonly RouteProblem[]): Problem[] {
+export function withRoutes(problems: readonly HealthProblem[], routes: readonly RouteProblem[]): HealthProblem[] {
   const troubles = routes.filter(isTrouble);
   if (troubles.length === 0) return [...problems];
-  const byName = new Map<string, Problem[]>();
+  const byName = new Map<string, HealthProblem[]>();
   for (const problem of problems)
     if (problem.status !== "maintenance")
       entry(byName, `${problem.view}/${problem.name.toLowerCase()}`, () => []).push(problem);
-  const hosted = new Map<Problem, RouteProblem[]>();
-  const alone = new Map<string, Problem>();
+  const hosted = new Map<HealthProblem, RouteProblem[]>();
+  const alone = new Map<string, HealthProblem>();
   for (const route of troubles) {
     const name = route.Service.toLowerCase();
     const ofService = byName.get(`services/${name}`);
@@ -49,11 +49,11 @@ export function marked(services: Catalog["services"], routes: readonly RouteProb
 }
 
 /** Whether a problem concerns a service's instances, or its requests. */
-export const concerns = ({ instances, routes = [] }: Problem, name: string): boolean =>
+export const concerns = ({ instances, routes = [] }: HealthProblem, name: string): boolean =>
   instances.some(({ service }) => service === name) ||
   routes.some(({ Service, Routed }) => Service === name || Routed.includes(name));
 
-const problemOfRoute = ({ Service, Cause }: RouteProblem): Problem => ({
+const problemOfRoute = ({ Service, Cause }: RouteProblem): HealthProblem => ({
   key: `service/${Service}/routes`,
   view: "services",
   name: Service,
@@ -70,7 +70,7 @@ const problemOfRoute = ({ Service, Cause }: RouteProblem): Problem => ({
 });
 
 /** Adds routes to a problem, which may make it worse. */
-export function joined(problem: Problem, routes: readonly RouteProblem[]): Problem {
+export function joined(problem: HealthProblem, routes: readonly RouteProblem[]): HealthProblem {
   const outages = [...new Set([...problem.outages, ...routes.flatMap(({ Outages }) => Outages)])];
   return {
     ...problem,

@@ -12,11 +12,11 @@ import { asPoliciesAreRenamed } from "./ownership/renames.ts";
 import { bodyWith, hasSecretField, isSecretRecord } from "./secrets.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
-import { type Body, type Change, idOf, KINDS, type Named, type Plan, type Stack, type Wanted } from "./types.ts";
+import { type Body, type Change, idOf, KINDS, type Named, type StackPlan, type Stack, type Wanted } from "./types.ts";
 
 /** The changes, without their stops. */
 export interface Compared {
-  readonly plan: Plan;
+  readonly plan: StackPlan;
   /** In their order. */
   readonly steps: readonly Step[];
   /** For each change, the hashes that its record passes through. The last is the goal. */

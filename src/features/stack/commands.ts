@@ -18,7 +18,7 @@ import { usesColour } from "./report/progress.ts";
 import { running, sparingly, stackIn } from "./run.ts";
 import { decodePlan, encodePlan, requireReviewed, reviewOf, type SavedPlan, withLinkedFiles } from "./saved-plan.ts";
 import { masker } from "./secrets.ts";
-import type { Plan, Stack, Waivers } from "./types.ts";
+import type { StackPlan, Stack, Waivers } from "./types.ts";
 
 const FORMATS = ["text", "markdown", "json"] as const;
 const LOCK_WAIT_MS = 60_000;
@@ -51,7 +51,7 @@ async function saveId(call: Invocation, dir: string, id: string): Promise<void> 
 }
 
 /** The report escapes users' text itself, and may have colours. */
-function show(io: CliIo, plan: Plan, stack: Stack, format: (typeof FORMATS)[number] = "text"): void {
+function show(io: CliIo, plan: StackPlan, stack: Stack, format: (typeof FORMATS)[number] = "text"): void {
   // A server's words in a note may quote a secret.
   const mask = masker(stack.records, io.env);
   const changes = plan.changes.map((change) => ({ ...change, notes: change.notes.map(mask) }));

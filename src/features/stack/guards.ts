@@ -6,7 +6,7 @@ import { isExpiring } from "./kinds/keys.ts";
 import type { Step } from "./kinds/kind.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
-import { idOf, type Named, type Plan, type Problem, type Stack, type Waivers, type Wanted } from "./types.ts";
+import { idOf, type Named, type StackPlan, type FileProblem, type Stack, type Waivers, type Wanted } from "./types.ts";
 
 const NAMED_MAX = 5;
 const VALUE_BYTES_DEFAULT = 512 * 1024;
@@ -21,7 +21,7 @@ export function some(all: readonly Named[]): string {
 }
 
 /** Each stop says what to do. */
-export function addStops(stack: Stack, survey: Survey, plan: Plan, waivers: Waivers): void {
+export function addStops(stack: Stack, survey: Survey, plan: StackPlan, waivers: Waivers): void {
   const deletions = plan.changes.filter(({ action }) => action === "delete").length;
   const keepsNone = !stack.records.some((record) => survey.owned.has(idOf(record)));
   const name = quote(stack.name);
@@ -35,7 +35,12 @@ export function addStops(stack: Stack, survey: Survey, plan: Plan, waivers: Waiv
   if (!waivers.overwrite) plan.stops.push(...handStops(plan, survey.live));
 }
 
-function addEnvironment({ name, env, records }: Stack, { ledger, owned }: Survey, plan: Plan, waivers: Waivers): void {
+function addEnvironment(
+  { name, env, records }: Stack,
+  { ledger, owned }: Survey,
+  plan: StackPlan,
+  waivers: Waivers,
+): void {
   const last = ledger.headingOf(name)?.Env ?? env;
   if (last === env || owned.size === 0) return;
   const flag = (each: string): string => (each === "" ? "no -env" : `-env ${quote(each)}`);
@@ -49,7 +54,7 @@ function addEnvironment({ name, env, records }: Stack, { ledger, owned }: Survey
   else plan.stops.push(`${change} Check the address. To switch, add -switch-env.`);
 }
 
-function handStops(plan: Plan, live: State): string[] {
+function handStops(plan: StackPlan, live: State): string[] {
   const stops: string[] = [];
   const givenTtl = new Set(plan.changes.filter((each) => each.isChangedByHand && isExpiring(live.get(idOf(each)))));
   if (givenTtl.size > 0)
@@ -81,7 +86,7 @@ export function linksOf({ kind, body }: Pick<Wanted, "kind" | "body">): string[]
 }
 
 /** A server lets a policy, a role or an auth method go, and what names it silently stops working. */
-export function danglingLinks(records: readonly Wanted[], goals: readonly Step[], live: State): Problem[] {
+export function danglingLinks(records: readonly Wanted[], goals: readonly Step[], live: State): FileProblem[] {
   const fates = new Map<string, string>();
   for (const goal of goals) {
     const old = live.get(idOf(goal))?.aliasOf;
@@ -96,7 +101,7 @@ export function danglingLinks(records: readonly Wanted[], goals: readonly Step[]
 }
 
 /** Keys are not rehearsed, and their limit is the agent's own. */
-export async function oversizedKeys(api: Transport, records: readonly Wanted[], live: State): Promise<Problem[]> {
+export async function oversizedKeys(api: Transport, records: readonly Wanted[], live: State): Promise<FileProblem[]> {
   const bytesOf = ({ body }: Wanted): number => Math.floor((String(body["Value"]).replace(/=*$/, "").length * 3) / 4);
   const isNew = (record: Wanted): boolean => live.get(idOf(record))?.body["Value"] !== record.body["Value"];
   const large = records.filter((each) => each.kind === "key" && isNew(each) && bytesOf(each) > VALUE_BYTES_DEFAULT);

@@ -15,7 +15,7 @@ import { isRehearsed, type Rehearsal, rehearsalOf, type StartAgent } from "./reh
 import { maskerOf, storedSecrets } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
 import { type Survey, surveyOf } from "./survey.ts";
-import { idOf, type MemoryAgent, type Problem, type Stack, type Waivers, type Wanted } from "./types.ts";
+import { idOf, type MemoryAgent, type FileProblem, type Stack, type Waivers, type Wanted } from "./types.ts";
 
 const USERS_MAX = 5;
 
@@ -35,9 +35,9 @@ export interface Planned extends Compared {
 
 /** The folder has records that a server would refuse. Nothing was written. */
 export class FolderError extends Error {
-  readonly problems: readonly Problem[];
+  readonly problems: readonly FileProblem[];
 
-  constructor(problems: readonly Problem[]) {
+  constructor(problems: readonly FileProblem[]) {
     super(problems.map(({ path, line, message }) => `${path}${line > 0 ? `:${line}` : ""}: ${message}`).join("\n"));
     this.problems = problems;
   }
@@ -123,7 +123,7 @@ function notesOf({ warnings = [] }: Stack, { unknown, owners }: Survey, { leftOu
   return notes;
 }
 
-function problemOf(step: Step, why: string, { records, name }: Stack): Problem {
+function problemOf(step: Step, why: string, { records, name }: Stack): FileProblem {
   const wanted = records.find((record) => record.kind === step.kind && record.name === step.name);
   if (wanted?.isOutside) return { ...wanted.place, message: NOT_SHOWN };
   if (wanted !== undefined) return { ...wanted.place, message: why + usersOfSubset(why, wanted, records) };

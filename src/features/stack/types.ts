@@ -41,7 +41,7 @@ export interface Named {
 }
 
 /** A line of a file, from 1. It is 0 if the whole file is meant. */
-export interface Place {
+export interface FilePlace {
   readonly path: string;
   readonly line: number;
 }
@@ -65,11 +65,11 @@ export interface StackRecord extends Named {
 
 /** A record of a folder. */
 export interface Wanted extends StackRecord {
-  readonly place: Place;
+  readonly place: FilePlace;
 }
 
 /** What is wrong with a file, and what is expected. */
-export interface Problem extends Place {
+export interface FileProblem extends FilePlace {
   readonly message: string;
 }
 
@@ -84,7 +84,7 @@ export interface Marks {
 
 /** A line of release.txt. A name that ends in "*" is a prefix. */
 export interface Release extends Named {
-  readonly place: Place;
+  readonly place: FilePlace;
 }
 
 /** A folder, as one environment sees it. */
@@ -95,7 +95,7 @@ export interface Stack {
   readonly records: readonly Wanted[];
   readonly marks?: Marks;
   readonly releases?: readonly Release[];
-  readonly warnings?: readonly Problem[];
+  readonly warnings?: readonly FileProblem[];
   /** Its variables were not read, and count as empty. It can be planned, but not applied. */
   readonly isWithoutSecrets?: boolean;
 }
@@ -129,7 +129,7 @@ export interface Change extends Named {
 }
 
 /** What `apply` would do. */
-export interface Plan {
+export interface StackPlan {
   readonly stack: string;
   readonly env: string;
   readonly datacenter: string;

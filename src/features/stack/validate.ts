@@ -8,7 +8,7 @@ import { FolderError } from "./plan.ts";
 import { isRehearsed } from "./rehearsal.ts";
 import { problemLines } from "./report/index.ts";
 import { type Run, running } from "./run.ts";
-import { idOf, type Problem, type Wanted } from "./types.ts";
+import { idOf, type FileProblem, type Wanted } from "./types.ts";
 
 /** Returns the exit code, or null if `dir` is not such a folder. @throws CliError that lists every problem */
 export async function validateFolder(call: Invocation, dir: string): Promise<number | null> {
@@ -16,7 +16,7 @@ export async function validateFolder(call: Invocation, dir: string): Promise<num
   if (!flags.has("env") && !(await isStackFolder(io, dir))) return null;
   return running(call, async (run) => {
     const named = flags.has("env") ? [flags.string("env")] : await environmentsOf(io, dir);
-    const problems = new Map<string, Problem>();
+    const problems = new Map<string, FileProblem>();
     const lines = [] as string[];
     const warnings = new Set<string>();
     for (const env of named.length > 0 ? named : [""]) {
@@ -35,7 +35,7 @@ export async function validateFolder(call: Invocation, dir: string): Promise<num
   });
 }
 
-async function refusalsOf(records: readonly Wanted[], { startAgent, tick }: Run): Promise<Problem[]> {
+async function refusalsOf(records: readonly Wanted[], { startAgent, tick }: Run): Promise<FileProblem[]> {
   // Their secrets are not known here.
   const unknown = new Set(records.filter(({ secrets }) => secrets?.length).map(idOf));
   const isKnown = (each: Wanted): boolean =>

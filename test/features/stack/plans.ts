@@ -1,5 +1,5 @@
 // Plans that are written by hand, for the tests of reports and of their impact.
-import type { Body, Change, Kind, Plan } from "../../../src/features/stack/types.ts";
+import type { Body, Change, Kind, StackPlan } from "../../../src/features/stack/types.ts";
 
 export const change = (
   kind: Kind,
@@ -20,7 +20,7 @@ export const change = (
   ...more,
 });
 
-export const planOf = (changes: Change[]): Plan => ({
+export const planOf = (changes: Change[]): StackPlan => ({
   stack: "infra",
   env: "",
   datacenter: "dc1",

@@ -8,7 +8,7 @@ import type { Fetch } from "../../io.ts";
 import { redactLog, redactValue } from "./redact.ts";
 
 /** What to record, and for how long. */
-export interface Plan {
+export interface CapturePlan {
   readonly targets: readonly string[];
   readonly durationMs: number;
   readonly intervalMs: number;
@@ -47,7 +47,7 @@ export class Capture {
   }
 
   /** Records until the duration is over or the signal aborts. */
-  async run({ targets, durationMs, intervalMs }: Plan, signal: AbortSignal): Promise<void> {
+  async run({ targets, durationMs, intervalMs }: CapturePlan, signal: AbortSignal): Promise<void> {
     const { io } = this.#call;
     const work: Promise<void>[] = [];
     const wants = (target: string): boolean => targets.includes(target);

@@ -7,7 +7,7 @@ import { packTar } from "../../../util/tar.ts";
 import { CliError, type Command, type Invocation } from "../../command.ts";
 import { connectionOf } from "../../agent-address-and-token.ts";
 import { failed } from "../../error-text.ts";
-import { Capture, type Plan, timeName } from "./capture.ts";
+import { Capture, type CapturePlan, timeName } from "./capture.ts";
 
 const TARGETS = ["metrics", "logs", "pprof", "host", "agent", "members", "state"];
 const DURATION_MS = 300_000;
@@ -88,7 +88,7 @@ operator:read.`,
 
 const shown = (ms: number): string => formatDuration(ms * nsPerMs);
 
-function planOf(call: Invocation): Plan {
+function planOf(call: Invocation): CapturePlan {
   const { flags } = call;
   if (flags.has("since"))
     throw new CliError(

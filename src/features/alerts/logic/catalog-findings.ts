@@ -2,7 +2,7 @@
 // pass, and a count of the others, so its memory and its work grow with the trouble and not with the catalog.
 import { type Catalog, CatalogBuilder, type CatalogRow, type CheckRow, entry } from "../../../causes/catalog.ts";
 import { type Group, outOf, sizeOf } from "../../../causes/catalog.ts";
-import { type Problem, problemOfNode, problemsOfService, sentencesOf } from "../../../causes/problems.ts";
+import { type HealthProblem, problemOfNode, problemsOfService, sentencesOf } from "../../../causes/problems.ts";
 import { joined, withRoutes } from "../../../causes/routes.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { Change } from "../../../state/change.ts";
@@ -81,7 +81,7 @@ export class CatalogFindings {
     }
     const catalog = { nodes, services };
     const patterns = new Map(receivers.map((receiver) => [receiver, patternOf(receiver)]));
-    const problems: Problem[] = [];
+    const problems: HealthProblem[] = [];
     /** The subjects without a problem of their own. */
     const quiet = new Map<string, Found[1]>();
     for (const service of services.values()) {
@@ -98,7 +98,7 @@ export class CatalogFindings {
     for (const [key, found] of routes?.unknown ?? []) quiet.set(key, found);
     for (const { Service, Node } of routes?.problems ?? [])
       if (Node !== "") quiet.set(`service/${fold(Service)}`, "held");
-    const subjects = new Map<string, Problem[]>();
+    const subjects = new Map<string, HealthProblem[]>();
     for (const problem of withRoutes(problems, routes?.problems ?? []))
       entry(subjects, `${problem.view === "nodes" ? "node" : "service"}/${fold(problem.name)}`, () => []).push(problem);
     let open: Map<string, StoredAlert> | undefined;
@@ -170,7 +170,7 @@ export class CatalogFindings {
 }
 
 /** A service has one alert. It is about its worst problem, and about all of its routes. */
-function mainOf(problems: readonly Problem[]): Problem {
+function mainOf(problems: readonly HealthProblem[]): HealthProblem {
   const main = problems.find(({ status }) => status === "critical") ?? problems[0]!;
   const routes = problems.flatMap((problem) => problem.routes ?? []);
   return routes.length === 0 ? main : joined(main, routes);
@@ -197,7 +197,7 @@ type Pattern = ((service: string) => boolean) | null;
 
 const patternOf = ({ services }: ReceiverConfig): Pattern => (services.length === 0 ? null : nameMatcher(services));
 
-function findingOf(problem: Problem, patterns: ReadonlyMap<ReceiverConfig, Pattern>): Finding {
+function findingOf(problem: HealthProblem, patterns: ReadonlyMap<ReceiverConfig, Pattern>): Finding {
   const { name, view, summary, status, instances, outages, routes = [] } = problem;
   const isNode = view === "nodes";
   const services = isNode ? instances.map(({ service }) => service) : [name];

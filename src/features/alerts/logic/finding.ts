@@ -1,5 +1,5 @@
 // What is wrong with one node, one service or the datacenter right now, and which receivers want to hear of it.
-import type { Problem } from "../../../causes/problems.ts";
+import type { HealthProblem } from "../../../causes/problems.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
@@ -9,7 +9,7 @@ export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" |
   /** Its severity for each receiver that wants it. */
   readonly wanted: ReadonlyMap<string, AlertSeverity>;
   /** Absent for the datacenter's own trouble. */
-  readonly problem?: Problem;
+  readonly problem?: HealthProblem;
   /** The times of a cause that returns add up. The default is the summary. */
   readonly causes?: readonly string[];
 }

@@ -47,7 +47,7 @@ export interface RunEnd {
 }
 
 /** Damage that was found in a run. Run 0 stands for the objects that belong to no run. */
-export interface Problem {
+export interface ArchiveProblem {
   readonly run: number;
   /** "" if that cannot be told. */
   readonly timeline: string;
@@ -61,7 +61,7 @@ export interface Survey {
   /** All runs that have not expired, including those whose first snapshot was never finished. */
   readonly records: readonly RunRecord[];
   readonly expired: Expired;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly ArchiveProblem[];
   /** By timeline. Version 0.2.0 wrote none. */
   readonly heads: ReadonlyMap<string, Head>;
   /** False if the storage cannot list. */
@@ -72,7 +72,7 @@ const RUNS_AT_ONCE = 8;
 
 /** Reads the records of all runs that have not expired. Damage is reported in the result. */
 export async function survey(archive: Archive): Promise<Survey> {
-  const problems: Problem[] = [];
+  const problems: ArchiveProblem[] = [];
   const read = <Header>(name: string, run = 0, timeline = ""): Promise<Unpacked<Header> | null> =>
     archive.read<Header>(name).catch((error: unknown) => {
       problems.push({ run, timeline, error: asDamage(error) });

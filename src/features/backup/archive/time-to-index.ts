@@ -7,7 +7,7 @@ import type { Stretch } from "./chain-runs.ts";
 import { READ_AHEAD, startOf, timesOf } from "./apply-log.ts";
 
 /** Where to start looking for the first write after a time. */
-export interface Place {
+export interface SearchStart {
   /** The position in the path, or -1 if the archive begins later. */
   readonly stretch: number;
   readonly index: number;
@@ -41,7 +41,7 @@ export function courseAfter({ lastMs, setBack }: Course, times: readonly number[
 }
 
 /** @throws ArchiveDamaged if the clock went back past this time, and the log around it cannot be replayed. */
-export async function placeOf(archive: Archive, path: readonly Stretch[], atMs: number): Promise<Place> {
+export async function placeOf(archive: Archive, path: readonly Stretch[], atMs: number): Promise<SearchStart> {
   const usual = path.findLastIndex(({ run }) => run.record.start.atMs <= atMs);
   const courses: Found[] = [];
   let isCertain = true;

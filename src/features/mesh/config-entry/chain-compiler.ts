@@ -43,7 +43,7 @@ export interface ChainRequest {
 }
 
 /** A set of instances. It has either a datacenter or a peer. */
-export interface Place {
+export interface TargetPlace {
   service: string;
   subset: string;
   datacenter: string;
@@ -68,7 +68,7 @@ interface SplitEntry extends ChainReference, HeaderEdits {
 
 /** A place after its redirects, and its target. */
 interface End {
-  readonly place: Place;
+  readonly place: TargetPlace;
   readonly id: string;
 }
 
@@ -146,7 +146,7 @@ class Compiler {
     });
   }
 
-  *#router(start: Place): Work<string> {
+  *#router(start: TargetPlace): Work<string> {
     const { service } = start;
     const entry = this.#view("service-router", service);
     if (entry === null) return yield* this.#splitter(start);
@@ -163,7 +163,7 @@ class Compiler {
     return this.#add({ Type: "router", Name: `${service}.default.default`, Routes });
   }
 
-  *#splitter(place: Place): Work<string> {
+  *#splitter(place: TargetPlace): Work<string> {
     const Splits = yield* this.#splits(place, 0);
     if (Splits === null) return yield* this.#resolver(place);
     let key = this.#splitters.get(place.service);
@@ -179,7 +179,7 @@ class Compiler {
   }
 
   /** The flattened splits of a place, or null if no splitter applies. */
-  *#splits({ service, subset }: Place, depth: number): Work<Split[] | null> {
+  *#splits({ service, subset }: TargetPlace, depth: number): Work<Split[] | null> {
     const entry = subset === "" ? this.#view("service-splitter", service) : null;
     if (entry === null) return null;
     let splits = this.#flattened.get(service);
@@ -202,7 +202,7 @@ class Compiler {
     return splits;
   }
 
-  *#resolver(wanted: Place): Work<string> {
+  *#resolver(wanted: TargetPlace): Work<string> {
     const { place, id: Target } = this.#endOf(wanted);
     // Many routes may share one resolver.
     if (`resolver:${Target}` in this.#nodes) return `resolver:${Target}`;
@@ -233,7 +233,7 @@ class Compiler {
     return this.#add({ Type: "resolver", Name: Target, Resolver, ...(LoadBalancer && { LoadBalancer }) });
   }
 
-  #endOf(from: Place): End {
+  #endOf(from: TargetPlace): End {
     const key = keyOf(from);
     let end = this.#ends.get(key);
     if (end === undefined) {
@@ -245,7 +245,7 @@ class Compiler {
   }
 
   /** Follows redirects, then applies the default subset. */
-  #redirected(from: Place): Place {
+  #redirected(from: TargetPlace): TargetPlace {
     const seen = new Map<string, string>();
     let place = from;
     while (place.peer === "") {
@@ -263,7 +263,7 @@ class Compiler {
     return place;
   }
 
-  #target(place: Place): string {
+  #target(place: TargetPlace): string {
     const { service, subset, datacenter, peer } = place;
     const { trustDomain, overrides } = this.#request;
     const entry = peer === "" ? this.#resolverEntry(service) : {};
@@ -327,7 +327,7 @@ class Compiler {
     return key;
   }
 
-  #placeOf(service: string, reference: ChainReference): Place {
+  #placeOf(service: string, reference: ChainReference): TargetPlace {
     return moved({ service, subset: "", datacenter: this.#request.datacenter, peer: "" }, reference);
   }
 
@@ -365,9 +365,9 @@ export function failoverOf({ Failover }: ResolverEntry, subset: string): readonl
 
 /** Applies a reference. A subset belongs to its service, so it does not carry over to another. */
 export function moved(
-  from: Place,
+  from: TargetPlace,
   { Service = from.service, ServiceSubset, Datacenter = from.datacenter, Peer = "" }: ChainReference,
-): Place {
+): TargetPlace {
   if (Peer !== "") return { service: Service, subset: "", datacenter: "", peer: Peer };
   return {
     service: Service,
@@ -398,14 +398,14 @@ function nested(outer: SplitEntry, { Definition: inner, Weight, NextNode }: Spli
 
 const subsetPrefix = (subset: string): string => (subset === "" ? "" : `${subset}.`);
 
-const idOf = ({ service, subset, datacenter, peer }: Place): string =>
+const idOf = ({ service, subset, datacenter, peer }: TargetPlace): string =>
   `${subsetPrefix(subset)}${service}.default.default.${peer === "" ? datacenter : `external.${peer}`}`;
 
 /** Unlike an ID, it differs for any two places. */
-const keyOf = ({ service, subset, datacenter, peer }: Place): string =>
+const keyOf = ({ service, subset, datacenter, peer }: TargetPlace): string =>
   `${service.length} ${subset.length} ${peer.length} ${service}${subset}${peer}${datacenter}`;
 
-const isAt = ({ Service, ServiceSubset = "", Datacenter = "", Peer = "" }: ChainTarget, place: Place): boolean =>
+const isAt = ({ Service, ServiceSubset = "", Datacenter = "", Peer = "" }: ChainTarget, place: TargetPlace): boolean =>
   Service === place.service && ServiceSubset === place.subset && Datacenter === place.datacenter && Peer === place.peer;
 
 const isNeutral = (entry: ResolverEntry): boolean => Object.keys(entry).every((field) => NEUTRAL_FIELDS.has(field));

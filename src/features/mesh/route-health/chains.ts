@@ -5,7 +5,7 @@ import type { StateStore } from "../../../state/store.ts";
 import { configKindTopic } from "../../../state/tables/config.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
-import { ownValue, type Place } from "../config-entry/chain-compiler.ts";
+import { ownValue, type TargetPlace } from "../config-entry/chain-compiler.ts";
 import { servicesIn } from "../config-entry/chain-reach.ts";
 import { ROUTING_KINDS } from "../config-entry/chain-rules.ts";
 import { Instances, type Lack, type Subset } from "./instances.ts";
@@ -154,7 +154,7 @@ export class Chains {
     return { ...arrival, instances, lack, filter };
   }
 
-  #isHere({ service, datacenter, peer }: Place): boolean {
+  #isHere({ service, datacenter, peer }: TargetPlace): boolean {
     if (peer !== "" || datacenter.toLowerCase() !== this.#datacenter) return false;
     const defaults = this.#state.configEntry("service-defaults", service).value;
     return defaults?.["ExternalSNI"] === undefined && defaults?.["Destination"] === undefined;

@@ -1,7 +1,7 @@
 // Follows a service's entries to the places that get its requests. It gives the same places as the compiler of chains,
 // but expands a failover only when somebody needs it, and gives up after a number of steps.
 import type { ServiceRoute } from "../../../types/discovery-chain.ts";
-import { failoverOf, moved, type Place, type ResolverEntry } from "../config-entry/chain-compiler.ts";
+import { failoverOf, moved, type TargetPlace, type ResolverEntry } from "../config-entry/chain-compiler.ts";
 import type { ChainReference, EntryView } from "../config-entry/chain-rules.ts";
 import { items } from "../config-entry/rule-helpers.ts";
 
@@ -15,7 +15,7 @@ export class TooLarge extends Error {}
 
 /** A place, and how requests get there. */
 export interface Arrival {
-  readonly place: Place;
+  readonly place: TargetPlace;
   /** The services whose entries were applied, or would have been. */
   readonly path: readonly string[];
   /** The entry that chose the place, as "kind/name". Empty if no entry did. */
@@ -32,14 +32,14 @@ export interface Way extends Arrival {
 type Route = ServiceRoute & { Destination?: ChainReference };
 
 /** Equal for the same place. */
-export const placeKey = ({ service, subset, datacenter, peer }: Place): string =>
+export const placeKey = ({ service, subset, datacenter, peer }: TargetPlace): string =>
   JSON.stringify([service, subset, datacenter, peer]);
 
 /** One walk through the entries of one service. Its methods throw `TooLarge`. */
 export class Walk {
   steps = 0;
   readonly #view: EntryView;
-  readonly #start: Place;
+  readonly #start: TargetPlace;
 
   constructor(view: EntryView, service: string, datacenter: string) {
     this.#view = view;
@@ -61,7 +61,7 @@ export class Walk {
   }
 
   /** The places that stand in for one, in their order. */
-  *failover(place: Place): Generator<Arrival> {
+  *failover(place: TargetPlace): Generator<Arrival> {
     const own = placeKey(place);
     for (const reference of failoverOf(this.resolver(place.service), place.subset)) {
       const arrival = this.#resolved({ place: moved(place, reference), path: [], entry: "" });

@@ -2,7 +2,7 @@
 import { entry } from "../../../causes/catalog.ts";
 import { someOf } from "../../../causes/words.ts";
 import type { RouteProblem } from "../../../types/route-health.ts";
-import type { Place } from "../config-entry/chain-compiler.ts";
+import type { TargetPlace } from "../config-entry/chain-compiler.ts";
 import type { CheckedWay, Stop } from "./chains.ts";
 import type { Instances, Lack } from "./instances.ts";
 
@@ -41,10 +41,10 @@ export interface Cause {
 
 const FILTER_CHARS_MAX = 100;
 
-const inSubset = ({ subset }: Place): string => (subset === "" ? "" : ` in the subset ${subset}`);
+const inSubset = ({ subset }: TargetPlace): string => (subset === "" ? "" : ` in the subset ${subset}`);
 const capital = (text: string): string => text[0]!.toUpperCase() + text.slice(1);
 
-function nameOf({ service, subset, datacenter, peer }: Place, here: string): string {
+function nameOf({ service, subset, datacenter, peer }: TargetPlace, here: string): string {
   const where = peer === "" ? (datacenter === here ? "" : ` in ${datacenter}`) : ` at the peer ${peer}`;
   return `${service}${subset === "" ? "" : ` (${subset})`}${where}`;
 }

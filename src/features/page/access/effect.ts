@@ -35,7 +35,7 @@ export interface Proposal {
 }
 
 /** The datacenter whose decisions are predicted. */
-export interface Place extends RuleSettings {
+export interface DatacenterSettings extends RuleSettings {
   readonly datacenter: string;
 }
 
@@ -62,7 +62,12 @@ const firstOf = (all: readonly PermissionChange[]): PermissionChanges => ({
 });
 
 /** @param yours the accessor of the request's token. */
-export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours: string, place: Place): Work<Effect> {
+export function* effectOf(
+  proposal: Proposal,
+  tokens: readonly AclToken[],
+  yours: string,
+  place: DatacenterSettings,
+): Work<Effect> {
   const engine = new Engine(place);
   const { alike, others } = yield* sortOut(proposal, tokens, yours);
   const effect = noEffect();
@@ -148,11 +153,11 @@ function* sortOut(
 
 /** Asks the rule engine, and parses each text once. */
 class Engine {
-  readonly #place: Place;
+  readonly #place: DatacenterSettings;
   readonly #parsed = new Map<string, ParsedPolicy>();
   readonly #aclRules = new Map<ParsedPolicy, ParsedPolicy>();
 
-  constructor(place: Place) {
+  constructor(place: DatacenterSettings) {
     this.#place = place;
   }
 

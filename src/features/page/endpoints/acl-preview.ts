@@ -14,11 +14,11 @@ import type { AclPreview } from "../../../types/acl-preview.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { checkRules } from "../access/check-rules.ts";
-import { effectOf, noEffect, type Place } from "../access/effect.ts";
+import { effectOf, noEffect, type DatacenterSettings } from "../access/effect.ts";
 import { type AclDraft, proposalOf } from "../access/proposal.ts";
 
 /** `secondary` is set by a datacenter that has no tokens, and so asks the primary on its own behalf. */
-type PreviewArgs = { draft: AclDraft; secondary?: Place };
+type PreviewArgs = { draft: AclDraft; secondary?: DatacenterSettings };
 
 /** It shows only what `acl:read` could work out from the records. */
 export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
@@ -46,7 +46,7 @@ function* preview(
   state: StateStore,
   draft: AclDraft,
   asker: string,
-  place: Place,
+  place: DatacenterSettings,
   isValid: (token: AclToken) => boolean,
 ): Work<AclPreview> {
   const checked = yield* checkRules(draft.Rules);

@@ -10,7 +10,7 @@ import { servicesOf } from "./evict.ts";
 import { conflict, isAmong, PHASE, type Rotation } from "./rotation.ts";
 
 /** What to do. */
-export interface Plan {
+export interface LockOutPlan {
   readonly nodes: readonly string[];
   /** The rotation that an earlier run of the same command has started, or null. */
   readonly resumed: Rotation | null;
@@ -24,7 +24,7 @@ export const hasNewToken = ({ server }: Agent, { Node, NewToken }: LockOutReques
 };
 
 /** @throws OperationalError that says what to do instead. */
-export function planOf(agent: Agent, request: LockOutRequest, last: Rotation | null): Plan {
+export function planOf(agent: Agent, request: LockOutRequest, last: Rotation | null): LockOutPlan {
   const { Node, ReplaceAuthority, NewToken } = request;
   if (Node === "" && !ReplaceAuthority) throw invalid("Name the node to lock out");
   if ((NewToken !== "") !== (ReplaceAuthority && Node !== ""))

@@ -8,7 +8,7 @@ import { messageOf } from "../../../util/error-reason.ts";
 import { finish } from "../../../util/interruptible-work.ts";
 import { quote } from "../../../util/quote.ts";
 import { checkRules } from "../../page/access/check-rules.ts";
-import { type Place, RESERVED_PREFIX } from "../types.ts";
+import { type FilePlace, RESERVED_PREFIX } from "../types.ts";
 import { fieldsAt, nameAt, type Refusals, spotOf } from "./fields.ts";
 import { STRUCTURED } from "./file-names.ts";
 import { valueOfFile } from "./file-values.ts";
@@ -33,7 +33,7 @@ function keyFault(name: string): string | null {
   return kvKeyProblem(name);
 }
 
-function addKey(layer: Layer, name: string, Value: unknown, place: Place): void {
+function addKey(layer: Layer, name: string, Value: unknown, place: FilePlace): void {
   const fault = keyFault(name);
   if (fault !== null) layer.problems.add(place, `key ${quote(name)}: ${fault}`);
   layer.add({ kind: "key", name, body: { Value }, place });
@@ -79,7 +79,7 @@ function canonical(spot: Spot): string | undefined {
   }
 }
 
-function addPolicy(layer: Layer, name: string, Rules: unknown, place: Place): void {
+function addPolicy(layer: Layer, name: string, Rules: unknown, place: FilePlace): void {
   if (!/^[\w-]{1,128}$/.test(name))
     layer.problems.add(place, `policy ${quote(name)}: expected a name of at most 128 letters, digits, "-" and "_"`);
   try {
@@ -105,7 +105,7 @@ export function readPolicyFile(layer: Layer, file: FoundFile): void {
   else addPolicy(layer, nameOfFile(file), textOf(file, layer.problems) ?? "", place);
 }
 
-function addPolicyBlock(layer: Layer, name: string, { Rules, ...body }: Draft["body"], place: Place): void {
+function addPolicyBlock(layer: Layer, name: string, { Rules, ...body }: Draft["body"], place: FilePlace): void {
   if (layer.add({ kind: "policy", name, body, place }, layer.marks) && Rules !== undefined)
     addPolicy(layer, name, Rules, place);
 }

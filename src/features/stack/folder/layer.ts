@@ -4,14 +4,14 @@ import { encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import type { Variables } from "../secrets.ts";
-import { idOf, type Kind, type Named, type Place, type Release, type Secret, type Wanted } from "../types.ts";
+import { idOf, type Kind, type Named, type FilePlace, type Release, type Secret, type Wanted } from "../types.ts";
 import { type Problems, shownPlace } from "./problems.ts";
 import { type Data, FromEnv, isData } from "./source.ts";
 
 /** A record whose body still has a `FromEnv` for each secret. */
 export interface Draft extends Named {
   readonly body: Data;
-  readonly place: Place;
+  readonly place: FilePlace;
   readonly isSeed?: boolean;
 }
 

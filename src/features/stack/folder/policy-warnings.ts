@@ -6,14 +6,14 @@ import { parseHcl } from "../../../config/syntax/hcl.ts";
 import { ConfigSyntaxError, labelledBlocks, Members, type RawDocument } from "../../../config/syntax/raw-value.ts";
 import { quote } from "../../../util/quote.ts";
 import { RULE_KINDS } from "../../page/access/check-rules.ts";
-import type { Place } from "../types.ts";
+import type { FilePlace } from "../types.ts";
 import { expectedNames, type Problems } from "./problems.ts";
 
 const API_FIELDS = new Set(["id", "name", "description", "rules", "datacenters"]);
 const ONLY_RULES = "a policy's text is only its rules. The file's name names it, and acl/policies.hcl has the rest";
 
 /** @param rules a text that a server accepts. If `place` has a line, the text is a string that begins there. */
-export function warnOfIgnored(rules: string, name: string, place: Place, problems: Problems): void {
+export function warnOfIgnored(rules: string, name: string, place: FilePlace, problems: Problems): void {
   const warn = (line: number | undefined, what: string): void =>
     problems.warn({ path: place.path, line: place.line || (line ?? 0) }, `policy ${quote(name)}: ${what}`);
   const members = new Members();

@@ -2,7 +2,7 @@
 import { eitherOf, nearest } from "../../../util/did-you-mean.ts";
 import { foldSnake } from "../../../util/decode-json.ts";
 import { quote } from "../../../util/quote.ts";
-import type { Place, Problem } from "../types.ts";
+import type { FilePlace, FileProblem } from "../types.ts";
 
 /** Further problems are only counted. */
 export const PROBLEMS_MAX = 1000;
@@ -17,32 +17,32 @@ export const NOT_SHOWN =
 
 /** The problems and warnings of one folder. */
 export class Problems {
-  readonly #listed: Problem[] = [];
-  readonly #warnings = new Map<string, Problem>();
+  readonly #listed: FileProblem[] = [];
+  readonly #warnings = new Map<string, FileProblem>();
   /** The paths of the files that a link leads to, outside the folder. */
   readonly outside: Set<string> = new Set();
   /** It includes those that are not listed. */
   count = 0;
 
-  add({ path, line }: Place, message: string): void {
+  add({ path, line }: FilePlace, message: string): void {
     if (++this.count > PROBLEMS_MAX) return;
     this.#listed.push({ path, line, message: this.outside.has(path) ? NOT_SHOWN : message });
   }
 
   /** Notes what a server accepts, though it is unlikely to be meant. */
-  warn({ path, line }: Place, message: string): void {
+  warn({ path, line }: FilePlace, message: string): void {
     const hidden = "a part of this has no effect, or is not kept secret. To see which, copy the file into the folder";
     const warning = { path, line, message: this.outside.has(path) ? hidden : message };
     if (this.#warnings.size < WARNINGS_MAX) this.#warnings.set(JSON.stringify(warning), warning);
   }
 
   /** The first ones, in the order of reading. */
-  get warnings(): Problem[] {
+  get warnings(): FileProblem[] {
     return [...this.#warnings.values()];
   }
 
   /** By path and line. */
-  list(dir: string): Problem[] {
+  list(dir: string): FileProblem[] {
     const sorted = this.#listed.toSorted((a, b) => (a.path === b.path ? a.line - b.line : a.path < b.path ? -1 : 1));
     const more = this.count - sorted.length;
     return more > 0 ? [...sorted, { path: dir, line: 0, message: `${more} more problems are not listed` }] : sorted;
@@ -50,7 +50,7 @@ export class Problems {
 }
 
 /** A place as editors take it. */
-export const shownPlace = ({ path, line }: Place): string => (line > 0 ? `${path}:${line}` : path);
+export const shownPlace = ({ path, line }: FilePlace): string => (line > 0 ? `${path}:${line}` : path);
 
 /** Suggests the names that are close to `word`, or else lists all. */
 export function expectedNames(word: string, names: readonly string[]): string {

@@ -1,7 +1,7 @@
 // Reads a folder as one list of wanted records, with all that is wrong with it.
 import { quote } from "../../../util/quote.ts";
 import type { Variables } from "../secrets.ts";
-import { idOf, type Kind, KINDS, type Place, type Problem, type Stack, type Wanted } from "../types.ts";
+import { idOf, type Kind, KINDS, type FilePlace, type FileProblem, type Stack, type Wanted } from "../types.ts";
 import { readEntry } from "./config-entries.ts";
 import { MODULE_NAME, type ModuleSettings, readModule } from "./config-module.ts";
 import { STRUCTURED } from "./file-names.ts";
@@ -76,7 +76,7 @@ const SCRIPT = /\.[cm]?[jt]s$/;
 
 const labelOf = ({ name, isDirectory }: Entry): string => (isDirectory ? `${name}/` : name);
 const isModule = (entry: Entry): boolean => MODULE_NAME.test(labelOf(entry));
-const whole = (path: string): Place => ({ path, line: 0 });
+const whole = (path: string): FilePlace => ({ path, line: 0 });
 const isExport = async (walk: FolderWalk, entry: Entry): Promise<boolean> =>
   !entry.isDirectory && isKvExport(await walk.read(entry));
 
@@ -138,7 +138,7 @@ export async function readFolder(
   files: FolderFiles,
   dir: string,
   options: FolderOptions,
-): Promise<{ stack: Stack; problems: Problem[] }> {
+): Promise<{ stack: Stack; problems: FileProblem[] }> {
   const { env, variables } = options;
   const problems = new Problems();
   if (!(await files.stat(dir))?.isDirectory) {

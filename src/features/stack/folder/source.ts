@@ -4,7 +4,7 @@ import { parseAnyJson, parseJson } from "../../../config/syntax/json.ts";
 import { ConfigSyntaxError, depthMax, plain, type Positions } from "../../../config/syntax/raw-value.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { isObject } from "../../../util/is-object.ts";
-import type { Place } from "../types.ts";
+import type { FilePlace } from "../types.ts";
 import { STRUCTURED } from "./file-names.ts";
 import { textOfFile } from "./file-values.ts";
 import { EXPORT_ADVICE, isKvExport } from "./kv-export.ts";
@@ -14,9 +14,9 @@ import type { FoundFile } from "./walk.ts";
 /** Stands for `{ from_env = "NAME" }` until a record is complete. */
 export class FromEnv {
   readonly variable: string;
-  readonly place: Place;
+  readonly place: FilePlace;
 
-  constructor(variable: string, place: Place) {
+  constructor(variable: string, place: FilePlace) {
     this.variable = variable;
     this.place = place;
   }
@@ -42,13 +42,19 @@ function sortOf(value: unknown): string {
 /** A value of a file, with what a message needs to point at it. */
 export class Spot {
   readonly value: unknown;
-  readonly place: Place;
+  readonly place: FilePlace;
   /** Such as `Routes[0].Match`. It is "" for a whole file. */
   readonly field: string;
   readonly problems: Problems;
   readonly #positions: Positions;
 
-  constructor(value: unknown, place: Place, field: string, problems: Problems, positions: Positions = new WeakMap()) {
+  constructor(
+    value: unknown,
+    place: FilePlace,
+    field: string,
+    problems: Problems,
+    positions: Positions = new WeakMap(),
+  ) {
     this.value = value;
     this.place = place;
     this.field = field;

@@ -4,7 +4,7 @@ import { GLOBAL_MANAGEMENT_ID, GLOBAL_READ_ONLY_ID } from "../../../acl/builtin.
 import { segment, type Transport } from "../../../client/transport.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { AclGrants, AclLink, AclPolicy, AclRole, AclToken } from "../../../types/acl.ts";
-import type { Place, Records } from "../../page/access/effect.ts";
+import type { DatacenterSettings, Records } from "../../page/access/effect.ts";
 import type { Change } from "../types.ts";
 import { forEach, nullIfFailed, nullIfRefused } from "./requests.ts";
 
@@ -15,7 +15,7 @@ export interface Access {
   readonly yours: AclToken | undefined;
   readonly before: Records;
   readonly after: Records;
-  readonly place: Place;
+  readonly place: DatacenterSettings;
   /** The node of the agent that is asked, or "" if the token may not know it. */
   readonly node: string;
 }

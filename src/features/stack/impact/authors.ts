@@ -3,7 +3,7 @@ import { segments, type Transport } from "../../../client/transport.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { History, JournalKind, JournalRow } from "../../../types/journal.ts";
-import type { Change, Kind, Plan } from "../types.ts";
+import type { Change, Kind, StackPlan } from "../types.ts";
 import { addTo, nullIfFailed } from "./requests.ts";
 
 const JOURNAL_KINDS: Partial<Record<Kind, JournalKind>> = {
@@ -21,7 +21,7 @@ const PAGE_ROWS = 1000;
 const PAGES_MAX = 20;
 
 /** Adds a note to each such change that the history knows. */
-export async function addAuthors({ changes }: Plan, live: Transport): Promise<void> {
+export async function addAuthors({ changes }: StackPlan, live: Transport): Promise<void> {
   const byKind = new Map<Kind, Change[]>();
   for (const change of changes)
     if (change.isChangedByHand && change.kind in JOURNAL_KINDS && !differsOnlyInChecks(change))

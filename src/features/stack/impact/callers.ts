@@ -1,7 +1,7 @@
 // Which callers lose the intention that allows or denies them.
 import { quote } from "../../../util/quote.ts";
 import { listIn } from "../bodies.ts";
-import type { Body, Plan } from "../types.ts";
+import type { Body, StackPlan } from "../types.ts";
 
 const NAMED_MAX = 5;
 
@@ -12,7 +12,7 @@ const nameOf = ({ Name, Peer }: Body): string => quote(String(Name)) + (Peer ? `
 /**
  * It reads only the entry itself. A wildcard or the default may still decide for such a caller, and the note says so.
  */
-export function addCallerImpact({ changes }: Plan): void {
+export function addCallerImpact({ changes }: StackPlan): void {
   for (const { kind, name, before, after, notes } of changes) {
     if (kind !== "config" || !name.startsWith("service-intentions/")) continue;
     const left = new Map(listIn(after, "Sources").map((source) => [nameOf(source), allows(source)]));

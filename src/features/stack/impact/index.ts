@@ -1,6 +1,6 @@
 // Adds to a plan what its changes would do to routes, callers and tokens, and who has changed a record by hand.
 import type { Transport } from "../../../client/transport.ts";
-import type { MemoryAgent, Plan } from "../types.ts";
+import type { MemoryAgent, StackPlan } from "../types.ts";
 import { addAuthors } from "./authors.ts";
 import { addCallerImpact } from "./callers.ts";
 import { addRouteImpact } from "./routes.ts";
@@ -12,7 +12,7 @@ import { addTokenImpact } from "./tokens.ts";
  * @throws ClientError if `live` fails, other than by refusing the token
  */
 export async function addImpact(
-  plan: Plan,
+  plan: StackPlan,
   input: { live: Transport; after: MemoryAgent; startBefore(): Promise<MemoryAgent> },
 ): Promise<void> {
   addCallerImpact(plan);

@@ -6,7 +6,7 @@ import type { ConfigEntryInput } from "../../../types/records.ts";
 import type { RouteHealth, RouteProblem } from "../../../types/route-health.ts";
 import { servicesIn } from "../../mesh/config-entry/chain-reach.ts";
 import { isRoutingKind, ROUTING_KINDS } from "../../mesh/config-entry/chain-rules.ts";
-import type { Body, Change, MemoryAgent, Plan } from "../types.ts";
+import type { Body, Change, MemoryAgent, StackPlan } from "../types.ts";
 import { copyInstances, readInstances } from "./instances.ts";
 import { addTo, forEach, nullIfRefused } from "./requests.ts";
 
@@ -31,7 +31,7 @@ function isRelevant(change: Change): boolean {
 
 /** Adds notes to the changes of routes and services. */
 export async function addRouteImpact(
-  plan: Plan,
+  plan: StackPlan,
   { live, after, startBefore }: { live: Transport; after: MemoryAgent; startBefore(): Promise<MemoryAgent> },
 ): Promise<void> {
   const changes = plan.changes.filter(isRelevant);
@@ -133,7 +133,7 @@ function covers(earlier: RouteProblem, { State, Effect, Share, Routed }: RoutePr
 }
 
 function addNotes(
-  plan: Plan,
+  plan: StackPlan,
   found: readonly { problem: RouteProblem; asked: readonly string[] }[],
   causes: ReadonlyMap<string, readonly Change[]>,
 ): void {

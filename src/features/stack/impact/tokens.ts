@@ -8,7 +8,7 @@ import { fold } from "../../../state/row-key.ts";
 import type { AclToken } from "../../../types/acl.ts";
 import { finish } from "../../../util/interruptible-work.ts";
 import { effectOf, type Grants, type Proposal, type Records } from "../../page/access/effect.ts";
-import { type Change, idOf, type Plan, RESERVED_PREFIX } from "../types.ts";
+import { type Change, idOf, type StackPlan, RESERVED_PREFIX } from "../types.ts";
 import { type Access, readAccess } from "./access.ts";
 import { addTo } from "./requests.ts";
 import { phrasesOf, sentenceOf } from "./token-words.ts";
@@ -22,7 +22,7 @@ const isRelevant = ({ kind, action }: Change): boolean =>
   kind === "auth-method" ? action === "delete" : (kind === "policy" || kind === "role") && action !== "keep";
 
 /** Adds notes to the changes of policies and roles, and stops to the plan. */
-export async function addTokenImpact(plan: Plan, live: Transport, memory: Transport): Promise<void> {
+export async function addTokenImpact(plan: StackPlan, live: Transport, memory: Transport): Promise<void> {
   const changes = plan.changes.filter(isRelevant);
   // No token has a record that is new.
   if (changes.every(({ action }) => action === "add")) return;

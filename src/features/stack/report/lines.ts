@@ -1,6 +1,6 @@
 // The lines that the terminal and Markdown share. Users' text in them is safe, and never starts a line.
 import { count, numbers } from "../../../causes/words.ts";
-import type { Change, Plan } from "../types.ts";
+import type { Change, StackPlan } from "../types.ts";
 import { differenceOf } from "./difference.ts";
 import { cut, visible } from "./safe-text.ts";
 
@@ -67,7 +67,7 @@ export function linesOf(change: Change, isDetailed: boolean): Line[] {
 }
 
 /** How many records get each treatment. An adopted record may also be changed. */
-export function totalsOf({ changes }: Plan): Record<"Add" | "Change" | "Delete" | "Adopt" | "Release", number> {
+export function totalsOf({ changes }: StackPlan): Record<"Add" | "Change" | "Delete" | "Adopt" | "Release", number> {
   const totals = { Add: 0, Change: 0, Delete: 0, Adopt: 0, Release: 0 };
   for (const { action, isAdopted } of changes) {
     if (isAdopted) totals.Adopt += 1;
@@ -78,7 +78,7 @@ export function totalsOf({ changes }: Plan): Record<"Add" | "Change" | "Delete" 
 }
 
 /** "1 to add, 2 to change, 1 to delete." */
-export function summaryOf(plan: Plan): string {
+export function summaryOf(plan: StackPlan): string {
   if (plan.changes.length === 0) return plan.stops.length > 0 ? "Nothing can be applied." : "No changes.";
   const parts = Object.entries(totalsOf(plan)).filter(([, amount], at) => at < 3 || amount > 0);
   const byHand = plan.changes.filter(({ isChangedByHand }) => isChangedByHand).length;

@@ -1,7 +1,7 @@
 // A plan for a comment on a pull request. All users' text is in fenced blocks, where nothing is markup or a mention:
 // https://github.github.com/gfm/#fenced-code-blocks
 import { count } from "../../../causes/words.ts";
-import type { Change, Plan } from "../types.ts";
+import type { Change, StackPlan } from "../types.ts";
 import { byWeight, countsOf, DETAILED_MAX, type Line, linesOf, SEE_ALL, summaryOf } from "./lines.ts";
 import { cut, visible } from "./safe-text.ts";
 
@@ -59,7 +59,7 @@ function fitted(ranked: readonly Change[], room: number): { shown: Map<Change, s
 }
 
 /** The report, without a final line break. */
-export function markdownReport(plan: Plan): string {
+export function markdownReport(plan: StackPlan): string {
   const { stack, env, datacenter, changes } = plan;
   const title = cut(visible(`# stack ${stack}${env && `, environment ${env}`}, datacenter ${datacenter}`), 300);
   const stops = firstRemarks("-", plan.stops);

@@ -1,5 +1,5 @@
 // A plan for a terminal or a log. The summary and the stops come last, where the eye ends.
-import type { Plan } from "../types.ts";
+import type { StackPlan } from "../types.ts";
 import { byWeight, countsOf, DETAILED_MAX, isWeighty, type Line, linesOf, SEE_ALL, summaryOf } from "./lines.ts";
 import { visible } from "./safe-text.ts";
 
@@ -9,7 +9,7 @@ const LISTED_MAX = 1000;
 const COLOURS: Readonly<Record<string, string>> = { "+": "32", "-": "31", "~": "33", "=": "36", "!": "1;35", " ": "2" };
 
 /** The report, without a final line break. */
-export function terminalReport(plan: Plan, colour: boolean): string {
+export function terminalReport(plan: StackPlan, colour: boolean): string {
   const paint = (code: string, text: string): string => (colour ? `\u001b[${code}m${text}\u001b[0m` : text);
   const written = ({ sign, text, isInner }: Line): string =>
     (isInner ? "    " : "") + paint(COLOURS[sign]!, `${sign} ${text}`);
