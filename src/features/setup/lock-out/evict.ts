@@ -18,11 +18,11 @@ import { isAmong } from "./rotation.ts";
 
 const PAUSE_MS = 250;
 /** Gossip needs a while to see that a member has failed, and a secondary to get a token. */
-const PATIENCE_MS = 90_000;
+const RETRY_TIMEOUT_MS = 90_000;
 const TOKENS_PER_TURN = 200;
 
 /** What a thief could still use. */
-export interface Loot {
+export interface ExposedCredentials {
   readonly tokens: readonly AclToken[];
   /** Deleting these would stop other datacenters. */
   readonly open: readonly AclToken[];
@@ -37,13 +37,13 @@ export const servicesOf = ({ server: { state } }: Agent, node: string): readonly
  * @param newToken the secret of the token that stays after a stolen server, or "" if no server was stolen
  * @param reported the replication tokens that other datacenters know
  */
-export async function lootOf(
+export async function exposedCredentialsOf(
   agent: Agent,
   nodes: readonly string[],
   newToken: string,
   isNewAuthority: boolean,
   reported: readonly string[] = [],
-): Promise<Loot> {
+): Promise<ExposedCredentials> {
   const { server, datacenter, platform } = agent;
   const all = server.state.aclTokens().value;
   const spared = new Set([...replicationTokens(server.state), ...reported]);
@@ -74,9 +74,9 @@ export async function lootOf(
 }
 
 /** A stolen server can read all tokens at an invited Worker. So that must be cut off before there is a new one. */
-export const withWorkers = ({ server }: Agent, loot: Loot): Loot => ({
-  ...loot,
-  tokens: [...loot.tokens, ...workerTokens(server.state).map(({ token }) => token)],
+export const withWorkers = ({ server }: Agent, exposed: ExposedCredentials): ExposedCredentials => ({
+  ...exposed,
+  tokens: [...exposed.tokens, ...workerTokens(server.state).map(({ token }) => token)],
 });
 
 /** The tokens that can read the gossip key, or make an invitation. */
@@ -106,10 +106,10 @@ async function run<A, R>({ route }: Agent, endpoint: CommandEndpoint<A, R>, args
 }
 
 /** Repeats an attempt until it returns true. @throws OperationalError with `what`, and the last error. */
-export async function persist(agent: Agent, what: string, attempt: () => Promise<boolean>): Promise<void> {
+export async function retryUntil(agent: Agent, what: string, attempt: () => Promise<boolean>): Promise<void> {
   const { platform, timers } = agent;
   let reason = "it took too long";
-  for (const untilMs = platform.now() + PATIENCE_MS; platform.now() < untilMs; await timers.sleep(PAUSE_MS)) {
+  for (const untilMs = platform.now() + RETRY_TIMEOUT_MS; platform.now() < untilMs; await timers.sleep(PAUSE_MS)) {
     try {
       if (await attempt()) return;
     } catch (error) {
@@ -121,7 +121,7 @@ export async function persist(agent: Agent, what: string, attempt: () => Promise
 }
 
 /** Deletes the tokens and the invitations. */
-export async function destroy(agent: Agent, { tokens, invitations }: Loot, asker: Asker): Promise<void> {
+export async function revoke(agent: Agent, { tokens, invitations }: ExposedCredentials, asker: Asker): Promise<void> {
   for (const { AccessorID } of tokens) await run(agent, aclTokenDelete, { id: AccessorID }, asker);
   for (const id of invitations) await run(agent, invitationDelete, id, asker);
 }
@@ -144,7 +144,7 @@ export function createNewToken(agent: Agent, node: string, SecretID: string, ask
     TemplatedPolicies: [],
   };
   let isCreated = false;
-  return persist(agent, "create the new management token", async () => {
+  return retryUntil(agent, "create the new management token", async () => {
     if (agent.server.state.aclTokenBySecret(SecretID).value !== null) return true;
     if (!isCreated) await run(agent, aclTokenCreate, draft, asker);
     isCreated = true;
@@ -153,9 +153,9 @@ export function createNewToken(agent: Agent, node: string, SecretID: string, ask
 }
 
 /** Moves the lead away from these nodes, which spares an election later. */
-export function takeLead(agent: Agent, nodes: readonly string[], asker: Asker): Promise<void> {
+export function transferLeadershipFrom(agent: Agent, nodes: readonly string[], asker: Asker): Promise<void> {
   const { server } = agent;
-  return persist(agent, "find a leader among the other servers", async () => {
+  return retryUntil(agent, "find a leader among the other servers", async () => {
     if (server.leader === null) return false;
     if (!isAmong(nodes, server.group.nameOf(server.leader))) return true;
     await run(agent, raftTransferLeader, null, asker);
@@ -164,10 +164,10 @@ export function takeLead(agent: Agent, nodes: readonly string[], asker: Asker): 
 }
 
 /** Removes a node from the Raft group, the pools and the catalog. It must be cut off, or it would come back. */
-export function expel(agent: Agent, node: string, asker: Asker): Promise<void> {
+export function removeNode(agent: Agent, node: string, asker: Asker): Promise<void> {
   const { server, lan, wan, datacenter } = agent;
   const ids = new Set<string>();
-  return persist(agent, `remove ${node} from the members`, async () => {
+  return retryUntil(agent, `remove ${node} from the members`, async () => {
     const member = lan.pool.members.find(({ name }) => isAmong([node], name));
     const inWan = wan?.pool?.members.find(({ name }) => isAmong([`${node}.${datacenter}`], name));
     const inCatalog = server.state.nodeNamed(node);

@@ -16,13 +16,13 @@ import { openTokens, workerTokens } from "../machine-tokens.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
 import {
   createNewToken,
-  destroy,
-  expel,
-  type Loot,
-  lootOf,
-  persist,
+  type ExposedCredentials,
+  exposedCredentialsOf,
+  removeNode,
+  retryUntil,
+  revoke,
   servicesOf,
-  takeLead,
+  transferLeadershipFrom,
   withWorkers,
 } from "./evict.ts";
 import { LOCK_OUT_NEEDS, rotationStep, rotationSurvey, type Tally } from "./endpoints.ts";
@@ -86,22 +86,23 @@ class LockOut {
     const services = nodes.flatMap((node) => servicesOf(agent, node) ?? []);
     const Services = [...new Set(services.map(({ Service }) => Service))];
     const reported = survey.tallies.flatMap(({ replicationTokens = [] }) => replicationTokens);
-    const loot = (): Promise<Loot> => lootOf(agent, nodes, NewToken, ReplaceAuthority, reported);
-    if (DryRun) return this.#report(nodes, survey.tallies, [await loot()], Services);
+    const exposed = (): Promise<ExposedCredentials> =>
+      exposedCredentialsOf(agent, nodes, NewToken, ReplaceAuthority, reported);
+    if (DryRun) return this.#report(nodes, survey.tallies, [await exposed()], Services);
 
-    await takeLead(agent, nodes, this.#asker);
+    await transferLeadershipFrom(agent, nodes, this.#asker);
     // A stolen server would see a new token as long as it gets the log.
-    const own = await lootOf(agent, nodes, "", ReplaceAuthority);
+    const own = await exposedCredentialsOf(agent, nodes, "", ReplaceAuthority);
     const first = NewToken === "" ? own : withWorkers(agent, own);
-    await destroy(agent, first, this.#asker);
+    await revoke(agent, first, this.#asker);
     const rotation = resumed ?? (await this.#next(nodes, survey.generation + 1));
     log.warn("locking out", { nodes: nodes.join(","), datacenter, generation: rotation.generation });
     for (let { phase } = rotation; phase < PHASE.done; phase++) await this.#step({ ...rotation, phase });
-    await takeLead(agent, nodes, this.#asker);
+    await transferLeadershipFrom(agent, nodes, this.#asker);
     if (NewToken !== "") await this.#switchToken();
-    const rest = await loot();
-    await destroy(agent, rest, this.#asker);
-    for (const node of nodes) await expel(agent, node, this.#asker);
+    const rest = await exposed();
+    await revoke(agent, rest, this.#asker);
+    for (const node of nodes) await removeNode(agent, node, this.#asker);
     return this.#report(nodes, await this.#step({ ...rotation, phase: PHASE.done }), [first, rest], Services);
   }
 
@@ -194,19 +195,21 @@ class LockOut {
     this.#asker = NewToken;
     const nobody = { datacenter: "", nodes: [] };
     for (const each of this.#others)
-      await persist(agent, `use the new token in ${each}`, () => this.#act(rotationSurvey, nobody, each).then(Boolean));
+      await retryUntil(agent, `use the new token in ${each}`, () =>
+        this.#act(rotationSurvey, nobody, each).then(Boolean),
+      );
   }
 
   #report(
     Nodes: readonly string[],
     tallies: readonly Tally[],
-    loots: readonly Loot[],
+    exposures: readonly ExposedCredentials[],
     services: readonly string[],
   ): LockOutReport {
     const missed = tallies.flatMap((each) => each.missed);
-    const tokens = new Map(loots.flatMap((each) => each.tokens).map((token) => [token.AccessorID, named(token)]));
+    const tokens = new Map(exposures.flatMap((each) => each.tokens).map((token) => [token.AccessorID, named(token)]));
     // Those of earlier lock-outs too, until they are replaced.
-    const left = [...loots.flatMap((each) => each.open), ...openTokens(this.#agent.server.state)];
+    const left = [...exposures.flatMap((each) => each.open), ...openTokens(this.#agent.server.state)];
     const open = new Map(left.map((token) => [token.AccessorID, token]));
     return {
       Nodes,
@@ -217,7 +220,7 @@ class LockOut {
       Skipped: this.#skipped,
       DeletedTokens: [...tokens.values()].slice(0, LISTED_MAX),
       OpenTokens: [...open.values()].slice(0, LISTED_MAX).map(named),
-      DeletedInvitations: [...new Set(loots.flatMap(({ invitations }) => invitations))],
+      DeletedInvitations: [...new Set(exposures.flatMap(({ invitations }) => invitations))],
       Services: services.filter((name) => name !== "consul").slice(0, LISTED_MAX),
     };
   }

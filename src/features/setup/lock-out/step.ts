@@ -14,7 +14,7 @@ import { messageOf } from "../../../util/error-reason.ts";
 import { list, record, text } from "../../../util/shape-check.ts";
 import { replicationTokens } from "../machine-tokens.ts";
 import { rotationNotice, type Tally } from "./endpoints.ts";
-import { destroy, lootOf } from "./evict.ts";
+import { exposedCredentialsOf, revoke } from "./evict.ts";
 import type { RotationKeeper } from "./keeper.ts";
 import {
   type Excluded,
@@ -67,7 +67,7 @@ export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotat
   if (phase < PHASE.serversDrop) refuseWithoutQuorum(agent, rotation, servers);
   // A stolen server's management token worked here too, and no machine can join by an invitation of the old authority.
   if (phase === PHASE.serversDrop && rotation.retiring.length > 0 && rotation.datacenter !== agent.datacenter)
-    await destroy(agent, await lootOf(agent, [], "", true), asker);
+    await revoke(agent, await exposedCredentialsOf(agent, [], "", true), asker);
   // This phase changes nothing on a client agent.
   const missed = phase === PHASE.serversDrop ? servers : [...servers, ...(await tell(false))];
   const listed = new Set(roster.map(({ node }) => node));
