@@ -1,4 +1,4 @@
-// Starts the web page. DESIGN.md explains its parts.
+// Starts the web UI. DESIGN.md explains its parts.
 import { render } from "preact";
 import { watchConnection } from "./data/connection.ts";
 import { countKeys } from "./data/key-counts.ts";

@@ -1,4 +1,4 @@
-// Builds the `proconsul` command as one executable for this machine's system, with Bun and the web page inside.
+// Builds the `proconsul` command as one executable for this machine's system, with Bun and the web UI inside.
 //
 //   node scripts/binary.ts        writes build/proconsul and build/LICENSES.txt
 import { execFileSync } from "node:child_process";

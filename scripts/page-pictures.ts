@@ -1,4 +1,4 @@
-// Takes a picture of every view of the web page: light, dark, and on a phone. They are for looking at, not comparing.
+// Takes a picture of every view of the web UI: light, dark, and on a phone. They are for looking at, not comparing.
 //
 //   node scripts/page-pictures.ts FOLDER [SECONDS]     # SECONDS pass between the failures that the pictures show
 import { setTimeout as sleep } from "node:timers/promises";

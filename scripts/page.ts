@@ -1,4 +1,4 @@
-// Builds the web page into one module, src/features/page/page-built.js, so that serving it needs no file system.
+// Builds the web UI into one module, src/features/page/page-built.js, so that serving it needs no file system.
 // The module is committed, so that a fresh clone has the page on every runtime without a bundler.
 //
 //   node scripts/page.ts [--check]       # --check also fails if the module was out of date

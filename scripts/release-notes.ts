@@ -13,7 +13,7 @@ export interface Candidate {
   readonly variables: Readonly<Record<string, string | undefined>>;
 }
 
-/** Everything that must be mended first. npm would refuse a wrong repository only after an hour of tests. */
+/** Everything that must be fixed first. npm would refuse a wrong repository only after an hour of tests. */
 export function obstaclesTo({ tag, home, manifest, changelog, variables }: Candidate): string[] {
   const { version, repository } = manifest;
   const url = typeof repository === "string" ? repository : repository?.url;

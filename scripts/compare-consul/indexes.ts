@@ -55,7 +55,7 @@ export const compareIndexes: Comparison = ({ runtime, seed, steps }) => {
     const ours = new Side(agents.ours.base, token);
     const consul = new Side(agents.consul.base, token);
     try {
-      // Both still write as they set up their authority and their own node.
+      // Both still write as they set up their CA and their own node.
       await sleep(3000);
       return await compare(ours, consul, writes, steps);
     } finally {

@@ -104,7 +104,7 @@ export interface DiscoveryChain {
   ManualVirtualIPs?: string[];
 }
 
-/** What the web page needs to know about its agent. */
+/** What the web UI needs to know about its agent. */
 export interface PageSettings {
   Datacenter: string;
   /** The agent's own node. With ACLs it needs `?rights`, and the right to read the node. */
@@ -126,7 +126,7 @@ export interface NodeDetails extends Omit<api.Node, "Datacenter" | keyof Indexed
   Checks: api.HealthCheck[];
 }
 
-/** A service in one of the web page's lists. */
+/** A service in one of the web UI's lists. */
 export type Summary<T extends ServiceSummary> = Omit<Nullable<T, "Tags" | "Nodes" | "ExternalSources">, "Kind"> & {
   Kind?: string;
 };

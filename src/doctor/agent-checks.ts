@@ -97,7 +97,7 @@ export function registrations({ Unsynced, NotLoaded, Node }: AgentFacts): Verdic
   ];
 }
 
-/** Certificates and authorities near their end. */
+/** Certificates and CAs that expire soon. */
 export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter, Domain }: AgentFacts): Verdict {
   const domain = Domain === "consul" ? "" : ` -domain=${forShell(Domain)}`;
   const issue = `proconsul tls cert create ${Server ? "-server" : "-client"} -dc=${forShell(Datacenter)}${domain}`;

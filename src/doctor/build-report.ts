@@ -1,4 +1,4 @@
-// From facts to a report. It is a pure function, which the command `doctor` and the web page share.
+// From facts to a report. It is a pure function, which the command `doctor` and the web UI share.
 import { withAddressCause } from "./address-causes.ts";
 import {
   agentToken,

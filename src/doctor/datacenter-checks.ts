@@ -59,7 +59,7 @@ export const failureTolerance = (facts: Facts): Verdict =>
     const sick = voters.filter(({ Healthy }) => !Healthy).map(({ Name, Address }) => Name || Address);
     if (sick.length > 0 && voters.length >= SERVERS_MIN) {
       const Problem = `One more failed server stops the datacenter. Not healthy: ${some(sick)}.`;
-      // A restart mends neither a lost log nor a full disk, and only that server knows of them.
+      // A restart fixes neither a lost log nor a full disk, and only that server knows of them.
       if (sick.every((name) => answers(facts, name))) {
         const Remedy = "Each of those servers is running. Run this there for the cause.";
         return [{ Severity: "critical", Problem, Remedy, Commands: ["proconsul doctor"] }];

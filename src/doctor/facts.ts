@@ -114,7 +114,7 @@ export interface LockOutFacts {
   ReplacesAuthority: boolean;
   /** The agent's `ca_file` if it holds a CA certificate that was replaced, or "". */
   OutdatedFile: string;
-  /** How many replication tokens a stolen server knew. Only servers count them. */
+  /** How many replication tokens a compromised server knew. Only servers count them. */
   OpenTokens: number;
 }
 

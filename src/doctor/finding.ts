@@ -4,7 +4,7 @@ import type { AgentFacts, Unknown } from "./facts.ts";
 /** `critical` does harm now, or lets anybody do harm. `warning` will, or will after one more failure. */
 export type Severity = "critical" | "warning";
 
-/** Something to mend. */
+/** Something to fix. */
 export interface Finding {
   readonly Severity: Severity;
   readonly Problem: string;

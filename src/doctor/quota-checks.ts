@@ -24,7 +24,7 @@ const warning = (Problem: string, less: string): Finding => ({
   Commands: [],
 });
 
-/** What to mend about an object's use. */
+/** What to fix about an object's use. */
 export function quotaFindings(usage: QuotaReport): Finding[] {
   if (usage.WritesRefused)
     return [

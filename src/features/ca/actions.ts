@@ -16,7 +16,7 @@ import { checkHolder, type Issued, type SigningRequest } from "./signing-request
 
 const ON_LEADER = { kind: "action", at: "leader", isWrite: false } as const;
 
-/** Creates the authority if there is none. The result depends on the leader's configuration alone. */
+/** Creates the CA if there is none. The result depends on the leader's configuration alone. */
 export const caEnsure: AgentAction<null, void> = {
   ...ON_LEADER,
   name: "ca.ensure",
@@ -24,7 +24,7 @@ export const caEnsure: AgentAction<null, void> = {
   run: async (agent) => void (await caOf(agent).authority.ensure()),
 };
 
-/** The trust domain that the authority will have. Unlike `readRoots`, it writes nothing, so the level stays. */
+/** The trust domain that the CA will have. Unlike `readRoots`, it writes nothing, so the level stays. */
 export const caFirstTrustDomain: AgentAction<null, string> = {
   kind: "action",
   at: "server",
@@ -95,7 +95,7 @@ export const caLeaf: AgentAction<string, { leaf: LeafCertificate; isCached: bool
   run: (agent, service, request) => leafCaches.get(agent)!.get(service, request, request.read),
 };
 
-/** Reads the roots. If there is no authority yet, asks the leader to create one first. */
+/** Reads the roots. If there is no CA yet, asks the leader to create one first. */
 export async function readRoots(
   { route, config }: Pick<Agent, "route" | "config">,
   origin: Origin,

@@ -5,7 +5,7 @@ import { everything, noToken, type QueryEndpoint } from "../../endpoint/endpoint
 import type { CaRecord, CaRoot, CaRoots, StoredRoot } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 
-/** The trusted roots. The list is empty until the authority is first needed. */
+/** The trusted roots. The list is empty until the CA is first needed. */
 export const caRoots: QueryEndpoint<null, CaRoots> = {
   kind: "query",
   name: "ca.roots",
@@ -53,7 +53,7 @@ function shownRoot({ ClusterID, Active, CreateIndex, ModifyIndex }: CaRecord, ro
   };
 }
 
-/** @throws OperationalError with Consul's text if the authority is off. */
+/** @throws OperationalError with Consul's text if the CA is off. */
 export function requireAuthority({ connect }: AgentConfig): void {
   if (!connect.enabled) throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint");
 }

@@ -13,7 +13,7 @@ import { backoffMs } from "../../util/backoff.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { type Issued, newSigningRequest } from "./signing-request.ts";
 
-/** Covers a leader election and the creation of the authority. */
+/** Covers a leader election and the creation of the CA. */
 export const ENROLL_MS = 15_000;
 
 const INTRODUCTION = utf8("introduction/1\n");

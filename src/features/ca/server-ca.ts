@@ -34,7 +34,7 @@ const RETRY_MS_MAX = 300_000;
 
 const settingsOf = ({ Config }: CaRecord): CaSettings => caSettings("consul", Config);
 
-/** The authority as one server sees it. Its requests run on the leader and do not check permissions. */
+/** The CA as one server sees it. Its requests run on the leader and do not check permissions. */
 export class ServerCa {
   readonly #agent: Agent;
   readonly #secrets: CaSecrets;
@@ -74,19 +74,19 @@ export class ServerCa {
     this.#agent.timers.cancel(this.#timer);
   }
 
-  /** The authority, which is created if there is none yet. */
+  /** The CA, which is created if there is none yet. */
   async ensure(): Promise<CaRecord> {
     requireAuthority(this.#agent.config);
     return this.#record ?? this.#change(async (ca) => ca ?? this.#create(this.#firstSettings));
   }
 
-  /** The stored configuration, or else the one that the authority will start with. */
+  /** The stored configuration, or else the one that the CA will start with. */
   get configuration(): Pick<CaRecord, "Config" | "CreateIndex" | "ModifyIndex"> {
     requireAuthority(this.#agent.config);
     return this.#record ?? { Config: this.#firstSettings.shown, CreateIndex: 0, ModifyIndex: 0 };
   }
 
-  /** The trust domain that a new authority gets, or "" if this server cannot tell yet. */
+  /** The trust domain that a new CA gets, or "" if this server cannot tell yet. */
   get firstTrustDomain(): string {
     const id = this.#firstSettings.clusterId || this.#derivedId;
     return id && trustDomain(id);
@@ -137,7 +137,7 @@ export class ServerCa {
     return { ...settings, shown: settings.filled };
   }
 
-  /** All servers derive the same id. A read can therefore name it without creating the authority. */
+  /** All servers derive the same id. A read can therefore name it without creating the CA. */
   get #derivedId(): string {
     const { config, serverRole } = this.#agent;
     return (
@@ -150,7 +150,7 @@ export class ServerCa {
   }
 
   /**
-   * Makes TLS accept client agents whose certificates this authority signed. This runs while an entry is applied, so it
+   * Makes TLS accept client agents whose certificates this CA signed. This runs while an entry is applied, so it
    * must not throw.
    */
   #trustRoots(): void {

@@ -1,4 +1,4 @@
-// Requests for leaf certificates: how an agent makes one, and which names the authority accepts in it.
+// Requests for leaf certificates: how an agent makes one, and which names the CA accepts in it.
 // https://github.com/spiffe/spiffe/blob/main/standards/X509-SVID.md
 import type { AgentConfig } from "../../config/config-types.ts";
 import { invalid } from "../../types/error.ts";
@@ -16,7 +16,7 @@ export interface SigningRequest extends Holder {
   readonly csr: string;
 }
 
-/** What the authority returns. Times are milliseconds since the epoch. */
+/** What the CA returns. Times are milliseconds since the epoch. */
 export interface Issued {
   /** The certificate. After a rotation, the cross-signed root follows it. */
   readonly chain: string;
@@ -49,7 +49,7 @@ export function checkHolder({ kind, name }: Holder): void {
 export const spiffePath = ({ kind, name }: Holder, datacenter: string): string =>
   kind === "service" ? `/ns/default/dc/${datacenter}/svc/${name}` : `/agent/client/dc/${datacenter}/id/${name}`;
 
-/** Generates a key and a request for it. The authority fills in its trust domain, which a new agent does not know. */
+/** Generates a key and a request for it. The CA fills in its trust domain, which a new agent does not know. */
 export async function newSigningRequest(
   holder: Holder,
   datacenter: string,

@@ -99,7 +99,7 @@ async function frontReply(agent: Agent, c: Context, row: RouteRow): Promise<Repl
   });
 }
 
-/** An old Consul may label a raw value as HTML. Its scripts could then read the token of the web page. */
+/** An old Consul may label a raw value as HTML. Its scripts could then read the token of the web UI. */
 function harmless(headers: ConsulReply["headers"]): ConsulReply["headers"] {
   if (headers["content-type"]?.startsWith(JSON_TYPE)) return headers;
   return {

@@ -1,4 +1,4 @@
-// The routes and endpoints of the web page.
+// The routes and endpoints of the web UI.
 import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Api } from "../../http/feature.ts";
 import { aclPreview } from "./endpoints/acl-preview.ts";

@@ -1,4 +1,4 @@
-// Serves the built-in web page (page/DESIGN.md). The agent, the Worker and `proconsul ui` load this module on the first
+// Serves the built-in web UI (page/DESIGN.md). The agent, the Worker and `proconsul ui` load this module on the first
 // request for the page. The files hold no data, so they need no token.
 import type { Reply } from "../../http/reply.ts";
 

@@ -1,4 +1,4 @@
-// The web page's files, and the routes that exist for it. The page itself is in the top folder `page`. See DESIGN.md.
+// The web UI's files, and the routes that exist for it. The UI itself is in the top folder `page`. See DESIGN.md.
 import { refuseBlocked } from "../../http/access-guard.ts";
 import type { Feature } from "../../http/feature.ts";
 import { isPagePath, pageReply } from "./serve.ts";

@@ -1,11 +1,11 @@
-// Answers the requests for the web page's files, which are loaded on first use.
+// Answers the requests for the web UI's files, which are loaded on first use.
 import type { UiConfig } from "../../config/config-types.ts";
 import { acceptsGzip, gzipped, isLarge } from "../../http/gzip.ts";
 import { type Reply, textReply } from "../../http/reply.ts";
 import type { HttpRequest } from "../../http/request.ts";
 import type { Platform } from "../../platform.ts";
 
-/** Whether the web page is enabled, and this path is part of it or redirects to it. */
+/** Whether the web UI is enabled, and this path is part of it or redirects to it. */
 export const isPagePath = ({ enabled, dir, contentPath }: UiConfig, path: string): boolean =>
   (enabled || dir !== "") && !/^\/v[13]\//.test(path) && (path === "/" || `${path}/`.startsWith(contentPath));
 

@@ -1,4 +1,4 @@
-// The agents' authority. Every server holds its key, so it needs no quorum. It is separate from the services' one.
+// The agent CA. Every server holds its key, so it needs no quorum. It is separate from the service CA.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { GENERATION_URI, serverName } from "../../rpc/tls-policy.ts";
@@ -9,11 +9,11 @@ import type { HeldCertificate } from "./init-files.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const CERTIFICATE_MS = 30 * DAY_MS;
-/** Only the operator replaces the authority, so it must outlast the datacenter. */
+/** Only the operator replaces the CA, so it must outlast the datacenter. */
 const AUTHORITY_MS = 100 * 365 * DAY_MS;
 /** A peer whose clock is behind by less than this accepts a new certificate. */
 const BACKDATED_MS = 3_600_000;
-/** Whoever trusts one of this many earlier authorities can still verify an agent. */
+/** Whoever trusts one of this many earlier CAs can still verify an agent. */
 const LINKS_MAX = 4;
 const LOOPBACK = ["127.0.0.1", "::1"];
 
@@ -23,7 +23,7 @@ export interface SigningHost {
   random(length: number): Uint8Array;
 }
 
-/** A signed certificate, for a key that the authority has not seen. */
+/** A signed certificate, for a key that the CA has not seen. */
 export type SignedCertificate = Omit<HeldCertificate, "key"> & { readonly generation?: number };
 
 function termsOf(host: SigningHost, lifeMs: number): Terms {
@@ -39,7 +39,7 @@ function termsOf(host: SigningHost, lifeMs: number): Terms {
 export const isValid = ({ notBeforeMs, notAfterMs }: SignedCertificate, nowMs: number): boolean =>
   nowMs >= notBeforeMs && nowMs < notAfterMs;
 
-/** Returns a new authority's certificate and key, in one PEM text. */
+/** Returns a new CA's certificate and key, in one PEM text. */
 export async function newAuthority(host: SigningHost): Promise<string> {
   const pki = await loadPki();
   const key = await pki.generateKey();
@@ -49,11 +49,11 @@ export async function newAuthority(host: SigningHost): Promise<string> {
 
 const blocksOf = (pem: string): string[] => pem.split(/(?=-----BEGIN )/);
 
-/** An authority that can sign. */
+/** A CA that can sign. */
 export class AgentAuthority {
   /** The certificate, the key and the links. */
   readonly pem: string;
-  /** This authority as signed by the one that it replaced, and so on. Empty for the first authority. */
+  /** This CA as signed by the one that it replaced, and so on. Empty for the first CA. */
   readonly links: readonly string[];
   readonly #authority: Authority;
   readonly #host: SigningHost;
@@ -86,7 +86,7 @@ export class AgentAuthority {
     return sha256(this.der);
   }
 
-  /** A new authority that this one vouches for. So programs that know only this one go on working. */
+  /** A new CA that this one vouches for. So programs that know only this one go on working. */
   async successor(): Promise<AgentAuthority> {
     const pem = await newAuthority(this.#host);
     const link = await this.#authority.crossSign(blocksOf(pem)[0] as string, termsOf(this.#host, AUTHORITY_MS));
@@ -132,7 +132,7 @@ export class AgentAuthority {
       ipAddresses,
       uris,
     });
-    // A new machine reads the first authority from the handshake. It would hide a link, which has the same name.
+    // A new machine reads the first CA from the handshake. It would hide a link, which has the same name.
     const chain = leaf + (this.links.join("") || this.certificate);
     return { chain, notBeforeMs: terms.notBeforeMs, notAfterMs: terms.notAfterMs };
   }

@@ -22,7 +22,7 @@ import { step, survey } from "./lock-out/step.ts";
 import { recoveryIssuers } from "./rebuild/routes.ts";
 import { InvitedWorkers } from "./worker/invited-workers.ts";
 
-/** @throws OperationalError if the authority's file is missing or damaged. */
+/** @throws OperationalError if the CA's file is missing or damaged. */
 export async function attachServer(agent: Agent): Promise<Part> {
   const { config, platform, server } = agent;
   const authority = await AgentAuthority.open(await readOwn(platform.blobs, FILES.authority), platform);

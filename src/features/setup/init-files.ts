@@ -9,7 +9,7 @@ import type { Form } from "../../util/shape-check.ts";
 export const FILES = {
   /** The settings that are secret, such as the gossip key and the agent's tokens. */
   settings: "init-settings.json",
-  /** On a server: the agents' authority, its key, and its links to earlier authorities. */
+  /** On a server: the agent CA, its key, and its links to earlier CAs. */
   authority: "agent-authority.pem",
   /** On a client agent: a `KeptCertificate`. */
   certificate: "agent-certificate.json",
@@ -31,7 +31,7 @@ export const FILES = {
   unfinished: "init-unfinished",
 } as const;
 
-/** The folder of the authority's certificate, because an agent warns about other files among its settings. */
+/** The folder of the CA's certificate, because an agent warns about other files among its settings. */
 export const CA_DIR = "tls";
 /** That certificate, in the configuration directory. */
 export const CA_FILE: string = `${CA_DIR}/agent-ca.pem`;
@@ -40,7 +40,7 @@ export const INVITATION_VARIABLE = "PROCONSUL_INVITATION";
 
 /** A certificate with its key. Times are epoch milliseconds. */
 export interface HeldCertificate {
-  /** The agent's certificate, and then the authority's. */
+  /** The agent's certificate, and then the CA's. */
   readonly chain: string;
   readonly key: string;
   readonly notBeforeMs: number;

@@ -1,5 +1,5 @@
-// An invitation as people pass it on: `pci1_`, and then in base64url the authority's hash, the secret, where the
-// servers are, and a checksum. Once the authority has been replaced, it starts with `pci2_` and also has the authority.
+// An invitation as people pass it on: `pci1_`, and then in base64url the CA's hash, the secret, where the
+// servers are, and a checksum. Once the CA has been replaced, it starts with `pci2_` and also has the CA.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { invalid } from "../../types/error.ts";
 import { decodeBase64, decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
@@ -8,7 +8,7 @@ import { WORKER_PREFIX } from "./worker/invitation.ts";
 
 /** What an invitation says. */
 export interface InvitationText {
-  /** The SHA-256 of the authority's certificate, in DER. */
+  /** The SHA-256 of the CA's certificate, in DER. */
   readonly authorityHash: Uint8Array;
   /** That certificate, if the servers do not show it in their handshakes. */
   readonly authority?: Uint8Array;

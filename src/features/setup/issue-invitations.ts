@@ -46,7 +46,7 @@ export async function subjectOf(csr: unknown): Promise<Subject> {
   return subject;
 }
 
-/** What the inviter needs of the server's authority. */
+/** What the inviter needs of the server's CA. */
 interface InvitingSigner {
   readonly authority: AgentAuthority;
   refuseWhileClosed(code: "conflict"): void;

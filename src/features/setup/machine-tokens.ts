@@ -63,7 +63,7 @@ export const machineTokensOf = (state: StateStore, node: string, datacenter: str
 export const replicationTokens = (state: StateStore): string[] =>
   state.purposedTokens().flatMap(({ Purpose, AccessorID }) => (Purpose === "replication" ? [AccessorID] : []));
 
-/** Those with which a stolen server could still get in. Other datacenters need them, so a lock-out leaves them. */
+/** Those with which a compromised server could still get in. Other datacenters need them, so a lock-out leaves them. */
 export const openTokens = (state: StateStore): AclToken[] =>
   state.purposedTokens().flatMap(({ IsCompromised, token }) => (IsCompromised ? [token] : []));
 

@@ -6,10 +6,10 @@ import { backoffMs } from "../../util/backoff.ts";
 import { hasLostAddress } from "./own-address.ts";
 
 const CHECK_MS = 3000;
-/** A server that gets the lead back holds it for longer each time: the others may have lost their address too. */
+/** A server that gets leadership back holds it for longer each time: the others may have lost their address too. */
 const HOLD_MS_MAX = 60_000;
 
-/** The part that hands the lead to another voter then. It tries until that works. */
+/** The part that then transfers leadership to another voter. It tries until that works. */
 export function yieldingLead(agent: Agent): ServerPart {
   const { server, timers, log } = agent;
   let timer: Timer | null = null;

@@ -59,7 +59,7 @@ export function postOf(receiver: ReceiverConfig, all: readonly AlertMessage[], d
 
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
-/** The address of the cause on the web page. Undefined without `page_url`. */
+/** The address of the cause in the web UI. Undefined without `page_url`. */
 function linkOf({ Kind, Name }: AlertMessage, { pageUrl, datacenter }: Sender): string | undefined {
   if (pageUrl === "") return undefined;
   if (Kind === "datacenter") return `${pageUrl}${datacenter}/cluster`;

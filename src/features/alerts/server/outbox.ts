@@ -63,7 +63,7 @@ export class AlertOutbox {
     return stored === undefined ? this.#last : (JSON.parse(text(stored)) as TimedAttempt);
   }
 
-  /** Ends a pause, because a reload may have mended the receiver. */
+  /** Ends a pause, because a reload may have fixed the receiver. */
   hurry(): void {
     this.#wait("pause", 0);
     this.plan();

@@ -13,7 +13,7 @@ const INGRESS = "ingress-gateway";
 const INTENTIONS = "service-intentions";
 
 /**
- * Refuses a change that adds a conflict. Conflicts that are already stored block nothing, so they can be mended.
+ * Refuses a change that adds a conflict. Conflicts that are already stored block nothing, so they can be fixed.
  * @param entry the new entry, or null for a deletion.
  * @throws Error
  */

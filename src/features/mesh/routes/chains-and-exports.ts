@@ -20,7 +20,7 @@ import { exportedServiceList } from "../endpoints/exported-services.ts";
 import { virtualIpSet } from "../endpoints/virtual-ip.ts";
 import { withMesh } from "./settings.ts";
 
-/** With `?bounded`, which the web page sends because it reads chains without being asked. */
+/** With `?bounded`, which the web UI sends because it reads chains without being asked. */
 const FAILOVERS_MAX = 5000;
 
 const CHAIN = { path: "/v1/discovery-chain/*", tail: "service", params: ["compile-dc", "bounded", ...READ_PARAMS] };
@@ -89,7 +89,7 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
     const trustDomain = domain.name;
     const request = { service, datacenter, trustDomain, overrides, ...bound };
     const answer = await c.ask(discoveryChain, request, { ...read, takesRest: true });
-    // A restore may have brought another authority while the read waited. A server would also cache that reply.
+    // A restore may have brought another CA while the read waited. A server would also cache that reply.
     if (read.index > 0 || c.agent.config.server) domain = await trustDomainOf(c);
     return domain.name === trustDomain ? answer : ask({ ...read, index: 0 });
   };
@@ -98,7 +98,7 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   return reply;
 }
 
-/** It is not fixed until there is an authority, which may be created with another. */
+/** It is not fixed until there is a CA, which may be created with another. */
 async function trustDomainOf(c: Context): Promise<{ name: string; isFixed: boolean }> {
   const roots = await c.agent.route.query(newRequest(caRoots, null, c, READ_STALE));
   const { TrustDomain } = roots.shared.read.value;
@@ -106,7 +106,7 @@ async function trustDomainOf(c: Context): Promise<{ name: string; isFixed: boole
     return { name: TrustDomain || (await c.act(caFirstTrustDomain, null)), isFixed: TrustDomain !== "" };
   } catch (error) {
     if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
-    // A server of version 0.2.0 knows its trust domain only after it has created the authority.
+    // A server of version 0.2.0 knows its trust domain only after it has created the CA.
     return { name: (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain, isFixed: true };
   }
 }

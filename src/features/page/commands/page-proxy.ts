@@ -1,4 +1,4 @@
-// The server behind `proconsul ui`. It serves the web page, and proxies the agent's API through the command's own
+// The server behind `proconsul ui`. It serves the web UI, and proxies the agent's API through the command's own
 // connection, so the token and certificates stay in this process. The browser exchanges a one-time code for a secret
 // (the pass) and sends that with each request. This keeps other local users and other web pages from using the port.
 import type { Fetch } from "../../../cli/io.ts";

@@ -1,4 +1,4 @@
-// `ui`: opens the web page, signed in, for any Proconsul or Consul agent.
+// `ui`: opens the web UI, signed in, for any Proconsul or Consul agent.
 import type { Command } from "../../../cli/command.ts";
 import { CliError, UsageError } from "../../../cli/command.ts";
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";

@@ -1,4 +1,4 @@
-// What the web page needs to know about all keys, without downloading them.
+// What the web UI needs to know about all keys, without downloading them.
 import { type Rights, toList } from "../../../acl/rights.ts";
 import { anyToken, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { keep, seesKey, seesTree } from "../../../endpoint/acl-filter.ts";

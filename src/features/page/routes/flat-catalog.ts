@@ -1,4 +1,4 @@
-// The catalog as the web page watches it: one short row for each node, instance and check. A changed check then costs
+// The catalog as the web UI watches it: one short row for each node, instance and check. A changed check then costs
 // one small message, instead of its whole node.
 import { type Row, rowOf } from "../../../http/watch/diff.ts";
 import type { NodeInfo } from "../endpoints/catalog.ts";

@@ -64,7 +64,7 @@ export const metricsProxyRoute: RouteRow = {
 async function proxy(c: Context): Promise<Reply> {
   const query = new URLSearchParams(c.query.pairs.filter(([name]) => name !== "token")).toString();
   const { status, headers, body } = await c.act(metricsProxy, { path: `/${c.tail}`, query, signal: untilGone(c) });
-  // The reply shares its origin with the web page, so it must not run scripts.
+  // The reply shares its origin with the web UI, so it must not run scripts.
   return reply(
     status,
     ["Content-Type", headers.get("content-type") ?? TEXT, "Content-Security-Policy", "sandbox"],

@@ -1,4 +1,4 @@
-// `lock-out` and `authority`: what to do about a stolen machine. Not in Consul.
+// `lock-out` and `authority`: what to do about a compromised node. Not in Consul.
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
@@ -105,7 +105,7 @@ async function newToken(call: Invocation, file: string, node: string): Promise<s
     if ((error.cause as { code?: string } | undefined)?.code === "ENOENT") return null;
     throw new CliError(`Failed to read -new-token-file: ${error.message}`);
   });
-  // The end of the secret shows that this command made it. The file of an older token may be known to the thief.
+  // The end of the secret shows that this command made it. The file of an older token may be known to the attacker.
   const signed = (id: string): string =>
     id.slice(0, -CHECK_DIGITS) + digestOf(utf8(node + id.slice(0, -CHECK_DIGITS))).slice(0, CHECK_DIGITS);
   const secret = earlier === null ? signed(uuid(call.io.random(16))) : text(earlier).trim();

@@ -1,4 +1,4 @@
-// Shows an invitation to its servers. The secret goes only to a server that the pinned authority has signed.
+// Shows an invitation to its servers. The secret goes only to a server that the pinned CA has signed.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Installer } from "../../../cli/io.ts";
 import type { Peers } from "../../../platform.ts";
@@ -23,7 +23,7 @@ export interface JoinClock {
   sleep(ms: number): Promise<void>;
 }
 
-/** Finds the pinned authority's certificate in a server's handshake. @throws OperationalError */
+/** Finds the pinned CA's certificate in a server's handshake. @throws OperationalError */
 export async function pinnedAuthority(
   { servers, authorityHash, authority: given }: InvitationText,
   host: Installer,

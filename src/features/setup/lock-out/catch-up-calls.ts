@@ -1,5 +1,5 @@
 // The calls by which an agent fetches a rotation from a server. They are not sealed, because the agent may have missed
-// the new gossip key. The reply is encrypted for the caller, since a stolen server could pass the call on as its own.
+// the new gossip key. The reply is encrypted for the caller, since a compromised server could relay the call as its own.
 import { decode, encode } from "../../../codec/value.ts";
 import type { Peers } from "../../../platform.ts";
 import { decodeReply } from "../../../rpc/envelope.ts";
@@ -24,7 +24,7 @@ export interface Claim {
   readonly token: string;
   /** For its next certificate. */
   readonly csr: string;
-  /** The `proofOf` its name, with the digest of the authority that it holds. */
+  /** The `proofOf` its name, with the digest of the CA that it holds. */
   readonly proof: string;
 }
 

@@ -69,7 +69,7 @@ function checkNode(agent: Agent, { Node, ReplaceAuthority, Force }: LockOutReque
   if (isAmong([agent.config.nodeName], Node))
     throw conflict(`This is ${Node} itself. Send the request to a server that you still trust`);
   const role = roleOf(agent, Node, last);
-  // After a typing error, the stolen machine would get the new keys.
+  // After a typing error, the compromised node would get the new keys.
   if (role === null && !Force && !(ReplaceAuthority && hasTokens(agent, Node)))
     throw new OperationalError(
       "not-found",

@@ -27,7 +27,7 @@ export interface Notice {
 
 /** What every agent from `init` can do. */
 export interface Follower {
-  /** The authority's certificate. */
+  /** The CA's certificate. */
   authority(): string;
   notice(notice: Notice): Promise<void>;
   /** Null before the first lock-out. */
@@ -70,7 +70,7 @@ export const lockOutAction: AgentAction<LockOutRequest, LockOutReport> = {
   },
 };
 
-/** The certificate of the agents' authority. */
+/** The certificate of the agent CA. */
 export const authorityRead: AgentAction<null, { Certificate: string }> = {
   ...LOCAL_READ,
   name: "agent.authority",

@@ -21,7 +21,7 @@ const PAUSE_MS = 250;
 const RETRY_TIMEOUT_MS = 90_000;
 const TOKENS_PER_TURN = 200;
 
-/** What a thief could still use. */
+/** The tokens and invitations that an attacker could still use. */
 export interface ExposedCredentials {
   readonly tokens: readonly AclToken[];
   /** Deleting these would stop other datacenters. */
@@ -34,7 +34,7 @@ export const servicesOf = ({ server: { state } }: Agent, node: string): readonly
   state.nodeNamed(node) && (state.nodeServices(node).value?.Services ?? null);
 
 /**
- * @param newToken the secret of the token that stays after a stolen server, or "" if no server was stolen
+ * @param newToken the secret of the token that stays after a compromised server, or "" if no server was compromised
  * @param reported the replication tokens that other datacenters know
  */
 export async function exposedCredentialsOf(
@@ -52,7 +52,7 @@ export async function exposedCredentialsOf(
   const isOnlyFor = ({ NodeIdentities: own = [] }: AclToken): boolean =>
     own.length > 0 && own.every(({ NodeName, Datacenter }) => Datacenter === datacenter && isAmong(nodes, NodeName));
   const own = [...nodes.flatMap((node) => machineTokensOf(server.state, node, datacenter)), ...all.filter(isOnlyFor)];
-  // A stolen server knows this one too. The primary then makes another.
+  // A compromised server knows this one too. The primary then makes another.
   if (newToken !== "") own.push(...all.filter(({ AccessorID }) => AccessorID === GLOBAL_DNS_ACCESSOR));
   const powerful =
     newToken === ""
@@ -61,7 +61,7 @@ export async function exposedCredentialsOf(
           agent,
           all.filter(({ SecretID }) => SecretID !== newToken),
         );
-  // A container keeps its invitation in its environment. After a new authority, no invitation works any more.
+  // A container keeps its invitation in its environment. After a new CA, no invitation works any more.
   const invitations = server.state
     .invitations()
     .value.filter(({ ExpirationTime }) => ExpirationTime > platform.wall())
@@ -73,7 +73,7 @@ export async function exposedCredentialsOf(
   };
 }
 
-/** A stolen server can read all tokens at an invited Worker. So that must be cut off before there is a new one. */
+/** A compromised server can read all tokens at an invited Worker. So that must be cut off before there is a new one. */
 export const withWorkers = ({ server }: Agent, exposed: ExposedCredentials): ExposedCredentials => ({
   ...exposed,
   tokens: [...exposed.tokens, ...workerTokens(server.state).map(({ token }) => token)],
@@ -152,7 +152,7 @@ export function createNewToken(agent: Agent, node: string, SecretID: string, ask
   });
 }
 
-/** Moves the lead away from these nodes, which spares an election later. */
+/** Transfers leadership away from these nodes, which avoids an election later. */
 export function transferLeadershipFrom(agent: Agent, nodes: readonly string[], asker: Asker): Promise<void> {
   const { server } = agent;
   return retryUntil(agent, "find a leader among the other servers", async () => {

@@ -44,7 +44,7 @@ export interface RotationRole {
   servers(): Promise<readonly string[]>;
   /** Those that it knows before it has joined. */
   saved(): readonly string[];
-  /** The certificate of the authority before the first rotation. */
+  /** The certificate of the CA before the first rotation. */
   authority(): string;
   /** Its claim for one fetch, and what keeps the certificate in the reply. */
   claim(): Promise<{ claim: Claim; keep?(certificate: SignedCertificate): Promise<void> }>;
@@ -94,7 +94,7 @@ export class RotationKeeper implements Part, Follower {
     const saved = await platform.blobs.read(FILES.rotation);
     if (saved !== null) await this.#apply(parseOwn(FILES.rotation, textOf(saved), rotationForm));
     followers.set(this.#agent, this);
-    // Otherwise it might join a stolen server first, and send it requests.
+    // Otherwise it might join a compromised server first, and send it requests.
     const waiting = new AbortController();
     await Promise.race([this.catchUp(this.#role.saved()), timers.sleep(START_DELAY_MS, waiting.signal)]);
     waiting.abort();
@@ -156,7 +156,7 @@ export class RotationKeeper implements Part, Follower {
       if (certificate !== null && isAfter(rotation, this.progress)) await keep?.(certificate);
       await this.#adopt(rotation);
       this.#forgetBanned();
-      // An agent that was cut off would wait for its next attempt to join, and may know only the stolen server.
+      // An agent that was cut off would wait for its next attempt to join, and may know only the compromised server.
       if (!lan.servers.some((server) => server.address === address)) lan.seek([member]).catch(() => {});
     });
   }
@@ -218,7 +218,7 @@ export class RotationKeeper implements Part, Follower {
     await blobs.write(FILES.settings, utf8(`${JSON.stringify(settings, null, 2)}\n`));
   }
 
-  /** An agent that met a stolen machine before it caught up tells the others that it is a member. */
+  /** An agent that met a compromised node before it caught up tells the others that it is a member. */
   #forgetBanned(): void {
     const { lan, wan } = this.#agent;
     if (this.#rotation?.phase !== PHASE.done) return;
@@ -239,7 +239,7 @@ export class RotationKeeper implements Part, Follower {
     this.#timer = timers.after(ms * (1 + random.float()), () => void this.#look());
   }
 
-  /** A server that seems gone may only have a newer key. A stolen one may still seem alive. */
+  /** A server that seems gone may only have a newer key. A compromised one may still seem alive. */
   async #look(): Promise<void> {
     const { config, lan, role } = this.#agent;
     this.#state = "looking";

@@ -1,4 +1,4 @@
-// Runs a whole lock-out, on the server that was asked. It is not left to the leader, which may be the stolen machine.
+// Runs a whole lock-out, on the server that was asked. It is not left to the leader, which may be the compromised node.
 import type { Asker } from "../../../acl/rights.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
@@ -32,7 +32,7 @@ import { refuseWithoutQuorum } from "./step.ts";
 
 const KEY_BYTES = 32;
 const LISTED_MAX = 1000;
-/** How many replaced authorities and stolen machines every agent remembers. */
+/** How many replaced CAs and compromised nodes every agent remembers. */
 const RETIRED_MAX = 100;
 const WORKER_CUT_OFF =
   "this Worker is cut off, and the old tokens still work there. Replace its PROCONSUL_TOKEN, delete its other local " +
@@ -91,7 +91,7 @@ class LockOut {
     if (DryRun) return this.#report(nodes, survey.tallies, [await exposed()], Services);
 
     await transferLeadershipFrom(agent, nodes, this.#asker);
-    // A stolen server would see a new token as long as it gets the log.
+    // A compromised server would see a new token as long as it gets the log.
     const own = await exposedCredentialsOf(agent, nodes, "", ReplaceAuthority);
     const first = NewToken === "" ? own : withWorkers(agent, own);
     await revoke(agent, first, this.#asker);

@@ -1,4 +1,4 @@
-// A rotation replaces the gossip key and the client agents' certificates, and perhaps the authority. See DESIGN.md.
+// A rotation replaces the gossip key and the client agents' certificates, and perhaps the CA. See DESIGN.md.
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Tags } from "../../../gossip/types.ts";
@@ -10,11 +10,11 @@ import { flag, type Form, integer, list, nullable, number, record, text } from "
 
 /** No agent starts a phase before all others were asked to finish the one before. So no call fails. */
 export const PHASE = {
-  /** Agents accept the new key and the new authority. */
+  /** Agents accept the new key and the new CA. */
   accept: 0,
   /** They use the new key and a new certificate. */
   use: 1,
-  /** Client agents refuse the old ones. They go first, or they would still ask a stolen server that is cut off. */
+  /** Client agents refuse the old ones. They go first, or they would still ask a compromised server that is cut off. */
   clientsDrop: 2,
   serversDrop: 3,
   /** The tokens are gone, so `keyring` and invitations work again. */
@@ -47,7 +47,7 @@ export interface Listed {
   readonly seenMs: number;
 }
 
-/** What every agent keeps. Authorities are certificates in PEM. */
+/** What every agent keeps. CAs are certificates in PEM. */
 export interface Rotation extends Progress {
   /** The datacenter in which it started, and the nodes that it locks out there. */
   readonly datacenter: string;
@@ -57,14 +57,14 @@ export interface Rotation extends Progress {
   /** The first one encrypts. */
   readonly gossipKeys: readonly string[];
   readonly authority: string;
-  /** The authorities that it replaces, and those that were replaced before. */
+  /** The CAs that it replaces, and those that were replaced before. */
   readonly retiring: readonly string[];
   readonly retired: readonly string[];
   /** The generation that certificates needed before. */
   readonly floor: number;
   /** Null on a client agent. */
   readonly server: {
-    /** The new authority with its key. */
+    /** The new CA with its key. */
     readonly pem: string;
     /** The digests of earlier `pem`s, and when they were replaced. A server that was off shows one. */
     readonly earlier: readonly { readonly secret: string; readonly generation: number }[];
@@ -135,8 +135,8 @@ export function keysOf(rotation: Rotation, isServer: boolean, present: readonly 
 }
 
 /**
- * The earlier authorities that a listed server may show: those that were replaced since it was first listed. Otherwise
- * a stolen server could get its key listed later, and show the authority that it has.
+ * The earlier CAs that a listed server may show: those that were replaced since it was first listed. Otherwise
+ * a compromised server could get its key listed later, and show the CA that it has.
  */
 export const earlierFor = ({ since }: Listed, { earlier }: NonNullable<Rotation["server"]>): string[] =>
   earlier.flatMap(({ secret, generation }) => (generation >= since ? [secret] : []));

@@ -1,4 +1,4 @@
-// A server's side of rotations: which authority signs, and who may fetch the new secrets.
+// A server's side of rotations: which CA signs, and who may fetch the new secrets.
 import type { Agent } from "../../../agent/agent.ts";
 import { isSameSecret } from "../../../agent/acl/secret-cache.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
@@ -24,10 +24,10 @@ const SERVER_LISTED_MS = 30 * 24 * 3_600_000;
 export const isStillListed = ({ isServer, seenMs }: Listed, nowMs: number): boolean =>
   !isServer || nowMs < seenMs + SERVER_LISTED_MS;
 
-/** What `Rotation.server.earlier` holds of an authority. */
+/** What `Rotation.server.earlier` holds of a CA. */
 export const secretOf = ({ pem }: AgentAuthority): string => digestOf(utf8(pem));
 
-/** The authority of one server. */
+/** The CA of one server. */
 export class Signer {
   /** The one that signs now. */
   authority: AgentAuthority;
@@ -84,7 +84,10 @@ export class Signer {
     if (why !== null) throw new OperationalError(code, why);
   }
 
-  /** A stolen server knew every token, so after a lock-out a token alone renews nothing. @throws OperationalError */
+  /**
+   * A compromised server knew every token, so after a lock-out a token alone renews nothing.
+   * @throws OperationalError
+   */
   checkRenewal(csr: string, proofs: unknown): void {
     if (this.keeper.rotation === null) return;
     this.refuseWhileClosed();

@@ -65,7 +65,7 @@ export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotat
   };
   const servers = await tell(true);
   if (phase < PHASE.serversDrop) refuseWithoutQuorum(agent, rotation, servers);
-  // A stolen server's management token worked here too, and no machine can join by an invitation of the old authority.
+  // A compromised server's management token worked here too, and no machine can join by an invitation of the old CA.
   if (phase === PHASE.serversDrop && rotation.retiring.length > 0 && rotation.datacenter !== agent.datacenter)
     await revoke(agent, await exposedCredentialsOf(agent, [], "", true), asker);
   // This phase changes nothing on a client agent.

@@ -15,7 +15,7 @@ export interface Recovery {
   readonly savedMs: number;
   /** When the anonymous token was made. It tells datacenters of one name apart. */
   readonly foundedMs: number;
-  /** The agents' authority, with its key. */
+  /** The agent CA, with its key. */
   readonly authority: string;
   readonly rotation: Rotation | null;
   readonly gossipKey: string;
