@@ -24,8 +24,9 @@ export interface Cost {
 }
 
 const MINUTE = 60_000;
-/** Four compactions of the log, and within the 15 minutes for which tombstones stay. */
+/** Enough repetitions for four compactions of the log. */
 const TIMES = 64;
+/** At this pace, all repetitions fit within the 15 minutes for which tombstones stay. */
 const EVERY_MS = 12_000;
 /** No request coincides with a sweep. */
 const FROM_MS = MINUTE + 250;

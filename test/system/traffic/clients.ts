@@ -14,8 +14,9 @@ import { Site } from "../sidecars/mesh.ts";
 import type { Case, CaseRequest } from "./cases.ts";
 import { type Arrival, type Caller, nameOf, stage, whole } from "./stage.ts";
 
-/** The first byte of a TLS handshake, and the first line of HTTP/2. */
+/** The first byte of a TLS handshake. */
 const TLS_HANDSHAKE = 0x16;
+/** The start of the first line of HTTP/2. */
 const HTTP2 = "PRI *";
 const prefixOf = (at: number): string => `c${at}-`;
 

@@ -5,12 +5,19 @@ import { fold } from "../../../state/row-key.ts";
 import type { AvailabilityState } from "../../../types/availability.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 
-/** An instance has the highest level among its own checks and those of its node. */
+// The levels of health. An instance has the highest level among its own checks and those of its node.
+
+/** The check passes, or does not exist. */
 const PASSING = 0;
+/** The check has a warning. */
 const WARNING = 1;
+/** The check is critical only because it has no result yet. */
 const WAITING = 2;
+/** The check has failed. */
 const CRITICAL = 3;
+/** The instance or its node is in maintenance. */
 const MAINTENANCE = 4;
+/** The journal dropped the changes that would tell. */
 const UNKNOWN = 5;
 
 /** How many there are at each level. */

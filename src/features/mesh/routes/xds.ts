@@ -25,8 +25,9 @@ import { type EnvoyJson, TYPE_URLS } from "../xds/resources/source.ts";
 
 /** Envoy asks for one at a time. */
 const NAMES_MAX = 64;
-/** Resources with more text than this are parsed in steps of so many values, while the reply is sent. */
+/** Resources with more text than this are parsed in steps, while the reply is sent. */
 const AT_ONCE_CHARS = 256 * 1024;
+/** How many JSON values one such step parses. */
 const STEP_VALUES = 512;
 
 /** The routes of xDS. */
