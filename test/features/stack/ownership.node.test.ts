@@ -173,6 +173,20 @@ test("a secret that is not valid is named by its variable, in no spelling", asyn
   assert.doesNotMatch(said, /hush/i);
 });
 
+test("a server's error about one stack's record does not quote the stored secret of another stack", async (t) => {
+  const { type, write, state } = await site(t, {
+    "config/a.hcl": 'Kind = "service-defaults"\nName = "a"\nProtocol = { from_env = "PROTOCOL" }',
+  });
+  state.env["PROTOCOL"] = "grpc";
+  await type("apply ./infra -yes");
+  delete state.env["PROTOCOL"];
+  const listeners = 'Listeners = [{ Port = 8080, Protocol = "http", Services = [{ Name = "a" }] }]';
+  write({ "config/in.hcl": `Kind = "ingress-gateway"\nName = "in"\n${listeners}` }, "other");
+  const said = await type("plan ./other", 1);
+  assert.match(said, /in\.hcl.*service "a" has protocol "\(secret\)", which does not match/);
+  assertHidden([said], "grpc");
+});
+
 test("a policy or role whose file is renamed stays with its tokens, also after a revert", async (t) => {
   const first = { "acl/policies/old.hcl": READ, "acl/roles/dev.hcl": 'policies = ["old"]' };
   const second = { "acl/policies/new.hcl": READ, "acl/roles/ops.hcl": 'policies = ["new"]' };

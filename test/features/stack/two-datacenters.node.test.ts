@@ -5,6 +5,7 @@ import { rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
+import { prefixOf } from "../../../src/features/stack/ledger.ts";
 import { Random } from "../../../src/util/random.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
@@ -80,6 +81,29 @@ test("a global record has one owner in all datacenters", async (t) => {
   assert.match(await at(1).type("dump ./whole -unchecked"), /Wrote 4 records/);
   write({ "acl/policies/second.hcl": null, "acl/policies/p.hcl": rules("d") }, "one/infra");
   await at(1).type("apply ./one/infra -yes");
+});
+
+test("an apply stops if a stack in another datacenter claims its global record after the last plan", async (t) => {
+  const { at, write } = await pair(t);
+  write({ "config/web.hcl": defaults("web", '"one"') }, "one/infra");
+  write({ "config/web.hcl": defaults("web", '"two"'), "keys/two": "1" }, "two/infra");
+  // The apply in dc2 has its lock and its plan. Just before it writes its ledger, a whole apply runs in dc1.
+  const send = globalThis.fetch;
+  let hasRaced = false;
+  t.mock.method(globalThis, "fetch", async (url: string, init?: RequestInit) => {
+    const body = url.includes("/v1/txn") ? await new Response(init?.body).text() : "";
+    if (!hasRaced && /"Verb":"(?:set|cas)"/.test(body) && body.includes(prefixOf("infra"))) {
+      hasRaced = true;
+      await at(1).type("apply ./one/infra -yes");
+      at(2);
+    }
+    return send(url, init);
+  });
+  const said = await at(2).type("apply ./two/infra -yes", 1);
+  assert.ok(hasRaced, said);
+  assert.equal(await at(2).call("GET", "kv/two"), null, "it wrote none of its records");
+  assert.match(said, /a stack in another datacenter has just claimed config "?service-defaults\/web/);
+  assert.equal((await at(1).call("GET", "config/service-defaults/web")).Meta.by, "one");
 });
 
 test("the copy of another datacenter's secret key is not shown", async (t) => {
