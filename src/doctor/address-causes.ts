@@ -29,7 +29,7 @@ function lost(agent: AgentFacts, { Address, Given, Had, Present }: LostAddress):
   const replace = `s/"${Address.replaceAll(".", "\\.")}"/"${Present.length === 1 ? Present[0] : "<new address>"}"/g`;
   return {
     Problem,
-    Remedy: `${wait}The address was given, so replace it in the configuration, and in the agent's flags if they have it. If NAT should forward it to this machine, fix that instead.`,
+    Remedy: `${wait}The address was set explicitly, so replace it in the configuration, and in the agent's flags if they have it. If NAT should forward it to this machine, fix that instead.`,
     Commands: [
       `grep -rlF ${forShell(`"${Address}"`)} ${configDir(agent)} | xargs -d '\\n' sed -i ${forShell(replace)}`,
       RESTART,

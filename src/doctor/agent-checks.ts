@@ -59,7 +59,7 @@ function token(kind: "agent" | "dns", state: TokenState, harm: string, agent: Ag
     {
       Severity: "critical",
       Problem: `The ${name} ${fault}, so ${harm}.`,
-      Remedy: `Give the agent a new one.${isKept ? "" : " The last command keeps it through a reload and a restart."}`,
+      Remedy: `Give the agent a new token.${isKept ? "" : " The last command keeps it through a reload and a restart."}`,
       Commands: [
         createToken(kind, agent),
         `proconsul acl set-agent-token ${kind} <SecretID>`,

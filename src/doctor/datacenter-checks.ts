@@ -32,7 +32,7 @@ function addServers(
     group instanceof Unknown ? [] : group.Servers.filter(({ Voter, Name }) => !Voter && !readReplicas.includes(Name));
   if (waiting.length > 0)
     return {
-      Remedy: `Joined, but without a vote so far: ${some(waiting.map(({ Name, Address }) => Name || Address))}. A healthy server gets it after ten seconds, unless it is a read replica, so ask again. This shows their health.`,
+      Remedy: `Joined, but without a vote so far: ${some(waiting.map(({ Name, Address }) => Name || Address))}. A healthy server becomes a voter after ten seconds, unless it is a read replica, so run doctor again. This shows their health.`,
       Commands: ["proconsul operator autopilot state"],
     };
   const what = count === 1 ? "one server" : `${count} servers`;

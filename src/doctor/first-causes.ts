@@ -157,7 +157,7 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
     if (Servers.length === 0 && Voters === 0)
       return critical("quorum", `${Node} knows no other server.`, "Put a server's address in its retry_join.", RESTART);
     const Remedy = Server
-      ? "Ask again, because an election takes a moment. A new group waits for bootstrap_expect servers. Otherwise run doctor on the others, and read this agent's log."
+      ? "Run doctor again, because an election takes a moment. A new group waits for bootstrap_expect servers. Otherwise run doctor on the others, and read this agent's log."
       : `Run doctor on ${names(Servers)}.`;
     return critical("quorum", `${Node} reaches no leader, though all servers that it knows answer.`, Remedy);
   }

@@ -90,7 +90,7 @@ test("-add refuses an unknown app, a policy of another origin, and a call that a
     assert.match(await refusal("-read-keys=a/"), /no policy app-shop. Leave out -add/);
     await createApp(agent, "shop");
     assert.match(await refusal(), /-add needs -read-keys/);
-    assert.match(await refusal("-no-locks"), /takes no right away/);
+    assert.match(await refusal("-no-locks"), /never removes a right/);
     const { ID, Name, Rules } = await read(agent, "acl/policy/name/app-shop");
     const edited = `key_prefix "a/" { policy = "deny" }\n${Rules}`;
     await manage(agent, "PUT", `acl/policy/${ID}`, { Name, Rules: edited });

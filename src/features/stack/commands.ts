@@ -173,7 +173,7 @@ const dumpCommand: Command = {
   name: "dump",
   synopsis: "Writes a datacenter's settings into a folder",
   operands: "[options] DIR",
-  help: `Writes keys, config entries, outside services, ACL records and prepared queries
+  help: `Writes keys, config entries, external services, ACL records and prepared queries
 as files that "plan" and "apply" read. Tokens are left out. The folder must be
 new or empty.`,
   http: true,

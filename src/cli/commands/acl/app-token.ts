@@ -35,7 +35,7 @@ With -add, it gives more rights to the tokens that the application has:
     {
       name: "no-locks",
       type: "bool",
-      usage: "Leave out session:write. Locks need it, but it can also end the sessions of other applications.",
+      usage: "Leave out session:write. Locks need it, but it can also destroy the sessions of other applications.",
     },
     metaFlag,
   ],
@@ -65,7 +65,7 @@ function rightsIn(flags: FlagValues): Rights {
   };
   if (flags.bool("no-locks") && flags.bool("locks")) throw new UsageError("Give only one of -locks and -no-locks");
   if (flags.bool("no-locks") && flags.bool("add"))
-    throw new UsageError("-add takes no right away, and leaves locks as they are. Leave out -no-locks");
+    throw new UsageError("-add never removes a right, and leaves locks as they are. Leave out -no-locks");
   const hasLocks = flags.bool("add") ? flags.bool("locks") : !flags.bool("no-locks");
   return { read: given("read-keys"), write: given("write-keys"), register: given("register"), hasLocks };
 }

@@ -192,7 +192,7 @@ npx proconsul apply infra -env staging      # with the files in infra/env/stagin
 \`\`\`
 
 \`npm run plan\` and \`npm run apply\` do the same without an environment.
-Routes, policies and outside services go there too: see \`docs/plan-apply.md\` in Proconsul's package.
+Routes, policies and external services go there too: see \`docs/plan-apply.md\` in Proconsul's package.
 
 ## Upgrade
 

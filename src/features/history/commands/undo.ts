@@ -159,14 +159,14 @@ async function planRestore(call: Invocation, client: Client, { name }: Subject):
       ? " So will its tokens."
       : access !== undefined
         ? ` Tokens follow -access=${access}.`
-        : " Your token and those of agents stay. Other tokens go back too, but a datacenter from init only loses those that the restore added.";
+        : " Your token and those of agents stay. Other tokens are rolled back too, but a datacenter from init only loses those that the restore added.";
   return {
     title: `The whole datacenter will be as it was until the restore at ${localTime(Date.parse(restore.Time))}.${tokens}`,
     changes: [
       ...(lost.Rows.length === 0
         ? ["The journal shows no change since then."]
         : ["These later changes will be lost:", rowsTable(lost.Rows, call.io.wall(), true), ...more]),
-      "Expiring keys, such as logins and counters, are not in the journal. They go back too.",
+      "Expiring keys, such as logins and counters, are not in the journal, but they are rolled back too.",
     ],
     write: () => history.undoRestore(restore.Index, { cas, access }),
   };

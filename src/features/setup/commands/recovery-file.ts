@@ -17,7 +17,13 @@ it and a backup, "init -rebuild" brings the datacenter back on a new machine.
 The file grants everything, so keep it secret, and away from the servers. The
 token needs acl:write. "doctor" says when to save it again.`,
   http: true,
-  flags: [{ name: "force", type: "bool", usage: "Saves it even if it lacks the backup or key that the last one has." }],
+  flags: [
+    {
+      name: "force",
+      type: "bool",
+      usage: "Saves the file even if it lacks a backup URL or key that the previous file has.",
+    },
+  ],
   async run(call) {
     const path = call.operand("FILE");
     const { transport } = await call.client();

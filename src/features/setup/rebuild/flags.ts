@@ -14,7 +14,7 @@ export const rebuildFlags: readonly FlagSpec[] = [
   text(
     "rebuild",
     "path",
-    'Brings a lost datacenter back, with the file from "recovery-file save". "-" reads standard input.',
+    'Rebuilds a lost datacenter, with the file from "recovery-file save". "-" reads standard input.',
   ),
   text("from", "url", "With -rebuild: the archive, if it has moved. Backups then go there too."),
   text("snapshot", "path", "With -rebuild: a snapshot file to use instead of the archive."),

@@ -29,7 +29,7 @@ type StepReport = { Step: string; Ms: number } & Outcome;
 /** The command. */
 export const tryOut: Command = {
   name: "try",
-  synopsis: "Tries a deployed Worker or an agent: a write, a watch, a lock, a sleep and checks",
+  synopsis: "Smoke-tests a Worker or an agent: a write, a watch, a lock, a sleep and checks",
   help: `Uses a datacenter for about a minute, and reports each step as passed, failed
 or not tried. It works under a key prefix and a service name of its own, and
 removes them, also after Ctrl-C. The service is in maintenance, so it sends no
