@@ -1,5 +1,5 @@
 // The calls by which an agent fetches a rotation from a server. They are not sealed, because the agent may have missed
-// the new gossip key. The reply is encrypted for the caller, since a compromised server could relay the call as its own.
+// the new gossip key. The reply is encrypted for the caller, as a compromised server could relay the call as its own.
 import { decode, encode } from "../../../codec/value.ts";
 import type { Peers } from "../../../platform.ts";
 import { decodeReply } from "../../../rpc/envelope.ts";
