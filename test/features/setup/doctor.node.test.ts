@@ -140,7 +140,10 @@ test("`doctor` reports a certificate that expires soon, unless it will be renewe
     return examine(running);
   };
   assert.equal(finding(await after("cert", "a.pem", 29), "certificates", /a\.pem expires/).Severity, "warning");
-  assert.equal(finding(await after("ca", "ca.pem", -1), "certificates", /authority.* expired/).Severity, "critical");
+  assert.equal(
+    finding(await after("ca", "ca.pem", -1), "certificates", /CA certificate.* expired/).Severity,
+    "critical",
+  );
   passes(await after("cert", "a.pem", 31), "certificates");
   passes(await after("cert", "", 1), "certificates");
   finding(await after("cert", "", 0), "certificates", /not been renewed/);

@@ -207,7 +207,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     assert.ok((await findings()).includes(`proconsul authority show -out=${caFileOf(c1)}`));
     assert.equal((await cli(c1, "authority", "show", `-out=${caFileOf(c1)}`)).code, 0);
     assert.equal((await cli(c1, "reload")).code, 0);
-    assert.doesNotMatch(await findings(), /authority/);
+    assert.doesNotMatch(await findings(), /authority|CA certificate/);
     const ca = readFileSync(caFileOf(c1), "utf8");
     assert.match(await overTls(s3, "https", "/v1/status/leader", { ca }), /^200/);
     assert.match(await overTls(s1, "https", "/v1/status/leader", { ca }), /certificate/);
