@@ -30,4 +30,6 @@ function noPackedDeclaration(context: Context): object {
   };
 }
 
-export default { meta: { name: "style" }, rules: { "no-packed-declaration": { create: noPackedDeclaration } } };
+const plugin: object = { meta: { name: "style" }, rules: { "no-packed-declaration": { create: noPackedDeclaration } } };
+
+export default plugin;
