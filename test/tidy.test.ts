@@ -472,6 +472,28 @@ test("the Bun and Deno folders have the required files, and only files that Node
   }
 });
 
+test("in runtimes/node, only workarounds.ts asks which runtime runs it", () => {
+  const asks =
+    /"(?:Bun|Deno|Node)"|"(?:bun|deno)"|\b(?:Bun|Deno)\??[.:]\w|[{,] (?:Bun|Deno)\b[?,:]? ?[}{]|typeof (?:Bun|Deno)\b|process\.(?:versions|release|isBun)|navigator|RUNTIME_NAME|needsNewerBun/;
+  // These only put the runtime's name or version into a text.
+  const onlyNames: Record<string, RegExp> = {
+    "cli/import-module.ts": /\$\{process\.versions\.node\}/,
+    "host/facts.ts": /RUNTIME_NAME\.toLowerCase|\$\{process\.versions\[name\]\}/,
+    "old-bun.ts": /needsNewerBun\(.*BUN_WITH_SOCKET_HANDOVER\)/,
+    "tls/certificate-self-test.ts": /\$\{RUNTIME_NAME\}/,
+  };
+  const found = sourcesIn("runtimes/node")
+    .map((path) => path.slice("runtimes/node/".length))
+    .filter((name) => name !== "workarounds.ts")
+    .flatMap((name) =>
+      read(`runtimes/node/${name}`)
+        .split("\n")
+        .filter((line) => !/^\s*(?:\/\/|\/?\*|import )/.test(line) && asks.test(line) && !onlyNames[name]?.test(line))
+        .map((line) => `${name}: ${line.trim()}`),
+    );
+  assert.deepEqual(found, [], "name the defect in runtimes/node/workarounds.ts, and ask for that fact");
+});
+
 interface PackageFile {
   version: string;
   exports: Record<string, unknown>;

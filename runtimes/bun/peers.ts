@@ -7,16 +7,16 @@ import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import type { BunGlobal } from "./http.ts";
 import { dial } from "../node/peers/dialler.ts";
-import { isOldBun } from "../node/old-bun.ts";
 import { dialledPeers, listenPeersOnSockets } from "../node/peers.ts";
 import { servePeer } from "../node/peers/old-bun-answers.ts";
 import { singleCalls } from "../node/peers/old-bun-calls.ts";
+import { SERVERS_IGNORE_HANDED_SOCKETS } from "../node/workarounds.ts";
 
 declare const Bun: BunGlobal;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export function listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener> {
-  return (isOldBun ? listenNative : listenPeersOnSockets)(handle, options);
+  return (SERVERS_IGNORE_HANDED_SOCKETS ? listenNative : listenPeersOnSockets)(handle, options);
 }
 
 function listenNative(handle: PeerHandle, { address, port, refuses }: CallListenerOptions): Promise<PeerListener> {
@@ -37,4 +37,4 @@ function listenNative(handle: PeerHandle, { address, port, refuses }: CallListen
 
 /** Creates this runtime's transport for calls to other agents. */
 export const httpPeers = (): StreamPeers =>
-  isOldBun ? new StreamPeers(singleCalls, openPeerSocket) : dialledPeers(dial);
+  SERVERS_IGNORE_HANDED_SOCKETS ? new StreamPeers(singleCalls, openPeerSocket) : dialledPeers(dial);

@@ -27,7 +27,7 @@ import { listenGossip } from "./peers/gossip-listener.ts";
 import { GrpcPorts } from "./grpc/ports.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./telemetry/log-output.ts";
-import { isOldBun, oldBunWarnings, refuseTlsOnOldBun } from "./old-bun.ts";
+import { oldBunWarnings, refuseTlsOnOldBun } from "./old-bun.ts";
 import type { PeerHandle } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { serverPortLimit } from "./peers/server-port-limit.ts";
@@ -43,6 +43,7 @@ import { textFiles, type TextFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { withoutSecret } from "../../src/util/shown-path.ts";
 import { readableError } from "./file-error.ts";
+import { SERVERS_IGNORE_HANDED_SOCKETS } from "./workarounds.ts";
 
 /** The parts that differ between runtimes. */
 export interface Runtime {
@@ -334,7 +335,7 @@ export class AgentInstance {
   }
 
   async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
-    const max = isOldBun ? 0 : config.limits.rpcMaxConnsPerClient;
+    const max = SERVERS_IGNORE_HANDED_SOCKETS ? 0 : config.limits.rpcMaxConnsPerClient;
     const limit = max > 0 ? { admit: serverPortLimit(max, () => this.#running?.agent) } : {};
     const refuses = (start: Uint8Array): boolean => this.#running?.agent.encryption.refuses(start) === true;
     const at = { address: reachable(config.bindAddress, config), port: config.ports.server, refuses, ...limit };

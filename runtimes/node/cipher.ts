@@ -2,11 +2,12 @@
 // per call. Large ones use Web Crypto, which runs off the event loop and is four times as fast on Deno.
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from "node:crypto";
 import type { Cipher, CipherKey } from "../../src/platform.ts";
+import { HAS_SLOW_SYNCHRONOUS_CIPHER } from "./workarounds.ts";
 
 const ALGORITHM = "aes-256-gcm";
 const TAG_BYTES = 16;
 /** Messages up to this size take less than 0.1 ms and are processed synchronously. */
-const AT_ONCE_BYTES_MAX = "Deno" in globalThis ? 2048 : 65_536;
+const AT_ONCE_BYTES_MAX = HAS_SLOW_SYNCHRONOUS_CIPHER ? 2048 : 65_536;
 
 /** The platform's `cipher`. */
 export const cipher: Cipher = { key: (bytes) => new Key(bytes) };

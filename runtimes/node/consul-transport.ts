@@ -12,8 +12,8 @@ import { OperationalError } from "../../src/types/error.ts";
 import { tlsOptions } from "./cli/tls.ts";
 import { httpCall, readReply } from "./http/client.ts";
 import { readableError } from "./file-error.ts";
-import { IS_DENO } from "./tls/deno-chain.ts";
 import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
+import { RESENDS_ON_BROKEN_CONNECTION } from "./workarounds.ts";
 
 /** The others describe the connection, or are set by the agent that the client asked. */
 const KEPT_HEADERS =
@@ -49,7 +49,8 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
   return async ({ method, target, body }, token, signal) => {
     const headers = token === "" ? {} : { "x-consul-token": token };
     // Deno sends a request again if a reused connection breaks.
-    const connection = IS_DENO && method !== "GET" ? (single ??= connect(false)) : (reused ??= connect(true));
+    const connection =
+      RESENDS_ON_BROKEN_CONNECTION && method !== "GET" ? (single ??= connect(false)) : (reused ??= connect(true));
     try {
       const reply = await httpCall({
         ...connection,

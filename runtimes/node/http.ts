@@ -16,6 +16,7 @@ import { pump } from "./http/stream-reply.ts";
 import { encodeTargets } from "./http/non-ascii-urls.ts";
 import { httpServer } from "./http/server.ts";
 import type { UnixSocket } from "./sockets/unix-socket.ts";
+import { MISSES_TRUNCATED_BODIES } from "./workarounds.ts";
 
 export interface HttpListenerOptions {
   address: string;
@@ -281,7 +282,7 @@ function serve(handle: Handle, message: IncomingMessage, response: ServerRespons
   const socket: ServedSocket = message.socket;
   // The connection was refused when it opened, so its requests must not run.
   if (socket.writableEnded) return;
-  if ("Deno" in globalThis) closeIfCutShort(message);
+  if (MISSES_TRUNCATED_BODIES) closeIfCutShort(message);
   const before = socket[TURNS];
   if (before !== undefined && before.served !== null) {
     before.queue(() => serve(handle, message, response));

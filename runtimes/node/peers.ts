@@ -26,6 +26,7 @@ import { openPeerSocket, peerSocketOpener, takeStreams } from "./peers/sockets.t
 import { keepAlive } from "./sockets/keep-alive.ts";
 import { lookup } from "./lookup/look-up.ts";
 import { NO_RUNTIME_PROXY } from "./checks/proxy-environment.ts";
+import { RESENDS_ON_BROKEN_CONNECTION } from "./workarounds.ts";
 
 export type { PeerHandle } from "../peer-call-limits.ts";
 
@@ -107,7 +108,7 @@ class HttpPeers implements Peers {
 
   constructor(dial?: Dial) {
     // Deno resends a request if a reused connection breaks, and a command would then be applied twice.
-    const reuses = !("Deno" in globalThis);
+    const reuses = !RESENDS_ON_BROKEN_CONNECTION;
     this.#raft = connectionPool({ keepAlive: reuses, maxSockets: RAFT_SOCKETS_MAX }, dial);
     this.#others = connectionPool({ keepAlive: reuses }, dial);
   }

@@ -7,6 +7,7 @@ import type { ConnectionOptions } from "node:tls";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
 import { connectTrusted } from "../tls/outside-connections.ts";
 import { checkLookup } from "./check-lookup.ts";
+import { NEEDS_NUMERIC_IPV6_ZONE } from "../workarounds.ts";
 
 /** The head start of each address over the next. */
 const STAGGER_MS = 300;
@@ -107,6 +108,6 @@ async function addressesOf(host: string): Promise<string[]> {
 /** Deno takes the zone of an IPv6 address only as a number. */
 function withZoneNumber(host: string): string {
   const [address, zone] = host.split("%");
-  const addresses = zone !== undefined && "Deno" in globalThis ? networkInterfaces()[zone] : undefined;
+  const addresses = zone !== undefined && NEEDS_NUMERIC_IPV6_ZONE ? networkInterfaces()[zone] : undefined;
   return addresses === undefined ? host : `${address}%${addresses.find(({ scopeid }) => scopeid)?.scopeid ?? 0}`;
 }

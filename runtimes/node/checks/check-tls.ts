@@ -3,8 +3,7 @@ import { constants } from "node:crypto";
 import { isIP } from "node:net";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import type { CheckTls } from "../../../src/check/spec.ts";
-import { isOldBun } from "../old-bun.ts";
-import { IS_DENO, IS_NODE } from "../tls/deno-chain.ts";
+import { LACKS_TLS_CLIENT_OPTIONS, OMITS_CURVE_P521 } from "../workarounds.ts";
 
 /** Builds the options for one connection of a check. */
 export type CheckTlsOptions = (check: CheckTls, hostname: string) => ConnectionOptions;
@@ -14,8 +13,8 @@ export type CheckTlsOptions = (check: CheckTls, hostname: string) => ConnectionO
  * and an old Bun have neither option.
  */
 export function widened(options: ConnectionOptions): ConnectionOptions {
-  if (IS_DENO || isOldBun) return options;
-  if (!IS_NODE) return { ecdhCurve: "X25519MLKEM768:X25519:P-256:P-384:P-521", ...options };
+  if (LACKS_TLS_CLIENT_OPTIONS) return options;
+  if (OMITS_CURVE_P521) return { ecdhCurve: "X25519MLKEM768:X25519:P-256:P-384:P-521", ...options };
   return { secureOptions: constants.SSL_OP_LEGACY_SERVER_CONNECT, ...options };
 }
 

@@ -5,13 +5,13 @@ import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { createGunzip } from "node:zlib";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeAnswer, HttpProbeRequest } from "../../../src/platform.ts";
-import { isOldBun } from "../old-bun.ts";
 import { type CheckTlsOptions, checkTlsOptions, widened } from "./check-tls.ts";
 import { connectFor, type Incoming, type Outgoing, outgoing, sendHttp1 } from "./http1-request.ts";
 import { sendHttp2 } from "./http2-request.ts";
 import { sendOnOldBun } from "./old-bun-requests.ts";
 import { type Environment, proxyFor } from "./proxy-environment.ts";
 import { escaped, originOf, type RequestTarget, tidiedTarget, writtenTarget } from "./request-target.ts";
+import { RAW_TLS_SOCKETS_STALL } from "../workarounds.ts";
 
 /** The statuses with which servers of HTTP/2 turn down HTTP/1.1. */
 const WRONG_PROTOCOL = new Set([400, 403, 421, 426, 505]);
@@ -26,7 +26,7 @@ export function httpProbeBy(environment: Environment, tlsOptions: CheckTlsOption
     const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
     const optionsOf = asked.withoutAgentTls ? checkTlsOptions : tlsOptions;
     const tls = target.isSecure ? { ...optionsOf(asked, target.host), ...trusted } : {};
-    if (isOldBun) return answerOf(await sendOnOldBun(request, tls), request);
+    if (RAW_TLS_SOCKETS_STALL) return answerOf(await sendOnOldBun(request, tls), request);
     if (target.isSecure && asked.isCheck) return answerOf(await inEitherProtocol(request, widened(tls)), request);
     return answerOf(await sendHttp1(await connectFor(request, tls), request), request);
   };

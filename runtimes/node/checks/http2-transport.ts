@@ -4,12 +4,12 @@ import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
-import { isOldBun } from "../old-bun.ts";
 import { dialCheck } from "./check-dial.ts";
 import { type CheckTlsOptions, checkTlsOptions, widened } from "./check-tls.ts";
 import { sessionOnOldBun } from "./old-bun-requests.ts";
 import { originOf } from "./request-target.ts";
 import { portNamed } from "./service-ports.ts";
+import { RAW_TLS_SOCKETS_STALL } from "../workarounds.ts";
 
 /** Longer responses are rejected, as by gRPC's clients. */
 const BODY_BYTES_MAX = (4 << 20) + 5;
@@ -61,7 +61,7 @@ async function withSession<T>(
   const host = place.host.replace(/%25(?=.)/, "%");
   const secured = tls === null ? undefined : widened(tlsOptions(tls, host));
   const url = originOf({ isSecure: tls !== null, host, port: place.port });
-  const socket = isOldBun
+  const socket = RAW_TLS_SOCKETS_STALL
     ? null
     : await dialCheck({ ...place, host }, secured && { ...secured, ALPNProtocols: ["h2"] }, signal);
   const session =

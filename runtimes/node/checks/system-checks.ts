@@ -4,6 +4,7 @@ import { delimiter, join } from "node:path";
 import type { CheckOutcome } from "../../../src/check/alias.ts";
 import type { CheckSpec, SystemCheckSpec } from "../../../src/check/spec.ts";
 import { quote } from "../../../src/util/quote.ts";
+import { HIDES_CLOSED_UDP_PORTS } from "../workarounds.ts";
 
 /** A container's name becomes part of a URL path. */
 const CONTAINER = /^\/?[a-z\d][\w.-]*$/i;
@@ -12,7 +13,7 @@ const UNIT = /^[\w:.@\\-]{1,255}$/;
 
 /** Returns why a check can never run on this runtime or machine, or null. */
 export function checkRefusal(spec: CheckSpec): string | null {
-  if (spec.kind === "udp" && "Deno" in globalThis)
+  if (spec.kind === "udp" && HIDES_CLOSED_UDP_PORTS)
     return "Deno does not report closed UDP ports, so a UDP check would always pass: use Node or Bun, or a script check";
   if (spec.kind === "docker" && !CONTAINER.test(spec.container))
     return `${quote(spec.container)} is not a valid container name or ID`;

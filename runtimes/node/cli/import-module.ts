@@ -1,5 +1,6 @@
 // Runs a user's module, which may be TypeScript.
 import { builtin } from "../builtin.ts";
+import { IGNORES_QUERY_OF_FILE_URL } from "../workarounds.ts";
 
 /** Returns the module's exports. @throws Error from the module, or one that says why this runtime cannot load it. */
 export async function importModule(path: string): Promise<Record<string, unknown>> {
@@ -11,7 +12,7 @@ export async function importModule(path: string): Promise<Record<string, unknown
   const { mtimeMs, size } = await stat(path);
   // A runtime loads an address only once, but the file may change while a process runs. Bun heeds a query only in a
   // path.
-  const address = process.versions["bun"] ? resolve(path) : pathToFileURL(path).href;
+  const address = IGNORES_QUERY_OF_FILE_URL ? resolve(path) : pathToFileURL(path).href;
   try {
     return (await import(`${address}?${mtimeMs}-${size}`)) as Record<string, unknown>;
   } catch (error) {

@@ -1,4 +1,5 @@
 // How the `proconsul` command starts itself again.
+import { HAS_PERMISSION_SANDBOX } from "../workarounds.ts";
 
 /** The single executable keeps its script in a virtual file system. */
 const EMBEDDED = /^(?:\/\$bunfs|B:[/\\]~BUN)[/\\]/;
@@ -7,5 +8,5 @@ const EMBEDDED = /^(?:\/\$bunfs|B:[/\\]~BUN)[/\\]/;
 export function selfCommand(): [program: string, ...args: string[]] {
   const script = process.argv[1] as string;
   if (EMBEDDED.test(script)) return [process.execPath];
-  return [process.execPath, ...("Deno" in globalThis ? ["run", "-A"] : process.execArgv), script];
+  return [process.execPath, ...(HAS_PERMISSION_SANDBOX ? ["run", "-A"] : process.execArgv), script];
 }

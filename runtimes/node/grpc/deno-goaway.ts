@@ -3,11 +3,11 @@
 // https://github.com/denoland/deno/issues/36788
 import type { Http2Session } from "node:http2";
 import { setImmediate } from "node:timers";
-import { IS_DENO } from "../tls/deno-chain.ts";
+import { CRASHES_ON_GOAWAY } from "../workarounds.ts";
 
 /** After a GOAWAY on Deno, puts off the session's destruction until nghttp2 has returned. */
 export function surviveGoaway(session: Http2Session): void {
-  if (!IS_DENO) return;
+  if (!CRASHES_ON_GOAWAY) return;
   session.once("goaway", () => {
     const destroy = session.destroy.bind(session);
     session.destroy = (error, code) => void setImmediate(destroy, error, code);

@@ -12,6 +12,7 @@ import {
   totalmem,
   uptime,
 } from "./system-answers.ts";
+import { RUNTIME_NAME } from "../workarounds.ts";
 
 /** The line of /proc/meminfo for each field. */
 const MEMORY_LINES = {
@@ -38,7 +39,7 @@ const GO_NAMES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", 
 
 /** The `runtime` section of `info`. */
 export function runtimeFacts(): Record<string, string | number> {
-  const name = ["bun", "deno"].find((each) => each in process.versions) ?? "node";
+  const name = RUNTIME_NAME.toLowerCase();
   return {
     arch: GO_NAMES[process.arch] ?? process.arch,
     cpu_count: availableParallelism(),

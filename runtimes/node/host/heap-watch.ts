@@ -4,13 +4,14 @@ import { getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../../src/platform.ts";
 import { cacheBytesFor } from "../../../src/util/memory-budget.ts";
 import { ifAvailable } from "./system-answers.ts";
+import { IGNORES_V8_FLAGS_IN_NODE_OPTIONS, LACKS_V8_HEAP } from "../workarounds.ts";
 
 /** The heap usage that triggers the warning, and the usage below which it is re-armed. From 80%, V8 may give up. */
 const FULL = 0.7;
 const ROOM_AGAIN = 0.6;
 const MIB = 1024 * 1024;
 /** Deno ignores this flag in NODE_OPTIONS. */
-const FLAGS_VARIABLE = "Deno" in globalThis ? "DENO_V8_FLAGS" : "NODE_OPTIONS";
+const FLAGS_VARIABLE = IGNORES_V8_FLAGS_IN_NODE_OPTIONS ? "DENO_V8_FLAGS" : "NODE_OPTIONS";
 
 /** V8's limit includes 3 × 64 MiB for the young generation, but only the old generation fills up. */
 const YOUNG_BYTES = 192 * MIB;
@@ -25,7 +26,7 @@ const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFac
 
 /** Implements `HostFacts.heap`. Bun's heap has no limit, so there it compares the process with the machine. */
 export function heapUse(): HeapUse {
-  if (!("Bun" in globalThis)) return oldGeneration(getHeapStatistics());
+  if (!LACKS_V8_HEAP) return oldGeneration(getHeapStatistics());
   return { used: ifAvailable(() => process.memoryUsage.rss()) ?? 0, limit: memoryLimit() };
 }
 

@@ -5,6 +5,7 @@ import { statSync } from "node:fs";
 import { win32 } from "node:path";
 import { CMD_WORDS, systemShell } from "../../../src/util/system-shell.ts";
 import { ifAvailable } from "./system-answers.ts";
+import { HAS_PERMISSION_SANDBOX } from "../workarounds.ts";
 
 /** The arguments of `spawn`. */
 type Launch = [program: string, args: string[], options: SpawnOptions];
@@ -69,7 +70,7 @@ function forBatch(word: string): string {
 
 const isFileOnDisk = (path: string): boolean | null =>
   ifAvailable(() => statSync(path, { throwIfNoEntry: false })?.isFile() === true) ??
-  ("Deno" in globalThis ? null : false);
+  (HAS_PERMISSION_SANDBOX ? null : false);
 
 const variable = (env: Env, name: string): string | undefined =>
   Object.entries(env).find(([key]) => key.toUpperCase() === name)?.[1];

@@ -3,12 +3,12 @@ import { readFile, statfs } from "node:fs/promises";
 import { performance, PerformanceObserver } from "node:perf_hooks";
 import type { HostUsage, EngineFacts } from "../../../src/platform.ts";
 import { cpus, freemem, totalmem, uptime } from "./system-answers.ts";
+import { LACKS_ENGINE_METRICS } from "../workarounds.ts";
 
 /** Bun and Deno have these functions too, but they report nothing. */
-export const engineFacts: EngineFacts | undefined =
-  "Bun" in globalThis || "Deno" in globalThis
-    ? undefined
-    : { onCollection, eventLoop: () => performance.eventLoopUtilization() };
+export const engineFacts: EngineFacts | undefined = LACKS_ENGINE_METRICS
+  ? undefined
+  : { onCollection, eventLoop: () => performance.eventLoopUtilization() };
 
 function onCollection(paused: (ms: number) => void): () => void {
   const observer = new PerformanceObserver((list) => {

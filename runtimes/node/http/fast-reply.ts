@@ -2,6 +2,7 @@
 import { STATUS_CODES, validateHeaderValue } from "node:http";
 import type { Socket } from "node:net";
 import { AgedReply, type Reply } from "../../../src/http/reply.ts";
+import { LACKS_LATIN1_SHORTCUT } from "../workarounds.ts";
 
 /** A body up to this length is copied into one buffer with the headers. A longer body is written without a copy. */
 const PREPARED_BYTES_MAX = 64 * 1024;
@@ -91,7 +92,7 @@ function newHeadOf(reply: Reply): Head {
   const body = reply.body as Whole;
   const length = body === null ? 0 : typeof body === "string" ? Buffer.byteLength(body) : body.length;
   const text = `${headOf(reply)}Content-Length: ${length}\r\n`;
-  const encoding = length === body?.length && !("Bun" in globalThis) ? "latin1" : "utf8";
+  const encoding = length === body?.length && !LACKS_LATIN1_SHORTCUT ? "latin1" : "utf8";
   return { text, isAscii: Buffer.byteLength(text) === text.length, encoding };
 }
 

@@ -2,14 +2,15 @@
 // after the handshake. In that case, Bun and Deno need workarounds to behave as Node does.
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import type { Socket } from "node:net";
+import { CLOSES_UNLESS_LISTENING, NEGLECTS_HANDED_SOCKETS } from "../workarounds.ts";
 
 /** Like `createServer`. @param isBehindTls whether `listen` will be given a TLS acceptor */
 export function httpServer(options: ServerOptions, serve: RequestListener, isBehindTls: boolean): Server {
   const server = createServer(options, serve);
   if (!isBehindTls) return server;
   // Deno closes a connection after each reply unless the server is listening.
-  if ("Deno" in globalThis) Object.defineProperty(server, "listening", { value: true });
-  if (!("Bun" in globalThis)) return server;
+  if (CLOSES_UNLESS_LISTENING) Object.defineProperty(server, "listening", { value: true });
+  if (!NEGLECTS_HANDED_SOCKETS) return server;
   enforceTimeouts(server, options);
   // Bun writes a reply's head as a string without an encoding, and its body as bytes.
   server.on("connection", (socket: Socket) => socket.setDefaultEncoding("latin1"));

@@ -4,6 +4,7 @@ import { isIP, type LookupFunction } from "node:net";
 import { availableParallelism } from "../host/system-answers.ts";
 import { forecast } from "./forecast.ts";
 import { LookupQueue, type Question } from "./lookup-queue.ts";
+import { LOOKUP_POOL } from "../workarounds.ts";
 
 let queue: LookupQueue | undefined;
 
@@ -31,7 +32,7 @@ function system({ name, ...options }: Question): Promise<LookupAddress[]> {
 /** Half of the runtime's pool, which is all that libuv allows. On Bun and Deno, the disk needs the other half. */
 function threads(): number {
   const isWindows = process.platform === "win32";
-  if ("Deno" in globalThis) return isWindows ? 4 : 16;
-  const usual = "Bun" in globalThis && !isWindows ? availableParallelism() : 4;
+  if (LOOKUP_POOL === "fixed") return isWindows ? 4 : 16;
+  const usual = LOOKUP_POOL === "per-core" && !isWindows ? availableParallelism() : 4;
   return Math.floor((Number(process.env["UV_THREADPOOL_SIZE"]) || usual) / 2);
 }

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname } from "../host/system-answers.ts";
+import { SANDBOX_API } from "../workarounds.ts";
 
 /** What is known of the system's resolver. */
 export interface ResolverFiles {
@@ -17,12 +18,11 @@ export interface ResolverFiles {
 const FRESH_MS = 5000;
 const PLAIN_SOURCES = /^files (?:mdns[46]?_minimal \[NOTFOUND=return\] )?dns(?: |$)/;
 
-const { Deno } = globalThis as { Deno?: { permissions: { querySync(what: object): { state: string } } } };
 let last: { files: ResolverFiles; atMs: number } | undefined;
 
 /** False if Deno would refuse this, or stop the agent to ask for it. */
 export const isPermitted = (what: { name: string; path?: string }): boolean =>
-  Deno === undefined || Deno.permissions.querySync(what).state === "granted";
+  SANDBOX_API === undefined || SANDBOX_API.permissions.querySync(what).state === "granted";
 
 /** This machine's settings. They are read synchronously, because the threads may be busy. */
 export function resolverFiles(): ResolverFiles {

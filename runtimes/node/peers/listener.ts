@@ -6,7 +6,7 @@ import { apiIsElsewhere, type PeerHandle } from "../../peer-call-limits.ts";
 import { callBodies } from "./call-body.ts";
 import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
-import { isOldBun } from "../old-bun.ts";
+import { HTTP_IGNORES_TCP_KEEP_ALIVE, SERVERS_IGNORE_HANDED_SOCKETS } from "../workarounds.ts";
 
 /**
  * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
@@ -38,7 +38,7 @@ export interface CallListenerOptions {
 }
 
 /** Bun's `node:http` ignores keep-alive on the connections that it accepts itself. */
-const NEEDS_SOCKETS = "Bun" in globalThis && !isOldBun;
+const NEEDS_SOCKETS = HTTP_IGNORES_TCP_KEEP_ALIVE && !SERVERS_IGNORE_HANDED_SOCKETS;
 
 /** True if `node:net` will own the port, and hand its connections to the HTTP server. */
 export const isHandedSockets = ({ security, admit }: CallListenerOptions): boolean =>

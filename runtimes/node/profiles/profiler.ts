@@ -5,13 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ProfileOrder } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { encodeProfile, type Frame, type Sample, type ValueType } from "./pprof.ts";
+import { LACKS_V8_HEAP, PROFILES_IDLE_TIME_AS_PROGRAM } from "../workarounds.ts";
 
 /** The sampling rates are Go's. */
 const CPU_INTERVAL_US = 10_000;
 const HEAP_INTERVAL_BYTES = 512 * 1024;
 /** V8 also samples while the process waits. Deno reports that time as "(program)". */
-const IDLE = new Set("Deno" in globalThis ? ["(idle)", "(program)"] : ["(idle)"]);
-const IS_BUN = "Bun" in globalThis;
+const IDLE = new Set(PROFILES_IDLE_TIME_AS_PROGRAM ? ["(idle)", "(program)"] : ["(idle)"]);
 
 let session: Session | undefined;
 let isProfilingCpu = false;
@@ -21,8 +21,8 @@ let isSamplingHeap = false;
 export async function takeProfile({ kind, durationMs, signal }: ProfileOrder): Promise<Uint8Array<ArrayBuffer>> {
   const wait = (): Promise<void> => sleep(durationMs, undefined, { signal }).catch(() => {});
   if (kind === "cpu") return encodeProfile(["cpu", "nanoseconds"], await cpuSamples(wait), durationMs);
-  const type: ValueType = IS_BUN ? ["inuse_objects", "count"] : ["inuse_space", "bytes"];
-  const read = IS_BUN ? objectCounts : heapSamples;
+  const type: ValueType = LACKS_V8_HEAP ? ["inuse_objects", "count"] : ["inuse_space", "bytes"];
+  const read = LACKS_V8_HEAP ? objectCounts : heapSamples;
   const first = await read();
   if (durationMs === 0) return encodeProfile(type, first, 0);
   await wait();

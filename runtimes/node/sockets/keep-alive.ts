@@ -1,6 +1,7 @@
 // TCP keep-alive (RFC 9293, 3.8.4). It ends a quiet connection whose other side has vanished, and so frees its place in
 // the limits. Node and Bun send ten probes, a second apart.
 import type { Socket } from "node:net";
+import { CANNOT_SET_KEEP_ALIVE_INTERVAL } from "../workarounds.ts";
 
 /** The silence before the first probe. */
 const IDLE_MS = 30_000;
@@ -10,7 +11,7 @@ const PROBE_MS = 2000;
  * Deno leaves the system's 75 s between probes. But whenever the idle time is set, Linux probes a connection that has
  * been quiet for that long. So it is set again and again.
  */
-const NEEDS_PACING = "Deno" in globalThis && process.platform === "linux";
+const NEEDS_PACING = CANNOT_SET_KEEP_ALIVE_INTERVAL && process.platform === "linux";
 const paced = new Set<Socket>();
 let timer: NodeJS.Timeout | undefined;
 let rounds = 0;

@@ -5,6 +5,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { plainAddress } from "../../../src/util/ip-address.ts";
 import { bindUnix, type UnixSocket } from "./unix-socket.ts";
 import { keepAlive } from "./keep-alive.ts";
+import { REPORTS_MISSING_ADDRESS_AS_EINVAL } from "../workarounds.ts";
 
 /** Performs the handshake on a new connection. Calls `ready` with the socket to serve, or closes the connection. */
 export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => void;
@@ -114,7 +115,7 @@ export function listenError(error: NodeJS.ErrnoException, address: string, port:
   const why =
     error.code === "EADDRINUSE"
       ? "the port is in use; stop the other process or choose another port"
-      : error.code === "EADDRNOTAVAIL" || (error.code === "EINVAL" && "Deno" in globalThis)
+      : error.code === "EADDRNOTAVAIL" || (error.code === "EINVAL" && REPORTS_MISSING_ADDRESS_AS_EINVAL)
         ? "this machine has no such address; if it has a new one, replace the old one in the flags and in every " +
           "configuration file, such as init.hcl (bind_addr, advertise_addr, addresses), and start again"
         : error.code === "EACCES"

@@ -5,6 +5,7 @@ import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { toNamespacedPath } from "node:path";
 import { errorCode } from "./file-system.ts";
+import { LACKS_EXCLUSIVE_OPEN_ON_WINDOWS, SANDBOX_API } from "../workarounds.ts";
 
 /** A held lock. */
 export interface KernelLock {
@@ -16,10 +17,6 @@ export interface KernelLock {
 type Mode = "shared" | "exclusive";
 /** Null if the answer is unknown. */
 type Attempt = KernelLock | "busy" | null;
-
-interface DenoFiles {
-  openSync(path: string): { tryLockSync(isExclusive: boolean): boolean; close(): void };
-}
 
 interface OpenFile {
   tryLock(): boolean;
@@ -74,12 +71,11 @@ function attempt(path: string, mode: Mode): Attempt {
 
 function open(path: string, mode: Mode): OpenFile {
   // Deno has the call itself, and may lack the permission to run programs.
-  const { Deno } = globalThis as { Deno?: DenoFiles };
-  if (Deno !== undefined) {
-    const file = Deno.openSync(path);
+  if (SANDBOX_API !== undefined) {
+    const file = SANDBOX_API.openSync(path);
     return { tryLock: () => file.tryLockSync(mode === "exclusive"), close: () => file.close() };
   }
-  if (process.platform === "win32" && "Bun" in globalThis) return openUnshared(path);
+  if (LACKS_EXCLUSIVE_OPEN_ON_WINDOWS) return openUnshared(path);
   const flags = LOCKING_FLAGS[process.platform]?.[mode];
   const descriptor = fs.openSync(path, flags ?? "r");
   return { tryLock: () => flags !== undefined || runFlock(descriptor, mode), close: () => fs.closeSync(descriptor) };

@@ -15,12 +15,12 @@ import { type Handle, type HttpListener, type HttpListenerOptions, listenHttpWit
 import type { TlsAcceptor } from "../sockets/open-port.ts";
 import { tlsAcceptor } from "./acceptor.ts";
 import { Certificates, type TlsState } from "./certificate-holder.ts";
-import { IS_NODE } from "./deno-chain.ts";
 import { verifiedFetch } from "./outside-fetch.ts";
 import { http2Server } from "./http2.ts";
 import { credentialFrom, verifiedCertificate } from "./peer-identity.ts";
 import { Outgoing } from "./agent-connections.ts";
 import { allowsHttp2 } from "./versions-and-ciphers.ts";
+import { CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE } from "../workarounds.ts";
 
 const NOT_HTTPS = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
@@ -128,7 +128,7 @@ export class NodeTls extends Certificates implements AgentTls {
         // `secured` has the last word. Node can also tell a caller in the handshake that a certificate is required.
         return {
           requestCert: verifyIncoming,
-          rejectUnauthorized: verifyIncoming && IS_NODE,
+          rejectUnauthorized: verifyIncoming && !CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE,
           ALPNProtocols: protocols(state),
         };
       },

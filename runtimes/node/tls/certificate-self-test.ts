@@ -8,13 +8,12 @@ import { dial, HandshakeError, tlsReason } from "../peers/dialler.ts";
 import { trustingIntermediates } from "./acceptor.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
 import { isCurrent, LACKS_SIGNATURE, maySignHandshakes } from "./chain-rules.ts";
-import { IS_DENO } from "./deno-chain.ts";
 import { parseCertificates } from "./pem-files.ts";
 import { verifiedCertificate } from "./peer-identity.ts";
 import { pathToRoot } from "./unusual-chain.ts";
+import { RUNTIME_NAME } from "../workarounds.ts";
 
 const TRIAL_MS = 10_000;
-const RUNTIME = IS_DENO ? "Deno" : "Bun" in globalThis ? "Bun" : "Node";
 
 /** Returns a warning for each certificate that this runtime refuses in a role that it has. */
 export async function certificateWarnings({ internalRpc, https }: TlsState): Promise<string[]> {
@@ -38,7 +37,7 @@ async function trial(profile: Profile, isClient: boolean): Promise<string | null
   const fault = await handshakeFault({ ...profile, roots }, isClient);
   if (fault === null) return null;
   return (
-    `tls: ${RUNTIME} refuses cert_file ${settings.certFile} ${fault}. Use a certificate whose chain allows ` +
+    `tls: ${RUNTIME_NAME} refuses cert_file ${settings.certFile} ${fault}. Use a certificate whose chain allows ` +
     "serverAuth and clientAuth by name, and has no unusual critical extension"
   );
 }

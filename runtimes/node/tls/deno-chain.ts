@@ -6,20 +6,17 @@
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
 import { type DerValue, derValues, nameConstraintsOf, type Role, violation, weakness } from "./chain-rules.ts";
+import { REFUSES_CA_AS_LEAF, SKIPS_CHAIN_RULES, SKIPS_CHECKS_OF_ODD_CERTIFICATES } from "../workarounds.ts";
 
-/** True on Deno. */
-export const IS_DENO: boolean = "Deno" in globalThis;
-/** Neither Bun nor Deno. */
-export const IS_NODE: boolean = process.versions["bun"] === undefined && !IS_DENO;
 const CHAIN_MAX = 10;
 /** Certificates that share a name and a key can be put in very many orders. */
 const LINKS_MAX = 100;
 
-const NOT_SIGNED = `its certificate is not signed by a trusted authority${IS_DENO ? ", or has version 1 or an odd encoding, which are unsafe on Deno" : ""}`;
+const NOT_SIGNED = `its certificate is not signed by a trusted authority${SKIPS_CHECKS_OF_ODD_CERTIFICATES ? ", or has version 1 or an odd encoding, which are unsafe on Deno" : ""}`;
 
 /** True for the codes with which this runtime refuses the chains of `unusual-chain.ts`, among others. */
 export const mayBeUnusual = (code: unknown): boolean =>
-  IS_DENO
+  REFUSES_CA_AS_LEAF
     ? /^(?:UNABLE_TO_VERIFY_LEAF_SIGNATURE|DEPTH_ZERO_SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER_CERT_LOCALLY)$/.test(
         String(code),
       )
@@ -27,7 +24,7 @@ export const mayBeUnusual = (code: unknown): boolean =>
 
 /** The peer's certificate, then its issuers. @throws if one cannot be parsed, or is unsafe on Deno. */
 export function sentChain(peer: DetailedPeerCertificate): X509Certificate[] {
-  if (IS_DENO && !isPlainVersion3(peer.raw)) throw new Error(NOT_SIGNED);
+  if (SKIPS_CHECKS_OF_ODD_CERTIFICATES && !isPlainVersion3(peer.raw)) throw new Error(NOT_SIGNED);
   const chain: X509Certificate[] = [];
   for (let each = peer; each?.raw && chain.length < CHAIN_MAX; each = each.issuerCertificate) {
     chain.push(new X509Certificate(each.raw));
@@ -44,14 +41,15 @@ export function chainFault(
 ): string | null {
   try {
     const paths = signedPaths(sentChain(peer), roots);
-    const faults = paths.map((path) => (IS_DENO ? violation(path, role) : weakness(path)));
+    const faults = paths.map((path) => (SKIPS_CHAIN_RULES ? violation(path, role) : weakness(path)));
     // Deno has checked the name constraints of one of these paths, and does not say of which.
     const areNamesChecked = (path: X509Certificate[]): boolean => {
       const own = nameConstraintsOf(path);
       return own === "" || paths.every((other) => nameConstraintsOf(other) === own);
     };
     const fault = faults.find((each) => each !== null);
-    if (paths.some((path, at) => faults[at] === null && (!fault || !IS_DENO || areNamesChecked(path)))) return null;
+    if (paths.some((path, at) => faults[at] === null && (!fault || !SKIPS_CHAIN_RULES || areNamesChecked(path))))
+      return null;
     if (fault) return `its certificate is refused, because ${fault}. Replace that certificate`;
   } catch {
     // A certificate that cannot be parsed proves nothing.
@@ -62,7 +60,9 @@ export function chainFault(
 /** The ways in which signatures lead from the first certificate to a trusted one, which ends the path. */
 function signedPaths(sent: readonly X509Certificate[], roots: readonly X509Certificate[]): X509Certificate[][] {
   // Deno ignores the constraints of an issuer that it cannot decode.
-  const issuers = sent.slice(1).filter((each) => !IS_DENO || (each.ca && isPlainVersion3(each.raw)));
+  const issuers = sent
+    .slice(1)
+    .filter((each) => !SKIPS_CHECKS_OF_ODD_CERTIFICATES || (each.ca && isPlainVersion3(each.raw)));
   const paths: X509Certificate[][] = [];
   const open = [sent.slice(0, 1)];
   for (let links = 0; links < Math.min(open.length, LINKS_MAX); links++) {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 // Old runtimes lack `getCACertificates`. Importing it by name would stop every command there.
 import nodeTls from "node:tls";
 import type { Environment } from "../checks/proxy-environment.ts";
+import { HAS_OWN_CA_VARIABLE } from "../workarounds.ts";
 
 /** Where distributions keep their bundle. The first one that exists counts. */
 const BUNDLES = [
@@ -33,7 +34,7 @@ function readMachineRoots(env: Environment): X509Certificate[] {
     ...(nodeTls.getCACertificates?.() ?? nodeTls.rootCertificates),
     ...(hasKeychain ? orNone(() => nodeTls.getCACertificates("system")) : []),
     bundle ?? "",
-    ...[...files, env["NODE_EXTRA_CA_CERTS"], "Deno" in globalThis ? env["DENO_CERT"] : ""].map(textOf),
+    ...[...files, env["NODE_EXTRA_CA_CERTS"], HAS_OWN_CA_VARIABLE ? env["DENO_CERT"] : ""].map(textOf),
   ];
   return certificatesIn(texts.join("\n"));
 }

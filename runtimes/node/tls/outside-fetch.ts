@@ -6,7 +6,7 @@ import { readBody } from "../peers/call-body.ts";
 import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { httpCall } from "../http/client.ts";
 import { proxiedPool } from "./outside-connections.ts";
-import { IS_NODE } from "./deno-chain.ts";
+import { FETCH_LACKS_SOCKS_AND_ALL_PROXY } from "../workarounds.ts";
 
 type Fetch = (request: Request) => Promise<Response>;
 type UrlFetch = (url: URL, init: RequestInit) => Promise<Response>;
@@ -23,7 +23,7 @@ export function needsOwnFetch(url: URL, environment: Environment): boolean {
   const proxy = environment["HTTP_PROXY"] || environment["http_proxy"] || "";
   const isForAll = proxy === "" && Boolean(environment["ALL_PROXY"] || environment["all_proxy"]);
   // Only the runtime may know how to use these proxies.
-  if (!IS_NODE && (isForAll || /^socks/i.test(proxy))) return false;
+  if (!FETCH_LACKS_SOCKS_AND_ALL_PROXY && (isForAll || /^socks/i.test(proxy))) return false;
   return proxy !== "" || isIP(url.hostname.replace(/[[\]]/g, "")) === 0;
 }
 

@@ -4,9 +4,10 @@ import type { TLSSocket } from "node:tls";
 import type { PeerCredential } from "../../../src/rpc/tls-policy.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
 import type { Role } from "./chain-rules.ts";
-import { chainFault, hasSigned, IS_NODE, mayBeUnusual } from "./deno-chain.ts";
+import { chainFault, hasSigned, mayBeUnusual } from "./deno-chain.ts";
 import { whyRevoked } from "./revocations.ts";
 import { isUnusualButValid } from "./unusual-chain.ts";
+import { ACCEPTS_WEAK_CHAINS } from "../workarounds.ts";
 
 /** One alternative name. A value with a comma in it is quoted, so that it cannot pass for several names. */
 const ALT_NAME = /([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/gy;
@@ -24,7 +25,9 @@ export function verifiedCertificate(
   if (!socket.authorized && mayBeUnusual(socket.authorizationError) && isUnusualButValid(socket, roots, role))
     return new X509Certificate(raw);
   if (!socket.authorized) return `its certificate is not valid under ca_file (${String(socket.authorizationError)})`;
-  return (IS_NODE ? null : chainFault(socket.getPeerCertificate(true), roots, role)) ?? new X509Certificate(raw);
+  return (
+    (ACCEPTS_WEAK_CHAINS ? chainFault(socket.getPeerCertificate(true), roots, role) : null) ?? new X509Certificate(raw)
+  );
 }
 
 /** The credential of another agent. @param state the state that the handshake used */

@@ -9,8 +9,9 @@ import {
   type SecureContext,
   type TLSSocket,
 } from "node:tls";
-import { chainFault, IS_NODE, mayBeUnusual } from "./deno-chain.ts";
+import { chainFault, mayBeUnusual } from "./deno-chain.ts";
 import { certificatesIn, machineRoots } from "./machine-authorities.ts";
+import { ACCEPTS_WEAK_CHAINS } from "../workarounds.ts";
 
 const CONTEXTS_MAX = 32;
 
@@ -25,7 +26,7 @@ export function withTrust(options: ConnectionOptions): ConnectionOptions {
   if (options.rejectUnauthorized === false) return options;
   const { ca: _inContext, ...rest } = options;
   const trusting = { ...rest, secureContext: trustingContext(options) };
-  if (IS_NODE) return trusting;
+  if (!ACCEPTS_WEAK_CHAINS) return trusting;
   const checkName = options.checkServerIdentity ?? checkServerIdentity;
   let roots: X509Certificate[] | undefined;
   return {

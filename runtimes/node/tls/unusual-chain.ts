@@ -23,7 +23,8 @@ import { parseCertificate } from "../../../src/features/ca/pki/certificate.ts";
 import { findExtension } from "../../../src/features/ca/pki/subject.ts";
 import { hex } from "../../../src/util/bytes.ts";
 import { isCurrent, type Role, violation } from "./chain-rules.ts";
-import { hasSigned, IS_DENO, sentChain } from "./deno-chain.ts";
+import { hasSigned, sentChain } from "./deno-chain.ts";
+import { REFUSES_CA_AS_LEAF } from "../workarounds.ts";
 
 const UNDERSTOOD: ReadonlySet<string> = new Set([
   id_ce_basicConstraints,
@@ -53,7 +54,7 @@ export function isUnusualButValid(socket: TLSSocket, roots: readonly X509Certifi
     if (path === null) return false;
     const isUnusual =
       path.some((each) => usagesOf(each)?.includes(anyExtendedKeyUsage)) ||
-      (IS_DENO && (leaf.ca || path.length === 1) && violation(path, role) === null);
+      (REFUSES_CA_AS_LEAF && (leaf.ca || path.length === 1) && violation(path, role) === null);
     if (!isUnusual || !path.every((each, depth) => isFit(each, depth, depth === path.length - 1, role))) return false;
     if (known.size >= KNOWN_MAX) known.delete(known.keys().next().value as string);
     known.set(leaf.fingerprint256, path);

@@ -3,6 +3,7 @@
 import type { SecureContextOptions, SecureVersion } from "node:tls";
 import type { TlsListener } from "../../../src/config/config-types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { CANNOT_RESTRICT_CURVES, HAS_FIXED_TLS_PROTOCOLS, LACKS_TLS_SECURITY_LEVELS } from "../workarounds.ts";
 
 const VERSIONS: Readonly<Record<string, SecureVersion>> = { TLSv1_0: "TLSv1", TLSv1_1: "TLSv1.1", TLSv1_3: "TLSv1.3" };
 const MODERN = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"];
@@ -17,19 +18,19 @@ export function protocolOptions(settings: TlsListener): SecureContextOptions {
   const isOld = minVersion === "TLSv1" || minVersion === "TLSv1.1";
   const chosen = settings.cipherSuites.map(openSslName);
   const ecdhCurve = settings.ecdhCurves.join(":");
-  if (ecdhCurve !== "" && ("Deno" in globalThis || "Bun" in globalThis))
+  if (ecdhCurve !== "" && CANNOT_RESTRICT_CURVES)
     throw new OperationalError(
       "unsupported",
       "tls_ecdh_curves works only on Node; remove the setting, or run this agent on Node",
     );
-  if ("Deno" in globalThis) {
+  if (HAS_FIXED_TLS_PROTOCOLS) {
     if (isOld) throw notOnDeno("tls_min_version: Deno supports only TLS 1.2 and 1.3");
     if (chosen.length > 0) throw notOnDeno("tls_cipher_suites: Deno cannot restrict cipher suites");
     return { minVersion };
   }
   const ciphers = SUITES.filter((suite) => chosen.length === 0 || chosen.includes(suite));
   // OpenSSL 3 allows the old versions only at security level 0. Bun's BoringSSL has no levels.
-  if (isOld && !("Bun" in globalThis)) ciphers.push("@SECLEVEL=0");
+  if (isOld && !LACKS_TLS_SECURITY_LEVELS) ciphers.push("@SECLEVEL=0");
   return { minVersion, ciphers: ciphers.join(":"), honorCipherOrder: true, ...(ecdhCurve === "" ? {} : { ecdhCurve }) };
 }
 

@@ -12,7 +12,7 @@ import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { cliFetch } from "../../../../runtimes/node/cli/fetch.ts";
 import { listenPeers } from "../../../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
-import { chainFault, IS_DENO, isPlainVersion3 } from "../../../../runtimes/node/tls/deno-chain.ts";
+import { chainFault, isPlainVersion3 } from "../../../../runtimes/node/tls/deno-chain.ts";
 import { httpsFetch } from "../../../../runtimes/node/tls/outside-fetch.ts";
 import { certificateWarnings } from "../../../../runtimes/node/tls/certificate-self-test.ts";
 import { isUnusualButValid } from "../../../../runtimes/node/tls/unusual-chain.ts";
@@ -196,7 +196,7 @@ test("the TLS verifier refuses weak keys, weak signatures and unknown critical e
   const accepted = [signedBy(rsa), withIssuer(`${EC}P-384`), withIssuer("1.2.3.4=DER:0500")];
   assert.deepEqual(accepted, [true, true, true]);
   // Deno cannot check a PSS signature.
-  if (!IS_DENO) assert.ok(signedBy(rsa, PSS));
+  if (!("Deno" in globalThis)) assert.ok(signedBy(rsa, PSS));
   const refused = {
     sha1: signedBy(rsa, "-sha1"),
     sha1WithPss: signedBy(rsa, "-sha1", PSS),
@@ -247,7 +247,7 @@ test("on Deno, a certificate in an unusual DER encoding is refused because Deno 
   const leaf = derOf(any);
   const issuer = derOf(b);
   assert.deepEqual([leaf, ...recoded(leaf)].map(isPlainVersion3), [true, false, false]);
-  if (!IS_DENO) return;
+  if (!("Deno" in globalThis)) return;
   const leads = (...chain: Buffer[]) => chainFault(peerOf(chain), [new X509Certificate(a.pem)], "server") === null;
   assert.ok(leads(leaf, issuer));
   for (const copy of recoded(leaf)) assert.deepEqual([leads(copy, issuer), verifies([copy, issuer])], [false, false]);

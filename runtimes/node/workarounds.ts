@@ -1,0 +1,257 @@
+// The defects and gaps of Node, Bun and Deno that this folder works around. Other files ask for one of these facts, and
+// never for the runtime's name (test/tidy.test.ts checks that).
+//
+// Each fact says where it is worked around, and the version that ends it. If no release has ended it, "Present in"
+// names the newest version on which the workaround is tested. To see whether a newer one still needs it, set the fact
+// to false and run what "Try" names on that version. A bare test name is below test/runtimes/node.
+//
+// This file imports no agent code and no `node:` module, so that any command can load it cheaply.
+import { needsNewerBun } from "../unsupported-runtime.ts";
+
+const isBun = "Bun" in globalThis;
+const isDeno = "Deno" in globalThis;
+
+/** For messages, and for nothing else. */
+export const RUNTIME_NAME: "Node" | "Bun" | "Deno" = isDeno ? "Deno" : isBun ? "Bun" : "Node";
+
+// Ended by a release
+
+/** The first Bun whose servers can take over a socket. */
+export const BUN_WITH_SOCKET_HANDOVER = "1.4";
+const isOldBun = needsNewerBun("", BUN_WITH_SOCKET_HANDOVER) !== null;
+
+/**
+ * The servers of `node:tls`, `node:http` and `node:http2` ignore a socket that is handed to them. old-bun.ts refuses
+ * what needs that, agent-instance.ts drops the limit on connections, and bun/peers.ts listens with `Bun.serve`.
+ * Ends with Bun 1.4.
+ */
+export const SERVERS_IGNORE_HANDED_SOCKETS: boolean = isOldBun;
+
+/**
+ * With raw TLS sockets, the process stalls or crashes under many checks (seen on Bun 1.2). checks/http-transport.ts and
+ * checks/http2-transport.ts use the runtime's own clients instead. Ends with Bun 1.4.
+ */
+export const RAW_TLS_SOCKETS_STALL: boolean = isOldBun;
+
+// Certificates
+
+/**
+ * The TLS client skips its checks for an X.509 version 1 certificate, or one that is not in strict DER, so it accepts
+ * forgeries. tls/deno-chain.ts refuses such certificates, and sockets/web-socket.ts relays a WebSocket through a
+ * verified connection. Present in Deno 2.9.6. Try tls/server-chains.test.ts and tls/company-chains.test.ts.
+ */
+export const SKIPS_CHECKS_OF_ODD_CERTIFICATES: boolean = isDeno;
+
+/**
+ * The TLS library accepts chains that OpenSSL refuses, such as one with a weak signature. tls/trust.ts and
+ * tls/peer-identity.ts check each chain again. Present in Bun 1.4.5 and Deno 2.9.6. Try tls/chain-verdicts.test.ts.
+ */
+export const ACCEPTS_WEAK_CHAINS: boolean = isBun || isDeno;
+
+/**
+ * The TLS library does not enforce all rules of tls/chain-rules.ts, and does not say which path it has checked. The
+ * second check in tls/deno-chain.ts applies all of them. Present in Deno 2.9.6. Try tls/chain-verdicts.test.ts.
+ */
+export const SKIPS_CHAIN_RULES: boolean = isDeno;
+
+/**
+ * The TLS library refuses a leaf that is a CA or is itself trusted, and has other error codes than OpenSSL.
+ * tls/unusual-chain.ts verifies such a chain itself. Present in Deno 2.9.6. Try tls/chain-verdicts.test.ts.
+ */
+export const REFUSES_CA_AS_LEAF: boolean = isDeno;
+
+/**
+ * A server cannot tell a caller during the handshake that a certificate is required. tls/agent-tls.ts refuses the
+ * caller after the handshake. Present in Bun 1.4.5 and Deno 2.9.6. Try tls/clients.test.ts.
+ */
+export const CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE: boolean = isBun || isDeno;
+
+/**
+ * Extra CAs may be named by DENO_CERT, so tls/machine-authorities.ts reads that too. This is Deno's design, and no
+ * version is expected to end it.
+ */
+export const HAS_OWN_CA_VARIABLE: boolean = isDeno;
+
+// TLS settings
+
+/**
+ * A listener ignores `ecdhCurve`, so tls/versions-and-ciphers.ts refuses `tls_ecdh_curves`.
+ * Present in Bun 1.4.5 and Deno 2.9.6. Try the test of curves in tls/clients.test.ts, with Node's expectations.
+ */
+export const CANNOT_RESTRICT_CURVES: boolean = isBun || isDeno;
+
+/**
+ * There are only TLS 1.2 and 1.3, with a fixed list of cipher suites. tls/versions-and-ciphers.ts refuses other
+ * settings. Present in Deno 2.9.6. Try the test of cipher suites in tls/clients.test.ts, with Node's expectations.
+ */
+export const HAS_FIXED_TLS_PROTOCOLS: boolean = isDeno;
+
+/**
+ * BoringSSL has no security levels, so tls/versions-and-ciphers.ts leaves `@SECLEVEL` out.
+ * Present in Bun 1.4.5. Try tls/clients.test.ts.
+ */
+export const LACKS_TLS_SECURITY_LEVELS: boolean = isBun;
+
+/**
+ * A TLS client takes neither `secureOptions` nor `ecdhCurve`, so checks/check-tls.ts sets neither. On Bun it ends with
+ * 1.4. Present in Deno 2.9.6. Try checks/odd-servers.node.test.ts.
+ */
+export const LACKS_TLS_CLIENT_OPTIONS: boolean = isDeno || isOldBun;
+
+/**
+ * A TLS client does not offer the curve P-521 by default, as Go's does. checks/check-tls.ts lists the curves.
+ * Present in Bun 1.4.5. Try checks/odd-servers.node.test.ts.
+ */
+export const OMITS_CURVE_P521: boolean = isBun;
+
+// HTTP
+
+/**
+ * `node:http` sends a request again if a reused connection breaks, so a write could be applied twice. peers.ts and
+ * consul-transport.ts do not reuse connections for writes. Present in Deno 2.9.6. Try peers.test.ts.
+ */
+export const RESENDS_ON_BROKEN_CONNECTION: boolean = isDeno;
+
+/**
+ * `node:http` does not notice that a request has ended in the middle of its body. http.ts closes the connection.
+ * Present in Deno 2.9.6. Try odd-clients.test.ts.
+ */
+export const MISSES_TRUNCATED_BODIES: boolean = isDeno;
+
+/**
+ * A server that is not listening itself closes each connection after one reply. http/server.ts marks it as listening.
+ * Present in Deno 2.9.6. Try tls/clients.test.ts.
+ */
+export const CLOSES_UNLESS_LISTENING: boolean = isDeno;
+
+/**
+ * On a socket that is handed to it, `node:http` applies no timeouts, and writes a reply's head without an encoding.
+ * http/server.ts makes up for both. Present in Bun 1.4.5. Try tls/clients.test.ts.
+ */
+export const NEGLECTS_HANDED_SOCKETS: boolean = isBun;
+
+/**
+ * `node:http` ignores TCP keep-alive on the connections that it accepts itself, so peers/listener.ts lets `node:net`
+ * own the port. Present in Bun 1.4.5. Try the tests in test/system/network.
+ */
+export const HTTP_IGNORES_TCP_KEEP_ALIVE: boolean = isBun;
+
+/**
+ * A GOAWAY frame can crash `node:http2` (https://github.com/denoland/deno/issues/36788). grpc/deno-goaway.ts delays the
+ * session's destruction. Present in Deno 2.9.6. Try grpc/deno-goaway.node.test.ts.
+ */
+export const CRASHES_ON_GOAWAY: boolean = isDeno;
+
+/**
+ * `fetch` does not use ALL_PROXY or a SOCKS proxy, so tls/outside-fetch.ts leaves those to the other runtimes only.
+ * Present in Node 24.21. No test covers it: call `fetch` with such a proxy in the environment.
+ */
+export const FETCH_LACKS_SOCKS_AND_ALL_PROXY: boolean = !isBun && !isDeno;
+
+/**
+ * `WebSocket` takes its CAs and proxy as options of its own, not from an undici dispatcher. sockets/web-socket.ts
+ * passes them so. This is Bun's design, and no version is expected to end it.
+ */
+export const WEB_SOCKET_HAS_OWN_TLS_OPTIONS: boolean = isBun;
+
+// Sockets
+
+/**
+ * The interval between TCP keep-alive probes stays at the system's 75 s. On Linux, sockets/keep-alive.ts triggers the
+ * probes itself. Present in Deno 2.9.6. Try the tests in test/system/network.
+ */
+export const CANNOT_SET_KEEP_ALIVE_INTERVAL: boolean = isDeno;
+
+/**
+ * A UDP socket does not report a closed port, so checks/system-checks.ts refuses UDP checks.
+ * Present in Deno 2.9.6. Try checks/system-checks.test.ts, with Node's expectations.
+ */
+export const HIDES_CLOSED_UDP_PORTS: boolean = isDeno;
+
+/**
+ * The zone of an IPv6 address must be a number, so checks/check-dial.ts translates an interface's name.
+ * Present in Deno 2.9.6. Try checks/odd-servers.node.test.ts.
+ */
+export const NEEDS_NUMERIC_IPV6_ZONE: boolean = isDeno;
+
+/**
+ * Listening on an address that the machine lacks can fail with EINVAL. sockets/open-port.ts treats it as EADDRNOTAVAIL.
+ * Present in Deno 2.9.6. Try the cases of test/system/bad-days/address-days.ts.
+ */
+export const REPORTS_MISSING_ADDRESS_AS_EINVAL: boolean = isDeno;
+
+/**
+ * The pool of threads that runs `getaddrinfo`, by whose size lookup/look-up.ts limits lookups. Node's is libuv's. Bun's
+ * has a thread for each core except on Windows, and Deno's ignores UV_THREADPOOL_SIZE. This is each runtime's design.
+ */
+export const LOOKUP_POOL: "libuv" | "per-core" | "fixed" = isDeno ? "fixed" : isBun ? "per-core" : "libuv";
+
+// Speed
+
+/**
+ * Synchronous AES-GCM is a quarter as fast as Web Crypto, so cipher.ts uses it only for the smallest messages.
+ * Present in Deno 2.9.6. Try bench/rpc/sealed-calls.ts.
+ */
+export const HAS_SLOW_SYNCHRONOUS_CIPHER: boolean = isDeno;
+
+/**
+ * An ASCII body is written as UTF-8, without the shortcut through Latin-1 that http/fast-reply.ts takes elsewhere.
+ * Used on Bun up to 1.4.5. No test covers it: compare the speed of large replies.
+ */
+export const LACKS_LATIN1_SHORTCUT: boolean = isBun;
+
+// The process
+
+/**
+ * The engine is not V8. Its heap has no limit, so host/heap-watch.ts compares the process with the machine. It has no
+ * sampling heap profiler, so profiles/profiler.ts counts objects. This is Bun's design, and no version will end it.
+ */
+export const LACKS_V8_HEAP: boolean = isBun;
+
+/**
+ * The functions for garbage collections and the event loop's utilization report nothing, so host/usage.ts leaves those
+ * metrics out. Present in Bun 1.4.5 and Deno 2.9.6. Try an agent's /v1/agent/metrics.
+ */
+export const LACKS_ENGINE_METRICS: boolean = isBun || isDeno;
+
+/**
+ * A CPU profile reports idle time as "(program)", which profiles/profiler.ts drops.
+ * Present in Deno 2.9.6. Try /debug/pprof/profile on an idle agent.
+ */
+export const PROFILES_IDLE_TIME_AS_PROGRAM: boolean = isDeno;
+
+/**
+ * V8's flags are ignored in NODE_OPTIONS, so the advice of host/heap-watch.ts names DENO_V8_FLAGS.
+ * Present in Deno 2.9.6. Try --max-old-space-size in NODE_OPTIONS.
+ */
+export const IGNORES_V8_FLAGS_IN_NODE_OPTIONS: boolean = isDeno;
+
+/**
+ * `import` ignores the query of a file URL, so cli/import-module.ts reloads a changed file by its path.
+ * Present in Bun 1.4.5. Try the tests in test/features/stack that change a module.
+ */
+export const IGNORES_QUERY_OF_FILE_URL: boolean = isBun;
+
+/**
+ * On Windows, `open` ignores libuv's flag for exclusive access, so storage/kernel-lock.ts calls `CreateFileW` itself.
+ * Present in Bun 1.4.5. Try storage/data-dir-lock.test.ts on Windows.
+ */
+export const LACKS_EXCLUSIVE_OPEN_ON_WINDOWS: boolean = isBun && process.platform === "win32";
+
+/**
+ * A program has only the permissions that it was started with. cli/self-command.ts grants them to a child, and
+ * host/launch.ts expects that it may not look at a file. This is Deno's design, and no version will end it.
+ */
+export const HAS_PERMISSION_SANDBOX: boolean = isDeno;
+
+/** The calls that a sandboxed program uses in place of Node's. */
+export interface SandboxApi {
+  permissions: { querySync(what: object): { state: string } };
+  openSync(path: string): { tryLockSync(isExclusive: boolean): boolean; close(): void };
+}
+
+/**
+ * Undefined without `HAS_PERMISSION_SANDBOX`. lookup/resolver-files.ts asks it for permissions. storage/kernel-lock.ts
+ * locks files with it, because the sandbox may forbid running `flock`.
+ */
+export const SANDBOX_API: SandboxApi | undefined = (globalThis as { Deno?: SandboxApi }).Deno;
