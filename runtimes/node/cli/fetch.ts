@@ -3,7 +3,7 @@
 //
 // On Node, the first use of `Headers` or `Response` loads undici, which takes twice as long as Node's own start. So
 // does `import "node:http"`. A command's client therefore gets light stand-ins for both.
-import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
+import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage, RequestOptions } from "node:http";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../../src/cli/io.ts";
 import { UNREF } from "../../../src/client/unref-key.ts";
@@ -21,7 +21,7 @@ type Open = (url: URL, options: RequestOptions, answered: (message: IncomingMess
  * Cross-origin redirects are returned to the caller, because the request may contain a token.
  */
 export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fetch {
-  async function follow(address: string, init: RequestInit, headers: Headers | LightHeaders): Promise<LightResponse> {
+  async function follow(address: string, init: RequestInit, headers: Headers): Promise<LightResponse> {
     let url = new URL(address);
     const open = await (url.protocol === "https:" ? (secure ??= openSecure(options)) : openPlain());
     const settings = {
@@ -42,8 +42,9 @@ export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fet
     }
   }
   const whole: Fetch = async (url, init = {}) => (await follow(url, init, new Headers(init.headers))).whole();
-  const fetch = (url: string, init: RequestInit): Promise<unknown> => follow(url, init, init.headers as Headers);
-  return Object.assign(whole, { light: { fetch, Headers: LightHeaders } as unknown as Fetch["light"] });
+  const fetch = (url: string, init: RequestInit): Promise<Response> =>
+    follow(url, init, new LightHeaders(init.headers));
+  return Object.assign(whole, { light: { fetch, Headers: LightHeaders } });
 }
 
 /** Like `cliFetch`, but checks the certificates now. @throws Error if they are unusable. */
@@ -91,12 +92,12 @@ function send(open: Open, url: URL, settings: RequestOptions, init: RequestInit)
   });
 }
 
-/** The part of `Headers` that the client uses. */
-class LightHeaders {
+/** `Headers` without their validation and sorting. */
+class LightHeaders implements Headers {
   readonly #values = new Map<string, string>();
 
-  constructor(given: Readonly<Record<string, unknown>> = {}) {
-    for (const [name, value] of Object.entries(given)) this.set(name, String(value));
+  constructor(given: HeadersInit | IncomingHttpHeaders = {}) {
+    for (const [name, value] of Symbol.iterator in given ? given : Object.entries(given)) this.set(name, String(value));
   }
 
   set(name: string, value: string): void {
@@ -111,18 +112,54 @@ class LightHeaders {
     return this.get(name) !== null;
   }
 
-  entries(): Iterable<[string, string]> {
-    return this.#values;
+  append(name: string, value: string): void {
+    const before = this.get(name);
+    this.set(name, before === null ? value : `${before}, ${value.trim()}`);
+  }
+
+  delete(name: string): void {
+    this.#values.delete(name.toLowerCase());
+  }
+
+  /** Several cookies come as one text. */
+  getSetCookie(): string[] {
+    const cookies = this.get("set-cookie");
+    return cookies === null ? [] : [cookies];
+  }
+
+  forEach(visit: (value: string, name: string, parent: Headers) => void, self?: unknown): void {
+    for (const [name, value] of this.#values) visit.call(self, value, name, this);
+  }
+
+  keys(): MapIterator<string> {
+    return this.#values.keys();
+  }
+
+  values(): MapIterator<string> {
+    return this.#values.values();
+  }
+
+  entries(): MapIterator<[string, string]> {
+    return this.#values.entries();
+  }
+
+  [Symbol.iterator](): MapIterator<[string, string]> {
+    return this.entries();
   }
 }
 
-/** The part of `Response` that the client uses. */
-class LightResponse {
+/** A `Response` that does what the client needs by itself, and creates the runtime's own only for the rest. */
+class LightResponse implements Response {
   readonly status: number;
   readonly ok: boolean;
   readonly headers: LightHeaders;
+  readonly statusText = "";
+  readonly url = "";
+  readonly redirected = false;
+  readonly type = "default";
   readonly #message: IncomingMessage;
-  #body: ReadableStream<Uint8Array> | undefined;
+  #body: ReadableStream<Uint8Array<ArrayBuffer>> | undefined;
+  #whole: Response | undefined;
 
   constructor(message: IncomingMessage) {
     this.#message = message;
@@ -131,12 +168,18 @@ class LightResponse {
     this.headers = new LightHeaders(message.headers);
   }
 
-  get body(): ReadableStream<Uint8Array> | null {
+  get body(): ReadableStream<Uint8Array<ArrayBuffer>> | null {
+    if (this.#whole) return this.#whole.body;
     if (this.status === 204 || this.status === 304) return null;
-    return (this.#body ??= Readable.toWeb(this.#message) as unknown as ReadableStream<Uint8Array>);
+    return (this.#body ??= Readable.toWeb(this.#message) as unknown as ReadableStream<Uint8Array<ArrayBuffer>>);
+  }
+
+  get bodyUsed(): boolean {
+    return this.#whole?.bodyUsed ?? (this.#message.readableDidRead || this.#message.readableEnded);
   }
 
   async text(): Promise<string> {
+    if (this.#whole) return this.#whole.text();
     const chunks: Uint8Array[] = [];
     for await (const chunk of this.#message) chunks.push(chunk as Uint8Array);
     return new TextDecoder().decode(Buffer.concat(chunks));
@@ -146,11 +189,31 @@ class LightResponse {
     return JSON.parse(await this.text());
   }
 
+  arrayBuffer(): Promise<ArrayBuffer> {
+    return this.whole().arrayBuffer();
+  }
+
+  async bytes(): Promise<Uint8Array<ArrayBuffer>> {
+    return new Uint8Array(await this.arrayBuffer());
+  }
+
+  blob(): Promise<Blob> {
+    return this.whole().blob();
+  }
+
+  formData(): Promise<FormData> {
+    return this.whole().formData();
+  }
+
+  clone(): Response {
+    return this.whole().clone();
+  }
+
   whole(): Response {
     const raw = this.#message.rawHeaders;
     const headers = raw.flatMap((name, at): [string, string][] =>
       at % 2 === 0 ? [[name, raw[at + 1] as string]] : [],
     );
-    return new Response(this.body, { status: this.status, headers });
+    return (this.#whole ??= new Response(this.body, { status: this.status, headers }));
   }
 }

@@ -38,3 +38,17 @@ test("CLI fetch: cross-origin, streamed and endless redirects are returned, not 
   const round = await fetch(`${base}/307/`, asked);
   assert.deepEqual([round.status, await round.text()], [307, "elsewhere"]);
 });
+
+test("CLI fetch: the light stand-ins have the members of Response and Headers that the client does not use", async () => {
+  const light = fetch.light!;
+  const headers = new light.Headers([["X-Consul-Token", "t"]]);
+  headers.append("x-consul-token", "u");
+  headers.set("Other", "v");
+  headers.delete("other");
+  assert.deepEqual([...headers], [["x-consul-token", "t, u"]]);
+  const answer = await light.fetch(`${base}/a`, { ...asked, headers });
+  assert.equal(answer.bodyUsed, false);
+  assert.equal(new TextDecoder().decode(await answer.clone().bytes()), "PUT,/a,t, u,value");
+  assert.equal(await answer.text(), "PUT,/a,t, u,value");
+  assert.equal(answer.bodyUsed, true);
+});
