@@ -40,9 +40,9 @@ export class ClientRole implements Role {
     const ping = (peer: Peer): Promise<unknown> => pingServer(client, () => agent.platform.now(), peer);
     this.#agent = agent;
     this.#readReplicas = new ReadReplicaList({ timers, random, ping });
-    const knock = ({ address }: Peer, told: (isOpen: boolean) => void): void =>
+    const probe = ({ address }: Peer, told: (isOpen: boolean) => void): void =>
       agent.platform.knock?.(address, PING_TIMEOUT_MS, told);
-    this.upstream = new ServerList({ timers, random, ping, knock, readReplicas: this.#readReplicas });
+    this.upstream = new ServerList({ timers, random, ping, probe, readReplicas: this.#readReplicas });
     this.#cluster = new ClientCluster(agent, () => this.upstream.peers.length > 0);
   }
 

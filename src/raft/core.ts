@@ -184,8 +184,8 @@ export class RaftCore {
 export interface Silence {
   /** When the peer was last heard. Hearing it again ends this silence. */
   readonly sinceMs: number;
-  /** When to knock next. Infinity once the peer is known not to be stalled. */
-  knockAtMs: number;
+  /** When to probe next. Infinity once the peer is known not to be stalled. */
+  probeAtMs: number;
   /** There is reason to wait until this time, but never beyond `limitMs`. */
   reasonUntilMs: number;
   limitMs: number;

@@ -1,7 +1,7 @@
 // When a server campaigns: the randomized election timeout, the retries of a campaign, and the promise not to vote.
 import type { RaftCore } from "./core.ts";
 import { LEASE_SHARE } from "./options.ts";
-import { knockAtMs, patientUntilMs } from "./patience.ts";
+import { probeAtMs, patientUntilMs } from "./patience.ts";
 
 /** The first campaign gets a quarter to half of the election timeout. Each retry doubles that. */
 const FIRST_CAMPAIGN_DIVISOR = 8;
@@ -37,9 +37,9 @@ export function campaignAtMs(core: RaftCore): number {
   return Math.max(core.electionDeadlineMs, patientUntilMs(core, core.leader, core.lastHeardMs) + randomMs);
 }
 
-/** When such a server next knocks or campaigns. */
+/** When such a server next probes or campaigns. */
 export const followerDeadlineMs = (core: RaftCore): number =>
-  Math.min(campaignAtMs(core), core.leader === null ? Infinity : knockAtMs(core, core.leader, core.lastHeardMs));
+  Math.min(campaignAtMs(core), core.leader === null ? Infinity : probeAtMs(core, core.leader, core.lastHeardMs));
 
 /** Records contact with the current leader, and promises not to vote until its lease has expired. */
 export function heardLeader(core: RaftCore, leaseMs: number): void {

@@ -4,7 +4,7 @@ import type { RaftCore } from "./core.ts";
 import { campaignAtMs, followerDeadlineMs, restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
 import { Leadership } from "./leader-state.ts";
 import { hearsQuorum } from "./lease.ts";
-import { accepted, attend, giveUp, patientUntilMs } from "./patience.ts";
+import { onProbeAccepted, probeIfDue, stopWaitingFor, patientUntilMs } from "./patience.ts";
 import { becomeCandidate, becomeFollower, becomePreCandidate } from "./role.ts";
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
@@ -20,14 +20,14 @@ const NO_DATA: Uint8Array = new Uint8Array(0);
 
 /** Handles the timer of a server that does not lead. */
 export function onFollowerTimeout(core: RaftCore): void {
-  if (core.leader !== null) attend(core, core.leader, core.lastHeardMs, core.now - followerDeadlineMs(core));
+  if (core.leader !== null) probeIfDue(core, core.leader, core.lastHeardMs, core.now - followerDeadlineMs(core));
   if (core.now >= campaignAtMs(core)) onElectionTimeout(core);
 }
 
-/** Handles the result of a knock. */
-export function onKnocked(core: RaftCore, peer: string, isOpen: boolean): void {
-  if (!isOpen) return giveUp(core, peer);
-  accepted(core, peer);
+/** Handles the result of a probe. */
+export function onProbeResult(core: RaftCore, peer: string, isOpen: boolean): void {
+  if (!isOpen) return stopWaitingFor(core, peer);
+  onProbeAccepted(core, peer);
   // The leader's process exists, but it may have stepped down or restarted. Only then does it answer a pre-vote.
   if (peer === core.leader && core.isVoter && isPatient(core)) {
     core.send(peer, voteRequest(core, core.term + 1, true, false));
@@ -182,7 +182,7 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
     core.drop("empty-log");
     return;
   }
-  if (from === core.leader && term > core.term) giveUp(core, from);
+  if (from === core.leader && term > core.term) stopWaitingFor(core, from);
   if (preVote && isPatient(core)) {
     core.drop("leader-alive");
     return;
@@ -253,7 +253,7 @@ function answer(core: RaftCore, to: string, term: number, preVote: boolean, gran
 export function onVoteResponse(core: RaftCore, from: string, message: VoteResponse): void {
   const { term, preVote, granted } = message;
   if (isWitness(core.configuration, from)) core.witnessAsks = 0;
-  if (from === core.leader) giveUp(core, from);
+  if (from === core.leader) stopWaitingFor(core, from);
   if (term > core.term && !(preVote && granted)) {
     becomeFollower(core, term, null);
     return;

@@ -7,7 +7,7 @@
 // TimeoutNow gives up its lease for the rest of its term.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
-import { attend, knockIntervalMs, patientUntilMs } from "./patience.ts";
+import { probeIfDue, probeIntervalMs, patientUntilMs } from "./patience.ts";
 import type { Progress } from "./progress.ts";
 import { graceMs } from "./witness.ts";
 
@@ -47,10 +47,10 @@ export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
   return core.now < lead.reached(core, Infinity, awaitedUntil);
 }
 
-/** Knocks at the silent voters, if there is no quorum without them. */
-export function attendQuorum(core: RaftCore, lead: Leadership, lateMs: number): void {
+/** Probes the silent voters, if there is no quorum without them. */
+export function probeSilentVoters(core: RaftCore, lead: Leadership, lateMs: number): void {
   const heardMs = lead.reached(core, core.now, (progress) => contactOf(core, lead, progress));
-  if (core.now - heardMs < knockIntervalMs(core)) return;
+  if (core.now - heardMs < probeIntervalMs(core)) return;
   for (const { id, lastContactMs } of lead.progress.values())
-    if (core.members.voters.includes(id)) attend(core, id, lastContactMs, lateMs);
+    if (core.members.voters.includes(id)) probeIfDue(core, id, lastContactMs, lateMs);
 }

@@ -1,29 +1,30 @@
 // Tells a slow server from a dead one (DESIGN.md, "Patience"). A stalled process still accepts connections, a killed
-// one refuses them, and a lost machine answers nothing. So a server knocks before it gives up on a silent peer.
+// one refuses them, and a lost machine answers nothing. So a server probes a silent peer before it gives up.
+// A probe here is a TCP connection. It has nothing to do with the probe state of replication (progress.ts).
 //
 // Patience only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
 import { isWitness } from "./configuration.ts";
 import type { RaftCore, Silence } from "./core.ts";
 
-/** A peer gets a knock after half an election timeout of silence, so that the answer is there before the timeout. */
-const KNOCK_SHARE = 1 / 2;
-/** An accepted knock counts for this many election timeouts, in case the next ones are late. */
+/** A peer gets a probe after half an election timeout of silence, so that the answer is there before the timeout. */
+const PROBE_SHARE = 1 / 2;
+/** An accepted probe counts for this many election timeouts, in case the next ones are late. */
 const ACCEPTED_TIMEOUTS = 2;
 
-/** The time from the start of a silence to the first knock, and between knocks. */
-export const knockIntervalMs = (core: RaftCore): number => KNOCK_SHARE * core.timings.electionTimeoutMs;
+/** The time from the start of a silence to the first probe, and between probes. */
+export const probeIntervalMs = (core: RaftCore): number => PROBE_SHARE * core.timings.electionTimeoutMs;
 
 function silenceOf(core: RaftCore, peer: string, sinceMs: number): Silence | null {
   const silence = core.silences.get(peer);
   return silence?.sinceMs === sinceMs ? silence : null;
 }
 
-/** When `attend` is next due for a peer that was last heard at `sinceMs`. Infinity if never. */
-export function knockAtMs(core: RaftCore, peer: string, sinceMs: number): number {
+/** When `probeIfDue` is next due for a peer that was last heard at `sinceMs`. Infinity if never. */
+export function probeAtMs(core: RaftCore, peer: string, sinceMs: number): number {
   const { patienceMs = 0, electionTimeoutMs } = core.timings;
   // A witness has no port of its own: the platform in front of it accepts every connection.
   if (patienceMs <= electionTimeoutMs || core.isWitness || isWitness(core.configuration, peer)) return Infinity;
-  return silenceOf(core, peer, sinceMs)?.knockAtMs ?? sinceMs + knockIntervalMs(core);
+  return silenceOf(core, peer, sinceMs)?.probeAtMs ?? sinceMs + probeIntervalMs(core);
 }
 
 /** Until when to wait for a peer that was last heard at `sinceMs`. */
@@ -33,37 +34,37 @@ export function patientUntilMs(core: RaftCore, peer: string, sinceMs: number): n
 }
 
 /**
- * Knocks at a silent peer if that is due.
+ * Probes a silent peer if that is due.
  * @param lateMs how late this server's own timer fired
  */
-export function attend(core: RaftCore, peer: string, sinceMs: number, lateMs: number): void {
-  const dueMs = knockAtMs(core, peer, sinceMs);
-  const intervalMs = knockIntervalMs(core);
+export function probeIfDue(core: RaftCore, peer: string, sinceMs: number, lateMs: number): void {
+  const dueMs = probeAtMs(core, peer, sinceMs);
+  const intervalMs = probeIntervalMs(core);
   if (dueMs === Infinity || core.now < sinceMs + intervalMs) return;
   const { patienceMs = 0, electionTimeoutMs, heartbeatMs } = core.timings;
   let silence = silenceOf(core, peer, sinceMs);
   if (silence === null) {
-    silence = { sinceMs, knockAtMs: dueMs, reasonUntilMs: -Infinity, limitMs: sinceMs + patienceMs };
+    silence = { sinceMs, probeAtMs: dueMs, reasonUntilMs: -Infinity, limitMs: sinceMs + patienceMs };
     core.silences.set(peer, silence);
   }
   // A server that was itself stalled has heard nothing for its own reasons.
   if (lateMs > heartbeatMs) silence.reasonUntilMs = Math.max(silence.reasonUntilMs, core.now + intervalMs);
   if (lateMs > electionTimeoutMs) silence.limitMs += lateMs;
   if (core.now < dueMs) return;
-  silence.knockAtMs = core.now + intervalMs;
-  core.emit({ type: "knock", peer, holdMs: intervalMs });
+  silence.probeAtMs = core.now + intervalMs;
+  core.emit({ type: "probe", peer, holdMs: intervalMs });
 }
 
 /** Records that a silent peer has accepted a connection. */
-export function accepted(core: RaftCore, peer: string): void {
+export function onProbeAccepted(core: RaftCore, peer: string): void {
   const silence = core.silences.get(peer);
   if (silence !== undefined) silence.reasonUntilMs = core.now + ACCEPTED_TIMEOUTS * core.timings.electionTimeoutMs;
 }
 
 /** Stops waiting for a silent peer, because its process has ended or no longer leads. */
-export function giveUp(core: RaftCore, peer: string): void {
+export function stopWaitingFor(core: RaftCore, peer: string): void {
   const silence = core.silences.get(peer);
   if (silence === undefined) return;
-  silence.knockAtMs = Infinity;
+  silence.probeAtMs = Infinity;
   silence.limitMs = Math.min(silence.limitMs, core.now);
 }

@@ -9,7 +9,7 @@ import { followerDeadlineMs, restartElectionTimer, setElectionDeadline } from ".
 import {
   campaign,
   onFollowerTimeout,
-  onKnocked,
+  onProbeResult,
   onRequestVote,
   onTimeoutNow,
   onVoteDurable,
@@ -17,7 +17,7 @@ import {
   resumeTerm,
 } from "./election.ts";
 import { onAppendEntries } from "./follower.ts";
-import { attendQuorum, canReadLocally, hearsQuorum } from "./lease.ts";
+import { probeSilentVoters, canReadLocally, hearsQuorum } from "./lease.ts";
 import { onChange } from "./membership.ts";
 import { isWellFormed, isWellFormedSnapshot } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
@@ -119,8 +119,8 @@ export class Raft {
         return;
       case "unreachable":
         return onUnreachable(core, input.peer);
-      case "knocked":
-        return onKnocked(core, input.peer, input.isOpen);
+      case "probed":
+        return onProbeResult(core, input.peer, input.isOpen);
       default:
         return unreachable(input);
     }
@@ -168,7 +168,7 @@ export class Raft {
     // After a stall, replies may be queued behind this timeout. Process them before deciding to step down.
     const isStalled = lateMs > core.timings.heartbeatMs && !lead.wasStalled;
     lead.wasStalled = isStalled;
-    attendQuorum(core, lead, lateMs);
+    probeSilentVoters(core, lead, lateMs);
     if (!isStalled && !hearsQuorum(core, lead)) {
       becomeFollower(core, core.term, null);
       return;

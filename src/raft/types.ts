@@ -232,8 +232,8 @@ export type RaftInput =
   | { type: "notice" }
   /** A message to this peer was probably lost. */
   | { type: "unreachable"; peer: string }
-  /** The connection of a `knock` was accepted, or the peer refused or closed it. Silence is not reported. */
-  | { type: "knocked"; peer: string; isOpen: boolean };
+  /** The connection of a `probe` was accepted, or the peer refused or closed it. Silence is not reported. */
+  | { type: "probed"; peer: string; isOpen: boolean };
 
 // ---------------------------------------------------------------------------------------------------------- effects
 
@@ -273,8 +273,8 @@ export type RaftEffect =
     }
   /** Send now; the message depends on no pending write. It may be lost, duplicated or delayed. */
   | { type: "send"; to: string; message: Message }
-  /** Open a new connection to this peer, send nothing, and close it after `holdMs`. Report with `knocked`. */
-  | { type: "knock"; peer: string; holdMs: number }
+  /** Open a new connection to this peer, send nothing, and close it after `holdMs`. Report with `probed`. */
+  | { type: "probe"; peer: string; holdMs: number }
   /**
    * The proposal or change `refs[i]` got index `index + i`. It succeeds if `commit` delivers it with this term. It may
    * instead be `truncated`, or its outcome may never be known.

@@ -21,7 +21,7 @@ export interface ServerListOptions {
   /** Resolves when the server replies. Rejects after a short timeout. */
   ping(peer: Peer): Promise<unknown>;
   /** As `Platform.knock`. */
-  knock?(peer: Peer, told: (isOpen: boolean) => void): void;
+  probe?(peer: Peer, told: (isOpen: boolean) => void): void;
   readonly readReplicas?: ReadReplicas;
 }
 
@@ -31,7 +31,7 @@ export class ServerList implements Upstream {
   readonly #timers: Timers;
   readonly #random: Random;
   readonly #ping: (peer: Peer) => Promise<unknown>;
-  readonly #knock: ServerListOptions["knock"];
+  readonly #probe: ServerListOptions["probe"];
   readonly #changed: ChangeSignal;
   /** Ids of servers that are being pinged, each with whether it has replied to another call since. */
   readonly #doubted = new Map<string, boolean>();
@@ -42,12 +42,12 @@ export class ServerList implements Upstream {
   #returnTimer: Timer | null = null;
   #isStopped = false;
 
-  constructor({ timers, random, ping, knock, readReplicas }: ServerListOptions) {
+  constructor({ timers, random, ping, probe, readReplicas }: ServerListOptions) {
     if (readReplicas !== undefined) this.readReplicas = readReplicas;
     this.#timers = timers;
     this.#random = random;
     this.#ping = ping;
-    this.#knock = knock;
+    this.#probe = probe;
     this.#changed = new ChangeSignal(timers);
   }
 
@@ -113,7 +113,7 @@ export class ServerList implements Upstream {
         // Abandoned calls would come back as retries, and add to its load. But it may have frozen since that reply.
         if (isBusy && !this.#isStopped) return this.doubt(peer);
         this.#silent.set(id, false);
-        if (!this.#isStopped) this.#knock?.(peer, (isOpen) => this.#silent.has(id) && this.#silent.set(id, isOpen));
+        if (!this.#isStopped) this.#probe?.(peer, (isOpen) => this.#silent.has(id) && this.#silent.set(id, isOpen));
         this.failed(peer);
         this.#changed.tell();
       },

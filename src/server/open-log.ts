@@ -48,7 +48,7 @@ export async function openLog(host: LogHost): Promise<Consensus> {
         for (const part of parts) part.groupChanged?.();
       },
       send: (to, message) => transport.send(to, message),
-      knock: (other, holdMs, told) => {
+      probe: (other, holdMs, told) => {
         const address = server.addressOf(other);
         if (address === null) return;
         platform.knock?.(address, holdMs, (isOpen) => {

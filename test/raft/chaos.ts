@@ -218,9 +218,9 @@ export class Chaos extends Group {
     if (this.#happens(faults.wipe)) this.#wipe(machine);
     if (this.#happens(100)) this.read(member);
     if (this.#happens(5)) member.step({ type: "unreachable", peer: this.#pick([...this.members.keys()])! });
-    // Safety must not depend on what a knock says.
+    // Safety must not depend on what a probe says.
     if (this.#happens(200))
-      member.step({ type: "knocked", peer: this.#pick([...this.members.keys()])!, isOpen: this.#happens(900) });
+      member.step({ type: "probed", peer: this.#pick([...this.members.keys()])!, isOpen: this.#happens(900) });
   }
 
   #partition(): void {

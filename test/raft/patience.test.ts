@@ -10,7 +10,7 @@ const PATIENCE = 500;
 /** The pause before a campaign, in which a follower reads pending messages. */
 const LISTEN = 2;
 
-/** What a knock finds: an open port, a closed one, or no machine. */
+/** What a probe finds: an open port, a closed one, or no machine. */
 type Port = "open" | "closed" | "lost";
 
 function follower(options: Alone = {}): Machine {
@@ -26,15 +26,15 @@ function leader(options: Alone = {}): Machine {
   return machine;
 }
 
-/** Fires the timers on time and answers the knocks, for `ms` or until the role or leader changes. */
+/** Fires the timers on time and answers the probes, for `ms` or until the role or leader changes. */
 function wait(machine: Machine, ms: number, port: Port): { tookMs: number; effects: RaftEffect[] } {
   const { raft, now: startMs } = machine;
   const effects: RaftEffect[] = [];
   while (only(effects, "role").length === 0 && raft.deadline! <= startMs + ms) {
     const fired = machine.after(Math.max(0, raft.deadline! - machine.now));
     effects.push(...fired);
-    for (const { peer } of port === "lost" ? [] : only(fired, "knock"))
-      effects.push(...machine.step({ type: "knocked", peer, isOpen: port === "open" }));
+    for (const { peer } of port === "lost" ? [] : only(fired, "probe"))
+      effects.push(...machine.step({ type: "probed", peer, isOpen: port === "open" }));
   }
   if (only(effects, "role").length === 0) machine.now = startMs + ms;
   return { tookMs: machine.now - startMs, effects };
@@ -73,7 +73,7 @@ test("a follower waits for a stalled leader, and campaigns at a random time afte
   assert.ok(times.size > 10);
 });
 
-test("a follower does not knock while it hears its leader, and each silence gets the whole patience", () => {
+test("a follower does not probe while it hears its leader, and each silence gets the whole patience", () => {
   const machine = follower();
   for (let beat = 0; beat < 20; beat += 1) {
     assert.deepEqual(wait(machine, 10, "open").effects, []);
@@ -104,7 +104,7 @@ test("a follower's patience ends for good when its leader shows that it no longe
     assert.equal(sent(effects, "b")[0]?.type, "request-vote");
     assert.deepEqual(sent(effects, "c"), []);
     machine.from("b", message);
-    machine.step({ type: "knocked", peer: "b", isOpen: true });
+    machine.step({ type: "probed", peer: "b", isOpen: true });
     between(wait(machine, Infinity, "open").tookMs, 0, T + LISTEN);
   }
 });
@@ -130,9 +130,9 @@ test("a patient follower gives no pre-vote to a third server, but it votes in an
   ]);
 });
 
-test("a follower that was itself stalled knocks and listens before it campaigns", () => {
+test("a follower that was itself stalled probes and listens before it campaigns", () => {
   const machine = follower();
-  assert.equal(only(machine.after(2 * PATIENCE), "knock").length, 1);
+  assert.equal(only(machine.after(2 * PATIENCE), "probe").length, 1);
   between(wait(machine, Infinity, "lost").tookMs, T / 2, 1.5 * T + LISTEN);
 });
 
@@ -182,19 +182,19 @@ test("a leader that was stalled gives no pre-vote, and waits for its followers' 
   assert.equal(machine.raft.role, "leader");
 });
 
-test("a leader does not knock at a dead follower while it has a quorum", () => {
+test("a leader does not probe a dead follower while it has a quorum", () => {
   const machine = leader();
   for (let beat = 0; beat < 100; beat += 1) {
-    assert.deepEqual(only(machine.after(10), "knock"), []);
+    assert.deepEqual(only(machine.after(10), "probe"), []);
     machine.from("b", ok(2));
   }
 });
 
-test("nobody knocks at a witness", () => {
+test("nobody probes a witness", () => {
   const configuration = configurationOf(["a", "b", "w"]);
-  const knocked = only(wait(leader({ configuration }), Infinity, "open").effects, "knock");
-  assert.deepEqual([...new Set(knocked.map(({ peer }) => peer))], ["b"]);
+  const probed = only(wait(leader({ configuration }), Infinity, "open").effects, "probe");
+  assert.deepEqual([...new Set(probed.map(({ peer }) => peer))], ["b"]);
   const led = new Machine({ configuration, timings: { patienceMs: PATIENCE } });
   led.from("w", append({}));
-  assert.deepEqual(only(wait(led, Infinity, "open").effects, "knock"), []);
+  assert.deepEqual(only(wait(led, Infinity, "open").effects, "probe"), []);
 });

@@ -70,8 +70,8 @@ export function printInput(input: RaftInput): string {
       return `read-index ${input.ref}`;
     case "unreachable":
       return `unreachable ${input.peer}`;
-    case "knocked":
-      return `knocked ${input.peer} ${input.isOpen ? "open" : "closed"}`;
+    case "probed":
+      return `probed ${input.peer} ${input.isOpen ? "open" : "closed"}`;
     default:
       return input.type;
   }
@@ -107,8 +107,8 @@ export function printEffect(effect: RaftEffect): string {
       return `read-ready ${effect.refs.join(" ")} at ${effect.index}`;
     case "read-failed":
       return `read-failed ${effect.refs.join(" ")} (leader ${effect.leader ?? "-"})`;
-    case "knock":
-      return `knock at ${effect.peer}`;
+    case "probe":
+      return `probe ${effect.peer}`;
     case "send-snapshot":
       return `send-snapshot to ${effect.to} t${effect.term}`;
     case "install-snapshot":

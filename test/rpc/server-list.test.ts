@@ -194,7 +194,7 @@ for (const [port, waitsMs] of [
       timers,
       random: new Random(1),
       ping: () => Promise.reject(new OperationalError("timeout", "no answer in time")),
-      knock: (_peer, told) => port === "lost" || told(port === "open"),
+      probe: (_peer, told) => port === "lost" || told(port === "open"),
     });
     list.update(three);
     const used = list.peer;

@@ -58,7 +58,7 @@ export interface NetworkOptions {
 /** Calls to these paths are safe to repeat, so a transport may duplicate them. */
 const REPEATABLE = /^\/(raft|gossip)\//;
 const SNAPSHOT_PATH = "/raft/1/snapshot";
-/** What rules see as the path of a knock. */
+/** What rules see as the path of a TCP probe. */
 const KNOCK = "knock";
 const GARBAGE = 0x7f;
 

@@ -24,7 +24,7 @@ export interface ConsensusHost {
   /** Sends a message to another server. Delivery is not guaranteed. */
   send(to: string, message: Message): void;
   /** Finds out whether another server accepts connections, as `Platform.knock` does. A witness cannot. */
-  knock?(id: string, holdMs: number, told: (isOpen: boolean) => void): void;
+  probe?(id: string, holdMs: number, told: (isOpen: boolean) => void): void;
   /** Sends the newest snapshot to another server. Must always call `snapshotSent` afterwards. */
   sendSnapshot(to: string, term: number): void;
   /** Replaces the store with a received snapshot, unless the store is already at or past it. */

@@ -313,9 +313,9 @@ export class Consensus {
       case "send":
         this.#send(effect.to, effect.message);
         return;
-      case "knock":
-        this.#host.knock?.(effect.peer, effect.holdMs, (isOpen) =>
-          this.#driver.dispatch({ type: "knocked", peer: effect.peer, isOpen }),
+      case "probe":
+        this.#host.probe?.(effect.peer, effect.holdMs, (isOpen) =>
+          this.#driver.dispatch({ type: "probed", peer: effect.peer, isOpen }),
         );
         return;
       case "send-snapshot":

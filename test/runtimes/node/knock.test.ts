@@ -1,4 +1,4 @@
-// A knock tells an open port from one that refuses connections or drops them.
+// `Platform.knock`, the TCP probe, tells an open port from one that refuses connections or drops them.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
@@ -13,14 +13,14 @@ async function listening(take: (socket: Socket) => void) {
   return { server, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 
-/** What a knock has reported by the time it reports a failure. */
+/** What a probe has reported by the time it reports a failure. */
 const untilFailure = (address: string): Promise<boolean[]> =>
   new Promise((resolve) => {
     const told: boolean[] = [];
     knock(address, LONG_MS, (isOpen) => told.push(isOpen) && !isOpen && resolve(told));
   });
 
-test("a knock sends nothing, and closing its own connection is no failure", async (t) => {
+test("a probe sends nothing, and closing its own connection is no failure", async (t) => {
   const { promise: ended, resolve } = Promise.withResolvers<number>();
   const { server, address } = await listening((socket) => {
     let bytes = 0;
@@ -34,10 +34,10 @@ test("a knock sends nothing, and closing its own connection is no failure", asyn
   assert.deepEqual(told, [true]);
 });
 
-test("a knock fails at a closed port, at an invalid one, and at a proxy that hangs up", async (t) => {
+test("a probe fails at a closed port, at an invalid one, and at a proxy that hangs up", async (t) => {
   const closed = await listening(() => {});
   await new Promise((resolve) => closed.server.close(resolve));
-  // A knock keeps no process alive, but this server does.
+  // A probe keeps no process alive, but this server does.
   const proxy = await listening((socket) => socket.end());
   t.after(() => void proxy.server.close());
   assert.deepEqual(await untilFailure("127.0.0.1:99999"), [false]);
