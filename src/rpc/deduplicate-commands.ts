@@ -15,17 +15,17 @@ const KEPT_MS = 60_000;
 const KEPT_MAX = 32_768;
 /** The maximum number of processes whose highest evicted number is tracked. Every client agent is one. */
 const PROCESSES_MAX = 16_384;
-const LIFE_BYTES = 12;
-/** A write name uses only a prefix of the run id, because it takes space in every log entry. */
+const BOOT_ID_BYTES = 12;
+/** A write name uses only a prefix of the boot ID, because it takes space in every log entry. */
 const SENDER_BYTES = 9;
 const SENDER_LENGTH = 12;
 
-/** Identifies a command by the sender's run id and a sequence number. */
-export type RequestId = readonly [life: string, number: number];
+/** Identifies a command by the sender's boot ID and a sequence number. */
+export type RequestId = readonly [bootId: string, number: number];
 
 /** Assigns ids to the commands that this process sends, and names to the writes that originate here. */
 export class RequestIds {
-  readonly #life: string;
+  readonly #bootId: string;
   readonly #sender: string;
   #number = 0;
   /** The numbers of pending writes, a lower bound for them, and the last number assigned. */
@@ -33,21 +33,21 @@ export class RequestIds {
   #firstOpen = 1;
   #lastWrite = 0;
 
-  /** @param random the platform's random source. The run id must be unique across all runs of all agents. */
+  /** @param random the platform's random source. The boot ID must be unique across all runs of all agents. */
   constructor(random: (length: number) => Uint8Array) {
-    const life = random(LIFE_BYTES);
-    this.#life = hex(life);
-    this.#sender = encodeBase64(life.subarray(0, SENDER_BYTES));
+    const bootId = random(BOOT_ID_BYTES);
+    this.#bootId = hex(bootId);
+    this.#sender = encodeBase64(bootId.subarray(0, SENDER_BYTES));
   }
 
-  /** Separate ids for calls to client agents. With the run id, they could use up this process's write names. */
+  /** Separate ids for calls to client agents. With the boot ID, they could use up this process's write names. */
   forMembers(): RequestIds {
-    return new RequestIds((length) => sha256(utf8(this.#life)).subarray(0, length));
+    return new RequestIds((length) => sha256(utf8(this.#bootId)).subarray(0, length));
   }
 
   next(): RequestId {
     this.#number += 1;
-    return [this.#life, this.#number];
+    return [this.#bootId, this.#number];
   }
 
   /** Creates a write name. Use it for every attempt, then call `writeEnded`. */
@@ -70,7 +70,7 @@ export function isRequestId(value: unknown): value is RequestId {
     Array.isArray(value) &&
     value.length === 2 &&
     typeof value[0] === "string" &&
-    value[0].length === 2 * LIFE_BYTES &&
+    value[0].length === 2 * BOOT_ID_BYTES &&
     Number.isSafeInteger(value[1])
   );
 }
@@ -91,7 +91,7 @@ export function isWriteName(value: unknown): value is WriteName {
 
 interface Outcome {
   readonly key: string;
-  readonly life: string;
+  readonly bootId: string;
   readonly number: number;
   readonly caller: string;
   /** Infinity while the command is running. */
@@ -125,9 +125,9 @@ export class RequestOutcomes {
    * @param caller a digest of the call's credentials. A duplicate is not authorized again, so it must have the same.
    * @throws OperationalError if the outcome may already have been evicted.
    */
-  once<T>([life, number]: RequestId, act: () => T | Promise<T>, caller: string = ""): Promise<T> {
+  once<T>([bootId, number]: RequestId, act: () => T | Promise<T>, caller: string = ""): Promise<T> {
     this.#forget();
-    const key = `${life} ${number}`;
+    const key = `${bootId} ${number}`;
     const known = this.#kept.get(key);
     if (known !== undefined) {
       if (known.caller !== caller)
@@ -136,12 +136,12 @@ export class RequestOutcomes {
       return known.answer as Promise<T>;
     }
     // Numbers arrive roughly in order, so one this late is a duplicate or was abandoned by its sender.
-    if (number <= (this.#forgotten.get(life) ?? 0))
+    if (number <= (this.#forgotten.get(bootId) ?? 0))
       return Promise.reject(
         new OperationalError("outcome-unknown", "a request arrived too late to determine its outcome"),
       );
     const answer = attempt(act);
-    const outcome: Outcome = { key, life, number, caller, endedMs: Number.POSITIVE_INFINITY, answer };
+    const outcome: Outcome = { key, bootId, number, caller, endedMs: Number.POSITIVE_INFINITY, answer };
     this.#kept.set(key, outcome);
     this.#order.push(outcome);
     const ended = (): void => {
@@ -154,12 +154,12 @@ export class RequestOutcomes {
   #forget(): void {
     const before = this.#now() - KEPT_MS;
     for (; this.#first < this.#order.length; this.#first += 1) {
-      const { key, life, number, endedMs } = this.#order[this.#first] as Outcome;
+      const { key, bootId, number, endedMs } = this.#order[this.#first] as Outcome;
       if (endedMs > before && this.#kept.size < KEPT_MAX) break;
       this.#kept.delete(key);
-      const forgotten = Math.max(number, this.#forgotten.get(life) ?? 0);
-      this.#forgotten.delete(life);
-      this.#forgotten.set(life, forgotten);
+      const forgotten = Math.max(number, this.#forgotten.get(bootId) ?? 0);
+      this.#forgotten.delete(bootId);
+      this.#forgotten.set(bootId, forgotten);
     }
     if (this.#first > KEPT_MAX / 8) {
       this.#order = this.#order.slice(this.#first);

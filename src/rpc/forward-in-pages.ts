@@ -39,11 +39,11 @@ const COPIED_BYTES_A_ROW = 2048;
 const PAGES_AHEAD = 4;
 const OPEN_MAX = 64;
 /**
- * An answer is closed when nobody has read it for this long, and in any case after `LIFE_MS`. A paced one may
- * rest for `LIFE_MS`, unless its place is needed.
+ * An answer is closed when nobody has read it for this long, and in any case after `LIFETIME_MS`. A paced one may
+ * rest for `LIFETIME_MS`, unless its place is needed.
  */
 const IDLE_MS = 15_000;
-const LIFE_MS = 300_000;
+const LIFETIME_MS = 300_000;
 const ID_BYTES = 16;
 
 /** The agent that calls, and the token that it asks with. */
@@ -175,7 +175,7 @@ export class OpenAnswers {
 
   #opened(rows: OpenAnswer["rows"], reader: Reader, paging: Paging): More {
     const id = `${this.#serverId}/${hex(this.#random(ID_BYTES))}`;
-    const endMs = paging === "paced" ? null : this.#timers.now + LIFE_MS;
+    const endMs = paging === "paced" ? null : this.#timers.now + LIFETIME_MS;
     this.#keep(id, { ...reader, rows, endMs, readMs: 0, timer: null });
     return [id, rows.length];
   }
@@ -192,7 +192,9 @@ export class OpenAnswers {
     const { now } = timers;
     const { endMs } = answer;
     answer.readMs = now;
-    answer.timer = timers.at(endMs === null ? now + LIFE_MS : Math.min(now + IDLE_MS, endMs), () => this.#close(id));
+    answer.timer = timers.at(endMs === null ? now + LIFETIME_MS : Math.min(now + IDLE_MS, endMs), () =>
+      this.#close(id),
+    );
     this.#open.set(id, answer);
   }
 

@@ -104,4 +104,4 @@ export class OpenQueries {
   }
 }
 
-const keyOf = (from: string, [life, number]: RequestId): string => `${from} ${life} ${number}`;
+const keyOf = (from: string, [bootId, number]: RequestId): string => `${from} ${bootId} ${number}`;

@@ -1,10 +1,10 @@
 // Seals and opens calls between agents with the `encrypt` keys. It adds the following to AES-GCM:
-// - Each run of an agent has its own key, derived by HMAC-SHA256 from the shared key and a random 16-byte run id
-//   (`life`). A nonce is the time plus a counter, so it never repeats under one key. With random nonces, Raft traffic
+// - Each run of an agent has its own key, derived by HMAC-SHA256 from the shared key and a random 16-byte boot ID
+//   (`bootId`). A nonce is the time plus a counter, so it never repeats under one key. With random nonces, Raft traffic
 //   would reach the limit of 2^32 messages per key (NIST SP 800-38D §8.3) within days.
 // - A call is addressed to one run. It cannot be replayed to another agent, or to the same agent after a restart.
 // - That run accepts the call only once (replay-window.ts), and only close to the time it was sealed.
-// - A reply is bound to its call. It carries the responder's run id, which the caller uses to address later calls.
+// - A reply is bound to its call. It carries the responder's boot ID, which the caller uses to address later calls.
 // Invariant: until a peer proves that it has a key, we keep no state for it and send it nothing but a notice.
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -17,7 +17,7 @@ import {
   decodeSealed,
   encodeHead,
   KEY_ID_BYTES,
-  LIFE_BYTES,
+  BOOT_ID_BYTES,
   OTHER_TARGET,
   ANSWER,
   receivedAad,
@@ -34,7 +34,7 @@ export interface SealOptions {
   name: string;
   platform: Pick<Platform, "wall" | "random"> & Required<Pick<Platform, "cipher">>;
   /** The capacity of the cache of runs, if not the usual one. */
-  livesMax?: number | undefined;
+  bootsMax?: number | undefined;
 }
 
 /** A sealed call. */
@@ -68,8 +68,8 @@ export interface RingKey {
   readonly own: CipherKey;
 }
 
-/** The placeholder recipient, used while the caller does not know the run id at an address. */
-export const NOBODY: Uint8Array = new Uint8Array(LIFE_BYTES);
+/** The placeholder recipient, used while the caller does not know the boot ID at an address. */
+export const NOBODY: Uint8Array = new Uint8Array(BOOT_ID_BYTES);
 
 /** The maximum clock skew between two agents. */
 export const CLOCK_SKEW_MS = 60_000;
@@ -79,11 +79,12 @@ const SLOWEST_BYTES_PER_MS = 1024;
  * The capacity of the cache of runs, of which the most recently seen half is retained. A run has an entry for each key
  * that it uses, so 5,000 agents need 10,000 during a rotation, and 15,000 if they all restart as well.
  */
-const LIVES_MAX = 32_768;
+const BOOTS_MAX = 32_768;
 const KEY_LABEL = "proconsul key ";
-const LIFE_LABEL = utf8("proconsul life ");
+/** Keys are derived from this text, so it can never change. */
+const BOOT_LABEL = utf8("proconsul life ");
 
-interface Life {
+interface Boot {
   readonly key: CipherKey;
   window: ReplayWindow | null;
 }
@@ -91,24 +92,24 @@ interface Life {
 /** A decrypted body, and the run that sealed it. */
 interface Opened {
   readonly body: Uint8Array;
-  readonly lifeId: string;
-  readonly lifeKey: CipherKey;
+  readonly cacheKey: string;
+  readonly bootKey: CipherKey;
 }
 
 /** Seals and opens messages for one run of an agent. */
 export class Seal {
   /** The random id of this run. */
-  readonly life: Uint8Array;
+  readonly bootId: Uint8Array;
   #ring: readonly RingKey[] = [];
   #version = 0;
   readonly #name: string;
   readonly #platform: SealOptions["platform"];
-  readonly #lives: TwoGenerationCache<string, Life>;
+  readonly #boots: TwoGenerationCache<string, Boot>;
   #counter = 0;
 
-  constructor({ keys, name, platform, livesMax = LIVES_MAX }: SealOptions) {
-    this.#lives = new TwoGenerationCache(livesMax);
-    this.life = platform.random(LIFE_BYTES);
+  constructor({ keys, name, platform, bootsMax = BOOTS_MAX }: SealOptions) {
+    this.#boots = new TwoGenerationCache(bootsMax);
+    this.bootId = platform.random(BOOT_ID_BYTES);
     this.#name = name;
     this.#platform = platform;
     this.setKeys(keys);
@@ -123,7 +124,7 @@ export class Seal {
         this.#ring.find((known) => equal(known.bytes, bytes)) ?? {
           bytes,
           id: sha256(concat([utf8(KEY_LABEL), bytes])).subarray(0, KEY_ID_BYTES),
-          own: this.#platform.cipher.key(lifeKey(bytes, this.life)),
+          own: this.#platform.cipher.key(bootKey(bytes, this.bootId)),
         },
     );
   }
@@ -180,10 +181,10 @@ export class Seal {
   async openAnswer(path: string, { key, nonce }: SealedRequest, bytes: Uint8Array): Promise<OpenedAnswer | null> {
     const message = decodeSealed(bytes);
     if (message === null || message.kind === REQUEST) return null;
-    if (!equal(message.keyId, key.id) || !equal(message.to, this.life)) return null;
+    if (!equal(message.keyId, key.id) || !equal(message.to, this.bootId)) return null;
     const opened = await this.#open(key, message, path, nonce);
     if (opened === null) return null;
-    this.#lifeOf(opened);
+    this.#bootOf(opened);
     return { kind: message.kind, from: message.from.slice(), name: message.name, body: opened.body };
   }
 
@@ -193,8 +194,8 @@ export class Seal {
   }
 
   /** The number of cached runs. */
-  get lives(): number {
-    return this.#lives.size;
+  get boots(): number {
+    return this.#boots.size;
   }
 
   async #seal(
@@ -206,7 +207,7 @@ export class Seal {
     body: Uint8Array,
   ): Promise<{ bytes: Uint8Array; nonce: Uint8Array }> {
     const timeMs = Math.floor(this.#platform.wall());
-    const head = { kind, keyId: key.id, from: this.life, to, timeMs, counter: this.#counter++, name: this.#name };
+    const head = { kind, keyId: key.id, from: this.bootId, to, timeMs, counter: this.#counter++, name: this.#name };
     const { aad, headBytes, nonce } = encodeHead(head, path, request);
     const bytes = await key.own.seal(nonce, aad, body, headBytes);
     bytes.set(aad.subarray(0, headBytes));
@@ -214,34 +215,34 @@ export class Seal {
   }
 
   async #open(key: RingKey, message: SealedMessage, path: string, request: Uint8Array | null): Promise<Opened | null> {
-    const lifeId = hex(key.id) + hex(message.from);
-    const cipherKey = this.#lives.get(lifeId)?.key ?? this.#platform.cipher.key(lifeKey(key.bytes, message.from));
+    const cacheKey = hex(key.id) + hex(message.from);
+    const cipherKey = this.#boots.get(cacheKey)?.key ?? this.#platform.cipher.key(bootKey(key.bytes, message.from));
     const body = await cipherKey.open(message.nonce, receivedAad(message, path, request), message.sealed);
-    return body === null ? null : { body, lifeId, lifeKey: cipherKey };
+    return body === null ? null : { body, cacheKey, bootKey: cipherKey };
   }
 
   /**
    * Gets or creates the state of a run. Call it only for fresh messages, or replays from many old runs could evict the
    * windows of live ones. A concurrent call may have added the run already, and both must share one window.
    */
-  #lifeOf({ lifeId, lifeKey: key }: Opened): Life {
-    let life = this.#lives.get(lifeId);
-    if (life === undefined) this.#lives.set(lifeId, (life = { key, window: null }));
-    return life;
+  #bootOf({ cacheKey, bootKey: key }: Opened): Boot {
+    let boot = this.#boots.get(cacheKey);
+    if (boot === undefined) this.#boots.set(cacheKey, (boot = { key, window: null }));
+    return boot;
   }
 
   /** Checks that an authentic call is addressed to this run, is recent and is not a replay. */
   #judge(message: SealedMessage, opened: Opened): OpenedRequest["outcome"] {
-    if (!equal(message.to, this.life)) return "other-target";
+    if (!equal(message.to, this.bootId)) return "other-target";
     const lateMs = this.#platform.wall() - message.timeMs;
     const latestMs = CLOCK_SKEW_MS + message.sealed.length / SLOWEST_BYTES_PER_MS;
     if (lateMs < -CLOCK_SKEW_MS || lateMs > latestMs) return "clock";
-    const life = this.#lifeOf(opened);
-    life.window ??= new ReplayWindow();
-    return life.window.take(message.counter) ? "opened" : "replay";
+    const boot = this.#bootOf(opened);
+    boot.window ??= new ReplayWindow();
+    return boot.window.take(message.counter) ? "opened" : "replay";
   }
 }
 
-function lifeKey(key: Uint8Array, life: Uint8Array): Uint8Array {
-  return hmac(sha256, key, concat([LIFE_LABEL, life]));
+function bootKey(key: Uint8Array, bootId: Uint8Array): Uint8Array {
+  return hmac(sha256, key, concat([BOOT_LABEL, bootId]));
 }

@@ -1,7 +1,7 @@
 // The wire format of sealed calls and replies. Only the body is encrypted. The whole message is authenticated together
 // with the path and, for a reply, the request's nonce.
 //   magic 4 · version 1 · kind 1 · key 8 · from 16 · to 16 · nonce (time 6, counter 6) · length 1, name · body, tag
-// `from` and `to` are run ids: 16 random bytes that an agent generates at every start. A notice is neither encrypted
+// `from` and `to` are boot IDs: 16 random bytes that an agent generates at every start. A notice is neither encrypted
 // nor authenticated: magic, version, kind, reason.
 import { OperationalError } from "../types/error.ts";
 import { isUtf8, text, utf8 } from "../util/bytes.ts";
@@ -30,14 +30,14 @@ export const NO_KEY = 3;
 
 /** The length of a key id, which is a prefix of the shared key's hash. */
 export const KEY_ID_BYTES = 8;
-/** The length of a run id. */
-export const LIFE_BYTES = 16;
+/** The length of a boot ID. */
+export const BOOT_ID_BYTES = 16;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const KEY_AT = 6;
 const FROM_AT = KEY_AT + KEY_ID_BYTES;
-const TO_AT = FROM_AT + LIFE_BYTES;
-const NONCE_AT = TO_AT + LIFE_BYTES;
+const TO_AT = FROM_AT + BOOT_ID_BYTES;
+const NONCE_AT = TO_AT + BOOT_ID_BYTES;
 const NAME_AT = NONCE_AT + NONCE_BYTES;
 const NAME_BYTES_MAX = 255;
 const NOTICE_BYTES = 7;

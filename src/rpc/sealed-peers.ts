@@ -1,7 +1,7 @@
 // The encryption layer below `PeerClient` and `PeerDispatcher`. `SealedPeers` handles outgoing calls and
 // `SealedDispatcher` incoming ones. An agent without a key skips this layer.
 //
-// A call is sealed for one run of one agent. To learn the run id at an address, the caller sends an empty probe
+// A call is sealed for one run of one agent. To learn the boot ID at an address, the caller sends an empty probe
 // addressed to `NOBODY`. A call addressed to an earlier run also returns the current id, and is then sealed again.
 //
 // A call that cannot be decrypted gets an unencrypted one-byte reason, the same for every decryption failure. A call
@@ -44,7 +44,7 @@ export interface SealedOptions {
   refusals: RefusalLog;
 }
 
-/** The capacity of the cache of run ids. The half that it retains must hold a pool of 5,000. */
+/** The capacity of the cache of boot IDs. The half that it retains must hold a pool of 5,000. */
 const ADDRESSES_MAX = 16_384;
 /** Attempts per call. Several agents may share one address and reply in turn. */
 const TRIES = 4;
@@ -58,7 +58,7 @@ const NOTICES: ReadonlyMap<number, string> = new Map([
 
 /** The run that last replied at an address, and the first key in our ring that it also has. */
 interface Target {
-  readonly life: Uint8Array;
+  readonly bootId: Uint8Array;
   readonly key: RingKey;
   /** The ring version at the time of the probe. The address is probed again when the keys change. */
   readonly version: number;
@@ -95,7 +95,7 @@ export class SealedPeers implements Peers {
       const known = this.#targets.get(address);
       const target = known?.version === version ? known : null;
       const key = target?.key ?? (ring[lacking % ring.length] as RingKey);
-      const request = await seal.request(path, target?.life ?? NOBODY, target === null ? EMPTY : body, key);
+      const request = await seal.request(path, target?.bootId ?? NOBODY, target === null ? EMPTY : body, key);
       const answer = await this.#exchange(address, path, request, target, leftMs, sending, datacenter);
       if (typeof answer === "number") {
         // During key rotation the peer may not have the newest key yet, so try the next one.
@@ -104,7 +104,7 @@ export class SealedPeers implements Peers {
         if (target === null && answer === NOT_OURS && lacking < ring.length) continue;
         throw this.#noticed(address, NOTICES.get(answer) ?? "it gave no reason");
       }
-      if (answer.kind === OTHER_TARGET) this.#targets.set(address, { life: answer.from, key, version });
+      if (answer.kind === OTHER_TARGET) this.#targets.set(address, { bootId: answer.from, key, version });
       else if (answer.kind === ANSWER && target !== null) return answer.body;
       else throw this.#refused(address, answer);
     }

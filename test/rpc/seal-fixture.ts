@@ -35,7 +35,7 @@ interface SealedAgentOptions {
   takesClear?: boolean;
   seed?: number;
   cipher?: Cipher;
-  livesMax?: number | undefined;
+  bootsMax?: number | undefined;
 }
 
 export class SealedAgent {
@@ -52,7 +52,7 @@ export class SealedAgent {
   constructor(
     network: Network,
     name: string,
-    { keys = [KEY], takesClear = false, seed = 1, cipher = realCipher, livesMax }: SealedAgentOptions = {},
+    { keys = [KEY], takesClear = false, seed = 1, cipher = realCipher, bootsMax }: SealedAgentOptions = {},
   ) {
     this.name = name;
     const random = new Random(seed + name.length * 1000 + name.charCodeAt(0));
@@ -61,7 +61,7 @@ export class SealedAgent {
       random: (length: number) => Uint8Array.from({ length }, () => random.next() & 0xff),
       cipher,
     };
-    this.seal = new Seal({ keys, name, platform, livesMax });
+    this.seal = new Seal({ keys, name, platform, bootsMax });
     this.refusals = new RefusalLog(
       () => clock.nowMs,
       (message, fields) => this.logs.push({ message, fields }),

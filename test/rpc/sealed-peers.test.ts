@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeReply } from "../../src/rpc/envelope.ts";
 import { NOBODY } from "../../src/rpc/seal.ts";
-import { encodeHead, LIFE_BYTES, REQUEST } from "../../src/rpc/sealed-form.ts";
+import { encodeHead, BOOT_ID_BYTES, REQUEST } from "../../src/rpc/sealed-form.ts";
 import { noKeyHere } from "../../src/rpc/sealed-peers.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, equal } from "../../src/util/bytes.ts";
@@ -22,17 +22,17 @@ const refusedWith =
     return true;
   };
 
-function pair(livesMax?: number): { network: Network; a: SealedAgent; b: SealedAgent } {
+function pair(bootsMax?: number): { network: Network; a: SealedAgent; b: SealedAgent } {
   clock.nowMs = 0;
   const network = new Network();
-  return { network, a: new SealedAgent(network, "a"), b: new SealedAgent(network, "b", { livesMax }) };
+  return { network, a: new SealedAgent(network, "a"), b: new SealedAgent(network, "b", { bootsMax }) };
 }
 
 /** Makes one successful call, and returns its bytes from the wire. */
 async function acquainted(
-  livesMax?: number,
+  bootsMax?: number,
 ): Promise<{ network: Network; a: SealedAgent; b: SealedAgent; sent: Uint8Array }> {
-  const { network, a, b } = pair(livesMax);
+  const { network, a, b } = pair(bootsMax);
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
   b.handled.length = 0;
   return { network, a, b, sent: network.requests.at(-1) as Uint8Array };
@@ -126,7 +126,7 @@ test("encrypted RPC: a flood of old calls from other agents does not disable rep
   const recorded: Uint8Array[] = [];
   for (let seed = 0; seed < 200; seed += 1) {
     const { seal } = new SealedAgent(network, "z", { seed });
-    recorded.push((await seal.request(PATH, seed % 2 === 0 ? b.seal.life : NOBODY, BODY)).bytes);
+    recorded.push((await seal.request(PATH, seed % 2 === 0 ? b.seal.bootId : NOBODY, BODY)).bytes);
   }
   clock.nowMs = 0;
   for (const bytes of [...recorded, sent]) await b.dispatcher(PATH, bytes, "203.0.113.9");
@@ -366,25 +366,33 @@ test("encrypted RPC: repeated refusals are logged only a few times, with a count
 
 test("encrypted RPC: an agent tracks a limited number of peers, and no callers without a key", async () => {
   const { network, b, sent } = await acquainted(64);
-  const before = b.seal.lives;
+  const before = b.seal.boots;
   for (let i = 0; i < 500; i += 1) {
     const stranger = sent.slice();
     stranger[14] = i & 255;
     stranger[15] = i >> 8;
     await b.dispatcher(PATH, stranger, "x");
   }
-  assert.equal(b.seal.lives, before);
+  assert.equal(b.seal.boots, before);
   for (let i = 0; i < 200; i += 1) {
-    const life = new SealedAgent(network, "z", { seed: i });
-    await b.dispatcher(PATH, (await life.seal.request(PATH, b.seal.life, BODY)).bytes, "x");
+    const restarted = new SealedAgent(network, "z", { seed: i });
+    await b.dispatcher(PATH, (await restarted.seal.request(PATH, b.seal.bootId, BODY)).bytes, "x");
   }
-  assert.ok(b.seal.lives <= 64, String(b.seal.lives));
+  assert.ok(b.seal.boots <= 64, String(b.seal.boots));
 });
 
 test("encrypted RPC: a replay is refused after calls from 5,000 agents with two keys, and from their next runs", async () => {
   const { seal } = new SealedAgent(new Network(), "b", { cipher: NO_CIPHER });
-  const from = new Uint8Array(LIFE_BYTES);
-  const head = { kind: REQUEST, keyId: seal.ring[0]!.id, from, to: seal.life, timeMs: START_MS, counter: 0, name: "z" };
+  const from = new Uint8Array(BOOT_ID_BYTES);
+  const head = {
+    kind: REQUEST,
+    keyId: seal.ring[0]!.id,
+    from,
+    to: seal.bootId,
+    timeMs: START_MS,
+    counter: 0,
+    name: "z",
+  };
   const outcomeOf = async (run: number): Promise<unknown> => {
     new DataView(from.buffer).setUint32(0, run);
     const { aad, headBytes } = encodeHead(head, PATH, null);

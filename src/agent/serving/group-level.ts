@@ -6,7 +6,7 @@ import { type Levels, LEVELS } from "../../version.ts";
 
 /** The levels that a server reports. Version 0.1.0 reports none, and supports level 1. */
 export interface SpokenLevels extends Levels {
-  /** Identifies the run. After a restart the server may have another version. */
+  /** The boot ID, under the name that servers exchange. After a restart the server may have another version. */
   life: string;
   /** The current level of its group. */
   group: number;
@@ -36,10 +36,10 @@ export interface LevelObstacle {
 export class GroupLevel {
   readonly #server: Server;
   #wanted: number;
-  readonly #life: string;
+  readonly #bootId: string;
   readonly #log: (message: string, fields: Record<string, unknown>) => void;
   /** The run id that each server reported in the last round of polling. */
-  #lives: ReadonlyMap<string, string> = new Map();
+  #bootIds: ReadonlyMap<string, string> = new Map();
   /** The highest level proposed. A joining server must support it, even if it is not applied yet. */
   #proposed = 1;
   #announced = 0;
@@ -50,12 +50,12 @@ export class GroupLevel {
   constructor(
     server: Server,
     wanted: number,
-    life: string,
+    bootId: string,
     log: (message: string, fields: Record<string, unknown>) => void,
   ) {
     this.#server = server;
     this.#wanted = wanted;
-    this.#life = life;
+    this.#bootId = bootId;
     this.#log = log;
   }
 
@@ -76,7 +76,7 @@ export class GroupLevel {
 
   /** This server's own report. */
   get own(): SpokenLevels {
-    return { min: LEVELS.min, max: LEVELS.max, life: this.#life, group: this.#server.state.level };
+    return { min: LEVELS.min, max: LEVELS.max, life: this.#bootId, group: this.#server.state.level };
   }
 
   /** The level that a server must support to join the group. */
@@ -99,8 +99,8 @@ export class GroupLevel {
    * twice without restarting in between. This proves that they all supported it at the same moment.
    */
   async heard(answers: ReadonlyMap<string, SpokenLevels>): Promise<void> {
-    const before = this.#lives;
-    this.#lives = new Map([...answers].map(([id, { life }]) => [id, life]));
+    const before = this.#bootIds;
+    this.#bootIds = new Map([...answers].map(([id, { life }]) => [id, life]));
     const { raft, leading, state, group } = this.#server;
     // After a recovery the leader is alone until the survivors rejoin, and their versions are unknown.
     if (!leading || group.recovery.isReadmitting) return;
