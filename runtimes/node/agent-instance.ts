@@ -8,7 +8,7 @@ import type { AgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
 import { idleSettingWarnings } from "../../src/config/idle-settings.ts";
-import { exposureWarning, lonelyAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
+import { exposureWarning, cannotJoinAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
 import { FILES, secretSettings } from "../../src/features/setup/init-files.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
@@ -162,7 +162,7 @@ export class AgentInstance {
     this.#lastSeen = await trackLastSeen(this.#config, stores.blobs, warn);
     if (this.#config.enrolment.mode === "auto_config") await this.#autoConfigure(stores.blobs, sink);
     if (this.#config.tls.isManaged) this.#addSettings(await secretSettings(stores.blobs), `repair ${FILES.settings}`);
-    const advice = (await stores.blobs.read(CLUSTER_ID_BLOB)) === null ? lonelyAdvice(this.#config) : null;
+    const advice = (await stores.blobs.read(CLUSTER_ID_BLOB)) === null ? cannotJoinAdvice(this.#config) : null;
     const config = await withNodeId(this.#config, stores.blobs);
     const platform = new NodePlatform({
       ...stores,

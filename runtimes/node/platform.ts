@@ -26,7 +26,7 @@ import type {
 import { readableError } from "./file-error.ts";
 import { hostFacts, ownAddresses, runtimeFacts } from "./host/facts.ts";
 import { dialCheck } from "./checks/check-dial.ts";
-import { checkTlsOptions, widened } from "./checks/check-tls.ts";
+import { checkTlsOptions, withGoCompatibility } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
 import { compression, gzip } from "./compression.ts";
@@ -143,7 +143,8 @@ export class NodePlatform implements Platform {
     this.http = httpProbeBy(process.env, tlsOptions);
     this.http2 = http2ProbeBy(tlsOptions);
     this.tcp = {
-      connect: (host, port, timeoutMs, tls) => connectTcp(host, port, timeoutMs, tls && widened(tlsOptions(tls, host))),
+      connect: (host, port, timeoutMs, tls) =>
+        connectTcp(host, port, timeoutMs, tls && withGoCompatibility(tlsOptions(tls, host))),
     };
   }
 

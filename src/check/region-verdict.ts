@@ -28,7 +28,7 @@ export function verdict(reports: readonly RegionReport[]): CheckOutcome | null {
 }
 
 /** True if the regions disagree or any is silent, in which case the caller should check again soon. */
-export function isUneasy(reports: readonly RegionReport[]): boolean {
+export function needsEarlyRecheck(reports: readonly RegionReport[]): boolean {
   const heard = new Set(reports.filter(({ isSilent }) => !isSilent).map(({ status }) => status ?? ""));
   heard.delete("");
   return heard.size > 1 || reports.some(({ isSilent }) => isSilent);

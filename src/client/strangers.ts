@@ -37,10 +37,10 @@ function fits(route: string, value: unknown): boolean {
 }
 
 /** Whether a reply is a stranger's. `route` is like "GET kv/a". `text` is trimmed, and undefined for a stream. */
-export type StrangerTest = (route: string, response: Response, text: string | undefined) => boolean;
+export type ForeignReplyTest = (route: string, response: Response, text: string | undefined) => boolean;
 
 /** Returns the test for one address. It remembers which headers have come through from there. */
-export function strangerTest(): StrangerTest {
+export function foreignReplyTest(): ForeignReplyTest {
   let hadPolicy = false;
   let hadIndex = false;
   return (route, { ok, status, headers, type, redirected, url }, text) => {

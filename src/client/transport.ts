@@ -6,7 +6,7 @@ import type { Clock, Sleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import { ROTATIONS_MAX, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { heldMs, Silence, takesLong } from "./silence.ts";
-import { strangerTest } from "./strangers.ts";
+import { foreignReplyTest } from "./strangers.ts";
 
 /** The part of `fetch` the client uses. */
 export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -110,7 +110,7 @@ export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
 /** Answers a read in the network's place, or leaves it to the network. `target` is its path and query below "/v1/". */
 export type Via = ((target: string, signal?: AbortSignal) => Promise<Response | undefined>) | undefined;
 /** The options of a replica's read. It may be part of a batch. `reload` makes the replica read again. */
-export type RideOptions = ReadOptions & {
+export type ReplicaReadOptions = ReadOptions & {
   via?: Via;
   /** A shared stream has that of each of its replicas. */
   reload?: (() => Promise<unknown>) | (() => Promise<unknown>)[];
@@ -145,7 +145,7 @@ export class Transport {
   readonly #base: string;
   /** The datacenters that have answered. */
   readonly #reached = new Set<string>();
-  readonly #isStranger = strangerTest();
+  readonly #isStranger = foreignReplyTest();
   #hadHeaders = false;
   readonly #defaults: TransportOptions<TokenSource> & { clock?: Partial<Clock>; Headers?: typeof Headers };
 
@@ -207,7 +207,10 @@ export class Transport {
   }
 
   /** Returns the limit on silence for these options, and what times it. @throws ClientError if it is invalid */
-  limit({ silenceMs = this.#defaults.silenceMs ?? SILENCE_MS, background }: RideOptions): [number, Sleep | undefined] {
+  limit({
+    silenceMs = this.#defaults.silenceMs ?? SILENCE_MS,
+    background,
+  }: ReplicaReadOptions): [number, Sleep | undefined] {
     if (!(silenceMs > 0)) throw new ClientError(0, "", "silenceMs must be above 0, or Infinity for no limit");
     // A `sleep` without a `now` is a test's way to skip pauses, and would end every request at once.
     const { now, sleep } = { ...this.#defaults.clock };
@@ -216,7 +219,7 @@ export class Transport {
 
   async #exchange(request: ClientRequest, isWhole: boolean): Promise<Reply> {
     const { method, path, query, options = {}, outcomes } = request;
-    const { signal, via, at } = options as RideOptions;
+    const { signal, via, at } = options as ReplicaReadOptions;
     const { base, datacenter } = this.identity(options);
     const target = path + queryString(query, options, datacenter);
     const route = `${method} ${path}`;
@@ -235,7 +238,7 @@ export class Transport {
     // Under an address with a wrong path, an agent would seem to have no keys.
     if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
       error = new ClientError(status, text.trim());
-    else if (isStranger) error = strangerError(nameOf(method, base + target), status, text);
+    else if (isStranger) error = foreignReplyError(nameOf(method, base + target), status, text);
     // Consul and version 0.1.0 ignore `at`, and answer for the present.
     else if (at !== undefined && !response.headers.has("X-Proconsul-At"))
       error = new ClientError(501, "the agent cannot read the past");
@@ -253,9 +256,9 @@ export class Transport {
    * Whether the agent answers through a proxy that removes its headers. A missing key then looks like the proxy's own
    * 404, so this asks for something that is never a 404 and always has an index: the sessions of an unknown node.
    */
-  async #hidesHeaders({ datacenter, token, signal, silenceMs, background }: RideOptions): Promise<boolean> {
+  async #hidesHeaders({ datacenter, token, signal, silenceMs, background }: ReplicaReadOptions): Promise<boolean> {
     if (this.#hadHeaders) return false;
-    const options: RideOptions = { datacenter, token, signal, silenceMs, background, consistency: "stale" };
+    const options: ReplicaReadOptions = { datacenter, token, signal, silenceMs, background, consistency: "stale" };
     const answer = await this.read("session/node/-", options).catch(() => signal?.throwIfAborted());
     return !!answer && !this.#hadHeaders;
   }
@@ -279,7 +282,7 @@ export class Transport {
     streams?: (response: Response) => boolean,
   ): Promise<{ response: Response; text: string | undefined }> {
     const defaults = this.#defaults;
-    const { signal, reload, background, silenceMs, isOnce, token = defaults.token } = options as RideOptions;
+    const { signal, reload, background, silenceMs, isOnce, token = defaults.token } = options as ReplicaReadOptions;
     const [ms, sleep] = this.limit(options);
     const silence = new Silence(!silenceMs && takesLong(method, path) ? Infinity : ms, sleep, signal, !!streams);
     const fixed = typeof token === "function" ? undefined : this.#headers(token);
@@ -340,7 +343,7 @@ const nameOf = (method: Method, url: string): string =>
   `${method[0]}${method.slice(1).toLowerCase()} "${url.replace(/(&of=.{100}).+/, "$1…")}"`;
 
 /** The error for a reply that would have counted as an answer, had it been an agent's. */
-export function strangerError(request: string, status: number, text: string): ClientError {
+export function foreignReplyError(request: string, status: number, text: string): ClientError {
   const message = `${request}: the reply (status ${status}) is not an agent's: check the address and any proxy`;
   return Object.assign(new ClientError(status, text.trim(), message), { isStranger: true });
 }

@@ -45,7 +45,7 @@ export function refusalAdvice(
 }
 
 /** Returns a hint for a new agent that can neither join nor bootstrap a datacenter, otherwise null. */
-export function lonelyAdvice(config: AgentConfig): string | null {
+export function cannotJoinAdvice(config: AgentConfig): string | null {
   const { server, dev, bootstrap, bootstrapExpect, retryJoin } = config;
   if (dev || retryJoin.addresses.length > 0 || config.tls.isManaged) return null;
   const join = "-retry-join <address of a server>";

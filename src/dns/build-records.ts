@@ -104,14 +104,14 @@ function weightOf({ Service, Checks }: DnsInstance): number {
 }
 
 /** How an instance is reached. */
-export type Place =
+export type InstanceAddress =
   /** An IP address. `node` is true if it is the address that the node's DNS name resolves to. */
   | { type: "address"; address: Uint8Array; node: boolean }
   /** A host name. */
   | { type: "name"; name: string };
 
 /** Returns how to reach an instance, or null if it has no usable address. `wan` applies to the service address. */
-export function placeOf(instance: DnsInstance, asked: Asked, wan: boolean): Place | null {
+export function placeOf(instance: DnsInstance, asked: Asked, wan: boolean): InstanceAddress | null {
   const { Node, Service } = instance;
   const own = serviceAddress(Service, asked.family, wan);
   const nodeWan = asked.config.translateWanAddresses && Node.Datacenter !== asked.datacenter;
@@ -132,7 +132,7 @@ export function placeOf(instance: DnsInstance, asked: Asked, wan: boolean): Plac
   return namedPlace(own);
 }
 
-function namedPlace(address: string): Place | null {
+function namedPlace(address: string): InstanceAddress | null {
   const name = withoutFinalDot(address);
   return name !== "" && isWireName(name) ? { type: "name", name } : null;
 }
@@ -140,7 +140,7 @@ function namedPlace(address: string): Place | null {
 /** Builds the row for an instance with an IP address. Returns null if the question type excludes that address. */
 export function addressRow(
   instance: DnsInstance,
-  place: Place & { type: "address" },
+  place: InstanceAddress & { type: "address" },
   asked: Asked,
   ttl: number,
   srv: { port: number; host: string } | null,
@@ -155,7 +155,11 @@ export function addressRow(
 }
 
 /** Returns the SRV target: the node's name if it is valid and the address is the node's, else `<hex>.addr`. */
-function addressTarget({ Node, Service }: DnsInstance, place: Place & { type: "address" }, domain: string): string {
+function addressTarget(
+  { Node, Service }: DnsInstance,
+  place: InstanceAddress & { type: "address" },
+  domain: string,
+): string {
   if (place.node) {
     const name = nodeName(Node, domain);
     if (isWireName(name)) return name;
@@ -193,7 +197,11 @@ export function srvRow(
 }
 
 /** Returns the host and port that identify an instance in SRV answers, or null if it lacks the named port. */
-export function srvPlace(instance: DnsInstance, portName: string, wan: boolean): { port: number; host: string } | null {
+export function srvHostAndPort(
+  instance: DnsInstance,
+  portName: string,
+  wan: boolean,
+): { port: number; host: string } | null {
   const port = servicePort(instance.Service, portName, wan);
   return port === null ? null : { port, host: serviceAddress(instance.Service, "any", wan) };
 }

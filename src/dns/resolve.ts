@@ -19,7 +19,7 @@ import {
   metaRecords,
   nodeName,
   placeOf,
-  srvPlace,
+  srvHostAndPort,
   srvRow,
 } from "./build-records.ts";
 import { askRecursors } from "./recursor.ts";
@@ -232,7 +232,7 @@ class Resolution {
     const named: { instance: DnsInstance; srv: { port: number; host: string }; name: string }[] = [];
     let ports = 0;
     for (const instance of instances) {
-      const srv = srvPlace(instance, port, wan);
+      const srv = srvHostAndPort(instance, port, wan);
       if (srv === null) continue;
       ports += 1;
       const place = placeOf(instance, asked, wan);

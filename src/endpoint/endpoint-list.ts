@@ -76,4 +76,4 @@ const asIs: ValueForm = { pack: (value) => value, unpack: (packed) => packed };
 export const valueForm = (name: string): ValueForm => forms.get(name) ?? asIs;
 
 /** True if an endpoint's result travels as it is, so that a page of its list can be used alone. */
-export const travelsAsIs = (name: string): boolean => !forms.has(name);
+export const hasPlainWireForm = (name: string): boolean => !forms.has(name);

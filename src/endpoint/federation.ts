@@ -87,12 +87,12 @@ export const primaryStepDown: CommandEndpoint<MoveArgs, Primary> = {
 };
 
 /** `above` is the highest epoch that the caller has seen. */
-export interface SeizeArgs extends MoveArgs {
+export interface ForcePromoteArgs extends MoveArgs {
   above: number;
 }
 
 /** Promotes a secondary without the old primary's consent. Used when the old primary is lost. */
-export const primarySeize: CommandEndpoint<SeizeArgs, Primary> = {
+export const primaryForcePromote: CommandEndpoint<ForcePromoteArgs, Primary> = {
   kind: "command",
   name: "federation.seize",
   ignoresFence: true,

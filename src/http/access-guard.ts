@@ -61,7 +61,7 @@ export class Guard {
   foreignPage(request: HttpRequest, unsafe: boolean): Reply | null {
     const site = request.header("sec-fetch-site");
     const origin = request.header("origin");
-    if (site === null && origin === null && !isQuietPage(request)) return null;
+    if (site === null && origin === null && !isBrowserWithoutFetchMetadata(request)) return null;
     const host = (request.header("host") ?? "").toLowerCase();
     const from = origin?.toLowerCase() ?? null;
     if (this.#origins.has("*") || (from !== null && this.#origins.has(from))) return null;
@@ -102,7 +102,7 @@ export class Guard {
  * `identity`, by asking for a range. Of programs, Node's fetch sends a mode, Deno's sends neither `deflate` nor
  * `Connection`, and the rest send no language unless they are told to.
  */
-function isQuietPage(request: HttpRequest): boolean {
+function isBrowserWithoutFetchMetadata(request: HttpRequest): boolean {
   if (request.header("accept-language") === null || request.header("sec-fetch-mode") !== null) return false;
   const encodings = request.header("accept-encoding") ?? "";
   // No browser offers Brotli over plain HTTP.

@@ -21,7 +21,7 @@ export function onTransfer(core: RaftCore, ref: number, to: string | null): void
   if (!isFit || isWitness(core.configuration, target)) return reject("invalid");
   core.transfer = { ref, target, term: core.term, deadlineMs: core.now + core.timings.electionTimeoutMs };
   sendEntries(core, lead, lead.progress.get(target)!);
-  nudgeTarget(core, lead);
+  promptTransferTarget(core, lead);
 }
 
 /** The voter that can take over soonest. Undefined if none has replied recently. */
@@ -38,7 +38,7 @@ function bestSuccessor(core: RaftCore, lead: Leadership): Progress | undefined {
 }
 
 /** Tells the transfer target to campaign once it has the whole log. Repeated at every heartbeat. */
-export function nudgeTarget(core: RaftCore, lead: Leadership): void {
+export function promptTransferTarget(core: RaftCore, lead: Leadership): void {
   const { transfer } = core;
   if (transfer === null) return;
   const progress = lead.progress.get(transfer.target);
@@ -51,7 +51,7 @@ function sendTimeoutNow(core: RaftCore, lead: Leadership, to: string): void {
 }
 
 /** Hands a witness's leadership to the first voter with the whole log. Repeated on every reply, in case of loss. */
-export function stepAside(core: RaftCore, lead: Leadership, progress: Progress): void {
+export function transferFromWitness(core: RaftCore, lead: Leadership, progress: Progress): void {
   const isFit = core.members.voters.includes(progress.id) && !progress.isWitness;
   if (isFit && progress.match === core.log.lastIndex) sendTimeoutNow(core, lead, progress.id);
 }

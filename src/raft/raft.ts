@@ -27,7 +27,7 @@ import { onAppendResponse, onPropose, onUnreachable } from "./replication.ts";
 import { becomeFollower } from "./role.ts";
 import { beginRound, noticeCommit, sendNotices } from "./sending.ts";
 import { onSnapshotReceived, onSnapshotSent, onSnapshotTaken } from "./snapshot.ts";
-import { handOver, nudgeTarget, onTransfer, settleTransfer } from "./leadership-transfer.ts";
+import { handOver, promptTransferTarget, onTransfer, settleTransfer } from "./leadership-transfer.ts";
 import type {
   Configuration,
   DropReason,
@@ -39,7 +39,7 @@ import type {
   RaftOptions,
   Role,
 } from "./types.ts";
-import { lookWhetherNeeded } from "./witness.ts";
+import { updateWitnessNeed } from "./witness.ts";
 
 /** The term of the bootstrap entry. It never has a leader. */
 const BOOTSTRAP_TERM = 1;
@@ -173,9 +173,9 @@ export class Raft {
       becomeFollower(core, core.term, null);
       return;
     }
-    lookWhetherNeeded(core, lead);
+    updateWitnessNeed(core, lead);
     beginRound(core, lead, true);
-    nudgeTarget(core, lead);
+    promptTransferTarget(core, lead);
   }
 
   #message(from: string, message: Message): void {

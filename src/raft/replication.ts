@@ -5,7 +5,7 @@ import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { confirmReads } from "./read-index.ts";
 import { broadcast, cancelNotices, noticeCommit, probeForLoss, sendEntries } from "./sending.ts";
-import { nudgeTarget, stepAside } from "./leadership-transfer.ts";
+import { promptTransferTarget, transferFromWitness } from "./leadership-transfer.ts";
 import type { AppendResponse, Proposal, RejectReason } from "./types.ts";
 
 /** The reason why this server cannot accept entries now, or null. */
@@ -99,8 +99,8 @@ function onSuccess(core: RaftCore, lead: Leadership, progress: Progress, message
   if (core.leadership !== lead) return;
   sendEntries(core, lead, progress);
   if (isNews) noticeCommit(core, lead);
-  if (isNews && core.transfer?.target === progress.id) nudgeTarget(core, lead);
-  if (core.isWitness) stepAside(core, lead, progress);
+  if (isNews && core.transfer?.target === progress.id) promptTransferTarget(core, lead);
+  if (core.isWitness) transferFromWitness(core, lead, progress);
 }
 
 function onRefusal(core: RaftCore, lead: Leadership, progress: Progress, message: AppendResponse): void {

@@ -5,7 +5,7 @@ import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import type { AppendEntries, Entry } from "./types.ts";
-import { isLeftInPeace, leaseFor, skipsBeat } from "./witness.ts";
+import { isWitnessPaused, leaseFor, skipsHeartbeat } from "./witness.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
 
@@ -16,7 +16,7 @@ export function broadcast(core: RaftCore, lead: Leadership): void {
 
 /** Sends the entries that the follower lacks, as far as its state allows. In `probe` the message may be empty. */
 export function sendEntries(core: RaftCore, lead: Leadership, progress: Progress): void {
-  if (progress.isWitness && isLeftInPeace(core, lead, progress)) return;
+  if (progress.isWitness && isWitnessPaused(core, lead, progress)) return;
   if (progress.state === "probe") {
     if (!progress.isPaused) sendAppend(core, lead, progress);
     return;
@@ -118,7 +118,7 @@ function requestSnapshot(core: RaftCore, progress: Progress): void {
  * flight. In `probe`, `prevIndex` is the index being probed.
  */
 export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): void {
-  if (progress.isWitness && isLeftInPeace(core, lead, progress)) return;
+  if (progress.isWitness && isWitnessPaused(core, lead, progress)) return;
   let prevIndex = progress.match;
   if (progress.state === "probe") {
     prevIndex = progress.next - 1;
@@ -154,7 +154,7 @@ export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progres
 export function beginRound(core: RaftCore, lead: Leadership, isBeat: boolean = false): number {
   const round = lead.rounds.begin(core.now);
   for (const progress of lead.progress.values()) {
-    if (isBeat && skipsBeat(core, lead, progress)) continue;
+    if (isBeat && skipsHeartbeat(core, lead, progress)) continue;
     // Catch up a witness on the entries that were held back from it.
     if (progress.isWitness && progress.state === "replicate") sendEntries(core, lead, progress);
     sendHeartbeat(core, lead, progress);

@@ -32,7 +32,7 @@ const contactOf = ({ isWitness, hasAnswered, lastContactMs }: Progress): number 
 const matchOf = ({ isWitness, state, match }: Progress): number => (isWitness || state === "lost" ? 0 : match);
 
 /** Checks, at every heartbeat, whether a quorum without witnesses is replying and keeping up. */
-export function lookWhetherNeeded(core: RaftCore, lead: Leadership): void {
+export function updateWitnessNeed(core: RaftCore, lead: Leadership): void {
   const patienceMs = core.timings.electionTimeoutMs / PATIENCE_DIVISOR;
   const heldIndex = lead.reached(core, core.persistence.stableIndex, matchOf);
   if (heldIndex >= lead.awaited.index) lead.awaited = { index: core.log.lastIndex, sinceMs: core.now };
@@ -63,7 +63,7 @@ export const graceMs = (core: RaftCore, lead: Leadership, progress: Progress): n
   isResting(lead, progress) ? (REST + 1) * core.timings.electionTimeoutMs : 0;
 
 /** True if the heartbeat timer should pass over this peer. Entries and the rounds of reads still reach it at once. */
-export function skipsBeat(core: RaftCore, lead: Leadership, progress: Progress): boolean {
+export function skipsHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): boolean {
   if (!isResting(lead, progress)) return false;
   const { unansweredSinceMs, match, spokeMs } = progress;
   const isAwaited = unansweredSinceMs !== null || match < core.log.lastIndex || lead.reading !== null;
@@ -75,7 +75,7 @@ export const asksWitnesses = (core: RaftCore): boolean =>
   ++core.witnessAsks <= ASKS_MAX || core.witnessAsks % ASK_EVERY === 0;
 
 /** True if messages to this witness should be held back for now. */
-export function isLeftInPeace(core: RaftCore, lead: Leadership, progress: Progress): boolean {
+export function isWitnessPaused(core: RaftCore, lead: Leadership, progress: Progress): boolean {
   const { match, state, hasAnswered, lastContactMs, spokeMs } = progress;
   if (lead.isWitnessNeeded || progress.leavingIndex !== 0) return false;
   // Finish a catch-up in progress as long as the witness replies.

@@ -13,7 +13,7 @@ import {
 } from "../state/acl/ranges.ts";
 import { sameRecord } from "../state/deep-equal.ts";
 import type { StateStore } from "../state/store.ts";
-import type { Kind, Plan } from "./replicated-kind.ts";
+import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
 import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** The content of one `acl.replicate` command. */
@@ -50,7 +50,7 @@ export class AclKind implements Kind<Question, QuestionAnswer, AclBatch> {
     return { datacenter, endpoint: aclDigestList, args: { withTokens: this.#withTokens }, index: this.#index };
   }
 
-  plan({ value, index }: QuestionAnswer): Plan<AclBatch> {
+  plan({ value, index }: QuestionAnswer): ReplicationPlan<AclBatch> {
     const { state } = this.#server;
     const [range] = this.#due;
     if (range === undefined) {

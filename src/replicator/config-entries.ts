@@ -6,7 +6,7 @@ import { sameRecord } from "../state/deep-equal.ts";
 import { configKey } from "../state/row-key.ts";
 import type { ConfigEntry, ConfigEntryInput } from "../types/records.ts";
 import { stringifyJson } from "../util/json.ts";
-import type { Kind, Plan } from "./replicated-kind.ts";
+import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
 import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** Limits of one batch. A single larger entry is still written. */
@@ -98,7 +98,7 @@ export class ConfigEntriesKind implements Kind<Question, QuestionAnswer, Entries
     return question as Question;
   }
 
-  plan({ value, index }: QuestionAnswer): Plan<EntriesBatch> {
+  plan({ value, index }: QuestionAnswer): ReplicationPlan<EntriesBatch> {
     const batch = entriesBatch(value as Entries, this.#here.entries());
     this.#index = index;
     return { batch, next: batch === null ? "wait" : "plan", index };

@@ -11,7 +11,7 @@ import type { KVReplicate, KVVersion } from "../state/commands/kv-replication-ap
 import type { StateStore } from "../state/store.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
-import type { Kind, Plan, Problem } from "./replicated-kind.ts";
+import type { Kind, ReplicationPlan, ReplicationProblem } from "./replicated-kind.ts";
 import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** Limits of one answer and one log entry. Larger values catch up faster but delay other writes. */
@@ -99,7 +99,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     this.#waitIndex = 0;
   }
 
-  plan({ value, index }: QuestionAnswer): Plan<KVReplicate> | Problem {
+  plan({ value, index }: QuestionAnswer): ReplicationPlan<KVReplicate> | ReplicationProblem {
     const feed = value as Feed;
     const at = this.#at;
     const problem = this.#problem(feed);
@@ -125,7 +125,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return null;
   }
 
-  #compare(feed: Feed, at: Position, index: number): Plan<KVReplicate> {
+  #compare(feed: Feed, at: Position, index: number): ReplicationPlan<KVReplicate> {
     const isFirst = at.After === "";
     const { Identity, Via } = feed;
     const start = isFirst ? feed.Index : at.Index;
@@ -148,7 +148,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return this.#batch(all, next, "ask", index);
   }
 
-  #follow(feed: Feed, at: Position, index: number): Plan<KVReplicate> {
+  #follow(feed: Feed, at: Position, index: number): ReplicationPlan<KVReplicate> {
     const versions = this.#needed(feed);
     const { Identity, Via, Index, After } = feed;
     const next: Position = { Identity, Via, Phase: "follow", Index, After };
@@ -162,7 +162,12 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     return { batch: null, next: goOn, index };
   }
 
-  #batch(versions: KVVersion[], position: Position, next: Plan<KVReplicate>["next"], index: number): Plan<KVReplicate> {
+  #batch(
+    versions: KVVersion[],
+    position: Position,
+    next: ReplicationPlan<KVReplicate>["next"],
+    index: number,
+  ): ReplicationPlan<KVReplicate> {
     this.#idle = 0;
     const on = this.stored?.ModifyIndex ?? 0;
     this.#position = position;

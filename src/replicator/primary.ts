@@ -4,7 +4,7 @@
 import { federationGet } from "../endpoint/federation.ts";
 import { isNewer } from "../state/primary.ts";
 import type { Federation, Primary } from "../types/records.ts";
-import type { Kind, Plan } from "./replicated-kind.ts";
+import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
 import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** How this datacenter reacts to another datacenter's record. */
@@ -57,7 +57,7 @@ export class PrimaryKind implements Kind<Question, QuestionAnswer, PrimaryBatch>
     return question as Question;
   }
 
-  plan({ value, index }: QuestionAnswer): Plan<PrimaryBatch> {
+  plan({ value, index }: QuestionAnswer): ReplicationPlan<PrimaryBatch> {
     const batch = primaryBatch(this.#here, this.#from, (value as Federation | null)?.Primary ?? null);
     this.#index = index;
     return { batch, next: batch === null ? "wait" : "plan", index };

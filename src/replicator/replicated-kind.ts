@@ -1,7 +1,7 @@
 // The interface between a replicator (`replicator.ts`) and the kind of data that it replicates.
 
 /** How to process an answer. */
-export interface Plan<B> {
+export interface ReplicationPlan<B> {
   /** The next batch to write, bounded in size. Null if nothing in the answer is left to write. */
   batch: B | null;
   /**
@@ -14,7 +14,7 @@ export interface Plan<B> {
 }
 
 /** The reason why an answer cannot be used. */
-export interface Problem {
+export interface ReplicationProblem {
   problem: string;
 }
 
@@ -25,5 +25,5 @@ export interface Kind<Q, R, B> {
   /** Returns the next query. */
   question(): Q;
   /** Compares an answer with the local store. */
-  plan(answer: R): Plan<B> | Problem;
+  plan(answer: R): ReplicationPlan<B> | ReplicationProblem;
 }

@@ -5,7 +5,7 @@
 // Invariant: at most one call is in flight. Results of older calls are dropped and counted.
 import { backoffMs } from "../util/backoff.ts";
 import type { Random } from "../util/random.ts";
-import type { Kind, Plan } from "./replicated-kind.ts";
+import type { Kind, ReplicationPlan } from "./replicated-kind.ts";
 
 /** Inputs of the machine. `call` identifies the effect that an input responds to. */
 export type ReplicatorInput<R> =
@@ -81,7 +81,7 @@ export class Replicator<Q, R, B> {
   #askedAt = 0;
   /** The answer being processed. */
   #answer: R | null = null;
-  #plan: Plan<B> | null = null;
+  #plan: ReplicationPlan<B> | null = null;
   #failures = 0;
   #lastSuccessAt: number | null = null;
   #lastErrorAt: number | null = null;
@@ -197,7 +197,7 @@ export class Replicator<Q, R, B> {
   }
 
   #done(now: number): ReplicatorEffect<Q, B>[] {
-    const plan = this.#plan as Plan<B>;
+    const plan = this.#plan as ReplicationPlan<B>;
     const effects: ReplicatorEffect<Q, B>[] = [];
     if (this.#failures > 0)
       effects.push({

@@ -1,6 +1,6 @@
 // What a server does with a request for its own store before it has caught up with a leader. That store is empty or
 // old, so the request waits. As in Consul, it fails with "No cluster leader" if waiting does not help.
-import type { Authority } from "./route-dependencies.ts";
+import type { LocalServer } from "./route-dependencies.ts";
 import { noLeader, notCaughtUp } from "./errors.ts";
 import type { AnyRequest } from "./request.ts";
 
@@ -11,7 +11,7 @@ export const RECEIVED_HOLD_MS = 250;
  * Waits until the server has caught up. A blocking query waits no longer than it asked to.
  * @throws OperationalError `no-leader`, or `notCaughtUp` for a request from another agent.
  */
-export async function untilCaughtUp(server: Authority, request: AnyRequest, holdMs: number): Promise<void> {
+export async function untilCaughtUp(server: LocalServer, request: AnyRequest, holdMs: number): Promise<void> {
   const { catchUp } = server.reads;
   const { isReceived = false, read } = request;
   const limitMs = Math.min(read.holdMs ?? holdMs, isReceived ? RECEIVED_HOLD_MS : Infinity);

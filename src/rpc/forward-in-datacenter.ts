@@ -2,7 +2,7 @@
 import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { backoffMs } from "../util/backoff.ts";
-import type { Authority, Upstream } from "./route-dependencies.ts";
+import type { LocalServer, Upstream } from "./route-dependencies.ts";
 import { isNotCaughtUp, noLeader, noServers } from "./errors.ts";
 import type { Peer } from "./peer-calls.ts";
 import { type Delivery, NO_SERVER, type RetryLink, unlessLost } from "./retry-loop.ts";
@@ -31,7 +31,7 @@ export const SILENT: ReadonlySet<ErrorCode> = new Set(["unreachable", "timeout",
 /** The agent that delivers. */
 export interface UpstreamHost {
   /** Null on a client agent. */
-  readonly server: Authority | null;
+  readonly server: LocalServer | null;
   readonly upstream: Upstream;
   readonly timers: Timers;
 }
@@ -41,14 +41,14 @@ export class UpstreamLink<T> implements RetryLink<T> {
   readonly waitsForLeader = false;
   readonly #host: UpstreamHost;
   readonly #delivery: Delivery<T>;
-  readonly #here: (leader: Authority) => T | Promise<T>;
+  readonly #here: (leader: LocalServer) => T | Promise<T>;
   #peer: Peer | null = null;
   #retries = 0;
   /** A server has replied that it has not caught up. That says more than the silence of the others. */
   #isStarting = false;
 
   /** @param here runs the request if this server is the leader. */
-  constructor(host: UpstreamHost, delivery: Delivery<T>, here: (leader: Authority) => T | Promise<T>) {
+  constructor(host: UpstreamHost, delivery: Delivery<T>, here: (leader: LocalServer) => T | Promise<T>) {
     this.#host = host;
     this.#delivery = delivery;
     this.#here = here;

@@ -1,7 +1,7 @@
 // Sends a request to another agent and reads the reply. `serve-forwarded.ts` is the other end. Both are encoded by
 // `codec/value.ts`. An agent ignores fields that it does not know, so new fields must be optional.
 import { decode, encode } from "../codec/value.ts";
-import { travelsAsIs, valueForm } from "../endpoint/endpoint-list.ts";
+import { hasPlainWireForm, valueForm } from "../endpoint/endpoint-list.ts";
 import type { Timers } from "../host/timers.ts";
 import type { WriteName } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
@@ -121,7 +121,7 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const { name, search, list } = request.endpoint;
   const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
   const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
-  call.pages = request.read.takesRest && travelsAsIs(name) ? "paced" : true;
+  call.pages = request.read.takesRest && hasPlainWireForm(name) ? "paced" : true;
   // A gateway's address may lead to another server each time, or to a Worker that forgets its versions.
   const base = target.peer.address.includes("://") ? undefined : target.lists?.baseFor(request);
   if (base !== undefined) call.known = base.versions;

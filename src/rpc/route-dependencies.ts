@@ -39,7 +39,7 @@ export interface ReadReplicas {
 }
 
 /** A server's own store and log. */
-export interface Authority {
+export interface LocalServer {
   readonly state?: { readonly isStored: boolean; readonly level: number };
   readonly federation: {
     /** Where commands for the primary go, and what is sent with them. Null if this datacenter is the primary. */

@@ -13,7 +13,7 @@ import type { Counter } from "../util/metric-instruments.ts";
 import { AnswerCache } from "./answer-cache.ts";
 import { type Answer, type Consistency, decidingIndex, type SharedRead } from "./answer.ts";
 import { KnownLists } from "./known-lists.ts";
-import type { Authority, Topology } from "./route-dependencies.ts";
+import type { LocalServer, Topology } from "./route-dependencies.ts";
 import { untilCaughtUp } from "./before-catch-up.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./forward-request.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
@@ -81,7 +81,7 @@ const NOT_REACHED: ReadonlySet<ErrorCode> = new Set(["datacenter-unreachable", "
 /** How `Route.#deliver` treats one kind of request. */
 interface Handling<Q, T> {
   readonly isWrite: boolean;
-  here(server: Authority): T | Promise<T>;
+  here(server: LocalServer): T | Promise<T>;
   call(target: CallTarget, request: Q): Promise<T>;
 }
 
@@ -90,7 +90,7 @@ export class Route {
   /** Set by a feature. */
   detour: Detour | null = null;
   readonly #options: RouteOptions;
-  readonly #server: Authority | null;
+  readonly #server: LocalServer | null;
   readonly #cache: AnswerCache;
   /** Only a client agent has them. */
   readonly #lists: KnownLists | undefined;
@@ -215,7 +215,7 @@ export class Route {
   }
 
   /** A stale read at a server that is still starting. The leader answers a plain one, and the others wait. */
-  async #beforeCatchUp<A, R>(server: Authority, request: QueryRequest<A, R>): Promise<Answer<R>> {
+  async #beforeCatchUp<A, R>(server: LocalServer, request: QueryRequest<A, R>): Promise<Answer<R>> {
     const { now, holdMs } = this.#options;
     const { catchUp } = server.reads;
     const { endpoint, read, isReceived } = request;
@@ -293,7 +293,7 @@ export class Route {
   #command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     const server = this.#isRemote(request) ? null : this.#server;
     if (request.read.consistency === "stale") {
-      const here = (own: Authority): R | Promise<R> => own.requests.command(request);
+      const here = (own: LocalServer): R | Promise<R> => own.requests.command(request);
       return server === null
         ? this.#deliver({ ...request, write: null }, { isWrite: false, here, call: callCommand<A, R> })
         : here(server);
@@ -356,7 +356,7 @@ export class Route {
   }
 
   /** Sends a write to the primary datacenter, and holds it while the primary moves. */
-  async #writeForPrimary<A, R>(server: Authority, request: CommandRequest<A, R>): Promise<R> {
+  async #writeForPrimary<A, R>(server: LocalServer, request: CommandRequest<A, R>): Promise<R> {
     const { now, holdMs, timers } = this.#options;
     const until = now() + holdMs;
     for (;;) {

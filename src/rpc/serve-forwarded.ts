@@ -8,7 +8,7 @@ import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { fromNewerVersion, LEVELS } from "../version.ts";
 import type { Answer } from "./answer.ts";
-import type { Authority } from "./route-dependencies.ts";
+import type { LocalServer } from "./route-dependencies.ts";
 import type { CallDrain } from "./drain-forwarded.ts";
 import { type OpenAnswers, PAGE, PageReader } from "./forward-in-pages.ts";
 import {
@@ -54,7 +54,7 @@ export interface Answerer {
 /** The dependencies of `serveCalls`. */
 export interface CallServer {
   readonly route: Route;
-  readonly server: Authority;
+  readonly server: LocalServer;
   readonly gate: Gate;
   /** The agent that actions run on. */
   readonly agent: unknown;

@@ -39,7 +39,7 @@ export class ServerRequests {
     this.#metrics = new QueryMetrics(meter, () => platform.now());
   }
 
-  /** See `Authority.query`. */
+  /** See `LocalServer.query`. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { aclDuties, acl, reads, gate, instruments } = this.#server;
     const hold = aclDuties.settingUp ?? patternsFor(request);
@@ -66,7 +66,7 @@ export class ServerRequests {
     shared.countUse?.(0);
   }
 
-  /** See `Authority.command`. */
+  /** See `LocalServer.command`. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     const { aclDuties, acl, gate } = this.#server;
     const hold = aclDuties.settingUp ?? patternsFor(request);

@@ -9,7 +9,7 @@ import type { PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
 import type { KVRuleInput } from "../types/records.ts";
 import type { Meter } from "../util/metric-instruments.ts";
 import type { Remote } from "./federation/datacenter-link.ts";
-import type { CareSettings } from "./group/autopilot.ts";
+import type { MembershipSettings } from "./group/autopilot.ts";
 import type { HealthThresholds, ServerMember } from "./group/server-health.ts";
 
 /** What the configuration says about a server. */
@@ -35,7 +35,7 @@ export interface ServerSettings {
   /** The health thresholds that apply until the store has an autopilot configuration. */
   healthThresholds: HealthThresholds;
   /** Likewise, the settings for promoting and removing servers. */
-  care: CareSettings;
+  care: MembershipSettings;
 }
 
 /** A server's settings and dependencies. The caller supplies group membership and addresses. */

@@ -3,7 +3,7 @@ import type { Timers } from "../host/timers.ts";
 import { findServer } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Configuration, SnapshotPoint } from "../raft/types.ts";
-import type { Authority } from "../rpc/route-dependencies.ts";
+import type { LocalServer } from "../rpc/route-dependencies.ts";
 import { noLeader } from "../rpc/errors.ts";
 import type { Gate } from "../rpc/acl-gate.ts";
 import type { Peer } from "../rpc/peer-calls.ts";
@@ -41,7 +41,7 @@ import { Writes } from "./writes.ts";
 const SHARED_ANSWERS_MAX = 16_384;
 
 /** One server of a datacenter. */
-export class Server implements Authority {
+export class Server implements LocalServer {
   readonly timers: Timers;
   readonly random: Random;
   readonly gate: Gate;

@@ -1,7 +1,7 @@
 // Combining the results of several regions. More failing regions must never make a check look healthier.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isUneasy, type RegionReport, verdict } from "../../src/check/region-verdict.ts";
+import { needsEarlyRecheck, type RegionReport, verdict } from "../../src/check/region-verdict.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
 
 const STATES: Record<string, CheckStatus | null> = { p: "passing", w: "warning", c: "critical", "-": null };
@@ -59,7 +59,7 @@ const TABLE: [string, CheckStatus | null, boolean][] = [
 test("a check's statuses from several regions combine into one status", () => {
   for (const [said, status, uneasy] of TABLE) {
     assert.equal(verdict(reports(said))?.status ?? null, status, said);
-    assert.equal(isUneasy(reports(said)), uneasy, said);
+    assert.equal(needsEarlyRecheck(reports(said)), uneasy, said);
   }
 });
 

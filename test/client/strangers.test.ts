@@ -6,7 +6,7 @@ import { startTestAgent } from "../../runtimes/testing/index.ts";
 import { holdSession } from "../../src/client/locks/held-session.ts";
 import { createClient, text } from "../../src/client/index.ts";
 import { isOutage } from "../../src/client/outage.ts";
-import { strangerTest } from "../../src/client/strangers.ts";
+import { foreignReplyTest } from "../../src/client/strangers.ts";
 import { eventually } from "../support/eventually.ts";
 import { FakeClock, until, whilst } from "./fake-clock.ts";
 import { served, STRANGERS } from "./stranger-replies.ts";
@@ -97,7 +97,7 @@ test("Consul's recorded answers pass without their headers", () => {
         value: `http://127.0.0.1/v1/${path}`,
       });
       count++;
-      if (strangerTest()(`${method} ${path}`, response, body))
+      if (foreignReplyTest()(`${method} ${path}`, response, body))
         refused.push(`${method} ${path} ${step.status} ${body.slice(0, 60)}`);
     }
   assert.ok(count > 500, `${count} answers`);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lonelyAdvice } from "../../src/config/start-hints-and-warnings.ts";
+import { cannotJoinAdvice } from "../../src/config/start-hints-and-warnings.ts";
 import { built, warningsOf } from "./build.ts";
 
 const BASE = ["-data-dir=/d", "-bind=10.0.0.1"];
@@ -28,5 +28,5 @@ for (const [flags, hcl, isReadReplica, warning] of rows)
 
 test("a read replica without retry_join gets a message about the missing setting", () => {
   const config = built({ flags: [...BASE, "-server", "-read-replica", "-bootstrap-expect=3"] });
-  assert.match(lonelyAdvice(config) ?? "", /read replica knows no server.*-retry-join/);
+  assert.match(cannotJoinAdvice(config) ?? "", /read replica knows no server.*-retry-join/);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";
-import { lonelyAdvice, refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
+import { cannotJoinAdvice, refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
 import { build, built, errorsOf } from "./build.ts";
 
 const interfaces = ["docker0 172.17.0.1", "eth0 10.0.0.5"].map((each) => {
@@ -44,7 +44,7 @@ test("the command suggested after a failed start is itself valid", () => {
 
 test("an agent with no join address and no bootstrap setting gets a startup hint", () => {
   const told = (line: string): string | null =>
-    lonelyAdvice(built({ flags: `-data-dir=./d -bind=127.0.0.1 ${line}`.trim().split(" ") }));
+    cannotJoinAdvice(built({ flags: `-data-dir=./d -bind=127.0.0.1 ${line}`.trim().split(" ") }));
   assert.match(told("") ?? "", /^This client knows no server.+-retry-join <.+-server -bootstrap-expect=1$/);
   assert.match(told("-server") ?? "", /^This server waits for others.+-bootstrap-expect=1.+-retry-join </);
   for (const line of ["-server -bootstrap-expect=1", "-server -bootstrap", "-server -bootstrap-expect=3", "-dev"])

@@ -1,7 +1,7 @@
 // Transcripts of the replicator machine, with a source that answers, fails, hangs or has more data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Kind, Plan, Problem } from "../../src/replicator/replicated-kind.ts";
+import type { Kind, ReplicationPlan, ReplicationProblem } from "../../src/replicator/replicated-kind.ts";
 import { Replicator, type ReplicatorInput, type ReplicatorTimings } from "../../src/replicator/replicator.ts";
 import { Random } from "../../src/util/random.ts";
 
@@ -17,7 +17,7 @@ class Numbers implements Kind<number, readonly number[], readonly number[]> {
   question(): number {
     return this.index;
   }
-  plan(answer: readonly number[]): Plan<readonly number[]> | Problem {
+  plan(answer: readonly number[]): ReplicationPlan<readonly number[]> | ReplicationProblem {
     if (answer.includes(-1)) return { problem: "the source is odd" };
     const missing = answer.filter((number) => !this.here.includes(number));
     this.index = answer.length;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogNode } from "../../src/endpoint/catalog.ts";
 import { kvPut } from "../../src/endpoint/kv.ts";
-import type { Authority, Upstream } from "../../src/rpc/route-dependencies.ts";
+import type { LocalServer, Upstream } from "../../src/rpc/route-dependencies.ts";
 import { PING_PATH } from "../../src/rpc/forward-request.ts";
 import { ChangeSignal } from "../../src/rpc/change-signal.ts";
 import { Gate } from "../../src/rpc/acl-gate.ts";
@@ -75,7 +75,7 @@ test("a server abandons calls lost in a partition when it reconnects to the same
     readable: false,
     alone: false,
     federation: { elsewhere: null },
-  } as unknown as Authority;
+  } as unknown as LocalServer;
   // Its answer never comes.
   const client = { call: () => new Promise(() => {}), requestIds: new RequestIds((length) => new Uint8Array(length)) };
   const route = new Route({

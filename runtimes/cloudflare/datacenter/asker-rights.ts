@@ -19,7 +19,7 @@ export function leaseOf({ gate, timers }: Agent, rights: TokenRights | null): Le
 }
 
 /** Runs a blocking read. Cancels it and returns null if the rights end first, or have ended already. */
-export async function whileRightsLast<T>(
+export async function untilRightsExpire<T>(
   rights: TokenRights | null,
   over: AbortSignal,
   read: (signal: AbortSignal) => T | Promise<T>,

@@ -9,7 +9,7 @@ import { WATCHER_BYTES } from "./client-memory.ts";
 import { indexOf, isEmptyList, sendAnswer, splitWaitIndex, withDeadline } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
-import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
+import { leaseOf, rightsOf, untilRightsExpire } from "./asker-rights.ts";
 import { untilListChanges } from "./unchanged-list.ts";
 
 /** The state of a query, stored in its socket's attachment. */
@@ -69,7 +69,7 @@ async function poll(socket: ObjectSocket, { running, sockets }: SocketContext): 
     const rights = agent.gate.isOn ? await rightsOf(agent, token) : null;
     const fingerprint = rights?.fingerprint;
     let isWaiting = false;
-    const asked = whileRightsLast(rights, over.signal, (signal) => {
+    const asked = untilRightsExpire(rights, over.signal, (signal) => {
       // The rights may have changed while the object slept. That changes no index, so the query would not notice.
       if (isHeld && fingerprint !== kept.fingerprint) return null;
       const changed = isHeld && !kept.isEmpty ? untilListChanges(agent.server, target, rights, signal) : null;

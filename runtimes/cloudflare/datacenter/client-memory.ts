@@ -19,11 +19,11 @@ const SHARE_MIN = 0.1;
 const STRANGER_BYTES = 512 * KIB;
 
 /** `public` is an anonymous caller with rights. A `stranger` is one without, and `unknown` has an invalid token. */
-export type Standing = "trusted" | "public" | "stranger" | "unknown";
+export type CallerClass = "trusted" | "public" | "stranger" | "unknown";
 
 /** What one client takes. */
 export interface Share {
-  readonly standing: Standing;
+  readonly standing: CallerClass;
   readonly bytes: number;
 }
 
@@ -32,7 +32,7 @@ export const streamBytes = ({ url }: Request): number =>
   WATCHER_BYTES + MEMBER_BYTES * Math.max(0, new URL(url).searchParams.getAll("of").length - 1);
 
 /** The standing of a request's token. */
-export async function standingOf(agent: Agent, token: string): Promise<Standing> {
+export async function callerClassOf(agent: Agent, token: string): Promise<CallerClass> {
   if (!agent.gate.isOn) return "trusted";
   const rights = await rightsOf(agent, token);
   if (rights === null) return "unknown";
@@ -44,7 +44,7 @@ export async function standingOf(agent: Agent, token: string): Promise<Standing>
 export class ClientMemory {
   readonly lists: WaitingLists = new WaitingLists();
   readonly #shares = new Map<object, Share>();
-  readonly #used: Record<Standing, number> = { trusted: 0, public: 0, stranger: 0, unknown: 0 };
+  readonly #used: Record<CallerClass, number> = { trusted: 0, public: 0, stranger: 0, unknown: 0 };
 
   /** Sets what a socket or a request takes. Null ends that. */
   set(holder: object, share: Share | null): void {

@@ -3,7 +3,7 @@
 import type { Agent } from "../../../src/agent/agent.ts";
 import type { Reply } from "../../../src/http/reply.ts";
 import { givenToken } from "../acl-mismatch.ts";
-import { type ClientMemory, standingOf, WATCHER_BYTES } from "./client-memory.ts";
+import { type ClientMemory, callerClassOf, WATCHER_BYTES } from "./client-memory.ts";
 
 /** A login fits in this, so strangers cannot keep it out. */
 const SMALL_BODY_BYTES = 16 * 1024;
@@ -24,7 +24,7 @@ export async function withinMemory(
   const bodyBytes = request.body === null ? 0 : Number(request.headers.get("content-length") ?? UNKNOWN_BODY_BYTES);
   if (!isWatcher && bodyBytes <= SMALL_BODY_BYTES) return serve();
   const share = {
-    standing: await standingOf(agent, givenToken(request)),
+    standing: await callerClassOf(agent, givenToken(request)),
     bytes: isWatcher ? WATCHER_BYTES : bodyBytes,
   };
   if (!isWatcher && (share.standing === "trusted" || share.standing === "public")) return serve();

@@ -10,7 +10,7 @@ import {
   REFUSED,
   REPLICA_PATH,
   type ReplicaAsk,
-  type ReplicaTold,
+  type DatacenterToReplica,
 } from "../replica/replica-protocol.ts";
 import { limitedBody } from "../limited-body.ts";
 import type { ObjectSocket } from "../object-state.ts";
@@ -19,7 +19,7 @@ import { indexOf, isEmptyList, sendAnswer, splitWaitIndex, withDeadline } from "
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
-import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
+import { leaseOf, rightsOf, untilRightsExpire } from "./asker-rights.ts";
 
 /** The largest answer that a replica caches. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
@@ -89,7 +89,7 @@ async function tell(
   let rights = await rightsOf(agent, client.token);
   for (let seen = 0; !over.aborted;) {
     const since = seen === 0 ? `${target}&held` : `${target}&held&index=${seen}`;
-    const reply = await whileRightsLast(rights, over, (signal) =>
+    const reply = await untilRightsExpire(rights, over, (signal) =>
       running.handle(new SocketRequest(since, client, signal)),
     );
     if (over.aborted) return;
@@ -133,4 +133,4 @@ const bytesOf = async ({ body }: Reply): Promise<Uint8Array<ArrayBuffer> | null>
     ? ((await limitedBody(new Response(body), ANSWER_BYTES_MAX)) as Uint8Array<ArrayBuffer> | null)
     : new Uint8Array(await new Response(body).arrayBuffer());
 
-const say = sendAnswer<ReplicaTold>;
+const say = sendAnswer<DatacenterToReplica>;

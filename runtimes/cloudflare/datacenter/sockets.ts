@@ -7,7 +7,7 @@ import { assert } from "../../../src/util/assert.ts";
 import { givenToken } from "../acl-mismatch.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { AutoResponse, ObjectSocket, ObjectState } from "../object-state.ts";
-import { ClientMemory, type Share, standingOf, WATCHER_BYTES } from "./client-memory.ts";
+import { ClientMemory, type Share, callerClassOf, WATCHER_BYTES } from "./client-memory.ts";
 
 // These globals are declared here alone, so that the package's types do not clash with Cloudflare's own.
 declare const WebSocketRequestResponsePair: new (request: string, response: string) => AutoResponse;
@@ -85,7 +85,7 @@ export class ObjectSockets {
     if (purpose === undefined) return null;
     const bytes = purpose.bytesOf?.(request);
     if (bytes === undefined) return this.#accept(request, purpose, running, null);
-    const share = { standing: await standingOf(running.agent, givenToken(request)), bytes };
+    const share = { standing: await callerClassOf(running.agent, givenToken(request)), bytes };
     const refusal = this.memory.refusal(running.agent, share);
     if (refusal !== null) return refusal;
     this.memory.set(request, share);

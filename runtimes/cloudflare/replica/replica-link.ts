@@ -3,14 +3,14 @@
 import { concat } from "../../../src/util/bytes.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { ObjectStub, WorkerSocket } from "../object-state.ts";
-import { REPLICA_PATH, type ReplicaAsk, type ReplicaTold } from "./replica-protocol.ts";
+import { REPLICA_PATH, type ReplicaAsk, type DatacenterToReplica } from "./replica-protocol.ts";
 
 /** The connection is closed if a ping goes unanswered for this long. */
 export const SILENT_MS = 5000;
 
 /** Receives a connection's events. */
 export interface LinkListener {
-  told(told: ReplicaTold, body: Uint8Array<ArrayBuffer>): void;
+  told(told: DatacenterToReplica, body: Uint8Array<ArrayBuffer>): void;
   /** Called once, when the connection ends. */
   lost(): void;
 }
@@ -43,7 +43,7 @@ class SocketLink implements Link {
   readonly #socket: WorkerSocket;
   readonly #listener: LinkListener;
   /** The message whose body frames are still arriving. */
-  #told: ReplicaTold | null = null;
+  #told: DatacenterToReplica | null = null;
   #frames: Uint8Array[] = [];
   #lastBody = new Uint8Array(0);
   #pingedAtMs: number | null = null;
@@ -97,7 +97,7 @@ class SocketLink implements Link {
       this.#pingedAtMs = null;
       return;
     }
-    if (typeof data === "string") this.#told = JSON.parse(data) as ReplicaTold;
+    if (typeof data === "string") this.#told = JSON.parse(data) as DatacenterToReplica;
     else this.#frames.push(new Uint8Array(data));
     const told = this.#told;
     if (told === null || this.#frames.length < told.Frames) return;

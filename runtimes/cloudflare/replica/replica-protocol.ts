@@ -11,7 +11,7 @@ export type ReplicaToken = string | null;
 export type ReplicaAsk = readonly [id: number, target: string, version: string, token?: ReplicaToken];
 
 /** A message from the datacenter object to a replica. */
-export interface ReplicaTold extends Lease {
+export interface DatacenterToReplica extends Lease {
   /** The query's ID, or `ALL` if the object has restarted and lost all queries. */
   readonly ID: number;
   /** The answer's HTTP status, `AS_IT_WAS`, `ASK_DIRECTLY` or `REFUSED`. */

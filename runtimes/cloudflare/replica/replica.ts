@@ -12,7 +12,7 @@ import {
   REFUSED,
   type ReplicaAsk,
   type ReplicaToken,
-  type ReplicaTold,
+  type DatacenterToReplica,
 } from "./replica-protocol.ts";
 import type { StaleQuestion } from "../worker/stale-reads.ts";
 import { SharedBodies } from "./shared-bodies.ts";
@@ -32,7 +32,7 @@ const OPENING_MS = 15_000;
 const JITTER_DIVISOR = 16;
 
 /** A cached answer, as received. */
-export interface Kept extends ReplicaTold {
+export interface Kept extends DatacenterToReplica {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
@@ -155,7 +155,7 @@ export class RegionReplica {
   }
 
   /** Handles a message from the datacenter object. */
-  #told(told: ReplicaTold, body: Uint8Array<ArrayBuffer>): void {
+  #told(told: DatacenterToReplica, body: Uint8Array<ArrayBuffer>): void {
     if (told.ID === ALL) {
       this.#unheld();
       this.#takenBack = [];

@@ -7,7 +7,7 @@ import { isOverQuota } from "../../../src/types/error.ts";
 export type Later = (name: string, write: (() => void) | null) => void;
 
 /** Single rows are read as they were last written. Ranges and the size show only what is stored. */
-export class PatientTable implements StoredTable {
+export class WriteBehindTable implements StoredTable {
   readonly rows: StoredTable["rows"];
   readonly keys: StoredTable["keys"];
   readonly last: StoredTable["last"];

@@ -7,7 +7,7 @@ import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";
 import { prepareDowngrade } from "./downgrade.ts";
 import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf, writeMeta } from "./schema.ts";
-import { type Later, PatientTable } from "./patient-table.ts";
+import { type Later, WriteBehindTable } from "./patient-table.ts";
 import { beginStaging, commitStaged, discardStaged, STAGED } from "./restore-staging.ts";
 
 /** With `later`, writes outside a transaction wait while a quota is used up (patient-table.ts). */
@@ -17,7 +17,7 @@ type Storage = Pick<ObjectStorage, "sql" | "transactionSync"> & { later?: Later 
 export class SqlTables implements TableStorage {
   readonly #storage: Storage;
   readonly #live: OpenShelf;
-  readonly #patient = new Map<string, PatientTable>();
+  readonly #patient = new Map<string, WriteBehindTable>();
   #transactions = 0;
 
   /** Deletes the staged rows that an earlier instance left. */
@@ -31,7 +31,8 @@ export class SqlTables implements TableStorage {
     const later = this.#storage.later?.bind(this.#storage);
     if (later === undefined) return this.#live.table(name);
     const table =
-      this.#patient.get(name) ?? new PatientTable(name, this.#live.table(name), later, () => this.#transactions === 0);
+      this.#patient.get(name) ??
+      new WriteBehindTable(name, this.#live.table(name), later, () => this.#transactions === 0);
     this.#patient.set(name, table);
     return table;
   }

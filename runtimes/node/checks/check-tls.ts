@@ -12,7 +12,7 @@ export type CheckTlsOptions = (check: CheckTls, hostname: string) => ConnectionO
  * Adds what Go's client takes and the runtimes do not: a server from before RFC 5746, and on Bun the curve P-521. Deno
  * and an old Bun have neither option.
  */
-export function widened(options: ConnectionOptions): ConnectionOptions {
+export function withGoCompatibility(options: ConnectionOptions): ConnectionOptions {
   if (LACKS_TLS_CLIENT_OPTIONS) return options;
   if (OMITS_CURVE_P521) return { ecdhCurve: "X25519MLKEM768:X25519:P-256:P-384:P-521", ...options };
   return { secureOptions: constants.SSL_OP_LEGACY_SERVER_CONNECT, ...options };

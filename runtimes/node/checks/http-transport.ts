@@ -5,7 +5,7 @@ import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { createGunzip } from "node:zlib";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeAnswer, HttpProbeRequest } from "../../../src/platform.ts";
-import { type CheckTlsOptions, checkTlsOptions, widened } from "./check-tls.ts";
+import { type CheckTlsOptions, checkTlsOptions, withGoCompatibility } from "./check-tls.ts";
 import { connectFor, type Incoming, type Outgoing, outgoing, sendHttp1 } from "./http1-request.ts";
 import { sendHttp2 } from "./http2-request.ts";
 import { sendOnOldBun } from "./old-bun-requests.ts";
@@ -27,7 +27,8 @@ export function httpProbeBy(environment: Environment, tlsOptions: CheckTlsOption
     const optionsOf = asked.withoutAgentTls ? checkTlsOptions : tlsOptions;
     const tls = target.isSecure ? { ...optionsOf(asked, target.host), ...trusted } : {};
     if (RAW_TLS_SOCKETS_STALL) return answerOf(await sendOnOldBun(request, tls), request);
-    if (target.isSecure && asked.isCheck) return answerOf(await inEitherProtocol(request, widened(tls)), request);
+    if (target.isSecure && asked.isCheck)
+      return answerOf(await inEitherProtocol(request, withGoCompatibility(tls)), request);
     return answerOf(await sendHttp1(await connectFor(request, tls), request), request);
   };
   return {

@@ -5,7 +5,7 @@ import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { dialCheck } from "./check-dial.ts";
-import { type CheckTlsOptions, checkTlsOptions, widened } from "./check-tls.ts";
+import { type CheckTlsOptions, checkTlsOptions, withGoCompatibility } from "./check-tls.ts";
 import { sessionOnOldBun } from "./old-bun-requests.ts";
 import { originOf } from "./request-target.ts";
 import { portNamed } from "./service-ports.ts";
@@ -59,7 +59,7 @@ async function withSession<T>(
   if (typeof place === "string") throw new Error(place);
   // gRPC reads its target as a URL, so a zone follows "%25" there.
   const host = place.host.replace(/%25(?=.)/, "%");
-  const secured = tls === null ? undefined : widened(tlsOptions(tls, host));
+  const secured = tls === null ? undefined : withGoCompatibility(tlsOptions(tls, host));
   const url = originOf({ isSecure: tls !== null, host, port: place.port });
   const socket = RAW_TLS_SOCKETS_STALL
     ? null

@@ -7,7 +7,7 @@
 import type { Asker } from "../../acl/rights.ts";
 import { configEntryList } from "../../endpoint/config-entries.ts";
 import type { FederationStatus } from "../../endpoint/federation-view.ts";
-import { federationStatus, missingTokens, primarySeize, primaryStepDown } from "../../endpoint/federation.ts";
+import { federationStatus, missingTokens, primaryForcePromote, primaryStepDown } from "../../endpoint/federation.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { differingEntries } from "../../replicator/config-entries.ts";
@@ -49,7 +49,7 @@ export interface PrimaryMoved {
 }
 
 /** The agent that coordinates a move. */
-export interface Mover {
+export interface PrimaryMoveAgent {
   readonly route: Route;
   readonly timers: Timers;
   readonly platform: Pick<Platform, "now">;
@@ -62,7 +62,7 @@ const TAKEN_MS = 15_000;
 const POLL_MS = 100;
 
 /** Asks every known datacenter which one it regards as the primary. */
-export async function seenDatacenters({ route, asker }: Mover): Promise<SeenDatacenter[]> {
+export async function seenDatacenters({ route, asker }: PrimaryMoveAgent): Promise<SeenDatacenter[]> {
   const { names } = await route.act(newRequest(datacenterList, null, askedBy(asker)));
   return Promise.all(
     names.map(async (name) => {
@@ -92,7 +92,7 @@ export function newestPrimary(seen: readonly SeenDatacenter[]): Primary {
 }
 
 /** Plans a move, and changes nothing. */
-export async function planPrimaryMove(agent: Mover, to: string): Promise<PrimaryPlan> {
+export async function planPrimaryMove(agent: PrimaryMoveAgent, to: string): Promise<PrimaryPlan> {
   const { route } = agent;
   const seen = await seenDatacenters(agent);
   const primary = newestPrimary(seen);
@@ -144,14 +144,14 @@ function aclRefusals({ datacenter, acl }: FederationStatus, target: FederationSt
   return refusals;
 }
 
-async function entriesOf({ route, asker }: Mover, datacenter: string): Promise<readonly ConfigEntry[]> {
+async function entriesOf({ route, asker }: PrimaryMoveAgent, datacenter: string): Promise<readonly ConfigEntry[]> {
   const options = { consistency: "consistent", index: 0, waitMs: 0 } as const;
   return (await route.query(newRequest(configEntryList, { kind: "", filter: "" }, { asker, datacenter }, options)))
     .shared.read.value;
 }
 
 /** Moves the primary. @throws OperationalError `conflict` if the plan has objections. */
-export async function movePrimary(agent: Mover, to: string, isForced: boolean): Promise<PrimaryMoved> {
+export async function movePrimary(agent: PrimaryMoveAgent, to: string, isForced: boolean): Promise<PrimaryMoved> {
   const { route, timers, platform, asker } = agent;
   const plan = await planPrimaryMove(agent, to);
   const { primary, seen, refusals, impossible } = plan;
@@ -169,7 +169,7 @@ export async function movePrimary(agent: Mover, to: string, isForced: boolean): 
         newRequest(primaryStepDown, { to, epoch: primary.Epoch }, { asker, datacenter: primary.Datacenter }),
       )
     : await route.command(
-        newRequest(primarySeize, { to, epoch: known.Epoch, above: primary.Epoch }, { asker, datacenter: to }),
+        newRequest(primaryForcePromote, { to, epoch: known.Epoch, above: primary.Epoch }, { asker, datacenter: to }),
       );
   const until = platform.now() + TAKEN_MS;
   let isTaken = false;
@@ -180,7 +180,7 @@ export async function movePrimary(agent: Mover, to: string, isForced: boolean): 
   return { plan, epoch, isTaken };
 }
 
-async function hasTaken({ route, asker }: Mover, to: string, epoch: number): Promise<boolean> {
+async function hasTaken({ route, asker }: PrimaryMoveAgent, to: string, epoch: number): Promise<boolean> {
   try {
     const { primary } = await route.command(newRequest(federationStatus, null, { asker, datacenter: to }));
     return primary.Datacenter === to && primary.Epoch >= epoch;

@@ -6,7 +6,7 @@ import type { Agent } from "../agent.ts";
 import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "./action.ts";
 import {
   movePrimary,
-  type Mover,
+  type PrimaryMoveAgent,
   planPrimaryMove,
   type PrimaryMoved,
   type PrimaryPlan,
@@ -14,7 +14,12 @@ import {
   seenDatacenters,
 } from "./primary-move.ts";
 
-const mover = ({ route, timers, platform }: Agent, { asker }: Origin): Mover => ({ route, timers, platform, asker });
+const mover = ({ route, timers, platform }: Agent, { asker }: Origin): PrimaryMoveAgent => ({
+  route,
+  timers,
+  platform,
+  asker,
+});
 
 /** Asks every datacenter which one it regards as the primary. */
 export const primarySurvey: AgentAction<null, SeenDatacenter[]> = {

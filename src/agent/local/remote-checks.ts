@@ -11,7 +11,7 @@ import {
   CHECKER_TASKS_MAX,
 } from "../../check/checker-orders.ts";
 import { type CheckSpec, isSameSpec } from "../../check/spec.ts";
-import { isUneasy, type RegionReport, verdict } from "../../check/region-verdict.ts";
+import { needsEarlyRecheck, type RegionReport, verdict } from "../../check/region-verdict.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Checkers, Platform, StoredTable } from "../../platform.ts";
@@ -167,7 +167,7 @@ export class RemoteChecks {
     const isNew = !this.#rows.has(id);
     this.#rows.set(id, row);
     if (isNew) this.#loads[row.shard] = (this.#loads[row.shard] ?? 0) + 1;
-    if (row.spec !== null && isUneasy(this.#reports(row))) this.#uneasy.add(id);
+    if (row.spec !== null && needsEarlyRecheck(this.#reports(row))) this.#uneasy.add(id);
     else this.#uneasy.delete(id);
   }
 

@@ -6,7 +6,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import { CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
-import { serversOfBefore } from "./known-servers.ts";
+import { formerServerAddresses } from "./known-servers.ts";
 import type { LanPools } from "./choose-lan-pool.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { memberTags, serverTags } from "./member-tags.ts";
@@ -42,7 +42,7 @@ export class ClientCluster {
     this.#seeker = new ServerSeeker({
       timers,
       isFound,
-      seek: () => lan.seek([...serversOfBefore(lan.serverMembers), ...config.retryJoin.addresses]),
+      seek: () => lan.seek([...formerServerAddresses(lan.serverMembers), ...config.retryJoin.addresses]),
       turnedAway: () => this.#forget("all known agents refuse it"),
       pauseMs: () => clientPauseMs(lan.size, agent.random),
     });

@@ -14,7 +14,7 @@ export function serversOf(members: readonly MemberView[], datacenter: string): P
 }
 
 /** Returns the gossip addresses of servers that failed or left, since they may come back. */
-export function serversOfBefore(members: readonly MemberView[]): string[] {
+export function formerServerAddresses(members: readonly MemberView[]): string[] {
   return members
     .filter((member) => member.status !== "alive" && serverTags(member) !== null)
     .map(({ address }) => address);

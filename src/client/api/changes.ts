@@ -3,7 +3,7 @@ import type { FailingCheck, JournalKind, JournalRow } from "../../types/journal.
 import { systemClock, within } from "../clock.ts";
 import { serializable } from "../json.ts";
 import { messagesOf } from "../watch/watch-stream.ts";
-import { ClientError, type Query, type ReadOptions, strangerError, type Transport } from "../transport.ts";
+import { ClientError, type Query, type ReadOptions, foreignReplyError, type Transport } from "../transport.ts";
 
 /** One message of a watch. */
 export interface WatchMessage<T = unknown> {
@@ -84,7 +84,7 @@ async function* stream<T>(
       if (message.Event === "end") throw new ClientError(0, "", `the stream has ended: ${message.Reason}`);
       if (message.Event !== undefined) yield serializable(message) as WatchMessage<T>;
     }
-    throw isWatch ? new ClientError(0, "", "the stream has ended") : strangerError(`/v1/${path}`, status, "");
+    throw isWatch ? new ClientError(0, "", "the stream has ended") : foreignReplyError(`/v1/${path}`, status, "");
   } catch (error) {
     if (!options.signal?.aborted) throw error;
   } finally {

@@ -4,7 +4,7 @@ import type { Uint64 } from "../../types/records.ts";
 import { systemClock, within } from "../clock.ts";
 import { isBytes } from "../json.ts";
 import { expiryOf } from "./wire.ts";
-import type { Body, RequestOptions, RideOptions, Transport } from "../transport.ts";
+import type { Body, RequestOptions, ReplicaReadOptions, Transport } from "../transport.ts";
 import { ClientError, plainKey } from "../transport.ts";
 import { txnCall } from "../api/txn.ts";
 import type { KeyValue, TxnOperation } from "../types.ts";
@@ -65,7 +65,7 @@ async function run(
   transport: Transport,
   key: string,
   operations: Operation[],
-  options: RideOptions | undefined,
+  options: ReplicaReadOptions | undefined,
   expected?: RegExp,
 ): Promise<KeyValue | null> {
   const Key = plainKey(key);

@@ -4,7 +4,7 @@
 // sends a heartbeat only to a check that still has them. Proconsul tests that in the same request (`?if-notes`). Consul
 // and earlier versions ignore the parameter, so there the client looks first.
 import { parseJson, stringifyJson } from "../json.ts";
-import type { Place, RegisteredService } from "./place.ts";
+import type { RegistrationTarget, RegisteredService } from "./place.ts";
 import { addressOf, idWith } from "./place.ts";
 import type { Transport } from "../transport.ts";
 import { ClientError, segment } from "../transport.ts";
@@ -21,7 +21,12 @@ interface Holder {
  * @param mark tells this process from other copies at the same address
  * @param check the check's times, in Consul's fields
  */
-export function atAgent(transport: Transport, service: RegisteredService, mark: string, check: object): Place {
+export function atAgent(
+  transport: Transport,
+  service: RegisteredService,
+  mark: string,
+  check: object,
+): RegistrationTarget {
   const { Name, ID: given } = service;
   const address = addressOf(service);
   const notes = given === undefined ? `Heartbeats from ${`${address} ${mark}`.trim() || Name}` : undefined;

@@ -3,7 +3,7 @@
 // The catalog has no TTL, so it cannot tell a live copy from a dead predecessor. A new process therefore takes the
 // service's name as its ID. If a live copy had it, that one moves to an ID of its own at its next heartbeat.
 import type { CatalogArea } from "../api/catalog.ts";
-import type { Place, RegisteredService } from "./place.ts";
+import type { RegistrationTarget, RegisteredService } from "./place.ts";
 import { addressOf, idWith } from "./place.ts";
 import type { ClientError } from "../transport.ts";
 
@@ -19,7 +19,7 @@ export function inCatalog(
   catalog: CatalogArea,
   { Name, ...service }: RegisteredService,
   { Node, Address, Meta }: RegisteredNode,
-): Place {
+): RegistrationTarget {
   const address = addressOf(service);
   const ownId = service.ID ?? idWith(Name, address || "0");
   let id = service.ID ?? Name;

@@ -15,7 +15,7 @@ export interface RegisteredService extends Pick<
 }
 
 /** Where a service is registered. */
-export interface Place {
+export interface RegistrationTarget {
   /** The instance's present ID. */
   readonly id: string;
   /** Registers the instance if necessary, and gives its status. */

@@ -1,6 +1,6 @@
 // What the rest of the client sees of a feed. `replica-feed.ts` implements it.
 import type { Clock } from "../clock.ts";
-import type { Rider } from "./refresh-together.ts";
+import type { BatchedFeed } from "./refresh-together.ts";
 import type { Lookup, LookupOptions, Replica } from "./replica.ts";
 import type { Answers, Decode } from "./decoder.ts";
 import type { Kept } from "./storage.ts";
@@ -33,7 +33,7 @@ export interface FeedState<W> extends Answers<W>, Pick<Lookup<W>, "index" | "sou
 }
 
 /** The shared part of the replicas of one question. */
-export interface Feed<W> extends Rider {
+export interface Feed<W> extends BatchedFeed {
   /** Whether a use starts a watch. */
   readonly background: boolean;
   isWatching(): boolean;

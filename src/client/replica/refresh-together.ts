@@ -8,7 +8,7 @@ import type { ClientError, ReadOptions, Transport, Via } from "../transport.ts";
 export const LEFT_OUT: object = {};
 
 /** A feed, as a batch sees it. */
-export interface Rider {
+export interface BatchedFeed {
   /** Whether it has been looked up since then, and a refresh is worth its while. */
   wants(sinceMs: number): boolean;
   /** Refreshes it. Never rejects. */
@@ -24,8 +24,8 @@ export interface Rider {
  * @param others feeds that agree with it in `options`, the most recently used last
  */
 export type Together = (
-  due: Rider,
-  others: Rider[],
+  due: BatchedFeed,
+  others: BatchedFeed[],
   sinceMs: number,
   options: ReadOptions,
   signal?: AbortSignal,
@@ -35,7 +35,7 @@ export type Together = (
 export function batches(transport: Transport, now: () => number): Together {
   let pausedUntil = -Infinity;
   return (due, others, sinceMs, options, outer) => {
-    const mayRide = ({ aloneUntil = pausedUntil }: Rider): boolean => now() >= Math.max(aloneUntil, pausedUntil);
+    const mayRide = ({ aloneUntil = pausedUntil }: BatchedFeed): boolean => now() >= Math.max(aloneUntil, pausedUntil);
     const riders = others.filter((each) => each !== due && mayRide(each) && each.wants(sinceMs)).slice(1 - BATCH_MAX);
     if (!riders.length || !mayRide(due)) return due.ride(undefined, outer);
     const read: string[] = [];
@@ -56,7 +56,7 @@ export function batches(transport: Transport, now: () => number): Together {
         signal?.throwIfAborted();
       }
     };
-    const ride = (rider: Rider): Promise<void> => {
+    const ride = (rider: BatchedFeed): Promise<void> => {
       let isSeated = false;
       return rider.ride(async (target, signal) => {
         // A read may take further requests. Those go alone.

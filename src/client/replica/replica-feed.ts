@@ -26,7 +26,7 @@ import { type Answers, type Decode, decoder } from "./decoder.ts";
 import { deadlines } from "./expiry.ts";
 import { LEFT_OUT } from "./refresh-together.ts";
 import { sharedRead } from "./shared-read.ts";
-import type { Read, RideOptions, Via } from "../transport.ts";
+import type { Read, ReplicaReadOptions, Via } from "../transport.ts";
 import { ClientError } from "../transport.ts";
 import { feedWatch, type Watcher } from "./watch.ts";
 import { wakeup } from "../wakeup.ts";
@@ -187,7 +187,8 @@ export function openFeed<W>(
     (await hiding?.hidesAll?.(answer, recall, now(), (path) => target.ask(path, { signal })))
       ? { ...answer, value: answers.latest ?? answer.value, isWithheld: true }
       : answer;
-  const read = async (options: RideOptions): Promise<Vetted<W>> => vet(await target.read(options), options.signal);
+  const read = async (options: ReplicaReadOptions): Promise<Vetted<W>> =>
+    vet(await target.read(options), options.signal);
 
   const ride = (via?: Via, signal?: AbortSignal): Promise<void> =>
     reading.run(async (wasDropped) => {

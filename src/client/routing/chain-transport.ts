@@ -1,6 +1,6 @@
 // Reads discovery chains, also from an agent that has no mesh: version 0.1.0, or `connect.enabled = false`.
 import type { DiscoveryChain } from "../../types/discovery-chain.ts";
-import type { Query, Read, ReadOptions, RideOptions } from "../transport.ts";
+import type { Query, Read, ReadOptions, ReplicaReadOptions } from "../transport.ts";
 import { ClientError, Transport } from "../transport.ts";
 
 /** The path of the chains. */
@@ -19,11 +19,21 @@ export class ChainTransport extends Transport {
   override async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     if (!path.startsWith(CHAINS)) return super.read(path, options, query, missing);
     // The options that select instances mean nothing to a chain.
-    const { datacenter, token, signal, consistency, background, silenceMs, index, wait, via, reload }: RideOptions =
-      options ?? {};
+    const {
+      datacenter,
+      token,
+      signal,
+      consistency,
+      background,
+      silenceMs,
+      index,
+      wait,
+      via,
+      reload,
+    }: ReplicaReadOptions = options ?? {};
     const asker = { datacenter, token, signal, consistency, background, silenceMs };
     try {
-      return await super.read(path, { ...asker, index, wait, via, reload } as RideOptions);
+      return await super.read(path, { ...asker, index, wait, via, reload } as ReplicaReadOptions);
     } catch (error) {
       if (!(error instanceof ClientError && error.body.includes("Connect must be enabled"))) throw error;
     }

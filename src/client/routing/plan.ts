@@ -50,7 +50,7 @@ export interface Route {
 }
 
 /** All that a chain says. */
-export interface Plan {
+export interface RoutingPlan {
   readonly datacenter: string;
   readonly routes: readonly Route[];
   /** The first route without conditions. */
@@ -63,7 +63,7 @@ export interface Plan {
 type Warn = (message: string) => void;
 
 /** @param onWarning gets each warning once. @throws Error if this is no chain. */
-export function planOf({ Chain: chain, Ignored }: ChainReply, onWarning: Warn): Plan {
+export function planOf({ Chain: chain, Ignored }: ChainReply, onWarning: Warn): RoutingPlan {
   const warnings = new Set<string>();
   const warn: Warn = (message) => {
     if (warnings.has(message) || warnings.size >= WARNINGS_MAX) return;

@@ -16,7 +16,7 @@ import type { ChainReply } from "./chain-transport.ts";
 import { CHAINS } from "./chain-transport.ts";
 import { weighted } from "./choice.ts";
 import { askedOf, loadEngine } from "./matching.ts";
-import type { Plan, Split } from "./plan.ts";
+import type { RoutingPlan, Split } from "./plan.ts";
 import { mayBeSkipped, Router } from "./router.ts";
 import type { Target } from "./targets.ts";
 import { pickerOf } from "./targets.ts";
@@ -176,7 +176,7 @@ function walk(router: Router, split: Split, options?: LookupOptions): { seen: In
     seen.push(known);
     if (known.value.length) return { seen, target };
     // A target that is still loading may have instances, so the next one must not take over.
-    if (known.source === "none" && !(known.error && mayBeSkipped(router.plan() as Plan, split, given))) break;
+    if (known.source === "none" && !(known.error && mayBeSkipped(router.plan() as RoutingPlan, split, given))) break;
   }
   return { seen };
 }

@@ -12,7 +12,7 @@ import type { FeedOf } from "../replica/registry.ts";
 import { RENEW_MS, TICK_MS } from "../retries-and-timeouts.ts";
 import { type Wakeup, wakeup } from "../wakeup.ts";
 import type { ChainReply } from "./chain-transport.ts";
-import type { Plan, Route, Split } from "./plan.ts";
+import type { RoutingPlan, Route, Split } from "./plan.ts";
 import { planOf } from "./plan.ts";
 import { messageOf, RoutingError } from "./routing-error.ts";
 import type { SharedOptions, Target } from "./targets.ts";
@@ -30,8 +30,8 @@ const AHEAD_EVERY_MS = 60_000;
 /** The routing state of one service. */
 export class Router {
   readonly name: string;
-  readonly chain: Replica<Plan | null>;
-  readonly peek: () => Lookup<Plan | null>;
+  readonly chain: Replica<RoutingPlan | null>;
+  readonly peek: () => Lookup<RoutingPlan | null>;
   /** Notified at each change that a watch brings. */
   readonly change: Wakeup = wakeup();
   readonly targets: Map<string, Target> = new Map();
@@ -39,7 +39,7 @@ export class Router {
   holders = 0;
   isClosed = false;
   readonly #open: (target: ChainTarget, isRemote: boolean) => Target;
-  #plan: Plan | null = null;
+  #plan: RoutingPlan | null = null;
   #usedAt = -Infinity;
   readonly #feed: Feed<ChainReply>;
   readonly #clock: Clock;
@@ -49,8 +49,8 @@ export class Router {
     this.name = name;
     this.#feed = feed;
     this.#clock = clock;
-    const decode = (reply: ChainReply): Plan => planOf(reply, (message) => this.#warn(message));
-    [this.chain, this.peek] = feed.open<Plan | null>(planOf, decode, null, undefined, Router);
+    const decode = (reply: ChainReply): RoutingPlan => planOf(reply, (message) => this.#warn(message));
+    [this.chain, this.peek] = feed.open<RoutingPlan | null>(planOf, decode, null, undefined, Router);
     // Nothing would stop a watch that starts after the end.
     this.#open = (target, isRemote) =>
       openTarget(feedOf, clock, target, isRemote, this.isClosed ? { ...options, background: false } : options);
@@ -58,7 +58,7 @@ export class Router {
   }
 
   /** The current plan. Closes the targets that it no longer names. */
-  plan(): Plan | null {
+  plan(): RoutingPlan | null {
     const plan = this.peek().value;
     if (!plan || plan === this.#plan) return plan;
     this.#plan = plan;
@@ -72,7 +72,7 @@ export class Router {
   }
 
   /** Waits for the plan. @throws RoutingError, or the signal's reason */
-  async loadPlan(options: LookupOptions): Promise<Plan> {
+  async loadPlan(options: LookupOptions): Promise<RoutingPlan> {
     const { error } = await this.chain.ready(options).catch((failure: unknown) => ({ error: failure }));
     options.signal?.throwIfAborted();
     const plan = this.plan();
@@ -130,7 +130,7 @@ export class Router {
    * loaded only if those before it have none. For a `visit`, instances that are down or tried are a last resort.
    * @throws NoInstanceError if all are known to be empty, RoutingError if one is unknown, or the signal's reason
    */
-  async resolve(plan: Plan, split: Split, options: ReadyOptions, visit?: Visit): Promise<Pool | null> {
+  async resolve(plan: RoutingPlan, split: Split, options: ReadyOptions, visit?: Visit): Promise<Pool | null> {
     const unread: [ChainTarget, unknown][] = [];
     const own = split.targets.filter(({ Peer }) => !Peer);
     let mayLearnMore = !!options.waitUntil;
@@ -182,7 +182,13 @@ export class Router {
    * After an instance of `from` was unreachable, reads the lists and the rules again, since a deployment may have
    * changed them. Returns the pool in which to go on, or null if the plan has changed.
    */
-  async moveOn(plan: Plan, split: Split, from: Pool, options: LookupOptions, visit: Visit): Promise<Pool | null> {
+  async moveOn(
+    plan: RoutingPlan,
+    split: Split,
+    from: Pool,
+    options: LookupOptions,
+    visit: Visit,
+  ): Promise<Pool | null> {
     const targets = split.targets.flatMap((given) => (given.Peer ? [] : this.target(given)));
     const renew = (some: Target[], signal?: AbortSignal): Promise<unknown> =>
       Promise.all(some.map(({ pool }) => pool.renew({ ...options, signal })));
@@ -232,14 +238,14 @@ export class Router {
 }
 
 /** Whether a target that cannot be read is passed over. Trouble with the local servers is no reason to fail over. */
-export const mayBeSkipped = ({ datacenter }: Plan, { targets }: Split, target: ChainTarget): boolean =>
+export const mayBeSkipped = ({ datacenter }: RoutingPlan, { targets }: Split, target: ChainTarget): boolean =>
   target !== targets[0] || target.Datacenter !== datacenter;
 
 const unreadable = ({ ID }: ChainTarget, cause: unknown): RoutingError =>
   new RoutingError(`the instances of ${ID} could not be read: ${messageOf(cause)}`, { cause });
 
 /** The targets that a plan can call, those of most requests first. */
-function targetsOf({ fallback, routes }: Plan): ChainTarget[] {
+function targetsOf({ fallback, routes }: RoutingPlan): ChainTarget[] {
   const splits = [fallback, ...routes].flatMap((route) => route.splits);
   const all = [...splits.map(({ targets }) => targets[0] as ChainTarget), ...splits.flatMap(({ targets }) => targets)];
   return [...new Set(all)].filter(({ Peer }) => !Peer);

@@ -1,6 +1,6 @@
 // The requests with which one GET can be read and watched.
 import type { WatchTarget } from "./blocking-watch.ts";
-import type { Query, Read, RideOptions, Transport } from "../transport.ts";
+import type { Query, Read, ReplicaReadOptions, Transport } from "../transport.ts";
 import { queryString } from "../transport.ts";
 import type { ReadQueue } from "./connections.ts";
 import type { Rows } from "./rows.ts";
@@ -13,13 +13,13 @@ export interface Target<T = unknown> extends WatchTarget<T> {
   readonly group?: string;
   /** The program has asked for this watch, so it gets a connection even beyond the usual limit. */
   readonly isPinned?: boolean;
-  readonly reload?: RideOptions["reload"];
+  readonly reload?: ReplicaReadOptions["reload"];
   /** Set by its first watch, so that a later one resumes. */
   rows?: Rows;
   /** Reads another path with the same datacenter, token and consistency. A 404 gives null. */
-  ask(path: string, options: RideOptions, query?: Query): Promise<Read<unknown>>;
+  ask(path: string, options: ReplicaReadOptions, query?: Query): Promise<Read<unknown>>;
   /** Opens a stream of several watches in the same way. */
-  streamAll(query: Query, options: RideOptions): Promise<Response>;
+  streamAll(query: Query, options: ReplicaReadOptions): Promise<Response>;
 }
 
 /** @param missing the value for a 404 */
@@ -27,16 +27,16 @@ export function watchTarget<T>(
   transport: Transport,
   path: string,
   query: Query,
-  reads: RideOptions,
+  reads: ReplicaReadOptions,
   missing: T | undefined,
   queue: ReadQueue,
 ): Target<T> {
   const { datacenter, token, consistency, background, reload, filter, nodeMeta, near } = reads;
   const asker = { datacenter, token, consistency, background };
   // A stream has its own limits on silence.
-  const open = (at: string, given: Query, options: RideOptions): Promise<Response> =>
+  const open = (at: string, given: Query, options: ReplicaReadOptions): Promise<Response> =>
     transport.send({ method: "GET", path: at, query: given, options: { ...options, silenceMs: Infinity } });
-  const get = <R>(at: string, options: RideOptions, given?: Query, absent?: R): Promise<Read<R>> => {
+  const get = <R>(at: string, options: ReplicaReadOptions, given?: Query, absent?: R): Promise<Read<R>> => {
     const read = (): Promise<Read<R>> => transport.read(at, options, given, absent);
     return options.via || options.index || given?.["index"] ? read() : queue(read, !!background);
   };

@@ -3,7 +3,7 @@ import { ACL_LEVEL } from "../../acl/rights.ts";
 import { aclsDisabled, type AclView } from "../../endpoint/acl/server-view.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
 import type { Answer } from "../../rpc/answer.ts";
-import type { Authority } from "../../rpc/route-dependencies.ts";
+import type { LocalServer } from "../../rpc/route-dependencies.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
 import type { CommandRequest, QueryRequest } from "../../rpc/request.ts";
 import type { Author, Command, CommandResult } from "../../state/command.ts";
@@ -16,7 +16,7 @@ import type { ServerOptions } from "../server-options.ts";
 const RESET_FILE = "acl-bootstrap-reset";
 
 interface AclRequestsHost extends Pick<ServerOptions, "acl" | "platform" | "remote"> {
-  readonly server: Pick<Authority, "leading" | "reads" | "requests"> & {
+  readonly server: Pick<LocalServer, "leading" | "reads" | "requests"> & {
     readonly state: StateStore;
     readonly federation: Federation;
     readonly writes: Pick<AclView, "propose">;

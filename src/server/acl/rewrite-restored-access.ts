@@ -13,7 +13,7 @@ import {
   type AccessRows,
   accessRows,
   type AccessTable,
-  lastingTokens,
+  tokensKeptOnReplace,
   type PassedTokens,
   replaces,
 } from "../../state/acl/access-after-restore.ts";
@@ -68,7 +68,9 @@ export class AccessRewrite {
     this.#request = request;
     this.#term = host.raft.term;
     this.#passed =
-      savesMemory && replaces(request) ? { known: 0, unknown: 0, lasting: lastingTokens(host.state, request) } : null;
+      savesMemory && replaces(request)
+        ? { known: 0, unknown: 0, lasting: tokensKeptOnReplace(host.state, request) }
+        : null;
   }
 
   /** Returns what takes the place of a valid record, or null if that is decided at the end. */

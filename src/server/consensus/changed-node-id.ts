@@ -20,7 +20,7 @@ export function formerSelf(log: Log, id: string, address: string): Server | null
 }
 
 /** Explains the id mismatch and how to fix it. Returns "" if there is no mismatch. */
-export function strangerAdvice(log: Log, id: string): string {
+export function changedNodeIdAdvice(log: Log, id: string): string {
   if (!isStranger(log, id)) return "";
   const servers = log.configuration.servers.map((server) => `${server.id} (${server.address})`).join(", ");
   return (

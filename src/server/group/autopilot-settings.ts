@@ -2,7 +2,7 @@
 import type { StateStore } from "../../state/store.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import type { HealthThresholds } from "./server-health.ts";
-import type { CareSettings } from "./autopilot.ts";
+import type { MembershipSettings } from "./autopilot.ts";
 
 /** The health thresholds. The contact limit is at least two heartbeats, so a normal gap is never unhealthy. */
 export function healthThresholds(state: StateStore, files: HealthThresholds, heartbeatMs: number): HealthThresholds {
@@ -13,7 +13,7 @@ export function healthThresholds(state: StateStore, files: HealthThresholds, hea
 }
 
 /** The settings for promoting and removing servers. */
-export function careSettings(state: StateStore, files: CareSettings): CareSettings {
+export function membershipSettings(state: StateStore, files: MembershipSettings): MembershipSettings {
   const config = state.autopilotConfig().value;
   if (config === null) return files;
   return {

@@ -17,14 +17,14 @@ const UNKNOWN_MS = 60_000;
 const VOTERS_MIN = 3;
 
 /** The autopilot settings for promoting and removing servers. */
-export interface CareSettings {
+export interface MembershipSettings {
   cleanupDeadServers: boolean;
   minQuorum: number;
   stabilizationMs: number;
 }
 
 /** Returns the next change, or null if none is needed. */
-export function nextChange({ servers: all }: GroupHealth, settings: CareSettings): ConfigurationChange | null {
+export function nextChange({ servers: all }: GroupHealth, settings: MembershipSettings): ConfigurationChange | null {
   const witness = all.find((server) => server.witness);
   const servers = all.filter((server) => !server.witness);
   return (
@@ -38,7 +38,7 @@ export function nextChange({ servers: all }: GroupHealth, settings: CareSettings
  * Takes the vote from a server that runs as a read replica, if the others have a healthy quorum. One of them must be an
  * ordinary server, so a group of nothing but read replicas keeps all its votes.
  */
-function demotion(servers: readonly ServerHealth[], { minQuorum }: CareSettings): ConfigurationChange | null {
+function demotion(servers: readonly ServerHealth[], { minQuorum }: MembershipSettings): ConfigurationChange | null {
   const voters = servers.filter(({ voter }) => voter);
   const wanted = voters.filter(({ readReplica, memberStatus }) => readReplica && memberStatus === "alive");
   // The leader goes last, which saves elections.
@@ -67,7 +67,7 @@ function changeOfWitness(
 function changeOfServers(
   servers: readonly ServerHealth[],
   hasWitness: boolean,
-  settings: CareSettings,
+  settings: MembershipSettings,
 ): ConfigurationChange | null {
   const stable = servers.find(
     ({ voter, readReplica, healthy, stableMs }) =>
@@ -97,7 +97,7 @@ const isReplaced = ({ id, address, memberStatus, leader }: ServerHealth, servers
 
 function isDead(
   { leader, memberStatus, lastContactMs, healthy, stableMs }: ServerHealth,
-  settings: CareSettings,
+  settings: MembershipSettings,
 ): boolean {
   if (leader) return false;
   if (memberStatus === "left") return true;

@@ -7,7 +7,7 @@ import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
-import { careSettings, healthThresholds } from "./autopilot-settings.ts";
+import { membershipSettings, healthThresholds } from "./autopilot-settings.ts";
 import { nextChange } from "./autopilot.ts";
 import { Recovery, type RecoveryHost } from "./quorum-recovery.ts";
 import { StateCheck } from "../consensus/state-hash-check.ts";
@@ -63,7 +63,7 @@ export class RaftMembers implements ServerGroup, ServerPart {
   async #care(health: GroupHealth): Promise<void> {
     const { server: self, care, log } = this.#host;
     if (this.#caring || !self.leading) return;
-    const change = nextChange(health, careSettings(self.state, care));
+    const change = nextChange(health, membershipSettings(self.state, care));
     if (change === null) return;
     const server = health.servers.find(({ id }) => id === change.id);
     const fields = { id: change.id, name: server?.name ?? "", address: server?.address ?? "" };

@@ -11,7 +11,7 @@ import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { utf8 } from "../../util/bytes.ts";
-import { formerSelf, strangerAdvice } from "../consensus/changed-node-id.ts";
+import { formerSelf, changedNodeIdAdvice } from "../consensus/changed-node-id.ts";
 import type { Consensus } from "../consensus/consensus.ts";
 import { parsePeers, PEERS_FILE, PEERS_INFO, PEERS_INFO_FILE } from "./peers-file.ts";
 import { newestOf, planRecovery, type RecoveryPlan, type RecoveryStatus } from "./recovery-plan.ts";
@@ -147,7 +147,7 @@ export class Recovery {
   /** Why no leader can be elected and how to fix it. "" if there is a leader or the cause is unknown. */
   get advice(): string {
     const { id, server } = this.#host;
-    return server.raft.leader === null ? strangerAdvice(server.raft, id) : "";
+    return server.raft.leader === null ? changedNodeIdAdvice(server.raft, id) : "";
   }
 
   stop(): void {

@@ -103,7 +103,7 @@ export class Reads implements ServerPart {
     return hold.then(() => query(afterHold(request, platform.now() - startedMs)));
   }
 
-  /** @throws OperationalError as `Authority.query`. */
+  /** @throws OperationalError as `LocalServer.query`. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { server, blocking } = this.#host;
     const isStale = request.read.consistency === "stale";

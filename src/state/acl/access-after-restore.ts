@@ -53,7 +53,7 @@ export const replaces = ({ mode, isFromInit }: AccessRequest): boolean =>
   mode === undefined ? !isFromInit : mode === "replace";
 
 /** The tokens that outlast `replace`: the one that restores, and those with which agents work. By key. */
-export function lastingTokens(state: StateStore, { owner, ownSecrets }: AccessRequest): Set<string> {
+export function tokensKeptOnReplace(state: StateStore, { owner, ownSecrets }: AccessRequest): Set<string> {
   const keys = new Set(state.invitations().value.flatMap(({ UsedBy }) => UsedBy.flatMap(({ Tokens }) => Tokens)));
   for (const [key, row] of state.rowsOf("aclTokens")) {
     const { SecretID, NodeIdentities = [], TemplatedPolicies = [] } = row as AclToken;
@@ -91,7 +91,7 @@ export function accessAfterRestore(
   const clashes: string[] = [];
   const rows =
     Mode === "replace"
-      ? replaced(state, theirs, request, passed?.lasting ?? lastingTokens(state, request), clashes)
+      ? replaced(state, theirs, request, passed?.lasting ?? tokensKeptOnReplace(state, request), clashes)
       : accessRows(state);
   if (Mode === "merge") merge(rows, theirs, request, isFirst, clashes);
   if (Mode === "undo") takeBack(rows, theirs, request.undoes!, state.aclTokenBySecret(request.owner).value);

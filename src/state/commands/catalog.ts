@@ -4,7 +4,7 @@
 
 import type { HealthCheck, Node, NodeService, Unindexed } from "../../types/records.ts";
 import { flag, list, nullable, text } from "../../util/shape-check.ts";
-import { doomBound, nodeConcerns, writeCheck } from "./check.ts";
+import { invalidateBoundSessions, serviceTopicsOfNode, writeCheck } from "./check.ts";
 import { type CommandDescriptor, type Refusal, refuse } from "./descriptor.ts";
 import { coordinatesRemove } from "./coordinate.ts";
 import { sameData } from "../deep-equal.ts";
@@ -63,7 +63,7 @@ export function ensureNode(tx: Transaction, input: Unindexed<Node>): Refusal | n
     CreateIndex: known?.CreateIndex ?? tx.index,
     ModifyIndex: tx.index,
   };
-  tx.write({ table: "nodes", key, before, after, concerns: nodeConcerns(tx.tables, input.Node) });
+  tx.write({ table: "nodes", key, before, after, concerns: serviceTopicsOfNode(tx.tables, input.Node) });
   return null;
 }
 
@@ -225,7 +225,7 @@ export function ensureCheck(tx: Transaction, input: Unindexed<HealthCheck>): Ref
   };
   if (before === null || !sameCheck(before, after)) writeCheck(tx, before, after);
   // Sessions can bind to a critical check of type "session". Registering it as critical again invalidates them.
-  else if (after.Status === "critical") doomBound(tx, after);
+  else if (after.Status === "critical") invalidateBoundSessions(tx, after);
   return null;
 }
 

@@ -10,7 +10,7 @@ import type { Transaction } from "./in-progress.ts";
 /** The topics of the services that a check affects: its own instance, or every instance on the node. */
 function checkConcerns(tx: Transaction, { Node: node, ServiceID: serviceId }: HealthCheck): readonly string[] {
   if (serviceId === "") {
-    if (tx.concerns?.node !== node) tx.concerns = { node, topics: nodeConcerns(tx.tables, node) };
+    if (tx.concerns?.node !== node) tx.concerns = { node, topics: serviceTopicsOfNode(tx.tables, node) };
     return tx.concerns.topics;
   }
   const service = tx.tables.services.get(node, serviceId);
@@ -18,7 +18,7 @@ function checkConcerns(tx: Transaction, { Node: node, ServiceID: serviceId }: He
 }
 
 /** The topics of the services with an instance on the node. Their answers include the node and its node checks. */
-export function nodeConcerns(tables: Tables, node: string): string[] {
+export function serviceTopicsOfNode(tables: Tables, node: string): string[] {
   const topics = new Set<string>();
   for (const service of tables.services.onNode(node)) addInstanceTopics(topics, service);
   return [...topics];
@@ -36,10 +36,10 @@ export function writeCheck(tx: Transaction, before: HealthCheck | null, after: H
   if (before !== null && before.ServiceID !== check.ServiceID)
     concerns = [...new Set([...concerns, ...checkConcerns(tx, before)])];
   tx.write({ table: "checks", key: keyOf(check.Node, check.CheckID), before, after, concerns });
-  if (after === null || after.Status === "critical") doomBound(tx, check);
+  if (after === null || after.Status === "critical") invalidateBoundSessions(tx, check);
 }
 
 /** Queues the sessions bound to a check for invalidation. */
-export function doomBound(tx: Transaction, check: HealthCheck): void {
+export function invalidateBoundSessions(tx: Transaction, check: HealthCheck): void {
   for (const { ID } of tx.tables.sessions.boundTo(check.Node, check.CheckID)) tx.doomed.push(ID);
 }

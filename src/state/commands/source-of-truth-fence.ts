@@ -5,7 +5,7 @@ import type { Migration } from "../../types/migration.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
 import { flag, type Form, integer, list } from "../../util/shape-check.ts";
 import type { Change } from "../change.ts";
-import { nodeConcerns, writeCheck } from "./check.ts";
+import { serviceTopicsOfNode, writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./descriptor.ts";
 import type { RowTable, SingleRowTable } from "../storage/row-table.ts";
 import { type ListedTable, TABLE_BY_NAME, type TableName } from "../schema.ts";
@@ -115,7 +115,7 @@ export const migrationCopyCommand: CommandDescriptor<MigrationCopy, boolean> = {
       if (name === "services") tx.writeService(key, before as NodeService | null, after as NodeService | null);
       else if (name === "checks") writeCheck(tx, before as HealthCheck | null, after as HealthCheck | null);
       else if (name === "nodes")
-        tx.write({ table: name, key, before, after, concerns: nodeConcerns(tx.tables, key) } as Change);
+        tx.write({ table: name, key, before, after, concerns: serviceTopicsOfNode(tx.tables, key) } as Change);
       else tx.write({ table: name, key, before, after } as Change);
     }
     // Only Consul decides which sessions end.

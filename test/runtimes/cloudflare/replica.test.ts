@@ -11,7 +11,7 @@ import {
   AS_IT_WAS,
   ASK_DIRECTLY,
   type ReplicaAsk,
-  type ReplicaTold,
+  type DatacenterToReplica,
 } from "../../../runtimes/cloudflare/replica/replica-protocol.ts";
 import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
@@ -150,7 +150,7 @@ class World {
     await this.say({ ID: id, Status: 200, Version: `${index}.${value}`, Index: index, Headers: headers }, value);
   }
 
-  async say(told: Partial<ReplicaTold> & { ID: number }, body = ""): Promise<void> {
+  async say(told: Partial<DatacenterToReplica> & { ID: number }, body = ""): Promise<void> {
     this.#listener?.told({ Status: AS_IT_WAS, Version: "", Index: 0, Headers: [], Frames: 0, ...told }, utf8(body));
     await settled();
   }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupHealth, ServerHealth } from "../../../src/endpoint/server-group.ts";
-import { type CareSettings, nextChange } from "../../../src/server/group/autopilot.ts";
+import { type MembershipSettings, nextChange } from "../../../src/server/group/autopilot.ts";
 
-const SETTINGS: CareSettings = { cleanupDeadServers: true, minQuorum: 0, stabilizationMs: 10_000 };
+const SETTINGS: MembershipSettings = { cleanupDeadServers: true, minQuorum: 0, stabilizationMs: 10_000 };
 
 function server(id: string, more: Partial<ServerHealth> = {}): ServerHealth {
   return {
@@ -36,7 +36,7 @@ const left = (id: string): ServerHealth => server(id, { memberStatus: "left", he
 const sick = (id: string): ServerHealth => server(id, { healthy: false });
 const replica = (id: string): ServerHealth => server(id, { voter: false });
 
-type Row = [name: string, health: GroupHealth, settings: Partial<CareSettings>, wanted: string];
+type Row = [name: string, health: GroupHealth, settings: Partial<MembershipSettings>, wanted: string];
 const rows: readonly Row[] = [
   ["all servers are healthy", of(server("a"), server("b"), server("c")), {}, ""],
   ["a non-voter is stable", of(server("a"), server("b", { voter: false })), {}, "promote b"],

@@ -6,7 +6,7 @@ import type { StateStore } from "../../../src/state/store.ts";
 import type { Sim, SimReply } from "../types.ts";
 import { Clients } from "../workload/clients.ts";
 import type { World } from "../world.ts";
-import type { Place } from "./place.ts";
+import type { SimDatacenter } from "./place.ts";
 
 const CLIENTS = 5;
 const SERVICES = ["fo-a", "fo-b"];
@@ -81,7 +81,7 @@ const QUERIES: readonly Query[] = [
 
 export class Failovers extends Clients {
   readonly name = "failover";
-  readonly #places: readonly Place[];
+  readonly #places: readonly SimDatacenter[];
   readonly #past = new Map<string, Past>();
   /** Queries that are known to exist. */
   readonly #made = new Set<string>();
@@ -89,7 +89,7 @@ export class Failovers extends Clients {
   /** Answers checked, those from another datacenter, and those that had to contain instances. */
   readonly counts = { judged: 0, elsewhere: 0, due: 0 };
 
-  constructor(places: readonly Place[], perSecond: number) {
+  constructor(places: readonly SimDatacenter[], perSecond: number) {
     super(CLIENTS, (CLIENTS * 1000) / perSecond);
     this.#places = places;
     for (const { world, reference } of places)

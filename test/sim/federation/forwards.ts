@@ -5,7 +5,7 @@ import { text } from "../../../src/util/bytes.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { Weather } from "../weather.ts";
 import { Clients } from "../workload/clients.ts";
-import type { Place } from "./place.ts";
+import type { SimDatacenter } from "./place.ts";
 
 const CLIENTS = 6;
 const KEYS = 8;
@@ -29,13 +29,13 @@ interface Write {
 
 export class Forwards extends Clients {
   readonly name = "forward";
-  readonly #places: readonly Place[];
+  readonly #places: readonly SimDatacenter[];
   readonly #writes = new Map<string, Write>();
   #values = 0;
   /** Writes that were acknowledged, denied, and neither; requests that had to be answered. */
   readonly counts = { done: 0, denied: 0, unknown: 0, due: 0 };
 
-  constructor(places: readonly Place[], perSecond: number) {
+  constructor(places: readonly SimDatacenter[], perSecond: number) {
     super(CLIENTS, (CLIENTS * 1000) / perSecond);
     this.#places = places;
     for (const { world, reference } of places)

@@ -2,7 +2,7 @@
 import type { Reference } from "../check/reference.ts";
 import type { World } from "../world.ts";
 
-export interface Place {
+export interface SimDatacenter {
   readonly world: World;
   readonly reference: Reference;
 }

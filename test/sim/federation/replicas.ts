@@ -3,7 +3,7 @@
 import { text } from "../../../src/util/bytes.ts";
 import type { Sim } from "../types.ts";
 import { Clients } from "../workload/clients.ts";
-import type { Place } from "./place.ts";
+import type { SimDatacenter } from "./place.ts";
 import { COPIED, COPY, SHARED } from "./replicated.ts";
 
 const CLIENTS = 3;
@@ -11,16 +11,16 @@ const NAMES = 6;
 const PROTOCOLS = ["http", "http2", "grpc", "tcp"];
 export class Replicas extends Clients {
   readonly name = "replica";
-  readonly #places: readonly Place[];
+  readonly #places: readonly SimDatacenter[];
   #values = 0;
 
-  constructor(places: readonly Place[], perSecond: number) {
+  constructor(places: readonly SimDatacenter[], perSecond: number) {
     super(CLIENTS, (CLIENTS * 1000) / perSecond);
     this.#places = places;
   }
 
   protected override async turn(): Promise<void> {
-    const [first] = this.#places as [Place];
+    const [first] = this.#places as [SimDatacenter];
     const { world } = this.pick(this.#places);
     const agent = this.pick(world.nodes);
     const name = `r${this.random.below(NAMES)}`;
@@ -46,14 +46,14 @@ export class Replicas extends Clients {
 
   /** Describes what still differs, or returns null. */
   difference(): string | null {
-    const [first] = this.#places as [Place];
-    const entries = (place: Place): string =>
+    const [first] = this.#places as [SimDatacenter];
+    const entries = (place: SimDatacenter): string =>
       place.reference.state
         .configEntries("service-defaults")
         .value.map(({ CreateIndex: _created, ModifyIndex: _modified, ...entry }) => JSON.stringify(entry))
         .sort()
         .join(" ");
-    const keys = ({ reference }: Place, prefix: string): string =>
+    const keys = ({ reference }: SimDatacenter, prefix: string): string =>
       reference.state
         .kvList(prefix)
         .value.map(({ Key, Value }) => `${Key.slice(prefix.length)}=${text(Value)}`)

@@ -6,7 +6,7 @@ import type { Checker, Workload } from "../types.ts";
 import type { World } from "../world.ts";
 import { Failovers } from "./failovers.ts";
 import { Forwards } from "./forwards.ts";
-import type { Place } from "./place.ts";
+import type { SimDatacenter } from "./place.ts";
 import { Replicas } from "./replicas.ts";
 import { Wellness } from "./wellness.ts";
 
@@ -21,7 +21,7 @@ export function createFederationSuite(
   { workloads = [...WORKLOADS, ...FAR_WORKLOADS], opsPerSecond = OPS_PER_SECOND }: SuiteOptions,
 ): Parties {
   const near = ((1 - FAR_SHARE) * opsPerSecond) / worlds.length;
-  const places: (Place & { suite: Suite })[] = worlds.map((world) => {
+  const places: (SimDatacenter & { suite: Suite })[] = worlds.map((world) => {
     const suite = createSuite({ workloads, opsPerSecond: near });
     return { world, reference: suite.reference, suite };
   });
