@@ -70,7 +70,7 @@ export interface Sim {
   /** The current agents, in the order in which they were added. */
   readonly nodes: readonly SimNode[];
   /** The agents that clients may use, if different from `nodes`. */
-  readonly doors?: readonly SimNode[];
+  readonly entryPoints?: readonly SimNode[];
   /** The agents that have run since the last step. If absent, any agent may have changed. */
   readonly touched?: ReadonlySet<SimNode>;
   /** The stream of random numbers of one purpose: the same object at each call. */

@@ -79,9 +79,9 @@ export class World implements Sim {
   readonly #first: World;
   /** The prefix for the names of its random streams. */
   readonly #prefix: string;
-  readonly #doors = new Map<SimAgent, SimNode>();
+  readonly #remoteEntryPoints = new Map<SimAgent, SimNode>();
   /** Cached until any datacenter adds or removes a machine. */
-  #doorList: SimNode[] | null = null;
+  #entryPoints: SimNode[] | null = null;
   #violation: Violation | null = null;
   /** The machines that the group begins with. */
   readonly #founders = new Set<SimAgent>();
@@ -189,21 +189,22 @@ export class World implements Sim {
   }
 
   /** The agents that clients can use: local ones, and those in other datacenters, which forward requests here. */
-  get doors(): readonly SimNode[] {
+  get entryPoints(): readonly SimNode[] {
     if (this.datacenters.length === 1) return this.nodes;
-    if (this.#doorList === null) {
-      this.#doorList = [];
+    if (this.#entryPoints === null) {
+      this.#entryPoints = [];
       for (const { nodes } of this.datacenters)
         for (const agent of nodes)
-          this.#doorList.push(agent.datacenter === this.datacenter ? agent : this.#doorOf(agent));
+          this.#entryPoints.push(agent.datacenter === this.datacenter ? agent : this.#remoteEntryPoint(agent));
     }
-    return this.#doorList;
+    return this.#entryPoints;
   }
 
-  #doorOf(agent: SimAgent): SimNode {
-    let door = this.#doors.get(agent);
-    if (door === undefined) this.#doors.set(agent, (door = new FarDoor(agent, this.datacenter)));
-    return door;
+  #remoteEntryPoint(agent: SimAgent): SimNode {
+    let remote = this.#remoteEntryPoints.get(agent);
+    if (remote === undefined)
+      this.#remoteEntryPoints.set(agent, (remote = new RemoteEntryPoint(agent, this.datacenter)));
+    return remote;
   }
 
   // --------------------------------------------------------------------------------------------------- machines
@@ -288,7 +289,7 @@ export class World implements Sim {
   admit(agent: SimAgent): SimAgent {
     if (this.scenario.upgradeTo !== undefined) agent.isReleased = this.mayGoBack(agent);
     this.nodes.push(agent);
-    for (const each of this.datacenters) each.#doorList = null;
+    for (const each of this.datacenters) each.#entryPoints = null;
     return agent;
   }
 
@@ -336,7 +337,7 @@ export class World implements Sim {
     agent.crash();
     this.touched.delete(agent);
     this.nodes.splice(at, 1);
-    for (const each of this.datacenters) each.#doorList = null;
+    for (const each of this.datacenters) each.#entryPoints = null;
     this.#byHost.delete(agent.host);
     this.trace(`${agent.name} is gone`);
   }
@@ -485,7 +486,7 @@ const stretched = (pool: AgentConfig["gossipLan"], times: number): AgentConfig["
 });
 
 /** Sends requests to a datacenter through an agent in another one. The server that answers is unknown. */
-class FarDoor implements SimNode {
+class RemoteEntryPoint implements SimNode {
   readonly name: string;
   readonly server = null;
   readonly isFar = true;

@@ -13,7 +13,7 @@ const bug = (name: string, what: string, file: string, find: string, replace: st
 
 const rare = (scenario: string, ...described: Parameters<typeof bug>): Bug => ({ ...bug(...described), scenario });
 
-const door = (...described: Parameters<typeof bug>): Bug => ({ ...bug(...described), restores: true });
+const withRestores = (...described: Parameters<typeof bug>): Bug => ({ ...bug(...described), restores: true });
 
 /** Bugs of src/features/setup and of its commands in the store. */
 export const SETUP_BUGS: readonly Bug[] = [
@@ -91,28 +91,28 @@ export const SETUP_BUGS: readonly Bug[] = [
     "    const { route, resolver } = this.#agent;",
     "    if (token) return;\n    const { route, resolver } = this.#agent;",
   ),
-  door(
+  withRestores(
     "restore-replaces-access",
     "a restore takes the snapshot's tokens, or its lack of them, as it did before",
     "src/agent/serving/server-role.ts",
     "!(config.acl.enabled && server.state.aclResetIndex() > 0)",
     "true",
   ),
-  door(
+  withRestores(
     "import-not-remembered",
     "another datacenter's tokens come in with every restore, also after they were deleted",
     "src/state/acl/access-after-restore.ts",
     "if (state.datacenterFacts?.HasImported || showsImport(mark)) return false;",
     "",
   ),
-  door(
+  withRestores(
     "deletion-overtaken-by-restore",
     "a token that is deleted while a restore is written comes back",
     "src/server/acl/rewrite-restored-access.ts",
     "await this.#host.accessHold.begin();",
     "",
   ),
-  door(
+  withRestores(
     "first-token-returns",
     "the first server creates the token from init again when it leads",
     "src/server/acl/initialize-and-reap-tokens.ts",

@@ -3,8 +3,8 @@ import type { Parties } from "../simulate.ts";
 import { createSuite, type SuiteOptions } from "../suite.ts";
 import type { World } from "../world.ts";
 import { Certificates } from "./certificates.ts";
-import { Doors } from "./doors.ts";
 import { Races } from "./races.ts";
+import { RevokedAccess } from "./revoked-access.ts";
 import type { SecureSite } from "./site.ts";
 
 /** `init` may try for a minute, and a person repeats it. */
@@ -17,7 +17,7 @@ export function createSetupSuite(world: World, site: SecureSite, options: SuiteO
   site.ledger.follow(suite.reference);
   const races = new Races(world, site);
   const certificates = new Certificates(world, site, suite.reference);
-  const doors = hasRestores ? [new Doors(world, site, suite.reference)] : [];
+  const revoked = hasRestores ? [new RevokedAccess(world, site, suite.reference)] : [];
   const racesEnd = {
     checker: "progress",
     withinMs: RACES_END_MS,
@@ -25,13 +25,13 @@ export function createSetupSuite(world: World, site: SecureSite, options: SuiteO
     problem: () => (races.settled() ? null : "init is still running"),
   };
   return {
-    workloads: [...suite.workloads, races, ...doors],
+    workloads: [...suite.workloads, races, ...revoked],
     checkers: [...suite.checkers, site.ledger],
-    operations: () => suite.operations() + races.answered + (doors[0]?.answered ?? 0),
+    operations: () => suite.operations() + races.answered + (revoked[0]?.answered ?? 0),
     demands: {
       healed: [certificates.ofServers],
       writable: [racesEnd, certificates.ofAll],
-      converged: [...doors.map(({ refusals }) => refusals), ...certificates.nextRenewal],
+      converged: [...revoked.map(({ refusals }) => refusals), ...certificates.nextRenewal],
     },
   };
 }

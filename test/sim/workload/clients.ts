@@ -78,7 +78,7 @@ export abstract class Clients implements Workload {
   }
 
   protected anyNode(): SimNode {
-    return this.pick(this.sim.doors ?? this.sim.nodes);
+    return this.pick(this.sim.entryPoints ?? this.sim.nodes);
   }
 
   /** Runs a task concurrently with the clients. */

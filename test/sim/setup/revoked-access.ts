@@ -1,4 +1,4 @@
-// An owner creates and deletes tokens and restores snapshots, while a stranger and the deleted tokens keep knocking.
+// An owner creates and deletes tokens and restores snapshots, while a stranger and the deleted tokens keep trying to write.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
 import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
 import { managementToken } from "../../../src/acl/new-token.ts";
@@ -37,7 +37,7 @@ function foreignStore(): StateStore {
   return store;
 }
 
-export class Doors extends Clients {
+export class RevokedAccess extends Clients {
   readonly name: string = CLOSED;
   readonly #world: World;
   readonly #site: SecureSite;
@@ -61,16 +61,16 @@ export class Doors extends Clients {
 
   /** Once all is well, every server must say 403, where a fault could also give another error. */
   get refusals(): Demand {
-    let open: string | null = "the knocking has not ended";
-    const knockAll = async (): Promise<void> => {
+    let open: string | null = "the attempts have not ended";
+    const tryAll = async (): Promise<void> => {
       for (const agent of this.#world.running)
         for (const secret of [null, ANONYMOUS_SECRET_ID, ...this.#deleted]) {
           open = `${agent.name} does not answer ${secret ?? "a bootstrap"} with 403`;
-          while ((await this.#knock(secret, agent)) !== 403) await this.#world.sleep(PAUSE_MS);
+          while ((await this.#tryWrite(secret, agent)) !== 403) await this.#world.sleep(PAUSE_MS);
         }
       open = null;
     };
-    return { checker: CLOSED, withinMs: 120_000, begin: () => void knockAll(), problem: () => open };
+    return { checker: CLOSED, withinMs: 120_000, begin: () => void tryAll(), problem: () => open };
   }
 
   override finish(): void {}
@@ -93,7 +93,7 @@ export class Doors extends Clients {
       if (spare.length > 0) await this.#site.request("DELETE", `/v1/acl/token/${this.pick(spare).AccessorID}`);
       await restoring;
     } else if (draw < 0.7) await this.#restore();
-    else await this.#knock(this.pick([null, ANONYMOUS_SECRET_ID, ...this.#deleted]), this.anyNode());
+    else await this.#tryWrite(this.pick([null, ANONYMOUS_SECRET_ID, ...this.#deleted]), this.anyNode());
   }
 
   /** As the route does, whose gzip would not replay. */
@@ -113,7 +113,10 @@ export class Doors extends Clients {
   }
 
   /** A write, because reads may use rights that an agent has cached. Null asks for a bootstrap. */
-  async #knock(secret: string | null, node: Pick<ReturnType<Doors["anyNode"]>, "name" | "request">): Promise<number> {
+  async #tryWrite(
+    secret: string | null,
+    node: Pick<ReturnType<RevokedAccess["anyNode"]>, "name" | "request">,
+  ): Promise<number> {
     const target = secret === null ? `/v1/acl/bootstrap?token=${ANONYMOUS_SECRET_ID}` : `/v1/kv/door?token=${secret}`;
     const asking = node.request("PUT", target).catch(() => null);
     const status = (await Promise.race([asking, this.#world.sleep(PATIENCE_MS)]))?.status ?? 0;
@@ -122,7 +125,7 @@ export class Doors extends Clients {
     return status;
   }
 
-  /** Judges every entry, so that a door that is open for a moment counts too. */
+  /** Judges every entry, so that access that is open for a moment counts too. */
   #committed({ command, changes }: Committed): void {
     const world = this.#world;
     const { state } = this.#reference;
