@@ -7,10 +7,10 @@ import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";
 import { prepareDowngrade } from "./downgrade.ts";
 import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf, writeMeta } from "./schema.ts";
-import { type Later, WriteBehindTable } from "./patient-table.ts";
+import { type Later, WriteBehindTable } from "./write-behind-table.ts";
 import { beginStaging, commitStaged, discardStaged, STAGED } from "./restore-staging.ts";
 
-/** With `later`, writes outside a transaction wait while a quota is used up (patient-table.ts). */
+/** With `later`, writes outside a transaction wait while a quota is used up (write-behind-table.ts). */
 type Storage = Pick<ObjectStorage, "sql" | "transactionSync"> & { later?: Later };
 
 /** All tables of one object. */
