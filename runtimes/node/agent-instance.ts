@@ -280,7 +280,7 @@ export class AgentInstance {
     keepSpareDescriptors();
     const aside = this.#config.server ? await setAsideIfAsked(dataDir) : null;
     if (aside !== null)
-      notice(`this server joins as a new one. Delete its earlier data in ${aside} once it has a vote`);
+      notice(`this server joins as a new one. Delete its earlier data in ${aside} once it is a voter`);
     const log = await openLogStore(join(dataDir, "raft"), { notice, segmentBytes: this.#config.raft.segmentBytes });
     this.#log = log;
     return { log, blobs: await openBlobs(dataDir), raftFiles: textFiles(await openBlobs(join(dataDir, "raft"))) };

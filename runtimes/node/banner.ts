@@ -45,7 +45,7 @@ function pageRow({ uiConfig, addresses }: AgentConfig): [string, string][] {
   if (at === undefined || !(uiConfig.enabled || uiConfig.dir !== "")) return [];
   // A browser cannot open a wildcard address.
   const host = at.host === "0.0.0.0" ? "127.0.0.1" : at.host === "::" ? "::1" : at.host;
-  return [["Web Page", `${plain ? "http" : "https"}://${joinHostPort(host, at.port)}${uiConfig.contentPath}`]];
+  return [["Web UI", `${plain ? "http" : "https"}://${joinHostPort(host, at.port)}${uiConfig.contentPath}`]];
 }
 
 function tlsRows({ tls: { https, internalRpc: rpc, verifyGossip } }: AgentConfig): [string, string][] {

@@ -241,7 +241,7 @@ export class Transport {
     else if (isStranger) error = foreignReplyError(nameOf(method, base + target), status, text);
     // Consul and version 0.1.0 ignore `at`, and answer for the present.
     else if (at !== undefined && !response.headers.has("X-Proconsul-At"))
-      error = new ClientError(501, "the agent cannot read the past");
+      error = new ClientError(501, "the agent does not support point-in-time reads");
     if (!error) {
       // The agent answers most other routes itself, whatever the datacenter.
       if (datacenter && /^(kv|session|txn|health|catalog\/(?!datacenters))/.test(path)) this.#reached.add(datacenter);

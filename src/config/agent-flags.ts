@@ -165,9 +165,9 @@ const table: readonly AgentFlag[] = [
     type: "string",
     usage: "A Consul agent's data directory, from which to copy services, checks, tokens and the node ID.",
   },
-  { name: "ui", key: "ui_config.enabled", usage: "Serves the web page." },
-  { name: "ui-content-path", key: "ui_config.content_path", usage: "Path that the web page is served under: /ui/." },
-  { name: "ui-dir", key: "ui_config.dir", usage: "Directory with a web page to serve in place of the built-in one." },
+  { name: "ui", key: "ui_config.enabled", usage: "Serves the web UI." },
+  { name: "ui-content-path", key: "ui_config.content_path", usage: "Path that the web UI is served under: /ui/." },
+  { name: "ui-dir", key: "ui_config.dir", usage: "Directory with a web UI to serve in place of the built-in one." },
   {
     name: "hcl",
     key: null,

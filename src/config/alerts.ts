@@ -55,7 +55,7 @@ export function alertsOf({ reader }: RowContext): AlertsConfig<SecretSetting> | 
   );
   const pageUrl = reader.string("alerts.page_url").replace(/([^/])$/, "$1/");
   if (pageUrl !== "" && (!URL_FORM.test(pageUrl) || /[?#@<>|]/.test(pageUrl)))
-    errors.push("alerts.page_url must be the address of the web page, such as https://consul.example.com/ui/");
+    errors.push("alerts.page_url must be the address of the web UI, such as https://consul.example.com/ui/");
   const key = "alerts.heartbeat_url";
   const heartbeatUrl = secretOf(key, reader.string(key), reader.string(`${key}_file`), errors);
   const isOn = reader.bool("server") && (receivers.length > 0 || isSet(heartbeatUrl));

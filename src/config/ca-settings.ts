@@ -48,7 +48,7 @@ const NAMES = [
 export function caSettings(provider: string, config: Readonly<UserMap<unknown>>): CaSettings {
   if (provider !== "consul")
     throw refused(
-      `the CA provider ${quote(provider)} is not supported: Proconsul does not call external authorities. ` +
+      `the CA provider ${quote(provider)} is not supported: Proconsul does not call external CAs. ` +
         'Use "consul", with PrivateKey and RootCert if you have your own root',
     );
   if (anyMap(config) !== null) throw refused("Config must be an object");
@@ -130,6 +130,6 @@ export function connectRules(
   } catch (error) {
     // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the authority are
     // refused.
-    warnings.push(`connect: no certificate authority can be created: ${(error as Error).message}`);
+    warnings.push(`connect: no service CA can be created: ${(error as Error).message}`);
   }
 }

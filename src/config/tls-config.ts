@@ -3,7 +3,7 @@ import type { AgentConfig, TlsListener } from "./config-types.ts";
 
 /** Why `mayBootstrap` is refused. The second group would have the real one's keys, and give anybody its first token. */
 export const NO_BOOTSTRAP: string =
-  'bootstrap and bootstrap_expect could start a second group beside the one that "proconsul init" founds: remove them';
+  'bootstrap and bootstrap_expect could start a second Raft group beside the one that "proconsul init" creates: remove them';
 
 /** True if an empty server with this configuration may start a group. */
 export const mayBootstrap = (config: AgentConfig): boolean => config.bootstrap || config.bootstrapExpect > 0;
@@ -36,7 +36,7 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
   const { internalRpc: rpc, https } = tls;
   const hasCertificate = (block: TlsListener): boolean => block.certFile !== "" || tls.enrols || tls.isManaged;
   const verifying = (setting: string, block: TlsListener, needsCertificate: boolean): void => {
-    if (!hasAuthority(block)) errors.push(`${setting} needs an authority: set ca_file or ca_path`);
+    if (!hasAuthority(block)) errors.push(`${setting} needs a CA: set ca_file or ca_path`);
     if (needsCertificate && !hasCertificate(block))
       errors.push(`${setting} needs a certificate: set cert_file and key_file`);
   };
@@ -69,7 +69,7 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
   if (ports.https > 0 && !hasCertificate(https))
     warnings.push("ports.https has no certificate, so every handshake will fail: set cert_file and key_file");
   if (config.server && rpc.verifyIncoming && !rpc.verifyServerHostname)
-    warnings.push("any certificate of the authority can act as a server: set tls.internal_rpc.verify_server_hostname");
+    warnings.push("any certificate from the CA can act as a server: set tls.internal_rpc.verify_server_hostname");
   if (config.server && rpc.verifyIncoming && !tls.verifyGossip && config.encrypt === "")
     warnings.push("verify_incoming does not protect gossip: set encrypt or tls.internal_rpc.verify_gossip");
 }

@@ -141,7 +141,7 @@ function ui({ uiConfig, dev }: AgentConfig, errors: string[]): void {
   if (uiConfig.enabled && uiConfig.dir !== "" && !dev) {
     errors.push(
       "Both the ui_config.enabled and ui_config.dir (or -ui and -ui-dir) were specified, please provide only one. " +
-        "The first serves the page that comes with this program, the second one of your own.",
+        "The first serves the built-in web UI, and the second serves your own.",
     );
   }
   const provider = metricsProvider === "" ? null : basicNameFault("ui_config.metrics_provider", metricsProvider);

@@ -199,7 +199,7 @@ export class DatacenterRouter implements Topology {
     return new OperationalError(
       "outcome-unknown",
       `the link from datacenter '${this.datacenter}' to '${datacenter}' (${servers.nameOf(peer)} at ${peer.address}) ` +
-        `broke before the answer: ${why.replace(`${peer.address}: `, "")}. The write may have been done there: look before you repeat it`,
+        `broke before the answer: ${why.replace(`${peer.address}: `, "")}. The write may have been done there: check the data before you retry`,
     );
   }
 }

@@ -50,7 +50,11 @@ export class ServerRequests {
     instruments.queries.add(1);
     if (request.read.at !== undefined || request.endpoint.search !== undefined) {
       if (this.past !== null) return this.past.query(request);
-      throw new OperationalError("unsupported", "This server does not keep its past", { status: 501 });
+      throw new OperationalError(
+        "unsupported",
+        "This server keeps no history, so it cannot answer point-in-time reads",
+        { status: 501 },
+      );
     }
     const loading = gate.load(gate.effective(request, this.#server.state));
     return loading === null

@@ -25,7 +25,7 @@ const FORGOTTEN: CommandResult = {
   error: {
     code: "outcome-unknown",
     message:
-      "this write came before and was not done again; what came of it is no longer known: look before you repeat it",
+      "this write is a duplicate and was not applied again; its first outcome is no longer known: check the data before you retry",
   },
 };
 

@@ -25,7 +25,7 @@ export function parseMoment(text: string, nowMs: number, zone?: Zone): Moment {
   const times = zone === undefined ? "2026-12-24T03:14:00Z" : '03:14, "2026-12-24 03:14" or 2026-12-24T03:14:00Z';
   throw new OperationalError(
     "invalid-request",
-    `${JSON.stringify(text)} is not a moment: use an index (41877), an age (10m, 2d) or a time (${times})`,
+    `${JSON.stringify(text)} is not a point in time: use an index (41877), an age (10m, 2d) or a time (${times})`,
   );
 }
 

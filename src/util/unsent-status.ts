@@ -6,7 +6,7 @@ const CAUSES: ReadonlyMap<number, string> = new Map([
   [521, "the server refused Cloudflare's connection"],
   [523, "Cloudflare has no route to the server"],
   [525, "Cloudflare's TLS handshake with the server failed"],
-  [526, "Cloudflare does not trust the server's certificate, which must come from a public authority"],
+  [526, "Cloudflare does not trust the server's certificate, which must come from a public CA"],
 ]);
 
 /** Why the request never reached the server, or null if this status does not prove that. */

@@ -24,6 +24,7 @@ test("a point in history can be given as an index, an age or a time", () => {
 
 test("an invalid point in history is refused, including a local time without a zone", () => {
   for (const text of ["", "-5m", "1d-5m", "1.5", "d", "24:00", "2026-02-30", "2026-01-02T03:04:05+99:00", "yesterday"])
-    assert.throws(() => parseMoment(text, NOW, berlin), /is not a moment/, text);
-  for (const text of ["03:14", "2026-01-02 03:04"]) assert.throws(() => parseMoment(text, NOW), /is not a moment/);
+    assert.throws(() => parseMoment(text, NOW, berlin), /is not a point in time/, text);
+  for (const text of ["03:14", "2026-01-02 03:04"])
+    assert.throws(() => parseMoment(text, NOW), /is not a point in time/);
 });

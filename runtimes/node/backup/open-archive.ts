@@ -59,7 +59,8 @@ export async function archivePlace(
         timeoutMs: PROOF_TIMEOUT_MS,
         outputBytes: 1024,
       });
-      if (exitCode === null) throw new Error('the proof was killed: if memory is short, set backup.verify = "off"');
+      if (exitCode === null)
+        throw new Error('the proof (backup verification) was killed: if memory is short, set backup.verify = "off"');
       if (exitCode !== 0) throw new Error(new TextDecoder().decode(output).trim() || `exit code ${exitCode}`);
     },
   };

@@ -23,7 +23,9 @@ export async function importModule(path: string): Promise<Record<string, unknown
         { cause: error },
       );
     if (/^Unexpected token 'export'|^Cannot use import statement outside/.test(message))
-      throw new Error(`Node takes this file for CommonJS: let its name end in .m${path.slice(-2)}`, { cause: error });
+      throw new Error(`Node treats this file as CommonJS: change its extension to .m${path.slice(-2)}`, {
+        cause: error,
+      });
     throw error;
   }
 }

@@ -31,7 +31,7 @@ export function askPasted(question: string, isEnough: (text: string) => boolean)
         // Otherwise the terminal holds back a last line that has no end.
         if (isDone) stdin.setRawMode(true);
       }
-      const hint = (): void => void stderr.write("That is not all of it. Paste the rest, or press Enter.\n");
+      const hint = (): void => void stderr.write("The input is incomplete. Paste the rest, or press Enter.\n");
       quiet = isDone ? setTimeout(finish, PASTE_MS) : setTimeout(hint, 10 * PASTE_MS);
     };
     stdin.on("data", take).on("end", finish);

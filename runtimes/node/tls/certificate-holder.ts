@@ -77,7 +77,7 @@ export class Certificates {
 
   setTrust({ authorities, retired, generation }: AgentTrust): void {
     const parsed = (all: readonly string[]): X509Certificate[] =>
-      all.flatMap((pem) => parseCertificates(pem, "the given authority"));
+      all.flatMap((pem) => parseCertificates(pem, "the given CA"));
     const trust = { authorities: parsed(authorities), retired: parsed(retired), generation };
     const textOf = (each: Revocations): string => Object.values(each).join(";");
     // A new state means new connections.

@@ -85,11 +85,11 @@ function issuerFault(issuer: X509Certificate, below: readonly X509Certificate[],
   const [flag, length] = inside(limits);
   // An old root has no basic constraints. It shows what it is by its key usage, or by having no extensions.
   const isOldRoot = keyUsage !== undefined || (extensions.size === 0 && issuer.subject === issuer.issuer);
-  if (limits === undefined ? !isOldRoot : flag?.tag !== 0x01 || flag.content[0] === 0) return "is not an authority";
+  if (limits === undefined ? !isOldRoot : flag?.tag !== 0x01 || flag.content[0] === 0) return "is not a CA";
   const lengthMax = length?.content.reduce((sum, byte) => sum * 256 + byte, 0) ?? Infinity;
   if (below.filter((each) => each.subject !== each.issuer).length > lengthMax) return "allows fewer intermediates";
   const isFor = ({ content }: DerValue): boolean => [ANY_USAGE, USAGES[role]].includes(hex(content));
-  return usages === undefined || inside(usages).some(isFor) ? null : `is not an authority for ${role}s`;
+  return usages === undefined || inside(usages).some(isFor) ? null : `is not a CA for ${role}s`;
 }
 
 /** All name constraints of a path, for comparing. "" if it has none. */

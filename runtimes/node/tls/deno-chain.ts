@@ -12,7 +12,7 @@ const CHAIN_MAX = 10;
 /** Certificates that share a name and a key can be put in very many orders. */
 const LINKS_MAX = 100;
 
-const NOT_SIGNED = `its certificate is not signed by a trusted authority${SKIPS_CHECKS_OF_ODD_CERTIFICATES ? ", or has version 1 or an odd encoding, which are unsafe on Deno" : ""}`;
+const NOT_SIGNED = `its certificate is not signed by a trusted CA${SKIPS_CHECKS_OF_ODD_CERTIFICATES ? ", or has version 1 or an odd encoding, which are unsafe on Deno" : ""}`;
 
 /** True for the codes with which this runtime refuses the chains of `unusual-chain.ts`, among others. */
 export const mayBeUnusual = (code: unknown): boolean =>

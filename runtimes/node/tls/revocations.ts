@@ -45,11 +45,11 @@ export function whyRevoked(
   { authorities, retired, generation }: Revocations,
 ): string | null {
   const signed = (root: X509Certificate): boolean => hasSigned(root, certificate);
-  if (retired.some(signed)) return "the authority of its certificate has been replaced";
+  if (retired.some(signed)) return "the CA that signed its certificate has been replaced";
   const named = uris.find((uri) => uri.startsWith(GENERATION_URI))?.slice(GENERATION_URI.length);
   // A server signs for itself, so only a new authority ends its certificates.
   if (Number(named ?? 0) >= generation || dnsNames.some((name) => name.startsWith("server."))) return null;
   return authorities.some(signed)
-    ? "its certificate is from before a lock-out, or was signed by hand. A gateway takes one that lasts over 31 days"
+    ? "its certificate is from before a lock-out, or was signed manually. A gateway accepts such a certificate if it is valid for over 31 days"
     : null;
 }

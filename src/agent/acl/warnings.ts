@@ -23,7 +23,7 @@ export class AclWarnings {
   uninitialized(level: number): void {
     const remedy =
       level < ACL_LEVEL
-        ? "The servers are held at level 1. Upgrade or remove every older server, which lets everybody in, and set acl.enabled on all"
+        ? "The servers are held at format version 1. Upgrade or remove every older server, since it allows all requests, and set acl.enabled on all servers"
         : "Set acl.enabled on the leader too";
     this.#log("error", `ACLs ARE NOT ACTIVE: tokens are ignored and default_policy decides. ${remedy}`, {
       default_policy: this.#acl.defaultPolicy,

@@ -109,7 +109,7 @@ export async function planPrimaryMove(agent: PrimaryMoveAgent, to: string): Prom
   if (plan.impossible !== "" || target?.status == null) return plan;
   if (primary.Datacenter === to) {
     plan.refusals.push(
-      `the primary stepped down in favour of ${to} already, which has not taken over yet: it does once it reaches ${target.status.primary.Datacenter}`,
+      `the primary stepped down in favour of ${to} already, which has not taken over yet: it will take over once it reaches ${target.status.primary.Datacenter}`,
     );
     return plan;
   }

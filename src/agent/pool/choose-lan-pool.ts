@@ -64,7 +64,7 @@ export class LanPools {
       if (ways !== null) return ways;
       throw new OperationalError(
         "unsupported",
-        "this agent is an anchor: it cannot join other agents by retry_join or gossip",
+        "this agent runs in a Worker: it cannot join other agents by retry_join or gossip",
       );
     };
     this.leaf = config.anchor === "" ? null : needs().leaf({ ...given, ...anchorOf(config, platform), attached });

@@ -139,7 +139,7 @@ export class LeafPool implements LanPool {
     this.#joiner.stop();
     this.#isStopped = true;
     const link = this.#link;
-    if (link === null || !this.#isAttached) this.#log.warn("leaving without notifying the anchor: it is unreachable");
+    if (link === null || !this.#isAttached) this.#log.warn("leaving without notifying the Worker: it is unreachable");
     else {
       await new Promise<void>((resolve) => {
         const timer = this.#options.timers.after(LEAVE_MS, resolve);
@@ -187,7 +187,7 @@ export class LeafPool implements LanPool {
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
       return error.code === "no-path-to-datacenter"
-        ? `datacenter '${datacenter}' not found (${error.message}): set datacenter or -datacenter to the anchor's datacenter`
+        ? `datacenter '${datacenter}' not found (${error.message}): set datacenter or -datacenter to the Worker's datacenter`
         : error.message;
     }
     if (this.#isStopped) return "the agent is shutting down";
@@ -227,7 +227,7 @@ export class LeafPool implements LanPool {
       this.#log.error("another agent has joined with the same name and node id: this agent must stop");
       return listener.nameLost(anchor);
     }
-    this.#log.warn("lost the connection to the anchor", { anchor, error: why });
+    this.#log.warn("lost the connection to the Worker", { anchor, error: why });
     this.#again(0);
   }
 
@@ -236,7 +236,7 @@ export class LeafPool implements LanPool {
     this.#timer = this.#options.timers.after(delayMs * (1 + this.#random.float()), () => {
       void this.#attempt().then((why) => {
         if (why === "" || this.#isStopped) return;
-        this.#log.warn("failed to reconnect to the anchor, will retry", { error: why });
+        this.#log.warn("failed to reconnect to the Worker, will retry", { error: why });
         this.#again(retries + 1);
       });
     });

@@ -40,7 +40,7 @@ const WHY: Record<FailureReason | RefusalReason, string> = {
   unreachable: "unreachable",
   malformed: "its answer cannot be read",
   "wrong-target": "another agent is there",
-  vetoed: "it does not let this agent in",
+  vetoed: "it refuses this agent as a member",
   protocol: "it speaks another version of the protocol",
   address: "it does not take calls from this agent's address",
   left: "the agent there is leaving",

@@ -271,7 +271,7 @@ export class BootstrapDirectory {
     this.#saidOutdated = true;
     this.#options.log(
       "error",
-      `the servers of this datacenter work at level ${group}, and version ${BUILD} speaks up to level ${LEVELS.max}: upgrade this server`,
+      `the servers of this datacenter use format version ${group}, and version ${BUILD} supports only up to ${LEVELS.max}: upgrade this server`,
       { said_by: address },
     );
   }

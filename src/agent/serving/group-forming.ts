@@ -112,7 +112,7 @@ export class GroupForming implements ServerPart {
       if (round === LEVEL_ROUNDS_MAX)
         throw new OperationalError(
           "refused",
-          `${feature} cannot start until all servers are up and support level ${level}: see "proconsul members -detailed"`,
+          `${feature} cannot start until all servers are up and support format version ${level}: see "proconsul members -detailed"`,
         );
       this.directory.memberChanged();
       await server.untilChange(LEVEL_ROUND_MS);
@@ -134,7 +134,7 @@ export class GroupForming implements ServerPart {
         if (!server.leading) throw notLeader();
         const { obstacle } = this.#level;
         if (round === LEVEL_ROUNDS_MAX || (obstacle !== null && obstacle !== earlier)) {
-          const needs = `${feature} cannot be used until all servers are up and support level ${level}`;
+          const needs = `${feature} cannot be used until all servers are up and support format version ${level}`;
           throw new OperationalError("refused", `${needs}, but ${this.#describe(obstacle)}`, { status: 503 });
         }
         this.directory.memberChanged();

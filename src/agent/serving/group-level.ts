@@ -130,7 +130,7 @@ export class GroupLevel {
     if (level <= this.#announced) return;
     this.#announced = level;
     this.#log(
-      "the group has moved to a higher level: its servers can no longer be downgraded to a version without it",
+      "the group has moved to a higher format version: its servers can no longer be downgraded to a release that lacks it",
       {
         level,
       },

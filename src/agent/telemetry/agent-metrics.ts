@@ -30,7 +30,10 @@ export function agentInstruments(meter: Meter, isServer: boolean): AgentInstrume
 
 /** Counts every request that holds the thread for too long, and logs some of them. */
 export function reportSlowTurns(timers: Timers, meter: Meter, log: Logger): void {
-  const slow = meter.counter("runtime.slow_turns", "Counts the times that one request held the thread for over 100 ms");
+  const slow = meter.counter(
+    "runtime.slow_turns",
+    "Counts the times that one request blocked the event loop for over 100 ms",
+  );
   let loggedAtMs = Number.NEGATIVE_INFINITY;
   turnsOf(timers).onSlow = (route, tookMs) => {
     slow.add(1);

@@ -47,11 +47,11 @@ export class ExpiryMonitor {
       gauge("agent.tls.cert.renews", cert.file === "" ? 1 : 0, "Tracks if the servers renew the agent's certificate");
     }
     if (ca !== undefined)
-      gauge("agent.tls.ca.expiry", secondsUntil(ca.expiresAtMs), "Seconds until the agent's authority expires");
+      gauge("agent.tls.ca.expiry", secondsUntil(ca.expiresAtMs), "Seconds until the agent CA's certificate expires");
     const root = config.server ? this.#agent.server.state.ca().value?.Active : undefined;
     if (root === undefined) return;
     const seconds = secondsUntil(root.NotAfterMs);
-    gauge("mesh.active-root-ca.expiry", seconds, "Seconds until the built-in authority's root expires");
+    gauge("mesh.active-root-ca.expiry", seconds, "Seconds until the service CA's root certificate expires");
     gauge(
       "mesh.active-signing-ca.expiry",
       seconds,
@@ -64,7 +64,7 @@ export class ExpiryMonitor {
     const { criticalDays, warningDays, infoDays } = config.telemetry.certificate;
     for (const { kind, file, expiresAtMs } of this.#expiries) {
       const days = (expiresAtMs - platform.wall()) / DAY_MS;
-      const what = kind === "ca" ? "the TLS authority" : "the TLS certificate";
+      const what = kind === "ca" ? "the TLS CA certificate" : "the TLS certificate";
       const fields = { file, expires: new Date(expiresAtMs).toISOString() };
       // An issued certificate is short-lived and renews itself.
       if (file === "") {

@@ -39,7 +39,7 @@ export async function lead(
     const since = now();
     let pauseMs = 0;
     const ended = new AbortController();
-    onAbort(lost, () => stop.aborted || report(onError, `the lead of ${key}`, lost.reason, true), ended.signal);
+    onAbort(lost, () => stop.aborted || report(onError, `leadership of ${key}`, lost.reason, true), ended.signal);
     try {
       if (!lost.aborted) await work({ signal: lost, fence, guard, session });
       if (!lost.aborted) return;

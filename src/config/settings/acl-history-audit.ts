@@ -48,7 +48,7 @@ class AclRows {
     default: false,
     shown: "ACLTokens.EnablePersistence",
   });
-  /** Copies global tokens to this secondary datacenter, and allows local tokens. Default: on after `init`. */
+  /** Replicates global tokens to this secondary datacenter, and allows local tokens. Default: on after `init`. */
   enableTokenReplication: Row<boolean> = bool("acl.enable_token_replication", {
     unset: (reader) => reader.bool("server") && reader.bool("tls.managed"),
     shown: "ACLTokenReplication",
@@ -88,7 +88,9 @@ class JournalRows {
   bytesMax: Row<number> = string("journal.max_size", { map: bytesMax });
   /** Prefixes of keys that have no history. */
   exclude: Row<string[]> = strings("journal.exclude", { map: plainPrefixes });
-  /** The access to a key or a config entry that its deleted and overwritten values need: "read" or "write". */
+  /**
+   * The access that a token needs to see deleted and overwritten values of a key or config entry: "read" or "write".
+   */
   oldValues: Row<"read" | "write"> = string("journal.old_values", {
     default: "read",
     map: oneOf(["read", "write"], 'journal.old_values: use "read" or "write", not'),

@@ -23,15 +23,15 @@ export class ClusterRows {
     // ---- Backups
     /** The URL of the archive for [continuous backups](../operating/backup.md). Client agents ignore it. */
     string("backup.to"),
-    /** The longest a write waits before the leader sends it. */
+    /** The longest a write waits before the leader sends it to the archive. */
     string("backup.every", { default: "10s" }),
-    /** The time between snapshots, and so between proofs. */
+    /** The time between snapshots, and so between backup verifications (proofs). */
     string("backup.snapshot_every", { default: "1d" }),
-    /** How far back a restore can go. */
+    /** The retention: how far back a point-in-time restore can go. */
     string("backup.keep", { default: "30d" }),
-    /** A file with one key on each line. The first encrypts. A reload reads it again. */
+    /** A file with one key on each line. The first key encrypts new data. A reload reads it again. */
     string("backup.key_file"),
-    /** With `off`, the servers run no proofs. */
+    /** With `off`, the servers do not verify their backups. */
     string("backup.verify", { default: "on" }),
   ]);
   /** Null if alerts are off. */
@@ -46,9 +46,9 @@ export class ClusterRows {
     duration("alerts.after", { default: "30s", reload }),
     /** How long a problem must be gone before its alert closes. */
     duration("alerts.clear_after", { default: "60s", reload }),
-    /** The public address of the web page. With it, each message links to its cause. */
+    /** The public address of the web UI. With it, each message links to its cause. */
     string("alerts.page_url", { reload }),
-    /** The leader calls this URL every minute while alerts work. */
+    /** A dead man's switch: the leader calls this URL every minute while alerts work. */
     secret("alerts.heartbeat_url", { reload }),
     /** A file that contains that URL. */
     string("alerts.heartbeat_url_file", { reload }),

@@ -70,21 +70,21 @@ class HttpConfigRows {
 /** `ui_config` */
 class UiRows {
   // ---- Web page
-  /** Serves the web page. */
+  /** Serves the web UI. */
   enabled: Row<boolean> = bool("ui_config.enabled", { default: false, dev: true, shown });
-  /** Hides the page's controls that write. It does not restrict the API. */
+  /** Hides the web UI's controls that write. It does not restrict the API. */
   readOnly: Row<boolean> = bool("ui_config.read_only");
-  /** The path of the page. Default: `/ui/`. */
+  /** The path of the web UI. Default: `/ui/`. */
   contentPath: Row<string> = string("ui_config.content_path", { shown, map: betweenSlashes });
-  /** The entry `service` links each service on the web page to a dashboard. */
+  /** The entry `service` links each service in the web UI to a dashboard. */
   dashboardUrlTemplates: Row<UserMap> = stringMap("ui_config.dashboard_url_templates", {
     reload,
     shown: "UIConfig.DashboardURLTemplates",
   });
-  /** A directory to serve in place of the built-in page. */
+  /** A directory to serve in place of the built-in web UI. */
   dir: Row<string> = string("ui_config.dir", { shown });
   metricsProxy: Block<MetricsProxyRows> = block(new MetricsProxyRows(), "UIConfig.MetricsProxy.");
-  /** With `prometheus`, that list defaults to Prometheus's two query paths. It adds no graphs to the page. */
+  /** With `prometheus`, that list defaults to Prometheus's two query paths. It adds no graphs to the web UI. */
   metricsProvider: Row<string> = string("ui_config.metrics_provider", { reload, shown });
   metricsProviderFiles: Row<string[]> = strings("ui_config.metrics_provider_files", { support, reload, shown });
   /** A JSON object as text, or "". */
@@ -96,7 +96,7 @@ class UiRows {
 }
 
 class MetricsProxyRows {
-  /** The server behind `/v1/internal/ui/metrics-proxy/`. The built-in page does not use it. */
+  /** The server behind `/v1/internal/ui/metrics-proxy/`. The built-in web UI does not use it. */
   baseUrl: Row<string> = string("ui_config.metrics_proxy.base_url", {
     reload,
     shown: "UIConfig.MetricsProxy.BaseURL",

@@ -56,7 +56,7 @@ export class MeshRows {
 
 class ConnectRows {
   // ---- Certificate authority and intentions
-  /** Enables the certificate authority and intentions. */
+  /** Enables the service CA and intentions. */
   enabled: Row<boolean> = bool("connect.enabled", {
     dev: true,
     shown,

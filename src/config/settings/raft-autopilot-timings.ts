@@ -46,8 +46,8 @@ class PerformanceRows {
 /** Raft. Its timings are already multiplied. */
 class RaftRows {
   /**
-   * After about how many seconds a stalled leader is replaced, up to 10. Servers wait a tenth of that for a dead one,
-   * and at least 500 ms.
+   * After about how many seconds a stalled leader is replaced, up to 10. Servers wait a tenth of that for a dead
+   * leader, and at least 500 ms.
    */
   multiplier: Row<number> = int("performance.raft_multiplier", { default: 5, dev: 1, map: multiplier });
   /**
@@ -83,7 +83,7 @@ class AutopilotRows {
   lastContactThresholdMs: Row<number> = duration("autopilot.last_contact_threshold", { default: "200ms", shown });
   /** The most entries a healthy server may be behind. */
   maxTrailingLogs: Row<number> = int("autopilot.max_trailing_logs", { default: 250, shown });
-  /** The fewest voters that cleanup may leave. It always leaves three. */
+  /** The fewest voters that the removal of dead servers may leave. It always leaves three. */
   minQuorum: Row<number> = int("autopilot.min_quorum", { default: 0, shown });
   /** How long a server must be healthy before promotion, or failed before removal. */
   serverStabilizationTimeMs: Row<number> = duration("autopilot.server_stabilization_time", { default: "10s", shown });

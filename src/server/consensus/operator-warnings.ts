@@ -33,7 +33,9 @@ export function operatorLog(
     spaceChanged(error: OperationalError | null): void {
       if (error === null) log("info", "the log has space again");
       else
-        log("error", "the disk is full: this server takes no writes and does not lead until it has space", { error });
+        log("error", "the disk is full: this server takes no writes and cannot be the leader until it has space", {
+          error,
+        });
     },
     peerLostData: (id) =>
       void timers.after(LOST_FOR_SURE_MS, () => {

@@ -68,7 +68,10 @@ export class JoinGuard {
     const preview = await this.preview(primary);
     if (preview.LostCount === 0) return preview;
     if (preview.Digest !== digest)
-      throw new OperationalError("conflict", "Other records would be lost than the preview showed: look at it again");
+      throw new OperationalError(
+        "conflict",
+        "The records that would be lost have changed since the preview: review it again",
+      );
     this.#isOpen = true;
     this.#host.log("warn", "an operator has agreed to lose records to the primary", {
       primary,

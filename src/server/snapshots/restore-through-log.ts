@@ -167,7 +167,7 @@ export class RestoreWriter {
     if (level > this.#host.state.level)
       throw new OperationalError(
         "refused",
-        `the snapshot is at level ${level} and this datacenter's servers are at level ${this.#host.state.level}: ` +
+        `the snapshot has format version ${level} and this datacenter's servers use format version ${this.#host.state.level}: ` +
           "upgrade all of them first",
       );
   }

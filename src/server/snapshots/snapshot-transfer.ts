@@ -259,7 +259,7 @@ export class SnapshotReceiver<Store> {
     if (toVoter && this.#options.isEmpty())
       throw new OperationalError(
         "refused",
-        "this server has a vote and has lost its data: remove it from the group first",
+        "this server is a voter and has lost its data: remove it from the group first",
       );
     const { index } = placeOf(name);
     if (crc32c(data) !== checksum)

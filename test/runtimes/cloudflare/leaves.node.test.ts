@@ -146,9 +146,9 @@ test("client agents reconnect to a reset Durable Object before they are marked a
   await eventuallyWorks("it is in", async () => (await statusOf(worker, "m1")) === "passing");
   const { ModifyIndex } = (await ask<HealthCheck[]>(worker, "/v1/health/node/m1"))[0] as HealthCheck;
   for (let round = 0; round < 3; round += 1) {
-    const count = leaf.log.split("lost the connection to the anchor").length;
+    const count = leaf.log.split("lost the connection to the Worker").length;
     await evict(worker);
-    await eventuallyWorks("it is lost", async () => leaf.log.split("lost the connection to the anchor").length > count);
+    await eventuallyWorks("it is lost", async () => leaf.log.split("lost the connection to the Worker").length > count);
     assert.equal(await (await leaf.put(`/v1/kv/round-${round}`, "x")).text(), "true");
     // Requests that need the connection work again.
     await eventuallyWorks("it is back", async () => (await leaf.put("/v1/event/fire/again")).ok);
@@ -188,7 +188,7 @@ test("client agents and their services reappear after a Worker restarts", async 
     (await ask<unknown[]>(worker, "/v1/health/service/web?passing")).length === 1;
   await eventuallyWorks("its service is there", () => isThere(first));
   await first.stop();
-  await eventuallyWorks("it is lost", () => Promise.resolve(leaf.log.includes("lost the connection to the anchor")));
+  await eventuallyWorks("it is lost", () => Promise.resolve(leaf.log.includes("lost the connection to the Worker")));
   const second = await startWorker(t, { dir, port });
   await eventuallyWorks(
     "what needs the connection works again",
@@ -213,7 +213,7 @@ test("a failed join to a Worker reports the cause, such as a wrong token or dupl
     { token: "not-the-token-of-it" },
     /Failed to join http:[^ ]*: it answered 403: its gateway_token must match/,
   );
-  await refused({ dc: "elsewhere" }, /datacenter 'elsewhere' not found .*-datacenter to the anchor's datacenter/);
+  await refused({ dc: "elsewhere" }, /datacenter 'elsewhere' not found .*-datacenter to the Worker's datacenter/);
   await refused({ anchor: "http://127.0.0.1:1" }, /Failed to join http:\/\/127.0.0.1:1: .*(ECONNREFUSED|bad port)/);
   await refused({ anchor: "http://192.0.2.1" }, /plain http is only allowed on loopback, use https/);
   const leaf = await makeLeaf(t, { anchor: worker.base });

@@ -17,9 +17,9 @@ test("the agent's start-up banner names only the ports that the agent opens", ()
 });
 
 test("the agent's start-up banner prints a web page URL that a browser can open", () => {
-  assert.equal(row("Web Page", "-dev"), "http://127.0.0.1:8500/ui/");
-  assert.equal(row("Web Page", "-dev", "-client=0.0.0.0", "-http-port=80"), "http://127.0.0.1:80/ui/");
-  assert.equal(row("Web Page", "-dev", "-client=::1", "-ui-content-path=/p/"), "http://[::1]:8500/p/");
-  assert.equal(row("Web Page", "-data-dir=data"), undefined);
-  assert.equal(row("Web Page", "-dev", "-http-port=-1"), undefined);
+  assert.equal(row("Web UI", "-dev"), "http://127.0.0.1:8500/ui/");
+  assert.equal(row("Web UI", "-dev", "-client=0.0.0.0", "-http-port=80"), "http://127.0.0.1:80/ui/");
+  assert.equal(row("Web UI", "-dev", "-client=::1", "-ui-content-path=/p/"), "http://[::1]:8500/p/");
+  assert.equal(row("Web UI", "-data-dir=data"), undefined);
+  assert.equal(row("Web UI", "-dev", "-http-port=-1"), undefined);
 });

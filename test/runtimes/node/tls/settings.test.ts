@@ -23,7 +23,7 @@ test("each error in the TLS configuration names its setting", () => {
     [{ ca_file: truncated }, /ca_file .* damaged/],
     [{ ca_path: missing }, /ca_path: open/],
     [{ cert_file: files.cert_file }, /both cert_file and key_file/],
-    [{ verify_outgoing: true }, /verify_outgoing needs an authority/],
+    [{ verify_outgoing: true }, /verify_outgoing needs a CA/],
     [{ ca_file: ours.file, verify_incoming: true }, /verify_incoming needs a certificate/],
     [{ ca_file: ours.file, verify_gossip: true }, /verify_gossip needs a certificate/],
     [{}, /dns_tls needs a certificate/, { ports: { dns_tls: 8853 } }],
