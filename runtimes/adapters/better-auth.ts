@@ -6,14 +6,14 @@ import { ttlMsOf } from "./seconds.ts";
 
 /** Options for `secondaryStorage`. */
 export interface SecondaryStorageOptions {
-  /** What all keys begin with. Whoever may read them can take over logins. Default: "auth/". */
+  /** The prefix of all keys. Anyone who can read them can take over users' sessions. Default: "auth/". */
   prefix?: string;
 }
 
 /** TTLs are seconds, rounded up. Each method is one request, and throws `ClientError` if that fails. */
 export interface SecondaryStorage {
   get(name: string): Promise<string | null>;
-  /** Without a TTL the value lasts. With zero or less, it is deleted. @throws RangeError above ten years */
+  /** Without a TTL the value never expires. With zero or less, it is deleted. @throws RangeError above ten years */
   set(name: string, value: string, ttl?: number): Promise<void>;
   delete(name: string): Promise<void>;
   /** Of several callers, only one gets the value. */

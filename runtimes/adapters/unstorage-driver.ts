@@ -18,7 +18,7 @@ export interface DriverOptions extends DriverConnection {
   ttl?: number;
 }
 
-/** An outage or a missing right throws `ClientError`, and never looks like a missing item. */
+/** An outage or a missing permission throws `ClientError`, and never looks like a missing item. */
 export interface UnstorageDriver {
   readonly name: string;
   readonly options: DriverOptions;
@@ -29,7 +29,7 @@ export interface UnstorageDriver {
   getItemRaw(name: string): Promise<Uint8Array | null>;
   /** Sends one request for every 128 names. */
   getItems(items: readonly { key: string }[]): Promise<{ key: string; value: string | null }[]>;
-  /** `ttl` is the seconds left, rounded up. A lasting item has none. */
+  /** `ttl` is the seconds left, rounded up. It is absent if the item never expires. */
   getMeta(name: string): Promise<{ ttl?: number } | null>;
   /** `ttl` is in seconds, and zero means none. @throws RangeError if it is negative or above ten years */
   setItem(name: string, value: string, options?: { ttl?: number }): Promise<void>;
@@ -39,7 +39,7 @@ export interface UnstorageDriver {
   /** An expired name stays until the leader has deleted its key. */
   getKeys(base?: string): Promise<string[]>;
   clear(base?: string): Promise<void>;
-  /** Also reports other writers. An edge runtime lacks it, so unstorage reports its own writes there. */
+  /** Also reports other writers. In an edge runtime this method is absent, so unstorage reports only its own writes. */
   watch?(listener: ItemListener): Promise<() => void>;
   /** Ends the watches, and closes a client that the driver made. */
   dispose(): Promise<void>;

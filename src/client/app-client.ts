@@ -57,9 +57,15 @@ export interface ClientOptions<Token extends TokenSource = string> extends Trans
  * if the endpoint has no such headers. All methods reject with `ClientError`, or with the signal's reason if aborted.
  */
 export interface Client extends AsyncDisposable, Added<AddedToClient> {
-  /** Tracks a service's healthy instances in memory. The same arguments return the same object. */
+  /**
+   * Service discovery with load balancing: tracks a service's healthy instances in memory. The same arguments return
+   * the same object.
+   */
   discover(service: string, options?: DiscoverOptions): Discovery;
-  /** Waits for the lock at `key`, also through outages. @throws LockConflict, ClientError, or AbortError at `close` */
+  /**
+   * Waits for the distributed lock at `key`, and retries during outages. @throws LockConflict, ClientError, or
+   * AbortError at `close`
+   */
   lock(key: string, options?: PatientLockOptions): Promise<Lock>;
   /**
    * Waits for the lock at `key`. Returns null if `tryForMs` elapses, the signal aborts or the client closes.
@@ -95,9 +101,9 @@ export interface Client extends AsyncDisposable, Added<AddedToClient> {
 
 interface AddedToClient {
   /**
-   * Runs `work` whenever this process holds the lock at `key`. If the lead is lost or `work` throws, it waits for the
-   * lock again. Resolves when `work` returns as the leader, the signal aborts or the client is closed.
-   * @throws LockConflict, or ClientError for a refusal such as a missing right
+   * Leader election: runs `work` whenever this process holds the lock at `key`. If leadership is lost or `work` throws,
+   * it waits for the lock again. Resolves when `work` returns as the leader, the signal aborts or the client is closed.
+   * @throws LockConflict, or ClientError for a refusal such as a missing permission
    */
   lead(key: string, work: (leadership: Leadership) => unknown, options?: LeadOptions): Promise<void>;
   /**

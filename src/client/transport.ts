@@ -22,7 +22,10 @@ export interface TransportOptions<Token extends TokenSource = string> {
   token?: Token;
   /** The default datacenter for requests. If unset, the agent uses its own. */
   datacenter?: string;
-  /** A request fails if the agent is silent for this long. Default: 20,000. `Infinity` turns the limit off. */
+  /**
+   * An idle timeout: a request fails if the agent sends nothing for this long. Default: 20,000. `Infinity` turns the
+   * limit off.
+   */
   silenceMs?: number | undefined;
   /** Sent with every request. */
   headers?: Record<string, string>;
@@ -35,7 +38,7 @@ export interface RequestOptions {
   datacenter?: string;
   token?: string;
   signal?: AbortSignal;
-  /** Replaces the client's limit on silence. A blocking query gets its `wait` on top. */
+  /** Overrides the client's idle timeout. A blocking query gets its `wait` on top. */
   silenceMs?: number | undefined;
 }
 
@@ -51,7 +54,10 @@ export interface ReadOptions extends RequestOptions {
   index?: Uint64;
   /** How long to block, such as "30s". Consul's default is "5m". */
   wait?: string;
-  /** Reads an earlier state: at an index, an RFC 3339 time, or an age such as "10m". Consul does not support it. */
+  /**
+   * A point-in-time read of an earlier state: at an index, an RFC 3339 time, or an age such as "10m". Consul does not
+   * support it.
+   */
   at?: string | number;
   /** A filter expression that entries must match. */
   filter?: string;
@@ -89,7 +95,10 @@ export class ClientError extends Error {
   declare readonly status: number;
   /** The response body. */
   declare readonly body: string;
-  /** True if the reply is not an agent's, but perhaps a proxy's. Its status then says nothing about the data. */
+  /**
+   * True if the reply did not come from an agent, but perhaps from a proxy. Its status then says nothing about the
+   * data.
+   */
   declare readonly isStranger?: boolean;
   constructor(
     status: number,

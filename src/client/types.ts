@@ -39,7 +39,7 @@ export interface KeyValue extends Indexed {
   LockIndex: Uint64;
   /** The session that holds the key. */
   Session?: string;
-  /** The key is absent from this RFC 3339 time on. A lasting key has none. */
+  /** When the key expires, as an RFC 3339 time. Absent if the key has no TTL. */
   ExpiresAt?: string;
 }
 

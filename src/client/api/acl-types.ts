@@ -20,7 +20,7 @@ export interface AclToken extends Omit<stored.AclToken, "CreateTime" | "Expirati
   ExpirationTime?: string;
 }
 
-/** A token with everything that decides its rights. */
+/** A token with everything that decides its permissions. */
 export interface AclExpandedToken extends AclToken {
   ExpandedPolicies: stored.AclPolicy[] | null;
   ExpandedRoles: stored.AclRole[] | null;

@@ -39,7 +39,7 @@ export interface AclArea {
     /** Reads the token that makes the request. */
     self(options?: ReadOptions): Promise<Read<AclToken>>;
     readExpanded(id: string, options?: ReadOptions): Promise<Read<AclExpandedToken>>;
-    /** Creates a token with the same rights and new IDs. */
+    /** Creates a token with the same permissions and new IDs. */
     clone(id: string, options?: RequestOptions & { description?: string }): Promise<AclToken>;
   };
   readonly policy: AclRecords<AclPolicy, AclPolicyInput> & {

@@ -2,7 +2,7 @@
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../types/ca.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "../transport.ts";
 
-/** Roots, service certificates and the authority's configuration. */
+/** Roots, service certificates and the service CA's configuration. */
 export interface CaArea {
   roots(options?: ReadOptions): Promise<Read<CaRoots>>;
   /** A service's certificate and private key. Watch it to get each renewal. */
@@ -12,7 +12,7 @@ export interface CaArea {
   configure(configuration: Partial<CaConfiguration>, options?: RequestOptions & { rotate?: boolean }): Promise<void>;
 }
 
-/** Creates the certificate authority's methods. */
+/** Creates the service CA's methods. */
 export function caArea(transport: Transport): CaArea {
   return {
     roots: (options) => transport.read("agent/connect/ca/roots", options),

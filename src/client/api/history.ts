@@ -5,11 +5,11 @@ import type { Uint64 } from "../../types/records.ts";
 import { serializable } from "../json.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, segments, type Transport } from "../transport.ts";
 
-/** Selects rows. A moment is an index, an RFC 3339 time or an age such as "10m". */
+/** Selects rows. A point in time is an index, an RFC 3339 time or an age such as "10m". */
 export interface HistoryOptions extends RequestOptions, Pick<ReadOptions, "consistency"> {
-  /** Only rows after this moment. */
+  /** Only rows after this point in time. */
   since?: string | number;
-  /** Only rows up to this moment. Pass a page's `Next` to get the following page. */
+  /** Only rows up to this point in time. Pass a page's `Next` to get the following page. */
   until?: string | number;
   /** A page ends with the write that reaches this many rows. The default is 100. */
   limit?: number;
@@ -19,7 +19,7 @@ export interface HistoryOptions extends RequestOptions, Pick<ReadOptions, "consi
 /** With `recurse`, the key is a prefix. */
 type Recursive<T> = T & { recurse?: boolean };
 
-/** Lists changes, newest first, and undoes them. A moment before the journal's start fails with status 410. */
+/** Lists changes, newest first, and undoes them. A time before the journal's start fails with status 410. */
 export interface HistoryArea {
   all(options?: HistoryOptions): Promise<Read<History>>;
   kv(key: string, options?: Recursive<HistoryOptions>): Promise<Read<History>>;
@@ -31,7 +31,7 @@ export interface HistoryArea {
   config(kind: string, name: string, options?: HistoryOptions): Promise<Read<History>>;
   session(id: string, options?: HistoryOptions): Promise<Read<History>>;
   /**
-   * Puts keys back as they were at the moment `to`. `cas` is the `index` of a read of the same key or prefix. Returns
+   * Rolls keys back to the point in time `to`. `cas` is the `index` of a read of the same key or prefix. Returns
    * false, and writes nothing, if they have changed since that read. Skips keys that another session has locked
    * since `to`, and keys of a folder whose old values the journal lacks.
    */
@@ -41,7 +41,7 @@ export interface HistoryArea {
     index: number,
     options: RequestOptions & { cas: Uint64; access?: AccessMode | undefined },
   ): Promise<boolean>;
-  /** Forgets the old values of keys. This cannot be undone. */
+  /** Erases the old values of keys. This cannot be undone. */
   forget(key: string, options?: Recursive<RequestOptions>): Promise<void>;
 }
 

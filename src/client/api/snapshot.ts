@@ -8,7 +8,7 @@ import { readMeta } from "../transport.ts";
 export interface SnapshotArea extends Added<AddedToSnapshot> {
   /** Streams the archive, a gzipped tar file. The caller must verify its SHA256SUMS. */
   save(options?: ReadOptions): Promise<Read<ReadableStream<Uint8Array>>>;
-  /** Replaces everything the cluster holds. For a snapshot of Consul, returns what could not be restored. */
+  /** Replaces the cluster's whole state. For a snapshot of Consul, returns what could not be restored. */
   restore(archive: Uint8Array | ReadableStream<Uint8Array>, options?: RequestOptions): Promise<LeftOut[]>;
 }
 

@@ -48,7 +48,7 @@ export class NoInstanceError extends Error {
 /** Finds and calls the instances of one service. Returned by `discover`. */
 export interface Discovery extends Replica<readonly Instance[]> {
   readonly name: string;
-  /** Keys of the instances that are temporarily ejected after failures. */
+  /** Keys of the instances that are temporarily ejected after failures (outlier detection). */
   readonly ejected: string[];
   /** Picks the instance for the next request from memory. Returns null if none is known. */
   pick(tried?: ReadonlySet<string>): Instance | null;

@@ -20,7 +20,7 @@ export interface KvValue<T> {
   flags: Uint64;
   /** The session that holds the key. */
   session: string | null;
-  /** When the key ends, in epoch milliseconds. A lasting key has none. */
+  /** When the key expires, in epoch milliseconds. Absent if the key has no TTL. */
   expiresAt?: number;
 }
 
@@ -31,13 +31,16 @@ export interface KvEntry<T> extends Added<AddedToEntry<T>> {
   get(options?: ReadOptions): Promise<KvValue<T>>;
   /** Returns false if `cas`, `acquire` or `release` was refused. */
   set(value: T, options?: PutOptions): Promise<boolean>;
-  /** Returns false if the `cas` check fails. A key that is gone already gives true: use `take` to get it once. */
+  /**
+   * Returns false if the `cas` check fails. Returns true if the key is already gone. Use `take` if only one caller may
+   * succeed.
+   */
   delete(options?: DeleteOptions): Promise<boolean>;
   /**
-   * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key take turns, and a
-   * conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined, nothing
-   * is written. Only the last call of `change` takes effect. Returns the stored value. The key keeps its
-   * deadline, unless `ttlMs` gives a new one.
+   * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key run one at a time,
+   * and a conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined,
+   * nothing is written. Only the last call of `change` takes effect. Returns the stored value. The key keeps its
+   * expiry time, unless `ttlMs` gives a new one.
    * @throws Error after 100 conflicts; ClientError, or TimeoutError after `silenceMs`: the write may have happened
    */
   update(

@@ -21,11 +21,12 @@ export interface KvArea extends KvRequests, Added<KvVerbs> {
   /** Returns a typed handle for one key. */
   entry<T>(key: string, codec: Codec<T>): KvEntry<T>;
   /**
-   * Tracks a key's value in memory (null if absent). If decoding fails, a lasting previous value stays. An expiring
-   * key is dropped at its deadline, also in an outage. Calls with the same key and options share one replica.
+   * Tracks a key's value in memory (null if absent). If decoding fails, the previous value stays, unless it has a TTL.
+   * An expiring key is dropped when it expires, also during an outage. Calls with the same key and options share one
+   * replica.
    */
   follow<T>(key: string, codec: Codec<T>, options?: FollowOptions): KvReplica<T | null>;
-  /** Tracks all values under `prefix` in memory. The map's keys omit the prefix. `error` tells of hidden keys. */
+  /** Tracks all values under `prefix` in memory. The map's keys omit the prefix. `error` says if ACLs hide keys. */
   followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions): KvReplica<ReadonlyMap<string, T>>;
 }
 

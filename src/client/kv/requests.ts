@@ -9,8 +9,8 @@ import type { KeyValue } from "../types.ts";
 export type { WireKeyValue };
 
 /**
- * Set at most one of `cas`, `acquire` and `release`. Without `ttlMs`, a write with `cas` keeps the key's deadline, and
- * any other removes it.
+ * Set at most one of `cas`, `acquire` and `release`. Without `ttlMs`, a write with `cas` keeps the key's expiry time,
+ * and any other removes it.
  */
 export interface PutOptions extends TtlOptions {
   flags?: Uint64;

@@ -9,9 +9,9 @@ import { ClientError, plainKey } from "../transport.ts";
 import { txnCall } from "../api/txn.ts";
 import type { KeyValue, TxnOperation } from "../types.ts";
 
-/** Options for a write that can give its key a deadline. */
+/** Options for a write that can give its key a TTL. */
 export interface TtlOptions extends RequestOptions {
-  /** The key is absent after this time, from 1,000 to ten years. Consul refuses it, with status 501. */
+  /** The key expires after this time, from 1,000 ms to ten years. Consul refuses it, with status 501. */
   ttlMs?: number | undefined;
 }
 
@@ -24,13 +24,13 @@ export interface IncrementOptions extends TtlOptions {
 /** A counter after an increment. */
 export interface Count {
   value: number;
-  /** When the counter ends, in epoch milliseconds. A lasting one has none. */
+  /** When the counter expires, in epoch milliseconds. Absent if it has no TTL. */
   expiresAt?: number;
 }
 
 /** The KV methods that run a transaction. */
 export interface KvVerbs {
-  /** Gives a key a new deadline, and keeps its value. Returns false if it does not exist. */
+  /** Gives a key a new TTL, and keeps its value. Returns false if it does not exist. */
   expire(key: string, ttlMs: number, options?: RequestOptions): Promise<boolean>;
   /**
    * Adds to a decimal integer, atomically. A missing key counts as 0. The request is never repeated.

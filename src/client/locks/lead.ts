@@ -1,21 +1,24 @@
-// Runs a function in one process at a time, among all copies of a program.
+// Leader election: runs a function in one process at a time, among all instances of a program.
 import type { Clock } from "../clock.ts";
 import { backoffMs, onAbort } from "../clock.ts";
 import type { Lock, LockOptions } from "./lock.ts";
 import { isOutage, report } from "../outage.ts";
 import { RENEW_RETRY_MS } from "../retries-and-timeouts.ts";
 
-/** One period in which this process leads. */
+/** One period in which this process is the elected leader. `fence` is its fencing token. */
 export interface Leadership extends Pick<Lock, "fence" | "guard" | "session"> {
-  /** Aborted when the lead is lost, or the program gives it up. End your work then. */
+  /** Aborted when leadership is lost, or the program gives it up. Stop your work then. */
   readonly signal: AbortSignal;
 }
 
-/** Options for `lead`. */
+/** Options for leader election with `lead`. */
 export interface LeadOptions extends Pick<LockOptions, "sessionName" | "sessionTtlMs" | "value"> {
-  /** Ends the lead, or the wait for it. The lock is released when the function has ended. */
+  /** Gives up leadership, or stops waiting for it. The lock is released when the function has returned. */
   signal?: AbortSignal;
-  /** Called for each error that `lead` outlasts: the function's, an outage, a lost lead. Default: a warning. */
+  /**
+   * Called for each error after which `lead` retries: the function's own, an outage, or lost leadership. Default: a
+   * warning.
+   */
   onError?(error: unknown): void;
 }
 
@@ -46,7 +49,7 @@ export async function lead(
     } catch (error) {
       // Work that is interrupted usually throws, and that is no fault.
       if (!lost.aborted) {
-        // The pause gives another copy its turn. It starts short again after a lead that outlasted it.
+        // The pause gives another instance its turn. It starts short again after a leadership that outlasted it.
         failures = now() - since > backoffMs(failures + 1, () => 1) ? 1 : failures + 1;
         pauseMs = backoffMs(failures, random);
         report(onError, `the leader's work for ${key}`, error, true);

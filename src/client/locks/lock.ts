@@ -39,11 +39,14 @@ export const lockFlags = 0x2ddccbc058a50c18n;
 
 /** Options for acquiring and holding a lock. */
 export interface LockOptions extends Optional<Timing> {
-  /** Tells people who holds the lock. A client's `lock` and `lead` default to the program's name. */
+  /**
+   * The session's name, which shows operators who holds the lock. A client's `lock` and `lead` default to the program's
+   * name.
+   */
   sessionName?: string;
-  /** The lock outlasts an outage until this long after its last renewal. Default: 15 s. */
+  /** The session's TTL. During an outage, the lock is held until this long after the last renewal. Default: 15 s. */
   sessionTtlMs?: number;
-  /** The checks of the agent's node whose failure ends the lock. Default: `serfHealth`, as in Consul. */
+  /** The checks of the agent's node whose failure releases the lock. Default: `serfHealth`, as in Consul. */
   nodeChecks?: string[];
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
@@ -55,7 +58,7 @@ export interface LockOptions extends Optional<Timing> {
   monitorRetryMs?: number;
   /** Cancels the attempt. Once the lock is held, aborting fires `lost`, but the lock is kept until `release`. */
   signal?: AbortSignal;
-  /** Called for each error that acquiring or releasing waits through. Throw to stop. Default: a console warning. */
+  /** Called for each error after which acquiring or releasing is retried. Throw to stop. Default: a console warning. */
   onError?(error: unknown): void;
 }
 
@@ -72,7 +75,7 @@ export interface Lock extends AsyncDisposable {
   readonly fence: Uint64;
   /** Put this first in a `txn`. The whole transaction then fails unless the session still holds the key. */
   readonly guard: TxnOperation;
-  /** Aborted when the lock is no longer ours, with a `reason`. Its session is then ended. */
+  /** Aborted when the lock is no longer ours, with a `reason`. Its session is then destroyed. */
   readonly lost: AbortSignal;
   /** Releases the lock and destroys the session. @throws ClientError after 3 s of outage. You may call it again. */
   release(): Promise<void>;

@@ -1,8 +1,8 @@
 // A registration with a TTL check on the client's agent.
 //
-// Copies of a service settle on their IDs without knowing of each other. Each marks its check with its own notes, and
-// sends a heartbeat only to a check that still has them. Proconsul tests that in the same request (`?if-notes`). Consul
-// and earlier versions ignore the parameter, so there the client looks first.
+// Instances of a service settle on their IDs without knowing of each other. Each marks its check with its own notes,
+// and sends a heartbeat only to a check that still has them. Proconsul tests that in the same request (`?if-notes`).
+// Consul and earlier versions ignore the parameter, so there the client looks first.
 import { parseJson, stringifyJson } from "../json.ts";
 import type { RegistrationTarget, RegisteredService } from "./place.ts";
 import { addressOf, idWith } from "./place.ts";
@@ -18,7 +18,7 @@ interface Holder {
 }
 
 /**
- * @param mark tells this process from other copies at the same address
+ * @param mark tells this process from other instances at the same address
  * @param check the check's times, in Consul's fields
  */
 export function atAgent(
@@ -103,7 +103,7 @@ export function atAgent(
         isRegistered = true;
         return await update(status, output, signal);
       } catch (error) {
-        // Another copy was quicker.
+        // Another instance was quicker.
         if ((error as ClientError).status !== 409) throw error;
         refusal = error;
       }
@@ -116,11 +116,11 @@ export function atAgent(
     },
     async report(status, output, signal) {
       try {
-        // Only the service's name is wanted by copies at other addresses.
+        // Only the service's name is wanted by instances at other addresses.
         if (isRegistered && (isGuarded || id !== Name || !(await isTaken(signal))))
           return await update(status, output, signal);
       } catch (error) {
-        // The agent was replaced or has forgotten the service, or another copy has the ID.
+        // The agent was replaced or has forgotten the service, or another instance has the ID.
         const { status: code, isStranger } = error as ClientError;
         if (isStranger || ![404, 409, 500].includes(code)) throw error;
       }

@@ -1,4 +1,4 @@
-// What the two kinds of registration share: the service, and the IDs that keep copies of it apart.
+// What the two kinds of registration share: the service, and the IDs that keep its instances apart.
 import type { CheckStatus, ServiceRegistration } from "../types.ts";
 
 /** The service to register, with Consul's field names. */
@@ -7,7 +7,10 @@ export interface RegisteredService extends Pick<
   "Tags" | "Meta" | "TaggedAddresses" | "Weights" | "EnableTagOverride"
 > {
   Name: string;
-  /** Defaults to `Name`. If another copy has that, the address and port are added. Give each copy its own, or none. */
+  /**
+   * Defaults to `Name`. If another instance has that ID, the address and port are added. Give each instance its own ID,
+   * or leave it out.
+   */
   ID?: string;
   /** Where callers reach the service. Defaults to the agent's or node's address, and on a Worker to the sender's. */
   Address?: string;
@@ -20,7 +23,7 @@ export interface RegistrationTarget {
   readonly id: string;
   /** Registers the instance if necessary, and gives its status. */
   report(status: CheckStatus, output: string, signal: AbortSignal): Promise<unknown>;
-  /** Deregisters it, unless another copy has its ID by now. */
+  /** Deregisters it, unless another instance has its ID by now. */
   leave(signal: AbortSignal): Promise<unknown>;
 }
 
@@ -31,7 +34,7 @@ export function addressOf({ Address = "", Port }: Located): string {
   return Port ? `${Address}:${Port}` : Address;
 }
 
-/** An ID for a copy that cannot have the service's name. */
+/** An ID for an instance that cannot have the service's name. */
 export function idWith(name: string, suffix: string): string {
   return `${name}-${suffix}`.replace(/-?[[\]:/]+/g, "-");
 }

@@ -40,10 +40,10 @@ export interface RegisterOptions {
   background?: boolean;
   /**
    * Resolves even if the datacenter is down, after at most 2 s, and registers as soon as it can. `error` is set until
-   * then. A refusal, such as a missing right, is still thrown.
+   * then. A refusal, such as a missing permission, is still thrown.
    */
   startAnyway?: boolean;
-  /** Ends the registration, as `close` does. */
+  /** Deregisters the service, as `close` does. */
   signal?: AbortSignal;
   /** Called for each failed heartbeat. Default: one warning on the console for each outage. */
   onError?(error: unknown): void;
@@ -51,7 +51,7 @@ export interface RegisterOptions {
 
 /** An active service registration. */
 export interface Registration extends AsyncDisposable {
-  /** The instance's ID. Unless you gave it, it changes if another copy has taken it. */
+  /** The instance's ID. Unless you set it yourself, it changes if another instance has taken it. */
   readonly id: string;
   /** The last heartbeat's error, or null if it succeeded. */
   readonly error: unknown;

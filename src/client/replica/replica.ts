@@ -12,7 +12,10 @@ export interface ReplicaOptions {
    * refresh. Default: 60 s.
    */
   youngMs?: number;
-  /** How long a lookup waits for a server. Default: 5 s, and up to 20 s for a first read in a queue that moves. */
+  /**
+   * How long a lookup waits for a server. Default: 5 s. A first read that is queued behind others gets up to 20 s, as
+   * long as those are being answered.
+   */
   timeoutMs?: number;
   /** The default `waitUntil` of the object that this call returns. It does not keep the replica from being shared. */
   waitUntil?(promise: Promise<unknown>): void;
@@ -35,7 +38,9 @@ export interface Lookup<T> {
    * ACLs hide count only if none is left.
    */
   readonly stale: boolean;
-  /** Why the last refresh or decoding failed, why no refresh can start, or which right is missing. Otherwise null. */
+  /**
+   * Why the last refresh or decoding failed, why no refresh can start, or which permission is missing. Otherwise null.
+   */
   readonly error: unknown;
   readonly index: Uint64;
   /** Where the value came from. "none" means that nothing is loaded yet and `value` is empty. */
@@ -52,13 +57,17 @@ export interface Replica<T> {
    */
   lookup(options?: LookupOptions): Lookup<T>;
   /**
-   * Like `lookup`, but waits for a first value or, without a watch, for a recent enough one. After a freeze or an idle
-   * time, it waits up to 1 s. If no server is reachable, returns the cached value regardless of its age.
+   * Like `lookup`, but waits for a first value or, without a watch, for a recent enough one. After the process was
+   * suspended or idle for some time, it waits up to 1 s. If no server is reachable, returns the cached value regardless
+   * of its age.
    * @throws the server's error, a TimeoutError or the signal's reason, if there is no value
    */
   ready(options?: LookupOptions): Promise<Lookup<T>>;
   /** Yields the current value and then each change, until the signal aborts or the replica is closed. */
   changes(options?: { signal?: AbortSignal }): AsyncGenerator<Lookup<T>, void, undefined>;
-  /** Gives up this object's share of the replica. The watch stops with the last share. The value stays available. */
+  /**
+   * Releases this object's reference to the shared replica. The watch stops when the last one is released. The value
+   * stays available.
+   */
   close(): Promise<void>;
 }
