@@ -164,7 +164,7 @@ export interface AgentTls {
   setRoots(roots: readonly string[]): void;
   /** Corrects `ca_file` after a lock-out. It also applies to the next call on an open connection. */
   setTrust?(trust: AgentTrust): void;
-  /** True if `ca_file` still has an authority that `setTrust` has retired. */
+  /** True if `ca_file` still has a CA that `setTrust` has retired. */
   hasRetiredRoot?(): boolean;
   /** The certificates in use, and the configured roots that signed them. */
   expiries(): readonly CertificateExpiry[];

@@ -21,7 +21,7 @@ export interface Levels {
 
 /**
  * The levels of this build. A level defines the content of log entries and snapshots (docs/operating/upgrading.md).
- * Version 0.1.0 uses level 1. Level 2 adds ACLs and the certificate authority, and level 3 invitations, alerts and
+ * Version 0.1.0 uses level 1. Level 2 adds ACLs and the CA, and level 3 invitations, alerts and
  * autopilot's Enterprise settings. For level 4, see the constants below. A group stays at the `usual` level unless its
  * leader's configuration needs more, so that it can still be downgraded. Only tests write to this object.
  */

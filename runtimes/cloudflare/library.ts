@@ -7,7 +7,7 @@ export { CheckerObject, DatacenterObject, default, ReplicaObject, WitnessObject 
 export type { Bindings, Environment } from "./worker-variables.ts";
 
 /**
- * Serves the API and the web page below `path`, with the same access control as the whole Worker.
+ * Serves the API and the web UI below `path`, with the same access control as the whole Worker.
  *
  *     app.all("/consul/*", (c) => serveDatacenter(c.req.raw, c.env, "/consul"));
  *

@@ -36,7 +36,7 @@ export function keepAlive(): () => void {
 export const unrefFetch: typeof callFetch = async (fetch, url, init) => {
   const { process } = runtime;
   if (!process?.getBuiltinModule || isEdgeRuntime()) return callFetch(fetch, url, init);
-  // After a failure, `fetch` follows redirects, may trust other authorities, and gives the errors that callers know.
+  // After a failure, `fetch` follows redirects, may trust other CAs, and gives the errors that callers know.
   if (!fetch && needsNodeHttp(url)) return getByNodeHttp(url, init).catch(() => callFetch(fetch, url, init));
   const { pathname, search } = new URL(url);
   const channels = process.getBuiltinModule("diagnostics_channel") as Channels;

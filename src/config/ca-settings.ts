@@ -1,4 +1,4 @@
-// Validates the configuration of the certificate authority, from `connect.ca_config` or from the API.
+// Validates the configuration of the CA, from `connect.ca_config` or from the API.
 // https://developer.hashicorp.com/consul/docs/secure-mesh/certificate/built-in
 import { refused } from "../types/error.ts";
 import type { UserMap } from "../types/records.ts";
@@ -117,7 +117,7 @@ function checked(settings: CaSettings): CaSettings {
   return settings;
 }
 
-/** Validates the authority's settings. */
+/** Validates the CA's settings. */
 export function connectRules(
   { enabled, caProvider, caConfig, caSecrets }: AgentConfig["connect"],
   errors: string[],
@@ -128,7 +128,7 @@ export function connectRules(
   try {
     if (enabled) caSettings(caProvider, caConfig);
   } catch (error) {
-    // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the authority are
+    // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the CA are
     // refused.
     warnings.push(`connect: no service CA can be created: ${(error as Error).message}`);
   }

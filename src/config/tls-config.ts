@@ -56,7 +56,7 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
   if (tls.isManaged && tls.enrols)
     errors.push("tls.managed cannot be used with auto_encrypt.tls or auto_config.enabled");
   if (tls.verifyGossip) verifying("tls.internal_rpc.verify_gossip", rpc, true);
-  // An HTTPS anchor is verified against the system's authorities.
+  // An HTTPS anchor is verified against the system's CAs.
   if (rpc.verifyOutgoing && !anchor.startsWith("https:")) {
     const setting = `tls.internal_rpc.${rpc.verifyServerHostname ? "verify_server_hostname" : "verify_outgoing"}`;
     verifying(setting, rpc, false);

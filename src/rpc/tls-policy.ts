@@ -13,7 +13,7 @@ const GOSSIP_PREFIX = "/gossip/";
 const WAN_PATH = "/gossip/1/wan";
 /** Calls that only the servers of one datacenter make to each other. */
 const SERVERS_ONLY = /^\/raft\/|^\/rpc\/1\/(?:hello|backup-proof|read-index|call|restore)$/;
-/** Captures the path of a SPIFFE ID in the trust domain of the servers' own authority. */
+/** Captures the path of a SPIFFE ID in the trust domain of the servers' own CA. */
 const ISSUED_ID = /^spiffe:\/\/[^/]+\.consul(\/.*)$/i;
 
 /** Starts the URI that says how many lock-outs came before a client agent's certificate. */
@@ -67,7 +67,7 @@ export const serverName = ({ domain }: AgentConfig, datacenter: string): string 
 const isIssued = (peer: PeerCredential & { kind: "verified" }): boolean =>
   peer.isIssued || peer.uris.some((uri) => ISSUED_ID.test(uri));
 
-/** The servers' authority also signs for services, which are not agents. */
+/** The servers' CA also signs for services, which are not agents. */
 function whyNotAgent(peer: PeerCredential): string | null {
   if (peer.kind !== "verified") return peer.why;
   if (!isIssued(peer)) return null;

@@ -1,4 +1,4 @@
-// What the web page is told about tokens, and about a change of ACL records that has not been saved yet.
+// What the web UI is told about tokens, and about a change of ACL records that has not been saved yet.
 import type { AclGrants, AclLink } from "./acl.ts";
 
 /** The most that a token may do with something. */
@@ -55,7 +55,7 @@ export interface AclPreview {
   RemovesLastManager: boolean;
 }
 
-/** A token in the page's list. It has no secret. */
+/** A token in the web UI's list. It has no secret. */
 export interface ListedToken extends AclGrants {
   AccessorID: string;
   Description: string;

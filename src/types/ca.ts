@@ -1,8 +1,8 @@
-// The stored record and the API types of the servers' certificate authority.
+// The stored record and the API types of the servers' CA.
 // https://developer.hashicorp.com/consul/api-docs/connect/ca
 import type { Indexed, Uint64, UserMap } from "./records.ts";
 
-/** The stored authority of a datacenter. Times are milliseconds since the epoch. */
+/** The stored CA of a datacenter. Times are milliseconds since the epoch. */
 export interface CaRecord extends Indexed {
   ClusterID: string;
   /** The provider's configuration, without `PrivateKey`. */

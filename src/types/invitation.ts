@@ -3,7 +3,7 @@ import type { Indexed } from "./records.ts";
 
 /** What an invitation allows. */
 export interface InvitationTerms {
-  /** A server gets the key of the agents' authority, and with it everything. */
+  /** A server gets the key of the agents' CA, and with it everything. */
   Server: boolean;
   /** The name of a new datacenter that the server founds, or "" to join this one. */
   Datacenter: string;

@@ -2,10 +2,10 @@
 
 /** What to lock out. */
 export interface LockOutRequest {
-  /** The stolen machine, or "" to replace only the authority. */
+  /** The compromised node, or "" to replace only the CA. */
   readonly Node: string;
   readonly ReplaceAuthority: boolean;
-  /** For a stolen server: the secret of the management token that replaces all others. */
+  /** For a compromised server: the secret of the management token that replaces all others. */
   readonly NewToken: string;
   /** Goes on although the node is unknown, or running agents would be cut off. */
   readonly Force: boolean;
@@ -38,7 +38,7 @@ export interface LockOutReport {
   /** The datacenters that keep their keys, and why. */
   readonly Skipped: readonly { readonly Datacenter: string; readonly Reason: string }[];
   readonly DeletedTokens: readonly NamedToken[];
-  /** Tokens that a stolen server knew, and with which it can get in again. Other datacenters need them. */
+  /** Tokens that a compromised server knew, and with which it can get in again. Other datacenters need them. */
   readonly OpenTokens: readonly NamedToken[];
   readonly DeletedInvitations: readonly string[];
   /** The services that ran on the machine. It still has their tokens. */

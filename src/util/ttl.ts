@@ -1,4 +1,4 @@
-// The TTL of a key, as the HTTP API, the command line and the web page take it.
+// The TTL of a key, as the HTTP API, the command line and the web UI take it.
 import { durationMs } from "./duration.ts";
 
 const TTL_MS_MIN = 1000;

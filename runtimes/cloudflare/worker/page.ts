@@ -1,4 +1,4 @@
-// Serves the web page from the Worker, without waking an object. Cloudflare compresses the files.
+// Serves the web UI from the Worker, without waking an object. Cloudflare compresses the files.
 import { pageFile } from "../../../src/features/page/built-in-files.ts";
 import { toResponse } from "../../../src/http/reply.ts";
 

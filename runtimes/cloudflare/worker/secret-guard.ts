@@ -78,7 +78,7 @@ const refused = (why: string): Response =>
   new Response(why, { status: 403, headers: { "Content-Type": "text/plain; charset=utf-8" } });
 
 /**
- * Whether a path belongs to the web page at `root`, or leads there. The page never hides the API. It needs no secret:
+ * Whether a path belongs to the web UI at `root`, or leads there. The UI never hides the API. It needs no secret:
  * it holds no data, and it is where the user enters the secret.
  */
 export const isPagePath = (root: string, path: string): boolean =>

@@ -3,7 +3,7 @@ import { datacentersOf, type Environment } from "../worker-variables.ts";
 
 interface WorkerConfig {
   readonly hasAcls: boolean;
-  /** The path of the web page, or null if it is off. */
+  /** The path of the web UI, or null if it is off. */
   readonly pageRoot: string | null;
 }
 

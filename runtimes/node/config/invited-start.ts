@@ -86,7 +86,7 @@ async function refuseOtherAuthority(given: string, caFile: string, dataDir: stri
   const { isOfAuthority, parseInvitation } = await import("../../../src/features/setup/invitation-text.ts");
   // The agent reports a missing file itself.
   if (!existsSync(caFile)) return;
-  // The authority may have been replaced since. That file is JSON, and names the earlier ones.
+  // The CA may have been replaced since. That file is JSON, and names the earlier ones.
   const files = [caFile, `${dataDir}/${FILES.rotation}`].filter((file) => existsSync(file));
   const known = files.map((file) => readFileSync(file, "utf8").replaceAll("\\n", "\n")).join("");
   if (isOfAuthority(named(parseInvitation, given), known)) return;

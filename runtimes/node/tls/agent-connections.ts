@@ -98,7 +98,7 @@ export class Outgoing {
     };
   }
 
-  /** A gateway is either a server with a certificate of our authority, or a proxy or Worker with a public one. */
+  /** A gateway is either a server with a certificate of our CA, or a proxy or Worker with a public one. */
   #dialGateway(datacenter: string): Dial {
     return async (address, options) => {
       const { host } = splitAddress(address);

@@ -18,7 +18,7 @@ export type TlsBlock = "internalRpc" | "https";
 /** What one block presents and trusts. */
 export interface Profile extends TlsFiles {
   readonly settings: TlsListener;
-  /** If `roots` is empty, these options trust the runtime's authorities and must not be used to verify an agent. */
+  /** If `roots` is empty, these options trust the runtime's CAs and must not be used to verify an agent. */
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
 }

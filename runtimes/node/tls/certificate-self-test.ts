@@ -32,7 +32,7 @@ async function trial(profile: Profile, isClient: boolean): Promise<string | null
   const path = pathToRoot(chain, profile.roots);
   // Expiry has its own warning.
   if (!(path ?? chain).every(isCurrent)) return null;
-  // Peers may trust an authority that this agent does not have.
+  // Peers may trust a CA that this agent does not have.
   const roots = path === null ? [chain.at(-1) as X509Certificate] : profile.roots;
   const fault = await handshakeFault({ ...profile, roots }, isClient);
   if (fault === null) return null;

@@ -74,7 +74,7 @@ export const LACKS_SIGNATURE =
 const leafFault = (leaf: X509Certificate, role: Role): string | null =>
   allows(leaf, HANDSHAKE_USAGES[role]) ? null : `has a key usage that is not for a ${role}`;
 
-/** @param below the authorities between it and the peer's certificate */
+/** @param below the CAs between it and the peer's certificate */
 function issuerFault(issuer: X509Certificate, below: readonly X509Certificate[], role: Role): string | null {
   const extensions = extensionsOf(issuer);
   const valueOf = (id: string): DerValue | undefined => derValues(extensions.get(id)?.content ?? new Uint8Array())[0];

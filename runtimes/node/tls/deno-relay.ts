@@ -10,7 +10,7 @@ declare const Deno: {
   createHttpClient(options: { proxy: { transport: "tcp"; hostname: string; port: number } }): { close(): void };
 };
 
-/** The authorities to trust, and the variables that may name a proxy. */
+/** The CAs to trust, and the variables that may name a proxy. */
 export interface Trust {
   /** The default is the machine's. */
   readonly authorities?: string[];

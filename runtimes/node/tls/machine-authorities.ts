@@ -1,4 +1,4 @@
-// The authorities that an outgoing connection trusts if no CA is given: the machine's store, found as Go finds it
+// The CAs that an outgoing connection trusts if no CA is given: the machine's store, found as Go finds it
 // (https://pkg.go.dev/crypto/x509#SystemCertPool), and the runtime's own list.
 import { X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
@@ -21,7 +21,7 @@ const DIRECTORIES = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
 let roots: X509Certificate[] | undefined;
 
-/** This process's authorities. They are read once, at the first connection that needs them. */
+/** This process's CAs. They are read once, at the first connection that needs them. */
 export const machineRoots = (): X509Certificate[] => (roots ??= readMachineRoots(process.env));
 
 function readMachineRoots(env: Environment): X509Certificate[] {

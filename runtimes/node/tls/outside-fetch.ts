@@ -27,7 +27,7 @@ export function needsOwnFetch(url: URL, environment: Environment): boolean {
   return proxy !== "" || isIP(url.hostname.replace(/[[\]]/g, "")) === 0;
 }
 
-/** A `fetch` that trusts the machine's authorities and uses the environment's proxy. */
+/** A `fetch` that trusts the machine's CAs and uses the environment's proxy. */
 export async function verifiedFetch(request: Request): Promise<Response> {
   if (!needsOwnFetch(new URL(request.url), process.env)) return fetch(request);
   return (shared ??= httpsFetch(undefined, process.env))(request);

@@ -1,4 +1,4 @@
-// The certificates that a lock-out has ended: those of a replaced authority, and client agents' earlier ones.
+// The certificates that a lock-out has revoked: those of a replaced CA, and client agents' earlier ones.
 import type { X509Certificate } from "node:crypto";
 import { GENERATION_URI } from "../../../src/rpc/tls-policy.ts";
 import { hasSigned } from "./deno-chain.ts";
@@ -13,7 +13,7 @@ export interface Revocations {
 /** Before the first lock-out. */
 export const AS_CONFIGURED: Revocations = { authorities: [], retired: [], generation: 0 };
 
-/** True for an authority that was replaced. */
+/** True for a CA that was replaced. */
 export const isRetired = (root: X509Certificate, { retired }: Revocations): boolean =>
   retired.some(({ raw }) => raw.equals(root.raw));
 
@@ -29,7 +29,7 @@ const ISSUED_MS_MAX = 31 * 24 * 3_600_000;
 
 /**
  * What applies at the gateway. A proxy there has a certificate that was signed by hand, and the gateway's token.
- * A stolen client agent has neither, so only a new authority ends such a certificate.
+ * A compromised client agent has neither, so only a new CA revokes such a certificate.
  */
 export function atGateway(certificate: X509Certificate | string, trust: Revocations): Revocations {
   if (typeof certificate === "string") return trust;
@@ -47,7 +47,7 @@ export function whyRevoked(
   const signed = (root: X509Certificate): boolean => hasSigned(root, certificate);
   if (retired.some(signed)) return "the CA that signed its certificate has been replaced";
   const named = uris.find((uri) => uri.startsWith(GENERATION_URI))?.slice(GENERATION_URI.length);
-  // A server signs for itself, so only a new authority ends its certificates.
+  // A server signs for itself, so only a new CA revokes its certificates.
   if (Number(named ?? 0) >= generation || dnsNames.some((name) => name.startsWith("server."))) return null;
   return authorities.some(signed)
     ? "its certificate is from before a lock-out, or was signed manually. A gateway accepts such a certificate if it is valid for over 31 days"

@@ -1,5 +1,5 @@
-// `?if-notes`: a write that applies only while a check has the notes that the client expects. Copies of a service mark
-// their checks in that way, so that none renews or replaces another's.
+// `?if-notes`: a write that applies only while a check has the notes that the client expects. Instances of a service
+// mark their checks in that way, so that none renews or replaces another's.
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import type { ServiceDefinition } from "../../config/definitions/service-definition.ts";

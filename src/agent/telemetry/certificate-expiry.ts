@@ -7,7 +7,7 @@ import type { TelemetryAgent } from "./telemetry-agent.ts";
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** Watches the certificates of `Platform.tls` and, on a server, the built-in authority's root. */
+/** Watches the certificates of `Platform.tls` and, on a server, the built-in CA's root. */
 export class ExpiryMonitor {
   readonly #agent: TelemetryAgent;
   #timer: Timer | null = null;

@@ -1,4 +1,4 @@
-// The certificate authority: https://developer.hashicorp.com/consul/api-docs/connect/ca
+// The CA: https://developer.hashicorp.com/consul/api-docs/connect/ca
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../types/ca.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "../transport.ts";
 

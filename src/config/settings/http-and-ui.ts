@@ -1,4 +1,4 @@
-// The rows of the HTTP interface and the web page.
+// The rows of the HTTP interface and the web UI.
 import type { UserMap } from "../../types/records.ts";
 import type { IpNetwork } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
@@ -20,7 +20,7 @@ import {
 
 const support = "accepted";
 
-/** HTTP and the web page. */
+/** HTTP and the web UI. */
 export class HttpRows {
   // ---- HTTP and limits
   /** Accepts invalid key names with a warning. */

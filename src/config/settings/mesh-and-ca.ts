@@ -1,4 +1,4 @@
-// The rows of the certificate authority, enrolment, intentions, and the data that the agent writes to the store.
+// The rows of the CA, enrolment, intentions, and the data that the agent writes to the store.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/service-mesh
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/auto-config
 import type { KVRuleInput, UserMap } from "../../types/records.ts";
@@ -29,7 +29,7 @@ interface Authorization {
   assertions: string[];
 }
 
-/** The certificate authority, intentions, config entries and replicated keys. */
+/** The CA, intentions, config entries and replicated keys. */
 export class MeshRows {
   connect: Block<ConnectRows> = block(new ConnectRows(), "Connect");
   // ---- Certificate authority and intentions
@@ -73,7 +73,7 @@ class ConnectRows {
     shown: "ConnectVirtualIPCIDRv6",
     map: (range) => range || "2000::/3",
   });
-  // This and `caConfig` apply only when the authority is created. Later changes go through the API.
+  // This and `caConfig` apply only when the CA is created. Later changes go through the API.
   /** The CA provider. Only `consul` is supported. */
   caProvider: Row<string> = string("connect.ca_provider", { map: (name) => name || "consul" });
   /** The CA's initial configuration. */

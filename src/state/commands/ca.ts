@@ -1,4 +1,4 @@
-// Writes the certificate authority. The leader makes keys and certificates before it proposes the command.
+// Writes the CA. The leader makes keys and certificates before it proposes the command.
 
 import type { CaRecord } from "../../types/ca.ts";
 import type { Unindexed } from "../../types/records.ts";
@@ -12,7 +12,7 @@ interface CaSet {
   cas: number;
 }
 
-/** Replaces the authority if its ModifyIndex is `cas`, which is 0 if there is none. Otherwise the result is false. */
+/** Replaces the CA if its ModifyIndex is `cas`, which is 0 if there is none. Otherwise the result is false. */
 export const caSetCommand: CommandDescriptor<CaSet, boolean> = {
   type: "ca.set",
   level: 2,

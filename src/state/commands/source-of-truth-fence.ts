@@ -1,5 +1,5 @@
-// The commands of the `migration` table, and the fence that its record puts around the store. Every server obeys them,
-// whichever features it has.
+// The commands of the `migration` table, and the write freeze that its record puts on the store. Every server obeys
+// them, whichever features it has.
 
 import type { Migration } from "../../types/migration.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
@@ -34,7 +34,7 @@ export const COPIED_TABLES: readonly TableName[] = [
 export const isFrozen = (migration: Migration | null): boolean =>
   migration !== null && migration.Phase !== "lead" && migration.Phase !== "done";
 
-/** Says whether these changes move the fence. The record is the first row that such a command writes. */
+/** Says whether these changes change the write freeze. The record is the first row that such a command writes. */
 export function fenceMove(changes: readonly Change[]): { hasFrozenOrThawed: boolean } | null {
   const first = changes[0];
   return first?.table === "migration" ? { hasFrozenOrThawed: isFrozen(first.before) !== isFrozen(first.after) } : null;

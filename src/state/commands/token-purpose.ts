@@ -18,7 +18,7 @@ export function setPurpose(tx: Transaction, accessor: string, after: TokenPurpos
   if (before !== null || after !== null) tx.write({ table: "tokenPurposes", key, before, after });
 }
 
-/** Whether a stolen server was locked out after this token was created. */
+/** Whether a compromised server was locked out after this token was created. */
 export const isBeforeLockOut = (
   { CreateTime }: Unindexed<AclToken>,
   rows: readonly TokenPurpose[],

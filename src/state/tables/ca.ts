@@ -1,4 +1,4 @@
-// The table that holds the certificate authority in a single row.
+// The table that holds the CA in a single row.
 
 import type { CaRecord, RetiredRoot, StoredRoot, WrappedKey } from "../../types/ca.ts";
 import type { Unindexed } from "../../types/records.ts";
@@ -6,7 +6,7 @@ import { anyMap, bytes, type Form, integer, list, number, record, text } from ".
 import { SingleRowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 
-/** The authority's roots and configuration. */
+/** The CA's roots and configuration. */
 export const CA_TOPIC = "ca";
 
 /** The range of a `Date`. */
@@ -25,7 +25,7 @@ const root = record<StoredRoot>({
   CrossSigned: text,
 });
 
-/** The form of the authority in a command. */
+/** The form of the CA in a command. */
 export const caForm: Form<Unindexed<CaRecord>> = record<Unindexed<CaRecord>>({
   ClusterID: text,
   Config: anyMap,

@@ -10,9 +10,9 @@ import { INVITATIONS_TOPIC } from "./invitations.ts";
 /** What one token is for. */
 export interface TokenPurpose {
   AccessorID: string;
-  /** `lock-out` is the management token that replaced those which a stolen server knew. */
+  /** `lock-out` is the management token that replaced those which a compromised server knew. */
   Purpose: "agent" | "dns" | "replication" | "lock-out";
-  /** The machine that holds it, or the stolen server. It is in lower case, or "". */
+  /** The machine that holds it, or the compromised server. It is in lower case, or "". */
   Node: string;
   /** The datacenter of that agent, or the one that replicates. Otherwise "". */
   Datacenter: string;
@@ -23,7 +23,7 @@ export interface TokenPurpose {
   CountedOn: string;
   /** It does not expire, because an operator took it over before level 4. */
   IsExempt: boolean;
-  /** A stolen server knew this replication token. */
+  /** A compromised server knew this replication token. */
   IsCompromised: boolean;
 }
 
