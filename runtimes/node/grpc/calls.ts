@@ -21,8 +21,9 @@ const STREAMS_MAX = 250;
 const SESSION_MEGABYTES_MAX = 256;
 /** The memory for incomplete messages, of all calls together. They arrive before any token is checked. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
-/** A call may still hold this much, so that large messages cannot keep ordinary clients out, up to a second limit. */
+/** A call may still hold this much, so that large messages cannot keep ordinary clients out. */
 const ORDINARY_BYTES = 256 * 1024;
+/** The limit for all calls together, including those ordinary ones. */
 const ALL_HELD_BYTES_MAX = 4 * HELD_BYTES_MAX;
 /** Clients limit the size of trailers. */
 const REASON_CHARS_MAX = 600;

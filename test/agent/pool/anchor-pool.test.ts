@@ -21,7 +21,7 @@ const VERSIONS = {
   delegateCurrent: 4,
 };
 const DAY_MS = 86_400_000;
-/** Leaves of every version rely on these close codes. */
+// Leaves of every version rely on these three close codes.
 const REPLACED = 4001;
 const SILENT = 4002;
 const REFUSED = 4003;

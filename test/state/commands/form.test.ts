@@ -66,8 +66,9 @@ const version = { Key: "two/a", Value: bytes("x"), Flags: 0, Ms: 2e12, Origin: "
 const position = { Identity: "i", Phase: "follow" as const, Index: 5, After: "", Via: ["dc3"] };
 const seen = { lockIndex: 1, holder: "s1" };
 const VERBS: readonly TxnKVVerb[] = ["set", "cas", "lock", "check-session", "unlock", "get-or-empty", "delete-cas"];
-/** The indexes of the command under test, and of the earlier commands that it refers to. */
+/** The index of the command under test. */
 const INDEX = 11;
+// The indexes of the earlier commands that it refers to.
 const REGISTERED = 3;
 const SET = 5;
 const CONFIGURED = 8;

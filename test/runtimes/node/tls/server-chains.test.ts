@@ -31,8 +31,8 @@ function sign(name: string, key: string, issuer: string, issuerKey: string, exte
   return read(name);
 }
 
-// The twin has the name of our authority, but another key.
 const serverKey = server.files.key_file;
+// The twin has the name of our CA, but another key.
 const twinKey = client.files.key_file;
 openssl("req -x509 -out twin.pem -key", twinKey, "-subj", `/${new X509Certificate(ours.pem).subject}`);
 const forged = sign("localhost", serverKey, "twin", twinKey);
