@@ -63,8 +63,8 @@ export interface Client extends AsyncDisposable, Added<AddedToClient> {
    */
   discover(service: string, options?: DiscoverOptions): Discovery;
   /**
-   * Waits for the distributed lock at `key`, and retries during outages. @throws LockConflict, ClientError, or
-   * AbortError at `close`
+   * Waits for the distributed lock at `key`, and retries during outages.
+   * @throws LockConflict, ClientError, or AbortError at `close`
    */
   lock(key: string, options?: PatientLockOptions): Promise<Lock>;
   /**

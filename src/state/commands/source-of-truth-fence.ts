@@ -34,7 +34,10 @@ export const COPIED_TABLES: readonly TableName[] = [
 export const isFrozen = (migration: Migration | null): boolean =>
   migration !== null && migration.Phase !== "lead" && migration.Phase !== "done";
 
-/** Says whether these changes change the write freeze. The record is the first row that such a command writes. */
+/**
+ * Says whether these changes set, move or lift the write freeze. The record is the first row that such a command
+ * writes.
+ */
 export function fenceMove(changes: readonly Change[]): { hasFrozenOrThawed: boolean } | null {
   const first = changes[0];
   return first?.table === "migration" ? { hasFrozenOrThawed: isFrozen(first.before) !== isFrozen(first.after) } : null;
