@@ -2,8 +2,9 @@
 // never for the runtime's name (test/tidy.test.ts checks that).
 //
 // Each fact says where it is worked around, and the version that ends it. If no release has ended it, "Present in"
-// names the newest version on which the workaround is tested. To see whether a newer one still needs it, set the fact
-// to false and run what "Try" names on that version. A bare test name is below test/runtimes/node.
+// names the version for which the workaround was written, which is the newest that we have tried. To see whether a
+// later one still needs it, set the fact to false and do what "Try" says on that version. Paths are relative to this
+// folder, and those of tests to test/runtimes/node, unless they start with a top folder.
 //
 // This file imports no agent code and no `node:` module, so that any command can load it cheaply.
 import { needsNewerBun } from "../unsupported-runtime.ts";
@@ -62,7 +63,8 @@ export const REFUSES_CA_AS_LEAF: boolean = isDeno;
 
 /**
  * A server cannot tell a caller during the handshake that a certificate is required. tls/agent-tls.ts refuses the
- * caller after the handshake. Present in Bun 1.4.5 and Deno 2.9.6. Try tls/clients.test.ts.
+ * caller after the handshake. Assumed for Bun 1.4.5 and Deno 2.9.6, although tls/clients.test.ts passes there without
+ * it. Try `curl` without a certificate: it should report the TLS alert "certificate required".
  */
 export const CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE: boolean = isBun || isDeno;
 
@@ -88,7 +90,7 @@ export const HAS_FIXED_TLS_PROTOCOLS: boolean = isDeno;
 
 /**
  * BoringSSL has no security levels, so tls/versions-and-ciphers.ts leaves `@SECLEVEL` out.
- * Present in Bun 1.4.5. Try tls/clients.test.ts.
+ * Present in Bun 1.4.5. No test fails without it. Try a TLS 1.1 client with `tls_min_version = "TLSv1_1"`.
  */
 export const LACKS_TLS_SECURITY_LEVELS: boolean = isBun;
 
@@ -132,7 +134,7 @@ export const NEGLECTS_HANDED_SOCKETS: boolean = isBun;
 
 /**
  * `node:http` ignores TCP keep-alive on the connections that it accepts itself, so peers/listener.ts lets `node:net`
- * own the port. Present in Bun 1.4.5. Try the tests in test/system/network.
+ * own the port. Present in Bun 1.4.5. Try `ss -tno`, which shows a keep-alive timer for each connection that has one.
  */
 export const HTTP_IGNORES_TCP_KEEP_ALIVE: boolean = isBun;
 
@@ -143,8 +145,8 @@ export const HTTP_IGNORES_TCP_KEEP_ALIVE: boolean = isBun;
 export const CRASHES_ON_GOAWAY: boolean = isDeno;
 
 /**
- * `fetch` does not use ALL_PROXY or a SOCKS proxy, so tls/outside-fetch.ts leaves those to the other runtimes only.
- * Present in Node 24.21. No test covers it: call `fetch` with such a proxy in the environment.
+ * `fetch` does not use ALL_PROXY or a SOCKS proxy, so tls/outside-fetch.ts leaves such requests to `fetch` only on the
+ * other runtimes. Present in Node 24.21. No test covers it: call `fetch` with such a proxy in the environment.
  */
 export const FETCH_LACKS_SOCKS_AND_ALL_PROXY: boolean = !isBun && !isDeno;
 
@@ -158,7 +160,7 @@ export const WEB_SOCKET_HAS_OWN_TLS_OPTIONS: boolean = isBun;
 
 /**
  * The interval between TCP keep-alive probes stays at the system's 75 s. On Linux, sockets/keep-alive.ts triggers the
- * probes itself. Present in Deno 2.9.6. Try the tests in test/system/network.
+ * probes itself. Present in Deno 2.9.6. Try test/system/network/lost-client.slow.ts.
  */
 export const CANNOT_SET_KEEP_ALIVE_INTERVAL: boolean = isDeno;
 
@@ -176,7 +178,7 @@ export const NEEDS_NUMERIC_IPV6_ZONE: boolean = isDeno;
 
 /**
  * Listening on an address that the machine lacks can fail with EINVAL. sockets/open-port.ts treats it as EADDRNOTAVAIL.
- * Present in Deno 2.9.6. Try the cases of test/system/bad-days/address-days.ts.
+ * Present in Deno 2.9.6. Try starting an agent whose `bind_addr` is such an address.
  */
 export const REPORTS_MISSING_ADDRESS_AS_EINVAL: boolean = isDeno;
 
@@ -228,7 +230,7 @@ export const IGNORES_V8_FLAGS_IN_NODE_OPTIONS: boolean = isDeno;
 
 /**
  * `import` ignores the query of a file URL, so cli/import-module.ts reloads a changed file by its path.
- * Present in Bun 1.4.5. Try the tests in test/features/stack that change a module.
+ * Present in Bun 1.4.5. Try importing a file URL with two queries, and change the file in between.
  */
 export const IGNORES_QUERY_OF_FILE_URL: boolean = isBun;
 
