@@ -144,7 +144,10 @@ function importsOf(from: string): Import[] {
   });
 }
 
-/** Returns "state" for src/state/commands/kv.ts, "index" for src/index.ts, "runtimes" for any runtime, and otherwise null. */
+/**
+ * Returns "state" for src/state/commands/kv.ts, "index" for src/index.ts, "runtimes" for any runtime, and otherwise
+ * null.
+ */
 function layerOf(path: string): string | null {
   if (path.startsWith("runtimes/")) return "runtimes";
   return /^src\/([\w-]+)/.exec(path)?.[1] ?? null;
@@ -475,12 +478,14 @@ test("the Bun and Deno folders have the required files, and only files that Node
 test("in runtimes/node, only workarounds.ts asks which runtime runs it", () => {
   const asks =
     /"(?:Bun|Deno|Node)"|"(?:bun|deno)"|\b(?:Bun|Deno)\??[.:]\w|[{,] (?:Bun|Deno)\b[?,:]? ?[}{]|typeof (?:Bun|Deno)\b|process\.(?:versions|release|isBun)|navigator|RUNTIME_NAME|needsNewerBun/;
-  // These only put the runtime's name or version into a text.
+  // These only put the runtime's name or version into a text, or call its API in code that a fact has chosen.
   const onlyNames: Record<string, RegExp> = {
+    "agent-instance.ts": /^ *name: "node" \| "bun" \| "deno";$/,
     "cli/import-module.ts": /\$\{process\.versions\.node\}/,
     "host/facts.ts": /RUNTIME_NAME\.toLowerCase|\$\{process\.versions\[name\]\}/,
     "old-bun.ts": /needsNewerBun\(.*BUN_WITH_SOCKET_HANDOVER\)/,
     "tls/certificate-self-test.ts": /\$\{RUNTIME_NAME\}/,
+    "tls/deno-relay.ts": /= Deno\.createHttpClient\(/,
   };
   const found = sourcesIn("runtimes/node")
     .map((path) => path.slice("runtimes/node/".length))

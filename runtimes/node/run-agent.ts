@@ -17,6 +17,7 @@ import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
 import { print } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
+import { LACKS_V8_HEAP } from "./workarounds.ts";
 
 /** Interval between heap usage checks. */
 const HEAP_CHECK_MS = 1000;
@@ -68,7 +69,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     const { report } = instance.sink;
     // Watch the heap during startup too. Bun is skipped because it does not use V8.
     const warn = (message: string): void => report({ type: "log", level: "warn", module: "agent", message });
-    if (runtime.name !== "bun") setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
+    if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
     const running = await instance.start();
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
     stopHandling = handleSignals(instance, running, end);
