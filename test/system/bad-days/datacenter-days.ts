@@ -126,6 +126,7 @@ export const DATACENTER_DAYS: readonly Day[] = [
       for (const mishap of [serverIsOff, linkBreaksInWrite, quorumIsLost]) await mishap(site, far);
     },
     message: null,
+    mayBring: /^opened replication: The link to dc2 fails\.|^closed replication: /,
   },
   {
     title: "two datacenters are cut apart, the primary moves, and a gateway is mistyped",

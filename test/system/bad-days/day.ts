@@ -16,6 +16,8 @@ export interface Day extends Layout {
   readonly happen: (site: Site) => unknown;
   /** Matches one of `Receiver.lines`. Null if there must be no message until the remedy. */
   readonly message: RegExp | null;
+  /** The exception to a null `message`: lines that come only if the trouble lasts long enough. */
+  readonly mayBring?: RegExp;
   /** Must match none of those lines, all day. */
   readonly never?: RegExp;
   /** Where `doctor` is asked, and the first line of its first finding. Absent if no agent can know. */
@@ -40,7 +42,11 @@ export async function live(t: TestContext, day: Day): Promise<void> {
   if (day.message !== null)
     await until(`the message ${day.message}`, () => receiver.lines.join("\n"), new RegExp(day.message, "m"));
   const [remedy = "", ...commands] = day.doctor ? await findingOf(site, ...day.doctor) : [];
-  if (day.message === null) assert.deepEqual(receiver.lines, []);
+  if (day.message === null)
+    assert.deepEqual(
+      receiver.lines.filter((line) => !day.mayBring?.test(line)),
+      [],
+    );
   await day.mend?.(site, remedy.trim());
   let output = "";
   for (const printed of commands.map((line) => line.replace(/^ +\$ /, ""))) {
