@@ -1,4 +1,4 @@
-// A simulated day of a small production fits the free plan three times. bench/cloudflare-day.ts prints the counts.
+// A simulated day of a small deployment fits the free plan three times. bench/cloudflare-day.ts prints the counts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bundle } from "../../runtimes/cloudflare/local-worker.ts";
@@ -6,7 +6,7 @@ import { FREE_PLAN } from "./account.ts";
 import { DAY_VARIABLES, SMALL } from "./production-day.ts";
 import { runStage } from "./run-stage.ts";
 
-test("a day of a small production stays under a third of each free cap, and does all its work", async (t) => {
+test("a day of a small deployment stays under a third of each free cap, and does all its work", async (t) => {
   const options = { variables: DAY_VARIABLES, limits: FREE_PLAN, sleepsAfterMs: 10_000 };
   const used = await runStage(await bundle(), options, "productionDay", { size: SMALL, hours: 24 });
   t.diagnostic(JSON.stringify(used));

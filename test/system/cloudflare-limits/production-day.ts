@@ -1,4 +1,4 @@
-// A day in a small production: URLs that are checked and sometimes fail, keys, writes, locks, alerts, backups, and one
+// A day in a small deployment: URLs that are checked and sometimes fail, keys, writes, locks, alerts, backups, and one
 // isolate of an app that is busy all day. It runs on a stage.
 import { createClient, json } from "../../../src/client/index.ts";
 import { Random } from "../../../src/util/random.ts";

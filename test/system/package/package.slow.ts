@@ -180,7 +180,7 @@ process.exit(0);
         writeFileSync(file, snippet(page).replace("http://127.0.0.1:8500", agent.base));
         const { code, out, err } = await runProgram([...runtimeCommand("node"), file], built.dir);
         assert.deepEqual([code, err], [0, ""]);
-        assert.match(out, /^(200|404) [^]*(on: true|checkout is on)[^]* with fence \d+\n$/);
+        assert.match(out, /^(200|404) [^]*(on: true|checkout is on)[^]* with fencing token \d+\n$/);
       } finally {
         await agent.stop();
       }
