@@ -10,7 +10,7 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => 
 
 console.log(`${name} is ready to lead`);
 await consul.lead("example/leader", async ({ signal, fence, guard }) => {
-  console.log(`${name} leads with fence ${fence}`);
+  console.log(`${name} leads with fencing token ${fence}`);
   while (!signal.aborted) {
     // The guard makes the whole transaction fail unless we still hold the lock.
     const write = { KV: { Verb: "set", Key: "example/work", Value: `${name} at fence ${fence}` } };

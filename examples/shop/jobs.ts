@@ -34,7 +34,7 @@ async function writeReport({ signal, fence, guard }: Leadership): Promise<void> 
 await consul.lead("shop/leader", async (leadership) => {
   const { signal, fence } = leadership;
   leads = true;
-  log(`leads with fence ${fence}`);
+  log(`leads with fencing token ${fence}`);
   while (!signal.aborted) {
     // To throw would give up the lead, and a short outage is no reason for that.
     await writeReport(leadership).catch((error) => log(`no report: ${String(error)}`));

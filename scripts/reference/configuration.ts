@@ -21,7 +21,7 @@ const SECTIONS = [
   "Logs and metrics",
   "Encryption and TLS",
   "Certificate authority and intentions",
-  "Web page",
+  "Web UI",
   "Access control",
 ];
 

@@ -19,7 +19,7 @@ const REASONS: readonly (readonly [keys: string, reason: string])[] = [
   ["raft_logstore.backend raft_logstore.boltdb.* raft_boltdb.*", "There is one log format, and it is not BoltDB."],
   ["raft_logstore.disable_log_cache", "The log is read from disk only at startup, so there is no cache to turn off."],
   ["raft_logstore.verification.*", "Servers always verify the log's checksums at startup, and compare state hashes."],
-  ["ui_config.metrics_provider_*", "The web page has no metrics plug-ins."],
+  ["ui_config.metrics_provider_*", "The web UI has no metrics plug-ins."],
   ["audit.rpc_enabled", "The audit log records HTTP requests only."],
   ["auto_config.authorization.static.allow_reuse", "An intro token can always be reused until it expires."],
   ["experiments feature_gates.*", "There are no experimental features to turn on."],

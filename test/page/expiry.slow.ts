@@ -181,7 +181,7 @@ test("web page: a refused TTL is explained, and writes nothing", async () => {
   await visitor.click("button", "Save 1 line");
   await visitor.sees(/The key "held" is locked.*Nothing was written\./, "[role=alert]");
   const older =
-    "Expiring keys and counters cannot be used until all servers are up and support level 4, but the server s2 runs an older version: upgrade it";
+    "Expiring keys and counters cannot be used until all servers are up and support format version 4, but the server s2 runs an older version: upgrade it";
   for (const [status, body, words] of [
     [400, 'Failed to parse body: json: unknown field "TTL"', /Keys cannot expire here.*Nothing was written\./],
     [503, older, /s2 runs an older version: upgrade it\. Nothing was written\./],

@@ -69,7 +69,7 @@ class HttpConfigRows {
 
 /** `ui_config` */
 class UiRows {
-  // ---- Web page
+  // ---- Web UI
   /** Serves the web UI. */
   enabled: Row<boolean> = bool("ui_config.enabled", { default: false, dev: true, shown });
   /** Hides the web UI's controls that write. It does not restrict the API. */

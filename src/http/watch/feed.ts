@@ -1,5 +1,5 @@
 // A watch as a sequence of messages: the current state, then each change, with no gaps or duplicates. Messages carry a
-// position (`Place`) from which a later watch can resume. The feed is pull-based: a slow reader gets fewer, larger
+// position (`FeedPosition`) from which a later watch can resume. The feed is pull-based: a slow reader gets fewer, larger
 // messages, and nothing is buffered for it. It waits with blocking queries, so it works the same on every agent.
 import { unlessAborted } from "../../host/unless-aborted.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -23,7 +23,7 @@ export interface FeedMessage {
 export type Feed = AsyncGenerator<FeedMessage, void, undefined>;
 
 /** A reader's position: an index, and the identity of the store history that it belongs to. */
-export interface Place {
+export interface FeedPosition {
   readonly identity: string;
   readonly index: number;
   /** Identifies the reader's rights. If they change, the full state must be resent. Absent while ACLs are off. */
@@ -32,7 +32,7 @@ export interface Place {
 
 /** The changes since a position, each as `{ Op, Key, … }` in JSON. `rows` is null if the full state must be resent. */
 export interface FeedStep {
-  readonly place: Place;
+  readonly place: FeedPosition;
   readonly rows: readonly string[] | null;
   /** More fields for its message, as JSON with a leading comma. */
   readonly fields?: string;
@@ -40,7 +40,7 @@ export interface FeedStep {
 
 /** The full state. Its rows are made as they are sent. */
 export interface FeedState {
-  readonly place: Place;
+  readonly place: FeedPosition;
   readonly batches: AsyncIterable<readonly string[]>;
   /** More fields for its messages, as JSON with a leading comma. */
   readonly fields?: string;
@@ -53,9 +53,9 @@ export interface Followed {
   /** Reads the full state. */
   state(signal: AbortSignal): Promise<FeedState>;
   /** Returns the changes since `place`, without waiting for new ones. */
-  resume(place: Place, signal: AbortSignal): Promise<FeedStep>;
+  resume(place: FeedPosition, signal: AbortSignal): Promise<FeedStep>;
   /** Waits until something changes after `place`, or until a progress message is due. */
-  next(place: Place, signal: AbortSignal): Promise<FeedStep>;
+  next(place: FeedPosition, signal: AbortSignal): Promise<FeedStep>;
 }
 
 /** The row for a created or updated item. */
@@ -75,7 +75,7 @@ export const PART_CHARS: number = 256 * 1024;
  */
 export async function* changeFeed(
   followed: Followed,
-  since: Place | null,
+  since: FeedPosition | null,
   signal: AbortSignal,
   throwsAll = false,
 ): Feed {
@@ -163,7 +163,7 @@ async function* stateParts({ place, batches, fields = "" }: FeedState, contact: 
   yield part(false);
 }
 
-const at = (event: FeedEvent, place: Place, rest: string): FeedMessage =>
+const at = (event: FeedEvent, place: FeedPosition, rest: string): FeedMessage =>
   message(event, placeText(place), `"Index":${place.index}${rest}`);
 
 /** Builds a message. */
@@ -177,11 +177,11 @@ export const message = (event: FeedEvent, id: string, body: string): FeedMessage
 /**
  * Formats a position for clients. Returns "" if the history has no ID, so a watch cannot resume in the wrong history.
  */
-export const placeText = ({ identity, index, fingerprint }: Place): string =>
+export const placeText = ({ identity, index, fingerprint }: FeedPosition): string =>
   identity === "" ? "" : `${index}.${identity}${fingerprint === undefined ? "" : `.${fingerprint}`}`;
 
 /** Parses a position sent by a client. @throws OperationalError */
-export function parsePlace(text: string): Place {
+export function parsePlace(text: string): FeedPosition {
   const [, index, identity, fingerprint] =
     /^(\d{1,16})\.([0-9a-f-]{36}\.\d{1,16})(?:\.([0-9a-f]{24}))?$/.exec(text) ?? [];
   if (index === undefined || identity === undefined || Number(index) > Number.MAX_SAFE_INTEGER)

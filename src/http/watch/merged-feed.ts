@@ -2,7 +2,7 @@
 // watch, and its ID holds the positions of all watches. For a slow reader, at most one message per watch is buffered.
 import { OperationalError } from "../../types/error.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { type Feed, type FeedMessage, message, parsePlace, type Place, placeText } from "./feed.ts";
+import { type Feed, type FeedMessage, message, parsePlace, type FeedPosition, placeText } from "./feed.ts";
 import { statusOf } from "../error-replies.ts";
 
 /** The placeholder in an ID for a watch that has no position yet. */
@@ -11,7 +11,7 @@ const NO_PLACE = "-";
 /** One watch of a merged stream. */
 export interface NamedWatch {
   readonly name: string;
-  open(since: Place | null, signal: AbortSignal): Feed;
+  open(since: FeedPosition | null, signal: AbortSignal): Feed;
 }
 
 /**
@@ -69,7 +69,7 @@ function failure(error: unknown, isFirst: boolean): FeedMessage {
   return message("end", "", reason);
 }
 
-function placesOf(since: string, count: number): (Place | null)[] {
+function placesOf(since: string, count: number): (FeedPosition | null)[] {
   const ids = since === "" ? Array.from({ length: count }, () => NO_PLACE) : since.split(",");
   if (ids.length !== count)
     throw new OperationalError(

@@ -3,7 +3,7 @@ import { noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { federationIdentify } from "../../endpoint/federation.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { onAbort } from "../../rpc/request.ts";
-import type { Place } from "./feed.ts";
+import type { FeedPosition } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
 import { explainOldServer } from "../error-replies.ts";
 
@@ -80,5 +80,5 @@ export async function ensureHistoryId(c: Context): Promise<boolean> {
 }
 
 /** False if the store was replaced or the asker's rights have changed. The watch must then resend the full state. */
-export const continues = ({ shared }: Answer<unknown>, place: Place): boolean =>
+export const continues = ({ shared }: Answer<unknown>, place: FeedPosition): boolean =>
   shared.replaced !== true && shared.fingerprint === place.fingerprint;

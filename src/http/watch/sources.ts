@@ -12,7 +12,7 @@ import { OperationalError } from "../../types/error.ts";
 import type { Node } from "../../types/records.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { SharedWork, type Work } from "../../util/interruptible-work.ts";
-import { deleteRow, type FeedStep, type Followed, type Place, putRow } from "./feed.ts";
+import { deleteRow, type FeedStep, type Followed, type FeedPosition, putRow } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
 import { healthArgs } from "../routes/health.ts";
 import { checkKey, entryJson } from "../routes/kv.ts";
@@ -29,7 +29,7 @@ export function keysOf(c: Context): Followed {
   const key = recurse ? c.tail : c.requireTail("Missing key name");
   if (!recurse) checkKey(c, key);
   const querier = new Querier(c);
-  const since = async (place: Place, wait: boolean, signal: AbortSignal): Promise<FeedStep> => {
+  const since = async (place: FeedPosition, wait: boolean, signal: AbortSignal): Promise<FeedStep> => {
     const args = { key, recurse, index: place.index };
     const answer = await querier.ask(kvSince, args, wait ? place.index : 0, signal);
     const { Identity, Index, Known, Changes } = answer.shared.read.value;
@@ -151,7 +151,7 @@ export function followList<A, R>(
     const { value } = (await querier.ask(federationGet, null, 0, signal)).shared.read;
     return value === null ? "" : identityOf(value);
   };
-  const unknown = (place: Place): FeedStep => ({ place, rows: null });
+  const unknown = (place: FeedPosition): FeedStep => ({ place, rows: null });
   return {
     get lastContactMs() {
       return querier.lastContactMs;

@@ -144,7 +144,10 @@ test("alerts wait until all servers can take the level, and the leader says why 
   const logged = (text: string) => (): boolean => leader.logs.some(({ message }) => message.startsWith(text));
   await cluster.until(logged("no alerts are sent"), "the warning");
   const { State, Reason } = await statusAt(api(followers[1]!));
-  assert.match(`${State}: ${Reason}`, /^blocked: Alerts cannot start until all servers are up and support level 3/);
+  assert.match(
+    `${State}: ${Reason}`,
+    /^blocked: Alerts cannot start until all servers are up and support format version 3/,
+  );
   assert.deepEqual([leader.server.state.level, got.all], [1, []]);
   await followers[0]!.restart();
   await cluster.until(() => about("web").length === 1, "the alert", 60_000);

@@ -182,7 +182,7 @@ describe("examples", () => {
       let out = "";
       child.stdout?.on("data", (data: Buffer) => (out += data.toString()));
       const fence = (): number | null => {
-        const found = new RegExp(`${name} leads with fence (\\d+)`).exec(out)?.[1];
+        const found = new RegExp(`${name} leads with fencing token (\\d+)`).exec(out)?.[1];
         return found === undefined ? null : Number(found);
       };
       return { child, fence };

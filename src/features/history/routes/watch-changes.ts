@@ -1,5 +1,5 @@
 // /v1/watch/changes: the journal as a stream. Its state is the most recent rows, and each change adds more.
-import { type FeedState, type FeedStep, type Followed, type Place, putRow } from "../../../http/watch/feed.ts";
+import { type FeedState, type FeedStep, type Followed, type FeedPosition, putRow } from "../../../http/watch/feed.ts";
 import type { Context } from "../../../http/handler-context.ts";
 import { continues, ensureHistoryId, Querier } from "../../../http/watch/querier.ts";
 import { batches, textsOf, worked } from "../../../http/watch/rows.ts";
@@ -62,15 +62,15 @@ export class FollowedJournal implements Followed {
     };
   }
 
-  resume(place: Place, signal: AbortSignal): Promise<FeedStep> {
+  resume(place: FeedPosition, signal: AbortSignal): Promise<FeedStep> {
     return this.#since(place, 0, signal);
   }
 
-  next(place: Place, signal: AbortSignal): Promise<FeedStep> {
+  next(place: FeedPosition, signal: AbortSignal): Promise<FeedStep> {
     return this.#since(place, place.index, signal);
   }
 
-  async #since(place: Place, waitIndex: number, signal: AbortSignal): Promise<FeedStep> {
+  async #since(place: FeedPosition, waitIndex: number, signal: AbortSignal): Promise<FeedStep> {
     const answer = await this.#page(place.index, NEWEST, waitIndex, signal);
     const { start, until } = answer.shared.read.value;
     if (!isSameHistory(answer, place) || start.index > place.index) return { place, rows: null };
@@ -125,13 +125,13 @@ export class FollowedJournal implements Followed {
 
 interface Collected extends Pick<JournalPage, "from" | "fromMs"> {
   readonly rows: PlacedRow[];
-  readonly place: Place;
+  readonly place: FeedPosition;
   readonly isFiltered: boolean;
   /** It reaches the journal's start. */
   readonly isWhole: boolean;
 }
 
-const isSameHistory = (answer: Answer<JournalPage>, place: Place): boolean =>
+const isSameHistory = (answer: Answer<JournalPage>, place: FeedPosition): boolean =>
   answer.shared.read.value.identity === place.identity && continues(answer, place);
 
 function selectionOf(c: Context): (row: JournalRow) => boolean {

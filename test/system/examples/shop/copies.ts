@@ -72,7 +72,9 @@ export class Copies {
   terms(): Term[] {
     const terms: Term[] = [];
     for (const copy of this.all)
-      for (const [, time, fence] of copy.program.log.matchAll(/^(\S+) (?:leads with fence (\d+)|no longer leads)\n/gm))
+      for (const [, time, fence] of copy.program.log.matchAll(
+        /^(\S+) (?:leads with fencing token (\d+)|no longer leads)\n/gm,
+      ))
         if (fence) terms.push({ copy, fence: Number(fence), from: Date.parse(time!), to: copy.program.killedAt });
         else terms.at(-1)!.to = Date.parse(time!);
     return terms.sort((a, b) => a.from - b.from);
