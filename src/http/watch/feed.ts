@@ -1,6 +1,6 @@
 // A watch as a sequence of messages: the current state, then each change, with no gaps or duplicates. Messages carry a
-// position (`FeedPosition`) from which a later watch can resume. The feed is pull-based: a slow reader gets fewer, larger
-// messages, and nothing is buffered for it. It waits with blocking queries, so it works the same on every agent.
+// position (`FeedPosition`) from which a later watch can resume. The feed is pull-based: a slow reader gets fewer,
+// larger messages, and nothing is buffered for it. It waits with blocking queries, so it works the same on every agent.
 import { unlessAborted } from "../../host/unless-aborted.ts";
 import { OperationalError } from "../../types/error.ts";
 import { stringifyJson } from "../../util/json.ts";

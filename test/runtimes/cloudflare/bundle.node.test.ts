@@ -33,7 +33,8 @@ after(() => rmSync(dir, { recursive: true, force: true }));
 
 test("each part of the Worker fits its size limit, and the whole has no CLI, gossip or Node code", async (t) => {
   const words = ["deploy", "--dry-run", "--outdir", dir];
-  const environment = childEnvironment({ WRANGLER_SEND_METRICS: "false", CI: "1" });
+  // The banner would ask the registry for updates, and leave a cache behind.
+  const environment = childEnvironment({ WRANGLER_SEND_METRICS: "false", WRANGLER_HIDE_BANNER: "true", CI: "1" });
   const program = join(root, "node_modules/.bin/wrangler");
   const { stdout: said } = await promisify(execFile)(program, words, { cwd: root, env: environment });
   assert.match(said, /env\.DATACENTER \(DatacenterObject\)/);

@@ -50,6 +50,7 @@ test(
     const dir = mkdtempSync(join(tmpdir(), "proconsul-readme-"));
     const environment = childEnvironment({
       WRANGLER_SEND_METRICS: "false",
+      WRANGLER_HIDE_BANNER: "true",
       CI: "1",
       CLOUDFLARE_CF_FETCH_ENABLED: "false",
       PATH: join(root, "node_modules/.bin") + delimiter + process.env.PATH,

@@ -5,7 +5,8 @@ const failing = (code: string) => (): Promise<string> => Promise.reject(Object.a
 
 test("the agent uses reserved file descriptors to open files when all others are taken", async () => {
   // Test files share modules, and any agent holds descriptors back. The query gives this test its own copy.
-  const { keepSpareDescriptors, withSpare } = await import("../../../runtimes/node/spare-descriptors.ts?own");
+  const { keepSpareDescriptors, withSpare } =
+    await import("../../../../runtimes/node/sockets/spare-descriptors.ts?own");
   const again = (): string => "opened";
   await assert.rejects(withSpare(failing("EMFILE"), again), { code: "EMFILE" });
   keepSpareDescriptors();
