@@ -14,6 +14,7 @@ export function banner(config: AgentConfig, runtime: string): string {
     ["Datacenter", `'${config.datacenter}' (Segment: '<all>')`],
     ["Server", `${config.server} (Bootstrap: ${config.bootstrap})`],
     ["Client Addr", `[${config.clientAddresses.join(" ")}]${portList(clientPorts(config))}`],
+    ...ownAddressRows(config),
     ["Cluster Addr", `${config.advertiseAddress}${portList({ LAN: config.gossipLan.port, WAN: wanPort })}`],
     ["Gossip Encryption", String(config.encrypt !== "")],
     ["Auto-Encrypt-TLS", String(config.settings.get("auto_encrypt.tls") === true)],
@@ -29,8 +30,26 @@ export function banner(config: AgentConfig, runtime: string): string {
 const tcp = (addresses: readonly ListenAddress[]): { host: string; port: number } | undefined =>
   addresses.find((at) => at.type === "tcp");
 
-function clientPorts({ addresses: { http, https, dns, dnsTls } }: AgentConfig): Record<string, number | undefined> {
-  return { HTTP: tcp(http)?.port, HTTPS: tcp(https)?.port, DNS: tcp(dns)?.port, "DNS over TLS": tcp(dnsTls)?.port };
+const clientListeners = ({
+  addresses: { http, https, dns, dnsTls },
+}: AgentConfig): [string, readonly ListenAddress[]][] => [
+  ["HTTP", http],
+  ["HTTPS", https],
+  ["DNS", dns],
+  ["DNS over TLS", dnsTls],
+];
+
+const clientPorts = (config: AgentConfig): Record<string, number | undefined> =>
+  Object.fromEntries(clientListeners(config).map(([name, addresses]) => [name, tcp(addresses)?.port]));
+
+/** A row for each listener that `addresses` has moved, so that a public port does not seem to be on loopback. */
+function ownAddressRows(config: AgentConfig): [string, string][] {
+  return clientListeners(config).flatMap(([name, addresses]): [string, string][] => {
+    const hosts = addresses.flatMap((at) => (at.type === "tcp" ? [at.host] : []));
+    return hosts.every((host) => config.clientAddresses.includes(host))
+      ? []
+      : [[`${name} Addr`, `[${hosts.join(" ")}]`]];
+  });
 }
 
 /** Leaves out the ports on which nothing listens. */
