@@ -50,6 +50,6 @@ export function whyRevoked(
   // A server signs for itself, so only a new CA revokes its certificates.
   if (Number(named ?? 0) >= generation || dnsNames.some((name) => name.startsWith("server."))) return null;
   return authorities.some(signed)
-    ? "its certificate is from before a lock-out, or was signed manually. A gateway accepts such a certificate if it is valid for over 31 days"
+    ? "its certificate is from before a lock-out, or was signed manually. If you signed it for a proxy in front of a datacenter gateway, make it valid for over 31 days"
     : null;
 }

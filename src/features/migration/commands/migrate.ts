@@ -51,7 +51,9 @@ function dryRunVerdict(outcome: MigrationOutcome, ignore: readonly string[]): { 
   const lines = outcome.Obstacles.map((why, at) => `${ignore.includes(checks[at]!) ? "Ignored" : "Blocked"}: ${why}.`);
   const isBlocked = checks.some((check) => !ignore.includes(check));
   const flag = checks.includes("") ? "-force" : `-ignore=${[...new Set(checks)].join()}`;
-  lines.push(`This was a dry run: the step ${isBlocked ? `needs ${flag}` : "can proceed"}.`);
+  lines.push(
+    `This was a dry run: the step ${isBlocked ? `is blocked. Fix that first. Overriding it needs ${flag}` : "can proceed"}.`,
+  );
   return { text: lines.join("\n"), isBlocked };
 }
 

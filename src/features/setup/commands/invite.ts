@@ -59,7 +59,8 @@ Its invitation grants everything, and lasts until you delete it:
     );
     // Only the invitation goes to standard output, so that it can be piped.
     call.print(made.Invitation);
-    call.warn(`It admits ${made.Uses} × ${roleOf(made)} until ${made.ExpirationTime}. Its ID is ${made.ID}.`);
+    const machines = made.Uses === 1 ? "1 machine" : `${made.Uses} machines`;
+    call.warn(`It lets ${machines} join (role: ${roleOf(made)}) until ${made.ExpirationTime}. Its ID is ${made.ID}.`);
     return 0;
   },
 };

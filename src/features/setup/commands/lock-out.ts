@@ -22,8 +22,8 @@ const lockOut: Command = {
   synopsis: "Locks out a compromised client agent",
   operands: "[options] NODE",
   help: `Deletes the machine's tokens and invitation, and gives all other agents a new
-gossip key and new certificates. Then it removes the node. The machine may still
-be running. Agents that are off catch up when they return.
+gossip key. Client agents also get new certificates. Then it removes the node.
+The machine may still be running. Agents that are off catch up when they return.
 
     $ proconsul lock-out web-7
 

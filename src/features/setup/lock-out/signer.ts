@@ -99,7 +99,8 @@ export class Signer {
   /** Finds the signer of a fetch in the roster. A client agent's token is still to check. @throws OperationalError */
   async listed({ node, signature, digest, proof }: ReturnType<typeof readFetch>): Promise<Listed> {
     const { server } = this.keeper.rotation ?? {};
-    const advice = 'If it is yours, set it up again with "proconsul init -join"';
+    const advice =
+      'If it is yours, empty its data directory, remove init.hcl and tls/agent-ca.pem, and run "proconsul init -join"';
     const entry = server?.roster.find((each) => fold(each.node) === fold(node));
     if (!server || entry === undefined || !isStillListed(entry, this.#agent.platform.wall()))
       throw denied(`${quote(node)} was locked out, or was not a member at the last lock-out. ${advice}`);
