@@ -19,7 +19,7 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
   if (backup === null) {
     const Problem = "There is no continuous backup.";
     if (known?.OnWorkers) {
-      const Remedy = "Give the Worker an archive, as the manual's page on backups describes, and deploy it.";
+      const Remedy = "Give the Worker a bucket for backups, as the manual's page on backups describes, and deploy it.";
       return [{ Severity: "warning", Problem, Remedy, Commands: ["npx wrangler deploy"] }];
     }
     const holders = (known?.Servers ?? []).filter(({ Settings }) => Settings?.HasBackup).map(({ Node }) => Node);

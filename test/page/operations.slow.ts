@@ -266,7 +266,7 @@ test("on a Worker the reports are read once, so that the object can sleep", asyn
     ["alerts", /No open alerts.*tickets/],
     ["cluster", /Datacenters.*primary/],
     ["cluster/invitations", "their agents can attach to it"],
-    ["cluster/backups", "Give the Worker an archive"],
+    ["cluster/backups", "Give the Worker a bucket for backups"],
     ["cluster/usage", /Today, against the free plan.*Rows written.*A month on the paid plan: about \$5\.00/],
     ["cluster/doctor", /WITNESS_TOKEN is short.*There is no continuous backup.*Passed/],
   ] as const) {

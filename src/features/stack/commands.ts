@@ -45,7 +45,7 @@ const waiversOf = ({ flags }: Invocation, isAsked: boolean, saved?: Waivers): Wa
 async function saveId(call: Invocation, dir: string, id: string): Promise<void> {
   const path = `${dir}/${ID_FILE}`;
   await call.io.writeFile(path, utf8(idFileOf(id))).then(
-    () => call.warn(`The folder has no git remote, so ${path} now tells it from others of its name. Keep that file.`),
+    () => call.warn(`The folder has no git remote, so the stack's ID was saved in ${path}. Keep that file.`),
     () => call.warn(`The folder has no git remote. To tell it from others of its name, write ${id} into ${path}.`),
   );
 }

@@ -96,7 +96,7 @@ test("a repository has one name over SSH and HTTPS", () => {
 
 test("a folder without a remote gets an ID, which goes with it", async (t) => {
   const { type, stops, write, root } = await site(t, { ...keys("one", 33), "keys/common": "1" });
-  assert.match(await type("apply ./infra -yes"), /\.proconsul-stack now tells it from others/);
+  assert.match(await type("apply ./infra -yes"), /the stack's ID was saved in .*\.proconsul-stack/);
   write({ "keys/common": "1", "keys/two": "1" }, "two/infra");
   await stops("apply ./two/infra -yes", /only 1 of the 34 records that the stack "infra" owns/);
   cpSync(join(root, "infra"), join(root, "copy/infra"), { recursive: true });
