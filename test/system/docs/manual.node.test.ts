@@ -53,6 +53,15 @@ test("manual: no page installs the package by its bare name, which a stranger co
   assertAll(/\b(?:npm|pnpm|yarn|bun|deno) (?:i|install|add|dlx) ([^\n`#&;|]*)/g, (words) => !isBare(words));
 });
 
+test("manual: the page on Cloudflare shows every class and migration tag of wrangler.toml", () => {
+  const names = captures(read("wrangler.toml"), /^(?:class_name|tag) = (".*")$/gm);
+  assert.ok(names.length > 0);
+  assert.deepEqual(
+    names.filter((name) => !read("docs/operating/cloudflare.md").includes(name)),
+    [],
+  );
+});
+
 test("every message quoted on the manual's troubleshooting page exists in the source", () => {
   const cells = captures(read("docs/operating/troubleshooting.md"), /^\| (`.*?) \|/gm);
   const messages = cells.flatMap((cell) => captures(cell, /`(.*?)`/g));
