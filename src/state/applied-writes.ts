@@ -24,8 +24,9 @@ const FORGOTTEN: CommandResult = {
   ok: false,
   error: {
     code: "outcome-unknown",
+    // Snapshots store this text, so it must stay as 0.1.0 wrote it.
     message:
-      "this write is a duplicate and was not applied again; its first outcome is no longer known: check the data before you retry",
+      "this write came before and was not done again; what came of it is no longer known: look before you repeat it",
   },
 };
 
