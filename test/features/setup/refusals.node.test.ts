@@ -32,7 +32,12 @@ test("setup: the first server and joining machines refuse invalid invitations", 
       await refuses(box, inMemory, invitation, /To join by PROCONSUL_INVITATION, add -data-dir/);
       await refuses(box, box.flags, "", /PROCONSUL_INVITATION is empty/);
       await refuses(box, box.flags, "secret", /PROCONSUL_INVITATION: This is not an invitation/);
-      await refuses(box, [...box.flags, "-server", "-bootstrap-expect=1"], invitation, /could start a second group/);
+      await refuses(
+        box,
+        [...box.flags, "-server", "-bootstrap-expect=1"],
+        invitation,
+        /could start a second Raft group/,
+      );
       const env = { PROCONSUL_INVITATION: invitation };
       const founded = await box.run(["init", `-config-dir=${box.configDir}`, ...box.flags], { env });
       assert.match(`${founded.code} ${founded.err}`, /^1 PROCONSUL_INVITATION is set, but without -join/);
@@ -68,7 +73,7 @@ test("setup: the first server and joining machines refuse invalid invitations", 
       for (const given of [null, own]) await refuses(machine, machine.flags, given, lacksFile);
       await assert.rejects(embedded(null), lacksFile);
       const flags = [`-config-dir=${configDir}`];
-      await refuses(machine, [...flags, "-server", "-bootstrap"], null, /could start a second group/);
+      await refuses(machine, [...flags, "-server", "-bootstrap"], null, /could start a second Raft group/);
       await refuses(machine, flags, foreign, /is for another datacenter/);
       await assert.rejects(embedded(foreign, flags), /is for another datacenter/);
       await embedded(own, flags);

@@ -20,5 +20,5 @@ test("a Node without TypeScript, and a CommonJS package, get advice", (t) => {
     return execFileSync(process.execPath, [...flags, "main.mjs"], { cwd: dir, encoding: "utf8", stdio: "pipe" });
   };
   assert.match(run("module", "--no-experimental-strip-types"), /use Node 22.18 or later, Bun or Deno/);
-  assert.match(run("commonjs"), /let its name end in \.mts/);
+  assert.match(run("commonjs"), /change its extension to \.mts/);
 });
