@@ -7,7 +7,7 @@ import { cpuMs } from "./cpu-time.ts";
 
 const PRODUCT = new URL("../../src/", import.meta.url).href;
 /** These mostly loop over single bytes, so four of their blocks make a step. */
-const BYTEWISE = /\/(?:codec\/value|util\/(?:crc32c|fnv)|state\/(?:state-hash|row-key))\.ts$/;
+const BYTEWISE = /\/(?:codec\/value(?:-encoder)?|util\/(?:crc32c|fnv)|state\/(?:state-hash|row-key))\.ts$/;
 /** Asking V8 takes long, so turns that use less CPU time than this together are counted as one. */
 const GROUP_MS = 25;
 
