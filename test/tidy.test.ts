@@ -84,8 +84,6 @@ const PACKAGES: Record<string, readonly string[]> = {
 const RUNTIME_FILES = ["dns.ts", "http.ts", "index.ts", "main.ts", "peers.ts"];
 const RUNTIMES = ["node", "bun", "deno"];
 const LINES_MAX = 500;
-/** Exceptions to the line limit. These figures may only go down. */
-const LONG_FILES: Record<string, number> = { "src/codec/value.ts": 544 };
 /** Exports without a doc comment, by folder: these figures only go down. */
 const UNDOCUMENTED_MAX: Record<string, number> = {
   "runtimes/node": 11,
@@ -280,7 +278,7 @@ test("type imports contain only a few cycles, each within one folder", () => {
 test("no file in src or runtimes is longer than 500 lines", () => {
   const long = product
     .map((path) => ({ path, lines: read(path).split("\n").length - 1 }))
-    .filter(({ path, lines }) => lines > (LONG_FILES[path] ?? LINES_MAX));
+    .filter(({ lines }) => lines > LINES_MAX);
   assert.deepEqual(long, []);
 });
 

@@ -30,10 +30,11 @@ test(
     const dir = temporaryDir();
     const ports = await freePorts(2);
     const archive = pathToFileURL(join(dir.path, "archive")).href;
+    // A verification is a process of its own, which could write to the archive after the test has removed it.
     const settings = [
       'kv_replication = [{ from = "dc2", prefix = "both/", mode = "two-way" }]',
       `kv_replication = [{ from = "dc1", prefix = "both/", mode = "two-way" }, { from = "dc1", prefix = "copy/" }]
-     backup { to = "${archive}", every = "1s" }`,
+     backup { to = "${archive}", every = "1s", verify = "off" }`,
     ];
     const groups: GroupProcesses[] = [];
     t.after(async () => {
