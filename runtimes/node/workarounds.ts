@@ -6,7 +6,8 @@
 // later one still needs it, set the fact to false and do what "Try" says on that version. Paths are relative to this
 // folder, and those of tests to test/runtimes/node, unless they start with a top folder.
 //
-// This file imports no agent code and no `node:` module, so that any command can load it cheaply.
+// This file imports no agent code and no `node:` module, so that any command can load it cheaply. It must also
+// load without `process`, because `proconsul/testing` reaches it in workerd.
 import { needsNewerBun } from "../unsupported-runtime.ts";
 
 const isBun = "Bun" in globalThis;
@@ -19,7 +20,7 @@ export const RUNTIME_NAME: "Node" | "Bun" | "Deno" = isDeno ? "Deno" : isBun ? "
 
 /** The first Bun whose servers can take over a socket. */
 export const BUN_WITH_SOCKET_HANDOVER = "1.4";
-const isOldBun = needsNewerBun("", BUN_WITH_SOCKET_HANDOVER) !== null;
+const isOldBun = isBun && needsNewerBun("", BUN_WITH_SOCKET_HANDOVER) !== null;
 
 /**
  * The servers of `node:tls`, `node:http` and `node:http2` ignore a socket that is handed to them. old-bun.ts refuses
