@@ -44,8 +44,8 @@ const exportedNames = (text: string): string[] =>
 /** Uses the current entry point in the place of the released one. */
 const programFor = (version: string, path: string, text: string): string => {
   const entry = path.replace(/\.d\.ts$/, ".js");
-  // The middleware takes a client, and the other entry points give one.
-  const folder = entry === "hono.js" ? "taken" : "given";
+  // The middleware and the adapters take a client, and the other entry points give one.
+  const folder = ["hono.js", "better-auth.js", "unstorage-driver.js"].includes(entry) ? "taken" : "given";
   return `import type * as Released from "./${version}/${entry}";
 import type * as Current from "./${folder}/${entry}";
 export type { ${exportedNames(text).join(", ")} } from "./current/${entry}";
@@ -64,7 +64,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
     // Our own objects have all members. upgrades/own-objects.node.test.ts shows that callers can rely on that.
     write(join(folder, "given"), replaced(current, /^type Added</m, "type Added<T> = T;\ntype HiddenAdded<"));
     // A transport has private fields, so the one in a program's own client is always of the current version.
-    write(join(folder, "taken"), replaced(current, /readonly transport: Transport/, "readonly transport: unknown"));
+    write(join(folder, "taken"), replaced(current, /readonly transport: Transport/, "readonly transport: any"));
     const files = TYPED_RELEASES.flatMap((version) => {
       const declarations = recordedTypes(version);
       write(join(folder, version), declarations);
@@ -76,7 +76,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
           return file;
         });
     });
-    assert.equal(files.length, 44);
+    assert.equal(files.length, 59);
     const programs = {
       "loose-released.ts": looseProgram("./fbef0ca0"),
       "loose-current.ts": looseProgram("./current"),
