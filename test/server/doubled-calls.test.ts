@@ -78,7 +78,7 @@ test("a call retried after a restart and a leader change returns its original re
       Promise.all(sent.map(({ bytes }) => to.running!.peer(FORWARD_PATH, bytes, client.host))),
     );
     assert.deepEqual(again.slice(0, -1), answers.slice(0, -1));
-    assert.match(new TextDecoder().decode(again.at(-1)), /outcome-unknown.*is a duplicate and was not applied again/);
+    assert.match(new TextDecoder().decode(again.at(-1)), /outcome-unknown.*came before and was not done again/);
     assert.equal(await ask("GET", "/v1/kv/a?raw"), "second");
     assert.equal(await ask("GET", "/v1/kv/t?raw"), "2");
     assert.equal((JSON.parse(await ask("GET", "/v1/session/list")) as unknown[]).length, 1);
