@@ -3,7 +3,7 @@ import type { Uint64 } from "../../types/records.ts";
 import { putExpiring, type TtlOptions } from "./verbs.ts";
 import { decodeEntry, type WireKeyValue } from "./wire.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
-import { segments } from "../transport.ts";
+import { ClientError, isStream, segments } from "../transport.ts";
 import type { KeyValue } from "../types.ts";
 
 export type { WireKeyValue };
@@ -46,6 +46,12 @@ export function keyPath(key: string): string {
   return `kv/${segments(key)}`;
 }
 
+/** Whether `fetch` would send a text such as "[object Object]" in place of the value. Only untyped code can pass one. */
+function losesContent(value: unknown): boolean {
+  if (typeof value !== "object" || ArrayBuffer.isView(value) || isStream(value)) return false;
+  return /\[object (Object|Promise|Map|Set|Response)\]/.test(String(value));
+}
+
 /** Creates those methods. */
 export function kvRequests(transport: Transport): KvRequests {
   const list = async (prefix: string, recurse: boolean, options?: ReadOptions): Promise<Read<KeyValue[]>> => {
@@ -62,6 +68,13 @@ export function kvRequests(transport: Transport): KvRequests {
       transport.read(keyPath(prefix), options, { keys: true, separator: options?.separator }, []),
     async put(key, value, { flags, cas, acquire, release, ...options } = {}) {
       const query = { flags, cas, acquire, release };
+      // A lock works whatever its value is, so it is not refused.
+      if (!acquire && !release && losesContent(value))
+        throw new ClientError(
+          0,
+          "",
+          `${key}: a value must be text or bytes: await a promise, and JSON.stringify an object`,
+        );
       if (options.ttlMs !== undefined) return putExpiring(transport, key, value, query, options);
       const { text } = await transport.ask({ method: "PUT", path: keyPath(key), query, options, body: value });
       return text.trim() === "true";
