@@ -18,6 +18,7 @@ export function secretRefusal(request: Request, environment: Environment): Respo
   const said = request.headers.get(IS_SECRET_HEADER);
   if (said === null || said === String(isSecret(givenToken(request), environment))) return null;
   if (said === "false") return new Response("ACL not found", { status: 403 });
-  const why = 'The object still runs with another PROCONSUL_TOKEN: run "wrangler deploy", or wait a few minutes\n';
+  const why =
+    'The object still runs with another PROCONSUL_TOKEN: run "wrangler deploy" for this environment, or wait a few minutes\n';
   return new Response(why, { status: 503, headers: { "Retry-After": "5" } });
 }

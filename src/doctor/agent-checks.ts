@@ -1,7 +1,17 @@
 // The checks of the agent that was asked, and of its machine.
 import { describeExposure } from "../util/describe-exposure.ts";
 import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
-import { configFile, createToken, DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
+import {
+  configFile,
+  createToken,
+  DAY_MS,
+  type Finding,
+  forShell,
+  RESTART,
+  some,
+  type Verdict,
+  WRANGLER_ENV,
+} from "./finding.ts";
 import { notLoaded } from "./memory-checks.ts";
 
 const CERTIFICATE_DAYS = 30;
@@ -41,8 +51,7 @@ export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
   const finding = (name: string): Finding => ({
     Severity: "critical",
     Problem: `The Worker's secret ${name} is short or repetitive, so anybody could guess it.`,
-    Remedy:
-      "Generate a random secret, and set it in the Worker's project. The old secret stops working at once, so update every client that uses it.",
+    Remedy: `Generate a random secret, and set it in the Worker's project. The old secret stops working at once, so update every client that uses it. ${WRANGLER_ENV}`,
     Commands: ["openssl rand -hex 32", `npx wrangler secret put ${forShell(name)}`],
   });
   return WeakSecrets?.map(finding) ?? null;
@@ -77,18 +86,19 @@ export const agentToken = (agent: AgentFacts): Verdict =>
 export const dnsToken = (agent: AgentFacts): Verdict => token("dns", agent.Tokens.DNS, "DNS finds no services", agent);
 
 /** Services and checks whose changes do not reach the catalog. */
-export function registrations({ Unsynced, NotLoaded, Node }: AgentFacts): Verdict {
+export function registrations({ Unsynced, NotLoaded, Node, Exposure }: AgentFacts): Verdict {
   if (NotLoaded === true) return [notLoaded(Node)];
   if (Unsynced === undefined) return [new Unknown("This version of the agent does not report refused registrations")];
   const [first] = Unsynced;
   if (first === undefined) return [];
   const names = some(Unsynced.map(({ Kind, ID }) => `${Kind} ${ID}`));
+  // A Worker has no files.
+  const inSettings = Exposure === null ? "in CONFIG and deploy" : "in its file and reload";
   return [
     {
       Severity: "critical",
-      Problem: `The agent cannot update the catalog for ${names}, so DNS keeps the last health that it knew. For ${first.ID}: ${first.Reason}`,
-      Remedy:
-        "A registration keeps the token that made it. Register it again with a token of its own, or change the token in its file and reload. If a program registers itself, give it a new token with its former rights instead, and let it register again.",
+      Problem: `The agent cannot update the catalog for ${names}, so discovery keeps the last health that it knew. For ${first.ID}: ${first.Reason}`,
+      Remedy: `A registration keeps the token that made it. Register it again with a token of its own, or change the token ${inSettings}. If a program registers itself, give it a new token with its former rights instead, and let it register again.`,
       Commands: [
         "proconsul acl token create -service-identity=<service>",
         "proconsul services register -token=<SecretID> <file>",

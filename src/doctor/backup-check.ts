@@ -1,12 +1,12 @@
 // The check of continuous backups.
 import type { BackupStatus } from "../types/backup.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
-import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
+import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict, WRANGLER_ENV } from "./finding.ts";
 
 const PROOF_AGE_MS = 2 * DAY_MS;
 /** How `features/backup/server/compare-server-settings.ts` words a server whose settings are not the leader's. */
 const DIFFERS = /has no backup block|the same backup\.key_file|(?:cannot use|does not find) the leader's backup/;
-const WHERE = "with the same access to the storage as the servers have";
+const WHERE = "on a machine that has access to the storage";
 
 type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> & Partial<AgentFacts>;
 
@@ -19,8 +19,9 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
   if (backup === null) {
     const Problem = "There is no continuous backup.";
     if (known?.OnWorkers) {
-      const Remedy = "Give the Worker a bucket for backups, as the manual's page on backups describes, and deploy it.";
-      return [{ Severity: "warning", Problem, Remedy, Commands: ["npx wrangler deploy"] }];
+      const Remedy = `Give the Worker a bucket for backups: bind an R2 bucket as BACKUP, and add backup { to = "r2://<bucket>/<path>" } to CONFIG. Then create a key, keep a copy elsewhere, paste it as the secret, and deploy. ${WRANGLER_ENV}`;
+      const Commands = ["proconsul keygen", "npx wrangler secret put PROCONSUL_BACKUP_KEY", "npx wrangler deploy"];
+      return [{ Severity: "warning", Problem, Remedy, Commands }];
     }
     const holders = (known?.Servers ?? []).filter(({ Settings }) => Settings?.HasBackup).map(({ Node }) => Node);
     if (holders.length > 0)
@@ -58,7 +59,7 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
         ...(DIFFERS.test(backup.Reason)
           ? { Remedy: `${copyFrom("the leader")} All must reach the same storage.`, Commands: [RESTART] }
           : {
-              Remedy: `Make sure that every server can write to the storage. Then check the archive, ${WHERE}.`,
+              Remedy: `Make sure that ${known?.OnWorkers ? "the Worker" : "every server"} can write to the storage. Then check the archive, ${WHERE}.`,
               Commands: [verify(backup, known, "")],
             }),
       },

@@ -25,6 +25,9 @@ export const DAY_MS: number = 24 * 3_600_000;
 export const RESTART = "systemctl restart proconsul";
 /** The command that sets a machine's clock. */
 export const SET_CLOCK = "timedatectl set-ntp true";
+/** Goes with every command of Wrangler. A Worker does not know its environment, and the default is production. */
+export const WRANGLER_ENV =
+  "If this Worker is an environment such as staging, add --env <name> to each Wrangler command.";
 const NAMES_MAX = 5;
 
 /** Names and paths come from the agent, and end up in commands that people paste. */

@@ -16,7 +16,8 @@ const FOREIGN = "Cross-origin request refused: CORS_ORIGIN does not name the ori
 export const LIVENESS_PATH = "/livez";
 const TO_DO =
   "This datacenter is closed: no secret is set.\n" +
-  "Set one with `npx wrangler secret put PROCONSUL_TOKEN`, and send it as X-Consul-Token (or CONSUL_HTTP_TOKEN for the CLI).\n";
+  "Set one with `npx wrangler secret put PROCONSUL_TOKEN`, and send it as X-Consul-Token (or CONSUL_HTTP_TOKEN for the CLI).\n" +
+  "For an environment such as staging, add `--env <name>`, or you replace the secret of production.\n";
 
 /** Returns the response that refuses a request, or null if the request is allowed. */
 export async function refusalOf(

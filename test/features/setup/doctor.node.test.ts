@@ -321,6 +321,29 @@ test("`doctor` adapts its server count checks to a witness, an `init` setup and 
   assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "registrations", "clocks"]);
 });
 
+test("`doctor` does not send the owner of a Worker to files, reloads or servers", async (t) => {
+  const Unsynced = [{ Kind: "service" as const, ID: "api", Reason: "its token no longer resolves" }];
+  const backup = { To: "r2://bucket", Healthy: false, Reason: "no such bucket", KeyID: "" } as Facts["backup"];
+  const remedies = async (agent: Partial<AgentFacts>) =>
+    judge(await factsOf(t, { Unsynced, ...agent }, { backup }))
+      .Findings.map(({ Remedy }) => Remedy)
+      .join(" ");
+  const ofWorker = await remedies({ OnWorkers: true, Exposure: null });
+  assert.match(ofWorker, /in CONFIG and deploy.* the Worker can write/);
+  assert.doesNotMatch(ofWorker, /file|reload|server/);
+  const ofLeaf = await remedies({ OnWorkers: true });
+  assert.match(ofLeaf, /in its file and reload.* the Worker can write/);
+  assert.match(await remedies({}), /in its file and reload.* every server can write/);
+});
+
+test("each remedy with a command of Wrangler warns of environments, because the default is production", async (t) => {
+  const agent = { OnWorkers: true, Exposure: null, WeakSecrets: ["PROCONSUL_TOKEN"] };
+  const { Findings } = judge(await factsOf(t, agent, { backup: null }));
+  const withWrangler = Findings.filter(({ Commands }) => Commands.some((command) => command.includes("wrangler")));
+  assert.deepEqual(checksOf(withWrangler), ["worker-secrets", "backup"]);
+  for (const { Remedy } of withWrangler) assert.match(Remedy, /add --env <name>/);
+});
+
 test("`doctor` reports mixed versions among live members, even if the agent lacks the doctor route", async () => {
   const ask = async (...members: [build: string, status: number][]) => {
     const listed = members.map(([build, Status], at) => ({ Name: `n${at}`, Status, Tags: { build } }));
