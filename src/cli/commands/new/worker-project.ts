@@ -26,6 +26,7 @@ const GITIGNORE = `node_modules/
 .wrangler/
 .yarn/install-state.gz
 .dev.vars*
+backup.key
 .env*
 # Other machines need the tarball, even if a rule further up ignores such files.
 !/vendor/
