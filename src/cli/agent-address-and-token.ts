@@ -28,7 +28,8 @@ export const connectionFlags: readonly FlagSpec[] = [
     name: "token",
     type: "string",
     group,
-    usage: "ACL token of the requests. Also CONSUL_HTTP_TOKEN. Without one the agent's own token is used.",
+    usage:
+      "ACL token of the requests. Also CONSUL_HTTP_TOKEN. Without one, the agent's default token or else the anonymous token is used.",
   },
   {
     name: "token-file",

@@ -137,7 +137,12 @@ async function compare(call: Invocation, { rows }: ConsulState, config: AgentCon
 function describeSettings({ Settings, SettingsUnknown, HistoryMs }: Comparison, hasFiles: boolean): string {
   const ours = hasFiles ? "the files in -config" : "Proconsul's defaults (use -config for your own files)";
   const lines = Settings.map((setting) => `  ${differenceText(setting)}`);
-  if (lines.length > 0) lines.unshift(`These settings affect what clients see, and differ in ${ours}:`);
+  if (lines.length > 0) {
+    lines.unshift(`These settings affect what clients see, and differ between Consul and ${ours}:`);
+    lines.push(
+      "A setting that no file names has Proconsul's default. To keep Consul's value, set it in Proconsul's files.",
+    );
+  }
   if (SettingsUnknown !== "") lines.push(`Not checked: Consul's settings (${SettingsUnknown}).`);
   else if (lines.length === 0) lines.push(`The settings that change answers are the same in ${ours}.`);
   const kept = HistoryMs % DAY_MS === 0 ? `${HistoryMs / DAY_MS} days` : formatDuration(HistoryMs * nsPerMs);
