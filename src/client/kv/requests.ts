@@ -46,7 +46,7 @@ export function keyPath(key: string): string {
   return `kv/${segments(key)}`;
 }
 
-/** Whether `fetch` would send a text such as "[object Object]" in place of the value. Only untyped code can pass one. */
+/** Whether `fetch` would send a text such as "[object Object]" in place of a value from untyped code. */
 function losesContent(value: unknown): boolean {
   if (typeof value !== "object" || ArrayBuffer.isView(value) || isStream(value)) return false;
   return /\[object (Object|Promise|Map|Set|Response)\]/.test(String(value));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
-import { text } from "../../../src/client/index.ts";
+import { json, text } from "../../../src/client/index.ts";
 
 test("a value whose content would be lost is refused, and the key keeps its value", async () => {
   await using agent = await startTestAgent();
@@ -21,6 +21,14 @@ test("a value whose content would be lost is refused, and the key keeps its valu
     status: 400,
   });
   assert.equal((await entry.get()).value, "kept");
+});
+
+test("a forgotten await does not overwrite a JSON value", async () => {
+  await using agent = await startTestAgent();
+  const entry = agent.client.kv.entry("k", json());
+  await entry.set({ a: 1 });
+  await assert.rejects(async () => entry.set(Promise.resolve({ a: 2 })), /await it first/);
+  assert.deepEqual((await entry.get()).value, { a: 1 });
 });
 
 test("a value that has a text or bytes of its own is stored", async () => {
