@@ -6,6 +6,7 @@
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { gunzipSync } from "node:zlib";
 import { LOAD_CORE, processorMs, residentMiB } from "../agent/load.ts";
 import { ask, download } from "../cluster/fill.ts";
 import { quantile, sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
@@ -112,6 +113,10 @@ async function measure(side: string, datacenter: Datacenter): Promise<Map<string
   };
   for (const [name, path] of Object.entries(READS)) await repeat(name, touch, () => download(server, `/v1/${path}`));
   rows.set("peak memory so far, MiB", residentMiB(server.pid as number, "VmHWM"));
+  if (new RegExp(flags.only).test("snapshot size")) {
+    const reply = await fetch(`${server.base}/v1/snapshot`);
+    rows.set("snapshot size, uncompressed kB", gunzipSync(await reply.arrayBuffer()).length / 1000);
+  }
 
   if (new RegExp(flags.only).test("restart")) {
     rows.set("restart after kill -9, ms", await datacenter.restart());
