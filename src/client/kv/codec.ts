@@ -18,11 +18,7 @@ export const text: Codec<string> = {
 export const bytes: Codec<Uint8Array> = { encode: (value) => value, decode: (value) => value };
 
 const anyJson: Codec<unknown> = {
-  encode(value) {
-    // It would be stored as {}, and the types of a plain `json()` allow it.
-    if (value instanceof Promise) throw new TypeError("the value is a promise: await it first");
-    return JSON.stringify(value);
-  },
+  encode: (value) => JSON.stringify(value),
   // This decoder drops a byte order mark, which some editors write and JSON does not allow.
   decode: (value) => JSON.parse(new TextDecoder().decode(value)),
 };

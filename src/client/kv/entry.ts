@@ -80,7 +80,12 @@ export function kvEntry<T>(
   return {
     key,
     get,
-    set: (value, options) => kv.put(key, codec.encode(value), options),
+    set(value, options) {
+      // The types of a plain `json()` allow a promise, which it would store as {}.
+      if (value instanceof Promise)
+        return Promise.reject(new TypeError(`${key}: the value is a promise: await it first`));
+      return kv.put(key, codec.encode(value), options);
+    },
     delete: (options) => kv.delete(key, options),
     take: async (options) => decode(await kv.take(key, options)).value,
     async update(change, options = {}) {

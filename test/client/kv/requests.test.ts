@@ -12,7 +12,7 @@ test("a value whose content would be lost is refused, and the key keeps its valu
   const values = [{ a: 1 }, [{ a: 1 }], Promise.resolve("a"), new Map([["a", 1]]), new Set("a"), new Response("a")];
   for (const value of values as never[])
     for (const write of [() => kv.put("k", value), () => kv.put("k", value, { ttlMs: 60_000 }), () => entry.set(value)])
-      await assert.rejects(write, /k: a value must be text or bytes/);
+      await assert.rejects(write, /k: (a value must be text or bytes|the value is a promise)/);
   await assert.rejects(
     entry.update(() => ({ a: 1 }) as never),
     /must be text or bytes/,
@@ -27,7 +27,7 @@ test("a forgotten await does not overwrite a JSON value", async () => {
   await using agent = await startTestAgent();
   const entry = agent.client.kv.entry("k", json());
   await entry.set({ a: 1 });
-  await assert.rejects(async () => entry.set(Promise.resolve({ a: 2 })), /await it first/);
+  await assert.rejects(entry.set(Promise.resolve({ a: 2 })), /await it first/);
   assert.deepEqual((await entry.get()).value, { a: 1 });
 });
 
