@@ -80,12 +80,12 @@ test("doctor names a registration whose token is gone or too weak, and its remed
   };
   const own = { ServiceIdentities: [{ ServiceName: "web" }] };
   await dc.ok(`DELETE ${await register(MANAGES)}`);
-  assert.match(await found(), /for service web.*check service:web, so DNS.*its token no longer resolves/);
+  assert.match(await found(), /for service web.*check service:web, so discovery.*its token no longer resolves/);
 
   const weakened = await register(own);
   await dc.ok(`PUT ${weakened}`, {});
   await dc.ok("PUT agent/check/pass/service:web");
-  assert.match(await found(), /check service:web, so DNS.*Permission denied/);
+  assert.match(await found(), /check service:web, so discovery.*Permission denied/);
   await register(own);
 });
 
