@@ -2,7 +2,9 @@
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
 import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
 import { managementToken } from "../../../src/acl/new-token.ts";
+import { snapshotRestoreAccess } from "../../../src/agent/actions/snapshots.ts";
 import { stateToRestore } from "../../../src/features/backup/archive/state-for-restore.ts";
+import { newRequest } from "../../../src/rpc/request.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import type { AclToken } from "../../../src/types/acl.ts";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -96,13 +98,17 @@ export class RevokedAccess extends Clients {
     else await this.#tryWrite(this.pick([null, ANONYMOUS_SECRET_ID, ...this.#deleted]), this.anyNode());
   }
 
-  /** As the route does, whose gzip would not replay. */
+  /** Skips HTTP, whose gzip would not replay, but not the routing, which waits until a new leader has caught up. */
   async #restore(): Promise<void> {
     const world = this.#world;
     const snapshot = this.pick(this.#own.length > 0 && chance(this.random, 0.6) ? this.#own : this.#foreign);
-    const restoring = world.leader?.running?.agent.serverRole
-      .restore(snapshot, { asker: MANAGEMENT_TOKEN, datacenter: "" })
-      .then((report) => {
+    const agent = world.leader?.running?.agent;
+    if (agent === undefined) return;
+    const args = { state: snapshot, access: "" as const, isDryRun: false };
+    const request = newRequest(snapshotRestoreAccess, args, { asker: MANAGEMENT_TOKEN, datacenter: "" });
+    const restore = async () => agent.route.act(request);
+    const restoring = restore()
+      .then(({ Access: report }) => {
         world.fire(`restore-${report?.Mode}`);
         if ((report?.LeftOut ?? 0) > 0) world.fire("restore-left-tokens-out");
       })
