@@ -1,5 +1,5 @@
 // The released versions, as modules and as the `proconsul` command, for tests that run several versions together.
-// scripts/keep-release.ts created the files, from the commits 6d2ec94, 95ee2ee1, fbef0ca0 and 8f859b5b.
+// scripts/keep-release.ts created the files, from the commits 6d2ec94, 95ee2ee1, fbef0ca0, 8f859b5b and 5cc28ea6.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -20,7 +20,7 @@ export interface Release {
 }
 
 /** The third is a commit. It has level 3, but calls itself 0.2.0. */
-export type Version = "0.1.0" | "0.2.0" | "fbef0ca0" | "0.3.0";
+export type Version = "0.1.0" | "0.2.0" | "fbef0ca0" | "0.3.0" | "0.4.0";
 
 /** The file that runs the released command, on any runtime. */
 export function releasedTool(version: Version = "0.1.0"): string {

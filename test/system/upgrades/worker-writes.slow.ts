@@ -37,7 +37,7 @@ async function stored(worker: LocalWorker): Promise<Record<string, string[]>> {
   };
 }
 
-for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0"])
+for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0"])
   test(`a Worker of ${version} loses no acknowledged write in an upgrade and a rollback`, async (t) => {
     const own = await bundle();
     const released = releasedWorker(version);

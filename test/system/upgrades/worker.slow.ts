@@ -49,7 +49,7 @@ test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgra
   assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.1.0");
 });
 
-for (const version of ["fbef0ca0", "0.3.0"])
+for (const version of ["fbef0ca0", "0.3.0", "0.4.0"])
   test(`a Worker of ${version} keeps all its data at level 3 through an upgrade and a downgrade`, async (t) => {
     const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
     t.after(() => rmSync(dir, { recursive: true, force: true }));

@@ -1,4 +1,4 @@
-// A rolling upgrade from each release with level 3, in a datacenter that its `init` has set up.
+// A rolling upgrade from each release that has `init`, in a datacenter that this command has set up.
 // Runner: 1 core, every change
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -15,14 +15,15 @@ import { releasedTool, type Version } from "./released.ts";
 const CURRENT = [...runtimeCommand("node"), toolFile()];
 const PAUSE_MS = 20;
 
-for (const [version, shownAs] of [
-  ["fbef0ca0", "0.2.0"],
-  ["0.3.0", "0.3.0"],
+for (const [version, shownAs, level] of [
+  ["fbef0ca0", "0.2.0", "3"],
+  ["0.3.0", "0.3.0", "3"],
+  ["0.4.0", "0.4.0", "4"],
 ] as const)
   test(`servers of ${version} keep writes, invitations and alerts through an upgrade and a downgrade`, (t) =>
-    upgrade(t, version, shownAs));
+    upgrade(t, version, shownAs, level));
 
-async function upgrade(t: TestContext, version: Version, shownAs: string): Promise<void> {
+async function upgrade(t: TestContext, version: Version, shownAs: string, level: string): Promise<void> {
   const earlier = [...runtimeCommand("node"), releasedTool(version)];
   const hook = await WebhookReceiver.start(t);
   const settings = {
@@ -62,7 +63,7 @@ async function upgrade(t: TestContext, version: Version, shownAs: string): Promi
   await whole(first);
   const invitations = await read(first, "operator/invitations");
   assert.ok(invitations.length > 0);
-  assert.equal((await read(first, "agent/self")).Stats.consul.level, "3");
+  assert.equal((await read(first, "agent/self")).Stats.consul.level, level);
 
   const acknowledged: string[][] = [[], [], []];
   const writing = new AbortController();
