@@ -2,14 +2,14 @@
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
+import { callFetch, type ClientFetch, isStream, reason, unrepeatable, UNSENT } from "./call-fetch.ts";
 import type { Clock, Sleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import { ROTATIONS_MAX, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { heldMs, Silence, takesLong } from "./silence.ts";
 import { foreignReplyTest } from "./strangers.ts";
 
-/** The part of `fetch` the client uses. */
-export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
+export type { ClientFetch };
 
 /** A token, or a function that returns the current one. It is called for each request, so it should cache. */
 export type TokenSource = string | (() => string | undefined | Promise<string | undefined>);
@@ -342,8 +342,6 @@ export class Transport {
 // The function lets bundlers drop the class if it is unused.
 const OWN_SEND: unknown = /* @__PURE__ */ (() => Reflect.get(Transport.prototype, "send"))();
 
-/** How the runtimes word a failure that comes before the first byte of a request. */
-const UNSENT = /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
 /** Ends the message of a write whose reply did not arrive. */
 export const MAY_HAVE_HAPPENED = "; the write may have happened";
 
@@ -355,45 +353,6 @@ const nameOf = (method: Method, url: string): string =>
 export function foreignReplyError(request: string, status: number, text: string): ClientError {
   const message = `${request}: the reply (status ${status}) is not an agent's: check the address and any proxy`;
   return Object.assign(new ClientError(status, text.trim(), message), { isStranger: true });
-}
-
-/** True for bodies that can be read only once: streams (including Node's) and generators. */
-export function isStream(body: unknown): boolean {
-  return "getReader" in Object(body) || Symbol.asyncIterator in Object(body);
-}
-
-/** If a reused connection breaks, Bun and Deno silently send its request again, unless the body is a stream. */
-function unrepeatable(text: string): Body {
-  if (!("Bun" in globalThis || "Deno" in globalThis)) return text;
-  return new ReadableStream({
-    pull(stream) {
-      stream.enqueue(new TextEncoder().encode(text));
-      stream.close();
-    },
-  });
-}
-
-/** Calls a `fetch` function, or the `fetch` method of an object. */
-export async function callFetch(
-  fetch: TransportOptions["fetch"] = globalThis,
-  url: string,
-  init: RequestInit & { duplex?: "half" },
-): Promise<Response> {
-  if (typeof fetch !== "function" && !fetch.fetch)
-    throw new TypeError("there is no fetch here: pass one in the options");
-  if (isStream(init.body)) init.duplex = "half";
-  try {
-    // Browsers and Workers throw if the global `fetch` is called as a method of another object.
-    return await (typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init));
-  } catch (error) {
-    // Node refuses the signals of jsdom before it sends anything. The callers stop waiting by themselves.
-    if (init.signal && /Expected signal.*AbortSignal/.test(reason(Object(error))))
-      return callFetch(fetch, url, { ...init, signal: null });
-    // Node and Deno obey https://fetch.spec.whatwg.org/#port-blocking.
-    if (!/^bad port$|port \d+ are blocked/.test(reason(Object(error)))) throw error;
-  }
-  const { port, host } = new URL(url);
-  throw new TypeError(`fetch blocks port ${port}: move ${host} to another port`);
 }
 
 /** Returns the query of a request with its "?", or "" if it has none. */
@@ -458,10 +417,4 @@ export function readMeta(headers: Headers): ReadMeta {
     cacheAgeSeconds: Number(headers.get("Age")) || 0,
     filteredByAcls: headers.get("X-Consul-Results-Filtered-By-ACLs") === "true",
   };
-}
-
-/** Finds the most specific message: in the cause, its first error (for multi-address hosts), or the error itself. */
-function reason(error: unknown): string {
-  const { cause, message } = error as Error & { cause?: { message?: string; errors?: { message?: string }[] } };
-  return cause?.message || cause?.errors?.[0]?.message || message || String(error);
 }

@@ -2,7 +2,7 @@
 // through the runtime. Where it cannot, the request is an ordinary one, and holds the process until its watch is idle.
 import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep } from "./clock.ts";
-import { callFetch } from "./transport.ts";
+import { callFetch } from "./call-fetch.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
 import { UNREF } from "./unref-key.ts";
 

@@ -15,7 +15,7 @@ import {
   UNREACHABLE_STATUS,
 } from "../retries-and-timeouts.ts";
 import type { TransportOptions } from "../transport.ts";
-import { callFetch, isStream } from "../transport.ts";
+import { callFetch, isStream } from "../call-fetch.ts";
 
 /** How an attempt ended. */
 export type Outcome = Response | Failure;

@@ -3,7 +3,8 @@ import type { Uint64 } from "../../types/records.ts";
 import { putExpiring, type TtlOptions } from "./verbs.ts";
 import { decodeEntry, type WireKeyValue } from "./wire.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
-import { ClientError, isStream, segments } from "../transport.ts";
+import { isStream } from "../call-fetch.ts";
+import { ClientError, segments } from "../transport.ts";
 import type { KeyValue } from "../types.ts";
 
 export type { WireKeyValue };

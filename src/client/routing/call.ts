@@ -6,7 +6,7 @@ import { TimeoutError, within } from "../clock.ts";
 import type { DiscoverOptions, ServiceRequest } from "../discovery/discovery.ts";
 import type { Pool } from "../discovery/instance-pool.ts";
 import { CALL_MS } from "../retries-and-timeouts.ts";
-import { isStream } from "../transport.ts";
+import { isStream } from "../call-fetch.ts";
 import { stickinessOf } from "./choice.ts";
 import type { Asked } from "./matching.ts";
 import type { Edit, Route, Split } from "./plan.ts";

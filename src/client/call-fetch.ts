@@ -1,0 +1,53 @@
+// Calls the program's `fetch`, and makes up for what the runtimes do differently.
+
+/** The part of `fetch` the client uses. */
+export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
+
+/** How the runtimes word a failure that comes before the first byte of a request. */
+export const UNSENT: RegExp =
+  /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
+
+/** True for bodies that can be read only once: streams (including Node's) and generators. */
+export function isStream(body: unknown): boolean {
+  return "getReader" in Object(body) || Symbol.asyncIterator in Object(body);
+}
+
+/** If a reused connection breaks, Bun and Deno silently send its request again, unless the body is a stream. */
+export function unrepeatable(text: string): BodyInit {
+  if (!("Bun" in globalThis || "Deno" in globalThis)) return text;
+  return new ReadableStream({
+    pull(stream) {
+      stream.enqueue(new TextEncoder().encode(text));
+      stream.close();
+    },
+  });
+}
+
+/** Calls a `fetch` function, or the `fetch` method of an object. */
+export async function callFetch(
+  fetch: ClientFetch | { fetch: ClientFetch } | undefined = globalThis,
+  url: string,
+  init: RequestInit & { duplex?: "half" },
+): Promise<Response> {
+  if (typeof fetch !== "function" && !fetch.fetch)
+    throw new TypeError("there is no fetch here: pass one in the options");
+  if (isStream(init.body)) init.duplex = "half";
+  try {
+    // Browsers and Workers throw if the global `fetch` is called as a method of another object.
+    return await (typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init));
+  } catch (error) {
+    // Node refuses the signals of jsdom before it sends anything. The callers stop waiting by themselves.
+    if (init.signal && /Expected signal.*AbortSignal/.test(reason(Object(error))))
+      return callFetch(fetch, url, { ...init, signal: null });
+    // Node and Deno obey https://fetch.spec.whatwg.org/#port-blocking.
+    if (!/^bad port$|port \d+ are blocked/.test(reason(Object(error)))) throw error;
+  }
+  const { port, host } = new URL(url);
+  throw new TypeError(`fetch blocks port ${port}: move ${host} to another port`);
+}
+
+/** Finds the most specific message: in the cause, its first error (for multi-address hosts), or the error itself. */
+export function reason(error: unknown): string {
+  const { cause, message } = error as Error & { cause?: { message?: string; errors?: { message?: string }[] } };
+  return cause?.message || cause?.errors?.[0]?.message || message || String(error);
+}
