@@ -6,6 +6,7 @@ import type { KvEntry } from "./entry.ts";
 import { kvEntry } from "./entry.ts";
 import type { KvRequests } from "./requests.ts";
 import { keyPath, kvRequests } from "./requests.ts";
+import { treeDecoder } from "./tree-decoder.ts";
 import type { Updater } from "./update.ts";
 import { type KvVerbs, kvVerbs } from "./verbs.ts";
 import { decodeEntry, type WireKeyValue } from "./wire.ts";
@@ -78,25 +79,15 @@ export function kvArea(
     followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
       // The agent sees the prefix without leading and repeated slashes.
       const seen = plainKey(prefix);
-      let expiring = new Set<string>();
-      const decode: Decode<WireKeyValue[], ReadonlyMap<string, T>> = (entries, before, report) => {
-        const values = new Map<string, T>();
-        const wasExpiring = expiring;
-        expiring = new Set();
-        for (const { Key, Value, ExpiresAt } of entries.map(decodeEntry)) {
-          const name = Key.slice(seen.length);
-          try {
-            values.set(name, codec.decode(Value));
-            if (ExpiresAt) expiring.add(name);
-          } catch (error) {
-            // One undecodable value must not block updates to the others.
-            report(new Error(`${Key}: ${String(error)}`, { cause: error }));
-            if (before.has(name) && !wasExpiring.has(name)) values.set(name, before.get(name) as T);
-          }
-        }
-        return values;
-      };
-      return follow(prefix, true, codec, decode, new Map(), options, treeHiding(seen));
+      return follow<ReadonlyMap<string, T>>(
+        prefix,
+        true,
+        codec,
+        treeDecoder(seen, codec),
+        new Map(),
+        options,
+        treeHiding(seen),
+      );
     },
   };
 }
