@@ -14,7 +14,7 @@ export interface DriverConnection {
   datacenter?: string | undefined;
   /** As for `createClient`. */
   fetch?: ClientOptions["fetch"];
-  /** A Worker's service binding, or its name. */
+  /** A Worker's service binding, or in Nitro its name. */
   binding?: string | { fetch: ClientFetch } | undefined;
 }
 
@@ -55,6 +55,11 @@ function variable(name: string): string | undefined {
 function bindingNamed(name: string): { fetch: ClientFetch } {
   const found = lookUp(name) as { fetch: ClientFetch } | undefined;
   if (typeof found?.fetch === "function") return found;
+  if (!(globalThis as Environments).__env__)
+    throw new TypeError(
+      `there is no service binding ${JSON.stringify(name)} to look up: only Nitro on Workers finds one by its name. ` +
+        `In another Worker, pass { binding: env.${name}, token: env.CONSUL_HTTP_TOKEN }. Elsewhere, leave binding out`,
+    );
   throw new TypeError(
     `there is no service binding ${JSON.stringify(name)}: add it to the Worker's services, or leave out the option binding`,
   );

@@ -1,11 +1,14 @@
 // `proconsul/unstorage-driver`: a folder of keys as a driver for unstorage 1 and 2, and so for Nitro and Nuxt
 // (https://unstorage.unjs.io/guide/custom-driver). It does not import unstorage.
+import type { Added } from "../../src/client/added.ts";
 import type { Client } from "../../src/client/app-client.ts";
 import { isEdgeRuntime } from "../../src/client/clock.ts";
 import { text } from "../../src/client/kv/codec.ts";
+import { warnOfIgnoredTtl } from "../../src/client/kv/ignored-ttl.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import type { KeyValue } from "../../src/client/types.ts";
 import { checkConnection, connect, type DriverConnection } from "./driver-client.ts";
+import { readMany, writeMany } from "./item-batches.ts";
 import { folderOf, nameOf, pathOf } from "./item-names.ts";
 import { type ItemListener, watchItems } from "./item-watch.ts";
 import { ttlMsOf } from "./seconds.ts";
@@ -19,7 +22,7 @@ export interface DriverOptions extends DriverConnection {
 }
 
 /** An outage or a missing permission throws `ClientError`, and never looks like a missing item. */
-export interface UnstorageDriver {
+export interface UnstorageDriver extends Added<AddedToDriver> {
   readonly name: string;
   readonly options: DriverOptions;
   readonly flags: { ttl: boolean };
@@ -45,15 +48,23 @@ export interface UnstorageDriver {
   dispose(): Promise<void>;
 }
 
-/** The most that one transaction may have. */
-const OPERATIONS_MAX = 128;
+interface AddedToDriver {
+  /** Like `setItem`, in one request for up to 128 items. After an error, some of them may be written. */
+  setItems(
+    items: readonly { key: string; value: string; options?: { ttl?: number } }[],
+    common?: { ttl?: number },
+  ): Promise<void>;
+}
 
 /** Makes a driver. It connects at its first use. @throws TypeError or RangeError for an invalid option */
 export default function unstorageDriver(options: DriverOptions): UnstorageDriver {
   const folder = folderOf(options?.base);
   checkConnection(options);
+  warnOfIgnoredTtl(options, "ttl", "seconds");
   const byDefault = expiry(options.ttl ?? 0);
   const watches = new Set<AbortController>();
+  /** Ends the last watch that threw. It goes on until the next call, because unstorage does not make one. */
+  let endRefused: (() => void) | undefined;
   let made: Client | undefined;
 
   const client = (): Client => options.client ?? (made ??= connect(options));
@@ -61,18 +72,23 @@ export default function unstorageDriver(options: DriverOptions): UnstorageDriver
   // The slash keeps "a" from covering "ab".
   const prefixOf = (base?: string): string => (base ? `${keyOf(base.replace(/:$/, ""))}/` : folder);
   const read = async (name: string): Promise<KeyValue | null> => (await client().kv.get(keyOf(name))).value;
-  const write: UnstorageDriver["setItemRaw"] = async (name, value, given) => {
+  const expiryFor = (given?: { ttl?: number }): { ttlMs?: number } => {
+    warnOfIgnoredTtl(given, "ttl", "seconds");
     const ttl = given?.ttl ?? null;
-    await client().kv.put(keyOf(name), bodyOf(value), ttl === null ? byDefault : expiry(ttl));
+    return ttl === null ? byDefault : expiry(ttl);
   };
+  const write: UnstorageDriver["setItemRaw"] = async (name, value, given) =>
+    void (await client().kv.put(keyOf(name), bodyOf(value), expiryFor(given)));
   const watch: UnstorageDriver["watch"] = async (listener) => {
     const over = new AbortController();
     const end = (): void => (watches.delete(over), over.abort());
+    endRefused?.();
     watches.add(over);
     try {
       await watchItems(client(), folder, listener, over.signal);
     } catch (error) {
-      end();
+      endRefused?.();
+      endRefused = end;
       throw error;
     }
     return end;
@@ -94,6 +110,14 @@ export default function unstorageDriver(options: DriverOptions): UnstorageDriver
     getMeta: async (name) => metaOf(await read(name)),
     setItem: write,
     setItemRaw: write,
+    async setItems(items, common) {
+      const writes = items.map(({ key, value, options: own }) => ({
+        key: keyOf(key),
+        value: bytesOf(bodyOf(value)),
+        ...expiryFor({ ...common, ...own }),
+      }));
+      await writeMany(client(), writes);
+    },
     removeItem: async (name) => void (await client().kv.delete(keyOf(name))),
     getKeys: async (base) =>
       (await keysBelow(client(), prefixOf(base))).flatMap((key) => nameOf(key.slice(folder.length)) ?? []),
@@ -111,6 +135,9 @@ export default function unstorageDriver(options: DriverOptions): UnstorageDriver
 
 const expiry = (ttl: number): { ttlMs?: number } => (ttl === 0 ? {} : { ttlMs: ttlMsOf(ttl) });
 
+const bytesOf = (body: string | Uint8Array): Uint8Array =>
+  typeof body === "string" ? new TextEncoder().encode(body) : body;
+
 const textOf = (entry: KeyValue | null): string | null => entry && text.decode(entry.Value);
 
 function metaOf(entry: KeyValue | null): { ttl?: number } | null {
@@ -126,23 +153,6 @@ function bodyOf(value: unknown): string | Uint8Array {
   // `instanceof` would miss one from another realm.
   if (Object.prototype.toString.call(value) === "[object ArrayBuffer]") return new Uint8Array(value as ArrayBuffer);
   throw new TypeError("a raw value must be text or bytes: use setItem for other values");
-}
-
-async function readMany(client: Client, keys: readonly string[]): Promise<(KeyValue | null)[]> {
-  const entries: (KeyValue | null)[] = [];
-  for (let start = 0; start < keys.length; start += OPERATIONS_MAX) {
-    const batch = keys.slice(start, start + OPERATIONS_MAX);
-    // With "get", one missing key would fail them all.
-    const { ok, results, errors } = await client.txn(batch.map((Key) => ({ KV: { Verb: "get-or-empty", Key } })));
-    if (!ok) throw new ClientError(409, errors.map(({ What }) => What).join("; "));
-    const found = new Map(results.map(({ KV }) => [KV?.Key, KV]));
-    for (const key of batch) {
-      // A transaction leaves out what the token may not read. A plain read is refused, and names the missing right.
-      const entry = found.get(key) ?? (await client.kv.get(key)).value;
-      entries.push(entry?.CreateIndex ? entry : null);
-    }
-  }
-  return entries;
 }
 
 async function keysBelow({ kv }: Client, prefix: string): Promise<string[]> {

@@ -1,5 +1,6 @@
 // The KV store: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes, and a missing key is null.
 import type { Uint64 } from "../../types/records.ts";
+import { warnOfIgnoredTtl } from "./ignored-ttl.ts";
 import { putExpiring, type TtlOptions } from "./verbs.ts";
 import { decodeEntry, type WireKeyValue } from "./wire.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
@@ -76,6 +77,7 @@ export function kvRequests(transport: Transport): KvRequests {
           "",
           `${key}: a value must be text or bytes: await a promise, and JSON.stringify an object`,
         );
+      warnOfIgnoredTtl(options);
       if (options.ttlMs !== undefined) return putExpiring(transport, key, value, query, options);
       const { text } = await transport.ask({ method: "PUT", path: keyPath(key), query, options, body: value });
       return text.trim() === "true";

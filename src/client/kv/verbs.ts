@@ -2,6 +2,7 @@
 // before 0.4.0 refuse its new verbs, whereas they would ignore a new parameter of a PUT and keep the key for ever.
 import type { Uint64 } from "../../types/records.ts";
 import { systemClock, within } from "../clock.ts";
+import { warnOfIgnoredTtl } from "./ignored-ttl.ts";
 import { isBytes } from "../json.ts";
 import { expiryOf } from "./wire.ts";
 import type { Body, RequestOptions, ReplicaReadOptions, Transport } from "../transport.ts";
@@ -113,6 +114,7 @@ export function kvVerbs(transport: Transport): KvVerbs {
       !!(await run(transport, key, [{ Verb: "expire", TTL: ttlText(ttlMs) }], options, MISSING)),
     async increment(key, { by: By = 1, ttlMs, ...options } = {}) {
       if (!By || !Number.isSafeInteger(By)) throw new ClientError(0, "", "by must be a safe integer other than 0");
+      warnOfIgnoredTtl({ ...options, ttlMs });
       const TTL = ttlMs === undefined ? ttlMs : ttlText(ttlMs);
       const entry = (await run(transport, key, [{ Verb: "increment", By, TTL }], options))!;
       return { value: +new TextDecoder().decode(entry.Value), ...expiryOf(entry) };

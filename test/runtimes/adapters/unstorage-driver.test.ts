@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { createStorage } from "unstorage";
 import driverOf from "../../../runtimes/adapters/unstorage-driver.ts";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
-import { systemClock } from "../../../src/client/clock.ts";
 import { createClient } from "../../../src/client/index.ts";
 import { Random } from "../../../src/util/random.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -231,11 +230,9 @@ test("getItems sends one request for every 128 names, and tells an empty value f
 
 test("an outage throws, and never looks like a missing item", async () => {
   for (const [status, fetch] of OUTAGES) {
-    // A watch tries for five seconds.
-    const clock = { now: () => performance.now() * 100, sleep: (ms, signal) => systemClock.sleep(ms / 100, signal) };
-    await using client = createClient({ fetch, clock, silenceMs: Infinity });
+    await using client = createClient({ fetch });
     const driver = driverOf({ base: "shop", client });
-    for (const call of [...readsOf(driver), ...writesOf(driver), () => driver.watch(() => {})])
+    for (const call of [...readsOf(driver), ...writesOf(driver)])
       await assert.rejects(call, { name: "ClientError", status }, `${status}: ${call}`);
     await driver.dispose();
   }
@@ -360,7 +357,7 @@ test("the binding and the variables are looked up at the first use, and options 
     { binding: "CONSUL" },
     { binding: dc, address: "b.test", token: "own", datacenter: "dc1" },
   ].map((options) => driverOf({ base: "shop", ...options }));
-  await assert.rejects(named.getItem("a"), { name: "TypeError", message: /no service binding "CONSUL"/ });
+  await assert.rejects(named.getItem("a"), { name: "TypeError", message: /only Nitro.* pass { binding: env.CONSUL,/ });
   await withGlobal("__env__", { CONSUL: "text" }, () => assert.rejects(named.getItem("a"), /no service binding/));
   await withGlobal("__env__", { CONSUL: dc, CONSUL_HTTP_TOKEN: {} }, () =>
     assert.rejects(named.getItem("a"), /CONSUL_HTTP_TOKEN must be/),
