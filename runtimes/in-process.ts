@@ -79,7 +79,12 @@ export function inProcess(
     }
   };
 
-  const client = createClient({ fetch, token: running.agent.config.acl.tokens.initialManagement });
+  // Its requests need no connections.
+  const client = createClient({
+    fetch,
+    concurrency: Infinity,
+    token: running.agent.config.acl.tokens.initialManagement,
+  });
   let closing: Promise<void> | undefined;
   const closeOnce = async (): Promise<void> => {
     try {

@@ -1,6 +1,7 @@
 // The application client, small enough for edge runtimes. It needs only `fetch`, and works with both Consul and
 // Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
 import type { Added } from "./added.ts";
+import { budgetOf } from "./budget/budget.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
 import type { TokenSource, TransportOptions } from "./transport.ts";
@@ -26,7 +27,7 @@ import type { Leadership, LeadOptions } from "./locks/lead.ts";
 import { lead } from "./locks/lead.ts";
 import type { Lock, LockOptions, PatientLockOptions } from "./locks/lock.ts";
 import { acquireLock } from "./locks/lock.ts";
-import { closeWaits } from "./locks/lock-waits.ts";
+import { closeWaits, waitsOf } from "./locks/lock-waits.ts";
 import type { RegisteredService, RegisterOptions, Registration } from "./registration/registration.ts";
 import { register } from "./registration/registration.ts";
 import type { UrlServiceOptions } from "./discovery/url-service.ts";
@@ -132,7 +133,8 @@ export function clientWith<D extends Discovery>(
   const transport = new Transport(options);
   const clock: Clock = withDefaults(systemClock, options.clock);
   const { waitUntil } = options;
-  const feeds = sharedFeeds(reader, clock, options);
+  const budget = budgetOf(transport.identity({}).base, options);
+  const feeds = sharedFeeds(reader, clock, budget, options);
   const registrations = new Map<Registration, string>();
   const leads = new Set<Pick<Registration, "close">>();
   const lock = (key: string, given?: LockOptions): Promise<Lock | null> => {
@@ -182,6 +184,7 @@ export function clientWith<D extends Discovery>(
     status: statusArea(transport),
     transport,
   };
+  waitsOf(client.session).budget = budget;
   return client;
 }
 

@@ -58,3 +58,10 @@ export function decodeBase64(text: string): Uint8Array<ArrayBuffer> {
   for (let at = 0; at < binary.length; at++) bytes[at] = binary.charCodeAt(at);
   return bytes;
 }
+
+/** Whether two values have the same JSON. Rows that two lists share are not looked at. */
+export function isSameJson(one: unknown, other: unknown): boolean {
+  if (one === other) return true;
+  if (!Array.isArray(one) || !Array.isArray(other)) return stringifyJson(one) === stringifyJson(other);
+  return one.length === other.length && one.every((row, at) => isSameJson(row, other[at]));
+}

@@ -7,10 +7,25 @@ export const BACKOFF_MAX_MS = 30_000;
 
 /** By default, a request fails if the agent is silent for this long. */
 export const SILENCE_MS = 20_000;
+/** The same for a call with the program's own signal, which usually ends it first. Node's `fetch` has this limit too. */
+export const SIGNAL_SILENCE_MS = 300_000;
 /** A refused request is repeated this often if the token has changed. A blocking query may outlast several tokens. */
 export const ROTATIONS_MAX = 8;
 /** An upload gets the time that it takes at this speed on top. */
 export const UPLOAD_BYTES_PER_MS = 4;
+
+/** How many requests of each kind a process sends to one agent at a time. */
+export const LANE_SIZES = { calls: 16, upkeep: 16, renewals: 8, blocking: 32, polls: 6 } as const;
+/** At most this many wait in each lane. */
+export const QUEUE_MAX = 100_000;
+/** A request that takes this long no longer holds up its lane. */
+export const LEASE_MS = 10_000;
+/** A blocking query polls this often while it waits for its turn. Many of them slow down: see `REREAD_EACH_MS`. */
+export const POLL_MIN_MS = 1_000;
+/** A queue that moves extends the time limit of a replica's first read, or of a request for a lock, up to this. */
+export const PATIENCE_MS = 60_000;
+/** The clients of a process share at most this many values: two for each address. */
+export const SHARED_MAX = 2_000;
 
 /** By default, a replica waits this long for a server. */
 export const LOOKUP_MS = 5_000;
@@ -39,29 +54,25 @@ export const REFUSED_AGAIN_MS = 5_000;
 /** How often the client asks whether an empty tree is still hidden, if the answers do not say so. */
 export const RIGHTS_MS = 60_000;
 /** A client runs this many watches. Further feeds refresh when they are read. */
-export const WATCHES_MAX = 1_024;
+export const WATCHES_MAX = 2_048;
 /** The same with a program's own `watchSource`, which may need a connection for each. */
 export const OTHER_WATCHES_MAX = 150;
-/** A watch ends when nobody has used it for this long. */
+/** A watch is idle when nobody has used it for this long. */
 export const IDLE_MS = 60_000;
-/** While others need its place, a watch ends after this time instead. */
-export const CROWDED_IDLE_MS = 5_000;
-/** A program may keep a few clients. With this many newer ones, a client has probably been replaced. */
-export const NEWER_CLIENTS_MIN = 4;
-/** The idle time grows up to this, for a feed that is looked up less often. */
-export const IDLE_MAX_MS = 3_600_000;
-/** How often a client looks for idle watches. */
+/** Idle watches that hold the process disconnect for this long. */
+export const EXIT_GAP_MS = 100;
+/** How often a process looks at its watches. */
 export const TICK_MS = 5_000;
 /** If it has not looked for this long, the process was frozen. */
 export const FROZEN_MS = 7_000;
-/** After a freeze or an idle time, `ready` waits this long for the watch to catch up. */
+/** After a gap such as a freeze, `ready` waits this long for the watch to catch up. */
 export const CATCH_UP_MS = 1_000;
 /** A wait for a key's deadline reads the clock this often, because that may jump, and timers end at 24 days. */
 export const DEADLINE_CHECK_MS = 30_000;
 /** A watch keeps this many answers for a slow reader. */
 export const BACKLOG_MAX = 64;
-/** Beyond this many feeds without a watch, the least recently used one is forgotten. Its replicas keep working. */
-export const FEEDS_MAX = 1_000;
+/** A client holds this many feeds itself. It is below `WATCHES_MAX`, so keys that are read once leave room. */
+export const FEEDS_MAX = 1_024;
 /** One request refreshes at most this many feeds. */
 export const BATCH_MAX = 32;
 /** Their encoded paths are at most this long in all, so that proxies take the URL. */
@@ -105,10 +116,6 @@ export const PINNED_CONNECTIONS_MAX = 150;
 export const FOLDER_CONNECTIONS_MAX = 32;
 /** The same for a key's. */
 export const KEY_CONNECTIONS_MAX = 24;
-/** All replicas of a process send this many plain reads at a time to one datacenter. */
-export const READS_MAX = 16;
-/** One client's watches send this many of them. */
-export const WATCH_READS_MAX = 6;
 /** A watch without a connection reads this often. */
 export const REREAD_MS = 5_000;
 /** If its folder keeps changing, it reads this often. This must exceed `HELD_MS`. */

@@ -114,13 +114,13 @@ export function takesLong(method: string, path: string): boolean {
   );
 }
 
-/** The longest that an agent holds a read: for a blocking query its wait, and 1/16 as jitter. */
-export function heldMs(url: string): number {
+/** The wait of a blocking query, or 0 for any other read. An agent adds up to a sixteenth. */
+export function waitMsOf(url: string): number {
   if (!/[?&](index|hash)=(?!0?(&|$))/.test(url)) return 0;
   const wait = new URLSearchParams(url.split("?")[1]).get("wait") ?? "";
   const units: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
   let ms = 0;
   for (const [, count, unit] of wait.matchAll(/([\d.]+)([^\d.]+)/g)) ms += +count! * (units[unit!] ?? 0.001);
   // The default is 5 minutes, but an agent may be set to use its maximum.
-  return ((ms || 600_000) * 17) / 16;
+  return ms || 600_000;
 }

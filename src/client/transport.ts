@@ -2,11 +2,13 @@
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
+import { type Budget, budgetOf, type InLane } from "./budget/budget.ts";
+import { isFull, QueuedRequest, type Received } from "./budget/queued-request.ts";
 import { callFetch, type ClientFetch, isStream, reason, unrepeatable, UNSENT } from "./call-fetch.ts";
-import type { Clock, Sleep } from "./clock.ts";
+import { type Clock, type Sleep, timerSleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
-import { ROTATIONS_MAX, SILENCE_MS } from "./retries-and-timeouts.ts";
-import { heldMs, Silence, takesLong } from "./silence.ts";
+import { ROTATIONS_MAX, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
+import { Silence, takesLong, waitMsOf } from "./silence.ts";
 import { foreignReplyTest } from "./strangers.ts";
 
 export type { ClientFetch };
@@ -23,10 +25,15 @@ export interface TransportOptions<Token extends TokenSource = string> {
   /** The default datacenter for requests. If unset, the agent uses its own. */
   datacenter?: string;
   /**
-   * An idle timeout: a request fails if the agent sends nothing for this long. Default: 20,000. `Infinity` turns the
-   * limit off.
+   * An idle timeout: a request fails if the agent sends nothing for this long. Default: 20,000, or 300,000 for a call
+   * with a `signal`. `Infinity` turns the limit off.
    */
   silenceMs?: number | undefined;
+  /**
+   * How many requests of one kind the process sends to the agent at a time. Default: 16 calls, and 32 blocking queries.
+   * With `Infinity`, no request waits, not even for an agent that is full.
+   */
+  concurrency?: number | undefined;
   /** Sent with every request. */
   headers?: Record<string, string>;
   /** A `fetch` function, or an object with one, such as a Worker's service binding. Defaults to the global `fetch`. */
@@ -119,15 +126,16 @@ export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
 /** Answers a read in the network's place, or leaves it to the network. `target` is its path and query below "/v1/". */
 export type Via = ((target: string, signal?: AbortSignal) => Promise<Response | undefined>) | undefined;
 /** The options of a replica's read. It may be part of a batch. `reload` makes the replica read again. */
-export type ReplicaReadOptions = ReadOptions & {
-  via?: Via;
-  /** A shared stream has that of each of its replicas. */
-  reload?: (() => Promise<unknown>) | (() => Promise<unknown>)[];
-  /** Sends and times a request that must keep no process alive. */
-  background?: { fetch: typeof callFetch; sleep: Sleep };
-  /** The request has a text body, and must not arrive twice. */
-  isOnce?: boolean;
-};
+export type ReplicaReadOptions = ReadOptions &
+  InLane & {
+    via?: Via;
+    /** A shared stream has that of each of its replicas. */
+    reload?: (() => Promise<unknown>) | (() => Promise<unknown>)[];
+    /** Sends and times a request that must keep no process alive. */
+    background?: { fetch: typeof callFetch; sleep: Sleep };
+    /** The request has a text body, and must not arrive twice. */
+    isOnce?: boolean;
+  };
 
 /** The key under which `fetch` gets that `reload`. A test agent looks for it, and any other `fetch` ignores it. */
 export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
@@ -156,12 +164,14 @@ export class Transport {
   readonly #reached = new Set<string>();
   readonly #isStranger = foreignReplyTest();
   #hadHeaders = false;
+  readonly #budget: Budget;
   readonly #defaults: TransportOptions<TokenSource> & { clock?: Partial<Clock>; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}) {
     const address = options.address || "http://127.0.0.1:8500";
     this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
     this.#defaults = options;
+    this.#budget = budgetOf(this.#base, options);
   }
 
   /** Returns the base URL, datacenter and token for a request with these options. A token function is left out. */
@@ -217,7 +227,9 @@ export class Transport {
 
   /** Returns the limit on silence for these options, and what times it. @throws ClientError if it is invalid */
   limit({
-    silenceMs = this.#defaults.silenceMs ?? SILENCE_MS,
+    signal,
+    lane,
+    silenceMs = this.#defaults.silenceMs ?? (signal && !lane ? SIGNAL_SILENCE_MS : SILENCE_MS),
     background,
   }: ReplicaReadOptions): [number, Sleep | undefined] {
     if (!(silenceMs > 0)) throw new ClientError(0, "", "silenceMs must be above 0, or Infinity for no limit");
@@ -265,9 +277,17 @@ export class Transport {
    * Whether the agent answers through a proxy that removes its headers. A missing key then looks like the proxy's own
    * 404, so this asks for something that is never a 404 and always has an index: the sessions of an unknown node.
    */
-  async #hidesHeaders({ datacenter, token, signal, silenceMs, background }: ReplicaReadOptions): Promise<boolean> {
+  async #hidesHeaders({
+    datacenter,
+    token,
+    signal,
+    silenceMs,
+    background,
+    lane,
+  }: ReplicaReadOptions): Promise<boolean> {
     if (this.#hadHeaders) return false;
     const options: ReplicaReadOptions = { datacenter, token, signal, silenceMs, background, consistency: "stale" };
+    if (lane) options.lane = "upkeep";
     const answer = await this.read("session/node/-", options).catch(() => signal?.throwIfAborted());
     return !!answer && !this.#hadHeaders;
   }
@@ -284,21 +304,38 @@ export class Transport {
     }
   }
 
-  /** Sends a request, and reads the reply's body unless it `streams`. */
-  #fetch(
+  /** Returns nothing for a request that needs no turn. @throws ClientError if `concurrency` is invalid */
+  #queued(
     { method, path, options = {}, body }: ClientRequest,
-    url: string,
-    streams?: (response: Response) => boolean,
-  ): Promise<{ response: Response; text: string | undefined }> {
+    silenceMs: number,
+    sleep: Sleep,
+  ): QueuedRequest | undefined {
+    const size = this.#defaults.concurrency ?? undefined;
+    const { lane = RENEWS.test(path) ? "upkeep" : "calls" } = options as InLane;
+    if (size !== undefined && !(size >= 1)) throw new ClientError(0, "", "concurrency must be at least 1");
+    if (size === Infinity || lane === "reserved") return;
+    const isRepeatable = !isStream(body);
+    // A silent datacenter or a slow upload must not hold up other calls.
+    const apart = `${!isRepeatable || takesLong(method, path)} ${this.identity(options).datacenter ?? ""}`;
+    return new QueuedRequest({ budget: this.#budget, lane, apart, size, silenceMs, sleep, isRepeatable });
+  }
+
+  /** Sends a request, and reads the reply's body unless it `streams`. */
+  #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
+    const { method, path, options = {}, body } = request;
     const defaults = this.#defaults;
     const { signal, reload, background, silenceMs, isOnce, token = defaults.token } = options as ReplicaReadOptions;
     const [ms, sleep] = this.limit(options);
-    const silence = new Silence(!silenceMs && takesLong(method, path) ? Infinity : ms, sleep, signal, !!streams);
+    const limitMs = !silenceMs && takesLong(method, path) ? Infinity : ms;
+    const silence = new Silence(limitMs, sleep, signal, !!streams);
+    const queued = this.#queued(request, limitMs, sleep ?? timerSleep);
+    const waitMs = method === "GET" ? waitMsOf(url) : 0;
     const fixed = typeof token === "function" ? undefined : this.#headers(token);
     let isSent = false;
-    const attempt = async (headers: Headers): Promise<{ response: Response; text: string | undefined }> => {
+    let lacksToken = false;
+    const sendNow = async (to: string, headers: Headers): Promise<Received> => {
       if (silence.signal?.aborted) throw silence.signal.reason;
-      const sent = silence.send(body, method === "GET" ? heldMs(url) : 0);
+      const sent = silence.send(body, waitMs && (waitMsOf(to) * 17) / 16);
       const init = {
         method,
         headers,
@@ -310,11 +347,22 @@ export class Transport {
         ...(reload && { [RELOAD]: reload }),
       };
       isSent = true;
-      const response = await (background?.fetch ?? callFetch)(defaults.fetch, url, init);
-      return { response, text: streams?.(response) ? undefined : await silence.text(response) };
+      const response = await (background?.fetch ?? callFetch)(defaults.fetch, to, init);
+      const reply = { response, text: streams?.(response) ? undefined : await silence.text(response) };
+      isSent = !isFull(reply);
+      silence.restart(Infinity);
+      return reply;
     };
+    const attempt = (headers: Headers): Promise<Received> => {
+      // The queue times its own waits.
+      silence.restart(Infinity);
+      lacksToken = false;
+      return queued?.send(url, waitMs, (to) => sendNow(to, headers)) ?? sendNow(url, headers);
+    };
+    // The function runs before the request takes its turn, because it may call the same agent.
     const currentToken = (): Promise<string | undefined> => {
       isSent = false;
+      lacksToken = true;
       silence.restart();
       return this.token(options);
     };
@@ -330,9 +378,10 @@ export class Transport {
         }
       })
       .catch((cause: unknown) => {
+        queued?.end();
         if (signal?.aborted) throw cause;
         let why = reason(Object(cause));
-        if (!isSent && typeof token === "function") why = `the token function failed: ${why}`;
+        if (lacksToken) why = `the token function failed: ${why}`;
         if (isSent && method !== "GET" && !UNSENT.test(why.replace(url, ""))) why += MAY_HAVE_HAPPENED;
         throw new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
       });
@@ -342,6 +391,8 @@ export class Transport {
 // The function lets bundlers drop the class if it is unused.
 const OWN_SEND: unknown = /* @__PURE__ */ (() => Reflect.get(Transport.prototype, "send"))();
 
+/** A program's own renewals and heartbeats. They pass its other calls, but a flood of them must not delay the client's. */
+const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 /** Ends the message of a write whose reply did not arrive. */
 export const MAY_HAVE_HAPPENED = "; the write may have happened";
 

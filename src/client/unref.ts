@@ -1,5 +1,5 @@
 // Timers and requests that keep no process alive. `fetch` has no option for that, so this finds a request's socket
-// through the runtime. Where it cannot, the request is an ordinary one, and holds the process until its watch is idle.
+// through the runtime. Where it cannot, the request is an ordinary one, and `lifetimes.ts` lets the process exit.
 import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep } from "./clock.ts";
 import { callFetch } from "./call-fetch.ts";
@@ -13,7 +13,7 @@ interface Socket {
 type OnSent = (sent: { request: { path: string }; socket: Socket }) => void;
 type Channels = Record<"subscribe" | "unsubscribe", (name: string, listener: OnSent) => void>;
 interface Runtime {
-  process?: { getBuiltinModule?(name: string): unknown };
+  process?: { getBuiltinModule?(name: string): unknown; versions?: { bun?: string } };
   Deno?: { unrefTimer?(timer: unknown): void };
 }
 
@@ -32,20 +32,36 @@ export function keepAlive(): () => void {
   return () => clearInterval(timer);
 }
 
-/** Like `callFetch`, for a GET. */
-export const unrefFetch: typeof callFetch = async (fetch, url, init) => {
-  const { process } = runtime;
-  if (!process?.getBuiltinModule || isEdgeRuntime()) return callFetch(fetch, url, init);
-  // After a failure, `fetch` follows redirects, may trust other CAs, and gives the errors that callers know.
-  if (!fetch && needsNodeHttp(url)) return getByNodeHttp(url, init).catch(() => callFetch(fetch, url, init));
-  const { pathname, search } = new URL(url);
-  const channels = process.getBuiltinModule("diagnostics_channel") as Channels;
-  const onSent: OnSent = ({ request, socket }) => {
-    // With HTTP/2, other requests share the socket. Otherwise undici references it again for the next one.
-    if (request.path.endsWith(pathname + search) && socket.alpnProtocol !== "h2") socket.unref?.();
+/** Returns a `callFetch` for GETs. @param note hears of each lasting request whether it holds the process after all */
+export const unrefFetch =
+  (note: (holds: boolean) => void): typeof callFetch =>
+  async (fetch, url, init) => {
+    const { process } = runtime;
+    const holds = /\/v1\/watch|[?&]index=/.test(url) ? note : undefined;
+    const plainly = (): Promise<Response> => {
+      holds?.(true);
+      return callFetch(fetch, url, init);
+    };
+    if (!process?.getBuiltinModule || isEdgeRuntime()) return process ? plainly() : callFetch(fetch, url, init);
+    if (!fetch && needsNodeHttp(url)) {
+      holds?.(false);
+      // After a failure, `fetch` follows redirects, may trust other CAs, and gives the errors that callers know.
+      return getByNodeHttp(url, init).catch((error: unknown) =>
+        init.signal?.aborted ? Promise.reject(error) : plainly(),
+      );
+    }
+    const { pathname, search } = new URL(url);
+    const channels = process.getBuiltinModule("diagnostics_channel") as Channels;
+    const unref = (socket: Socket): void => {
+      socket.unref?.();
+      // Before version 1.4, Bun only imitates a socket.
+      holds?.(/^1\.[0-3]\./.test(`${process.versions?.bun}`));
+    };
+    const onSent: OnSent = ({ request, socket }) => {
+      // With HTTP/2, other requests share the socket. Otherwise undici references it again for the next one.
+      if (request.path.endsWith(pathname + search) && socket.alpnProtocol !== "h2") unref(socket);
+    };
+    channels.subscribe(SENT, onSent);
+    Object.assign(init, { [UNREF]: unref });
+    return plainly().finally(() => channels.unsubscribe(SENT, onSent));
   };
-  channels.subscribe(SENT, onSent);
-  return callFetch(fetch, url, Object.assign(init, { [UNREF]: true })).finally(() =>
-    channels.unsubscribe(SENT, onSent),
-  );
-};

@@ -51,8 +51,8 @@ async function start(method: string, answer?: () => Response, options = {}) {
   await client.kv.get("first");
   let isDone = false;
   const outcome: Promise<{ value?: unknown; error?: unknown }> = call(client, method, {
-    ...options,
     signal: stop.signal,
+    ...options,
   })
     .then(
       (value) => ({ value }),
@@ -99,7 +99,8 @@ test("every method of the client has a case", async () => {
 
 test("silence makes every method fail or ask again, unless it rightly takes long", () =>
   tryAll(async (method) => {
-    let it = await start(method);
+    // A single call with a signal leaves the limit to that.
+    let it = await start(method, undefined, PLAIN.has(method) ? { signal: undefined } : {});
     if (LONG.has(method)) {
       assert.equal(it.clock.sleeps.size, 0);
       await it.end();

@@ -143,15 +143,13 @@ test("the client caps its watches and replicas, and evicted replicas still work"
   const replicas = Array.from({ length: 1_150 }, (_, id) => user(id));
   await Promise.all([user(150).ready(), user(151).ready(), user(150).ready()]);
   assert.deepEqual([streams, reads], [150, 2]);
-  for (let id = 2_000; id < 2_999; id += 1) user(id);
+  for (let id = 2_000; id < 3_023; id += 1) user(id);
   await user(150).ready();
   assert.equal(reads, 2);
   await user(151).ready();
   user(0);
   assert.deepEqual([streams, reads], [150, 3]);
   value = "new";
-  // Unused watches would give way.
-  for (const replica of replicas.slice(0, 150)) replica.lookup();
   await clock.advance(6_000);
   assert.equal((await replicas[151]?.ready())?.value, "new");
   await replicas[1]?.close();

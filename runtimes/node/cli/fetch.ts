@@ -80,7 +80,7 @@ function send(open: Open, url: URL, settings: RequestOptions, init: RequestInit)
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = open(url, settings, resolve);
-    if (UNREF in init) request.once("socket", (socket) => socket.unref());
+    if (UNREF in init) request.once("socket", init[UNREF] as () => void);
     request.once("error", (error) => reject(Object.assign(error, { unixSocket: settings.socketPath })));
     // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
     if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));

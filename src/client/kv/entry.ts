@@ -92,17 +92,17 @@ export function kvEntry<T>(
       if (options.ttlMs !== undefined) ttlText(options.ttlMs);
       let next: T | null = null;
       await retry(key, options, async (timed) => {
-        const { value, modifyIndex, flags } = await timed((signal) => get({ ...options, signal }));
+        const { value, modifyIndex, flags } = await timed(get(options));
         const changed = await change(value);
         next = changed === undefined ? value : changed;
         // A cas of 0 means "must not exist" only for puts.
         if (changed === undefined || (changed === null && modifyIndex === 0)) return true;
-        return timed((signal) => {
-          const cas = { ...options, signal, cas: modifyIndex };
-          return changed === null
+        const cas = { ...options, cas: modifyIndex };
+        return timed(
+          changed === null
             ? deleteUnchanged(transport, key, modifyIndex, cas)
-            : kv.put(key, codec.encode(changed), { flags, ...cas });
-        });
+            : kv.put(key, codec.encode(changed), { flags, ...cas }),
+        );
       });
       return next;
     },

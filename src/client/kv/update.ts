@@ -5,8 +5,8 @@ import { isEdgeRuntime, systemClock, TimeoutError, within } from "../clock.ts";
 import { JOIN_MS, UPDATE_ATTEMPTS, UPDATE_PAUSE_MAX_MS, UPDATE_TURN_MS } from "../retries-and-timeouts.ts";
 import type { RequestOptions } from "../transport.ts";
 
-/** Sends a request. @throws TimeoutError after `silenceMs` */
-type Timed = <T>(request: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+/** Waits for a request. @throws TimeoutError after `silenceMs` */
+type Timed = <T>(request: Promise<T>) => Promise<T>;
 /** Calls `attempt` until it returns true. @throws Error if it never does, its errors, or the signal's reason */
 export type Updater = (
   key: string,
@@ -57,7 +57,7 @@ export function updater({ now, sleep, random }: Clock): Updater {
     (isEdgeRuntime() ? atEdge : inOrder)(`${datacenter}/${key}`, signal, async () => {
       for (let count = 1; ; count++) {
         const since = now();
-        if (await attempt((request) => within(sleep, Infinity, signal, request).catch(asTimeout))) return;
+        if (await attempt((request) => request.catch(asTimeout))) return;
         if (count === UPDATE_ATTEMPTS)
           throw new Error(`${key}: update conflicted ${count} times: spread the writes over more keys`);
         // Attempts collide for as long as one takes, so that is the unit of the pause.

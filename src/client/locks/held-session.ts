@@ -1,4 +1,5 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
+import { inLane, patient } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { onAbort, within } from "../clock.ts";
 import { abortedBecause, isRefusal } from "../outage.ts";
@@ -6,6 +7,7 @@ import { ANSWER_MS, LAST_REPLY_MS, RENEW_RETRY_MS } from "../retries-and-timeout
 import type { SessionArea } from "../api/session.ts";
 import type { ClientError } from "../transport.ts";
 import type { SessionRequest } from "../types.ts";
+import { waitsOf } from "./lock-waits.ts";
 
 /** Time is injected so that tests and other schedulers can control it. */
 export type Timing = Pick<Clock, "sleep" | "now">;
@@ -32,12 +34,15 @@ async function create(
   stop?.throwIfAborted();
   const over = new AbortController();
   const end = (): void => over.abort();
-  const creating = within(sleep, 2 * ANSWER_MS, over.signal, (signal) => sessions.create(request, { signal }));
+  const timer = patient(sleep, waitsOf(sessions).budget);
+  const creating = within(timer, 2 * ANSWER_MS, over.signal, (signal) =>
+    sessions.create(request, inLane("upkeep", { signal })),
+  );
   creating.then(end, end);
   // A process that shuts down must not wait long for a silent agent.
   onAbort(stop, () => void sleep(LAST_REPLY_MS, over.signal).then(end), over.signal);
   try {
-    return await within(sleep, limitMs, stop, () => creating);
+    return await within(timer, limitMs, stop, () => creating);
   } catch (error) {
     creating.then((id) => destroy(sessions, id, sleep)).catch(() => {});
     throw error;
@@ -45,7 +50,9 @@ async function create(
 }
 
 async function destroy(sessions: SessionArea, id: string, sleep: Timing["sleep"]): Promise<void> {
-  await within(sleep, ANSWER_MS, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
+  await within(sleep, ANSWER_MS, null, (signal) => sessions.destroy(id, inLane("renewals", { signal }))).catch(
+    () => {},
+  );
 }
 
 /** Creates a session with a TTL and keeps renewing it. @throws ClientError, or TimeoutError after `createMs` or 10 s */
@@ -72,7 +79,9 @@ export async function holdSession(
         // Leave time for a second attempt, but stop when the TTL expires. Another client may then hold our locks.
         const leftMs = endsAt - sentAt;
         const limitMs = Math.min(leftMs, Math.max(ANSWER_MS, leftMs / 2));
-        if (!(await within(sleep, limitMs, over.signal, (signal) => sessions.renew(id, { signal }))))
+        if (
+          !(await within(sleep, limitMs, over.signal, (signal) => sessions.renew(id, inLane("renewals", { signal }))))
+        )
           return "the session has ended";
         endsAt = sentAt + ttlMs;
         waitMs = ttlMs / 2;

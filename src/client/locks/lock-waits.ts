@@ -1,12 +1,14 @@
 // What the waits for locks of one client share, so that closing it ends them. They are found by the client's `session`,
 // because `acquireLock` and `acquireSemaphore` take any object that has one.
 import type { SessionArea } from "../api/session.ts";
+import type { Budget } from "../budget/budget.ts";
 
 /** The waits of one client. */
 export interface Waits {
   /** Each ends one wait, and resolves when that has cleaned up. */
   readonly open: Set<() => Promise<unknown>>;
-  isClosed?: boolean;
+  /** Absent in a client that the program has made itself. */
+  budget?: Budget;
   /** True once the servers have granted a session, which shows that they know the agent's node. */
   hadSession?: boolean;
 }
@@ -20,9 +22,7 @@ export function waitsOf(sessions: SessionArea): Waits {
   return waits;
 }
 
-/** Ends a client's waits. Locks that are held stay held. It never rejects. */
+/** Ends a client's present waits. Locks that are held stay held. It never rejects. */
 export function closeWaits(sessions: SessionArea): Promise<unknown> {
-  const waits = waitsOf(sessions);
-  waits.isClosed = true;
-  return Promise.allSettled([...waits.open].map((close) => close()));
+  return Promise.allSettled([...waitsOf(sessions).open].map((close) => close()));
 }

@@ -3,6 +3,7 @@
 import type { KvRequests } from "../kv/requests.ts";
 import type { SessionArea } from "../api/session.ts";
 import type { Uint64 } from "../../types/records.ts";
+import { inLane, patient } from "../budget/budget.ts";
 import { asyncDispose, either, systemClock, within } from "../clock.ts";
 import type { HeldSession, Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
@@ -132,17 +133,18 @@ export function acquireLock(client: LockClient, key: string, options: LockOption
   };
   return acquire<KeyValue | null>(client, options, "Consul API Lock", {
     key: () => key,
-    read: (wait) => kv.get(key, wait),
+    read: (wait) => kv.get(key, inLane("upkeep", wait)),
     async attempt(entry, session, timed) {
       if (holder(entry)) return entry?.Session === session ? "ours" : "taken";
-      if (await timed((signal) => kv.put(key, value, { acquire: session, flags: lockFlags, signal }))) return "ours";
+      if (await timed((signal) => kv.put(key, value, inLane("upkeep", { acquire: session, flags: lockFlags, signal }))))
+        return "ours";
       // Either another client won the race, or a lock delay is in effect.
-      const read = await timed((signal) => kv.get(key, { consistency: "consistent", signal }));
+      const read = await timed((signal) => kv.get(key, inLane("upkeep", { consistency: "consistent", signal })));
       return read.value?.Session ? "again" : "refused";
     },
     fence: (entry, session) => entry?.Session === session && entry.ModifyIndex,
     async release(session, signal) {
-      await kv.put(key, value, { release: session, flags: lockFlags, signal });
+      await kv.put(key, value, inLane("renewals", { release: session, flags: lockFlags, signal }));
     },
     async cleanUp() {
       const entry = (await kv.get(key)).value;
@@ -162,8 +164,7 @@ export async function acquire<E>(
   recipe: Recipe<E>,
 ): Promise<Lock | null> {
   const waits = waitsOf(client.session);
-  // A program may need a lock while it shuts down, but nothing would end its wait any more.
-  const { sessionName = name, tryForMs = waits.isClosed ? 0 : Infinity } = given;
+  const { sessionName = name, tryForMs = Infinity } = given;
   const options = { ...withDefaults(systemClock, given), sessionName, tryForMs };
   const closed = new AbortController();
   const waiting = waitFor(client, options, recipe, either(closed.signal, given.signal));
@@ -186,6 +187,7 @@ async function waitFor<E>(
 ): Promise<Lock | null> {
   const { sessionName, sessionTtlMs = 15_000, tryForMs, now, sleep } = options;
   const waits = waitsOf(client.session);
+  const timer = patient(sleep, waits.budget);
   const isLasting = lastingErrors(waits, now);
   // A server also ends a session whose node fails. A holder that is cut off must have given up before the next begins.
   const LockDelay = sessionTtlMs > LOCK_DELAY_MS ? `${Math.min(sessionTtlMs, LOCK_DELAY_MAX_MS)}ms` : undefined;
@@ -206,7 +208,7 @@ async function waitFor<E>(
   const contend = async ({ id, lost }: HeldSession): Promise<Lock | undefined> => {
     const signal = either(lost, stop);
     const waitMs = left(LOCK_WAIT_MS);
-    const timed: Timed = (send, blocksMs) => within(sleep, limit(blocksMs), signal, send);
+    const timed: Timed = (send, blocksMs) => within(timer, limit(blocksMs), signal, send);
     key ??= await timed(async (inner) => recipe.key(id, inner));
     const read = await timed((inner) => recipe.read({ index, wait: `${waitMs}ms`, signal: inner }), index ? waitMs : 0);
     mayHold = true;
@@ -215,7 +217,7 @@ async function waitFor<E>(
     index = result === "taken" ? read.index : undefined;
     if (result === "refused") await sleep(left(LOCK_DELAY_RETRY_MS), signal);
     signal.throwIfAborted();
-    if (mayHold) return hold(recipe, session as HeldSession, key, timed, { ...options, sessionTtlMs });
+    if (mayHold) return hold(recipe, session as HeldSession, key, timed, { ...options, sessionTtlMs, timer });
   };
 
   const giveUp = async ({ id, abandon, end }: HeldSession): Promise<void> => {
@@ -280,9 +282,9 @@ async function hold<E>(
   { id, abandon, end, lost: ended }: HeldSession,
   Key: string,
   timed: Timed,
-  options: LockOptions & Timing & { sessionTtlMs: number },
+  options: LockOptions & Timing & { sessionTtlMs: number; timer: Timing["sleep"] },
 ): Promise<Lock | undefined> {
-  const { monitorRetries = Infinity, monitorRetryMs = 2_000, sessionTtlMs, now, sleep } = options;
+  const { monitorRetries = Infinity, monitorRetryMs = 2_000, sessionTtlMs, now, sleep, timer } = options;
   const over = new AbortController();
   const lost = either(either(ended, over.signal), options.signal);
   // No lock delay covers such a TTL, so the holder must hear from the servers more often than it renews.
@@ -312,7 +314,7 @@ async function hold<E>(
     const givesUpAt = now() + RELEASE_MS;
     for (;;)
       try {
-        return await within(sleep, ANSWER_MS, null, (signal) => recipe.release(id, signal));
+        return await within(timer, ANSWER_MS, null, (signal) => recipe.release(id, signal));
       } catch (error) {
         if (!isOutage(error) || now() >= givesUpAt) throw error;
         options.onError?.(error);

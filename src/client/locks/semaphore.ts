@@ -1,5 +1,6 @@
 // Semaphores built on keys and sessions. They use the same recipe as Consul's clients, so both can share a prefix:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/distributed-semaphore
+import { inLane } from "../budget/budget.ts";
 import { text } from "../kv/codec.ts";
 import { parseJson, stringifyJson } from "../json.ts";
 import type { Lock, LockClient, LockOptions, PatientLockOptions } from "./lock.ts";
@@ -54,19 +55,23 @@ export function acquireSemaphore(
   };
   const store = (index: number, holders: Set<string>, signal: AbortSignal): Promise<boolean> => {
     const Holders = Object.fromEntries([...holders].map((session) => [session, true]));
-    return kv.put(lockKey, stringifyJson({ Limit: limit, Holders }), { cas: index, flags: semaphoreFlags, signal });
+    return kv.put(
+      lockKey,
+      stringifyJson({ Limit: limit, Holders }),
+      inLane("upkeep", { cas: index, flags: semaphoreFlags, signal }),
+    );
   };
   return acquire(client, options, "Consul API Semaphore", {
     async key(session, signal) {
-      const entered = await kv.put(contender(session), options.value ?? "", {
-        acquire: session,
-        flags: semaphoreFlags,
-        signal,
-      });
+      const entered = await kv.put(
+        contender(session),
+        options.value ?? "",
+        inLane("upkeep", { acquire: session, flags: semaphoreFlags, signal }),
+      );
       if (!entered) throw new LockConflict("Failed to make contender entry");
       return contender(session);
     },
-    read: (wait) => kv.list(`${base}/`, wait),
+    read: (wait) => kv.list(`${base}/`, inLane("upkeep", wait)),
     async attempt(entries, session, timed) {
       const found = slots(entries);
       if (found.limit !== limit)
@@ -81,12 +86,12 @@ export function acquireSemaphore(
       slots(entries).holders.has(session) && entries.reduce((most, { ModifyIndex }) => Math.max(most, ModifyIndex), 0),
     async release(session, signal) {
       for (;;) {
-        const found = slots((await kv.list(`${base}/`, { signal })).value);
+        const found = slots((await kv.list(`${base}/`, inLane("upkeep", { signal }))).value);
         if (!found.holders.delete(session) || (await store(found.index, found.holders, signal))) break;
       }
-      await kv.delete(contender(session), { signal });
+      await kv.delete(contender(session), inLane("upkeep", { signal }));
     },
-    leave: (session, signal) => kv.delete(contender(session), { signal }),
+    leave: (session, signal) => kv.delete(contender(session), inLane("upkeep", { signal })),
     async cleanUp() {
       const found = slots((await kv.list(`${base}/`)).value);
       if (found.index === 0) return true;

@@ -4,6 +4,7 @@
 // and sends a heartbeat only to a check that still has them. Proconsul tests that in the same request (`?if-notes`).
 // Consul and earlier versions ignore the parameter, so there the client looks first.
 import { parseJson, stringifyJson } from "../json.ts";
+import { inLane } from "../budget/budget.ts";
 import type { RegistrationTarget, RegisteredService } from "./place.ts";
 import { addressOf, idWith } from "./place.ts";
 import type { Transport } from "../transport.ts";
@@ -41,7 +42,7 @@ export function atAgent(
   let isGuarded = false;
 
   const put = async (path: string, signal: AbortSignal, ifNotes?: string, body?: object): Promise<Headers> => {
-    const request = { path: `agent/${path}`, query: { "if-notes": ifNotes }, options: { signal } };
+    const request = { path: `agent/${path}`, query: { "if-notes": ifNotes }, options: inLane("renewals", { signal }) };
     const { response } = await transport.ask({ ...request, method: "PUT", body: body && stringifyJson(body) });
     return response.headers;
   };
@@ -53,7 +54,7 @@ export function atAgent(
     // The status of this reply is the instances' worst health. A proxy may forbid the route.
     const path = `agent/health/service/name/${segment(Name)}`;
     const { response, text } = await transport
-      .ask({ method: "GET", path, options: { signal }, outcomes: [429, 503] })
+      .ask({ method: "GET", path, options: inLane("renewals", { signal }), outcomes: [429, 503] })
       .catch((error: ClientError) => {
         if (error.status !== 403 && error.status !== 404) throw error;
         return { response: error, text: "" };

@@ -3,6 +3,7 @@
 // The catalog has no TTL, so it cannot tell a live copy from a dead predecessor. A new process therefore takes the
 // service's name as its ID. If a live copy had it, that one moves to an ID of its own at its next heartbeat.
 import type { CatalogArea } from "../api/catalog.ts";
+import { inLane } from "../budget/budget.ts";
 import type { RegistrationTarget, RegisteredService } from "./place.ts";
 import { addressOf, idWith } from "./place.ts";
 import type { ClientError } from "../transport.ts";
@@ -27,7 +28,7 @@ export function inCatalog(
 
   const settle = async (signal: AbortSignal): Promise<void> => {
     if (id === ownId) return;
-    const read = await catalog.node(Node, { signal }).catch((error: ClientError) => {
+    const read = await catalog.node(Node, inLane("renewals", { signal })).catch((error: ClientError) => {
       if (error.status !== 403) throw error;
     });
     const services = new Map(Object.entries(read?.value?.Services ?? {}));
@@ -45,7 +46,7 @@ export function inCatalog(
       const NodeMeta = { "external-node": "true", ...Meta };
       await catalog.register(
         { Node, Address, NodeMeta, Service: { ...service, ID: id, Service: Name }, Check },
-        { signal },
+        inLane("renewals", { signal }),
       );
       isRegistered = true;
     },
@@ -53,7 +54,7 @@ export function inCatalog(
       // A write may have arrived although its reply did not.
       isRegistered = true;
       await settle(signal);
-      await catalog.deregister({ Node, ServiceID: id }, { signal });
+      await catalog.deregister({ Node, ServiceID: id }, inLane("renewals", { signal }));
     },
   };
 }

@@ -1,10 +1,10 @@
 // What the rest of the client sees of a feed. `replica-feed.ts` implements it.
+import type { Budget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import type { BatchedFeed } from "./refresh-together.ts";
 import type { Lookup, LookupOptions, Replica } from "./replica.ts";
 import type { Answers, Decode } from "./decoder.ts";
 import type { Kept } from "./storage.ts";
-import type { Watching } from "./watch.ts";
 import type { Read } from "../transport.ts";
 
 /** How a feed of a list reports the rows that ACLs hide. */
@@ -29,7 +29,32 @@ export type ChangesOptions = { signal?: AbortSignal; isPassive?: boolean };
 /** What a feed knew when its client was closed. */
 export interface FeedState<W> extends Answers<W>, Pick<Lookup<W>, "index" | "source" | "error"> {
   confirmedAt: number;
-  answeredAt: number;
+}
+
+/** A feed, as its watch sees it. */
+export interface Watcher<W> {
+  /** See `WatchTarget`. */
+  vet(answer: Read<W>, signal?: AbortSignal): Promise<Read<W>>;
+  onAnswer(answer: Read<unknown>): void;
+  onError(error: unknown, pauseMs?: number): void;
+  /** The first value of a watch may be the one that the feed has. */
+  onValue(value: W, isFirst: boolean): void;
+  /** The feed may have missed changes. @param lostMs time that the monotonic clock has not counted */
+  onGap(lostMs: number): void;
+  /** The pause after the next failure. */
+  retryMs(): number;
+  /** The limit on silence for a read that does not block. */
+  silenceMs(): number;
+}
+
+/** A watch, as its feed sees it. */
+export interface FeedWatch {
+  isRunning(): boolean;
+  /** Notes a use, and starts the watch if the client has room for it. @param isLookup if the reader cannot wait */
+  use(isLookup?: boolean): void;
+  /** Connects again. */
+  restart(): void;
+  stop(): void;
 }
 
 /** The shared part of the replicas of one question. */
@@ -37,8 +62,7 @@ export interface Feed<W> extends BatchedFeed {
   /** Whether a use starts a watch. */
   readonly background: boolean;
   isWatching(): boolean;
-  /** Keeps its watch running, as a read does. */
-  use(): void;
+  readonly watcher: Watcher<W>;
   state(): FeedState<W>;
   /**
    * Returns a new replica, and a function that reads it without starting a refresh. Replicas with the same `codec`
@@ -78,13 +102,12 @@ export interface Feed<W> extends BatchedFeed {
 export interface FeedContext<W> {
   readonly clock: Clock;
   /** Absent if it may not watch. */
-  readonly watching?: Watching;
+  readonly watch?: FeedWatch;
   /** Its slot in the storage. */
   readonly kept?: Kept;
   readonly hiding?: Hiding<W>;
   readonly initial?: FeedState<W>;
-  /** See `Reads`. */
-  readonly progress: () => number;
+  readonly budget: Budget;
   /** Called once. */
   readonly onClose: () => void;
   /** Refreshes this feed, along with others that have been looked up since `sinceMs`. */

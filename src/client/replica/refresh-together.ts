@@ -1,6 +1,7 @@
 // Refreshes the feeds of one client in one request, `GET /v1/batch`, where they have no watch. The feed that is due
 // takes others along. Each runs its usual read, which gets its response from the batch instead of the network.
 import type { BatchAnswer } from "../../types/read-batch.ts";
+import { inLane } from "../budget/budget.ts";
 import { BATCH_CHARS_MAX, BATCH_MAX, BATCH_PAUSE_MS, BATCH_UNKNOWN_MS } from "../retries-and-timeouts.ts";
 import type { ClientError, ReadOptions, Transport, Via } from "../transport.ts";
 
@@ -46,7 +47,10 @@ export function batches(transport: Transport, now: () => number): Together {
       // Every read of this batch begins in this tick.
       await Promise.resolve();
       try {
-        const { value } = await transport.read<BatchAnswer[]>("batch", { ...options, signal }, { read, tag });
+        const { value } = await transport.read<BatchAnswer[]>("batch", inLane("upkeep", { ...options, signal }), {
+          read,
+          tag,
+        });
         if (value.length === read.length && value.every((each) => each.Status)) return value;
         throw value;
       } catch (error) {

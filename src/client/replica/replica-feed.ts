@@ -1,13 +1,14 @@
 // One answer of the API, kept in memory and up to date for all the replicas that ask the same question. Each replica
-// decodes it in its own way. In a long-running process, a watch keeps the answer current while it is in use.
+// decodes it in its own way. In a long-running process, a watch keeps the answer current.
 //
 // On runtimes where nothing runs between requests, such as Workers, lookups trigger the refresh. A value younger than
 // `freshMs` is served as is. Up to `youngMs`, it is served while a refresh runs. After that, the caller waits for the
 // refresh, and gets the old value only if the refresh fails. `shared-read.ts` says how requests share a refresh.
 import type { Uint64 } from "../../types/records.ts";
+import { patient } from "../budget/budget.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, type Sleep, within } from "../clock.ts";
-import type { ChangesOptions, Feed, FeedContext, ReadyOptions } from "./feed.ts";
-import { stringifyJson } from "../json.ts";
+import type { ChangesOptions, Feed, FeedContext, ReadyOptions, Watcher } from "./feed.ts";
+import { isSameJson } from "../json.ts";
 import { isRefusal } from "../outage.ts";
 import {
   ASK_AGAIN_MS,
@@ -28,7 +29,6 @@ import { LEFT_OUT } from "./refresh-together.ts";
 import { sharedRead } from "./shared-read.ts";
 import type { Read, ReplicaReadOptions, Via } from "../transport.ts";
 import { ClientError } from "../transport.ts";
-import { feedWatch, type Watcher } from "./watch.ts";
 import { wakeup } from "../wakeup.ts";
 import type { Target } from "../watch/target.ts";
 
@@ -39,7 +39,7 @@ type Vetted<W> = Read<W> & { isWithheld?: boolean };
 export function openFeed<W>(
   target: Target<W>,
   { freshMs = 5_000, youngMs = 60_000, timeoutMs: givenMs }: ReplicaOptions,
-  { clock, watching, kept, hiding, initial, progress, onClose, together }: FeedContext<W>,
+  { clock, watch, kept, hiding, initial, budget, onClose, together }: FeedContext<W>,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;
   const timeoutMs = givenMs ?? LOOKUP_MS;
@@ -61,7 +61,7 @@ export function openFeed<W>(
   let filteredAt = -Infinity;
   /** When the value was last known to be current, and when an answer last was. They differ while it is withheld. */
   let confirmedAt = initial?.confirmedAt ?? -Infinity;
-  let answeredAt = initial?.answeredAt ?? -Infinity;
+  let answeredAt = -Infinity;
   /** How old the value was after the last attempt to refresh it. */
   let lagMs = 0;
   let error: unknown = initial?.error ?? null;
@@ -99,14 +99,11 @@ export function openFeed<W>(
   const isOld = (): boolean => !isClosed && !isPausing() && isDue(Math.max(freshMs, youngMs));
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> =>
     within(sleep, timeoutMs, signal, task);
-  /** A first read may stand behind hundreds of others. The default timeout starts again while those get answers. */
-  const readTimer: Sleep = async (ms, signal) => {
-    for (let leftMs = SILENCE_MS; leftMs > 0; leftMs -= ms) {
-      const before = progress();
-      await sleep(ms, signal);
-      if (givenMs !== undefined || answers.latest || signal?.aborted || progress() === before) return;
-    }
-  };
+  /** A first read may stand behind thousands of others. */
+  const readTimer: Sleep = (ms, signal) =>
+    (givenMs !== undefined || answers.latest ? sleep : patient(sleep, budget))(ms, signal);
+  /** The value is from before its client was closed. */
+  const isInherited = (): boolean => !!initial && !ended;
 
   /** Saves the answer to storage. If a write is in progress, the latest answer is written after it. */
   const keep = (): void => {
@@ -133,7 +130,7 @@ export function openFeed<W>(
     // The server's deletion of a key that was dropped here is no news.
     mayBeKnown ||= expiry.hasDropped;
     const answer = expiry.live(whole);
-    if (!mayBeKnown || stringifyJson(answers.latest) !== stringifyJson(answer)) {
+    if (!mayBeKnown || !isSameJson(answers.latest, answer)) {
       answers.latest = answer;
       check?.();
       if (source === "server") keep();
@@ -167,6 +164,8 @@ export function openFeed<W>(
     ended++;
     failures++;
     error = failure;
+    // A watch that fails gets time for one more attempt.
+    catchUpBy &&= Math.min(catchUpBy, now() + CATCH_UP_MS);
     retryAt = (endedAt = now()) + pauseMs;
     changed();
   };
@@ -188,14 +187,16 @@ export function openFeed<W>(
       ? { ...answer, value: answers.latest ?? answer.value, isWithheld: true }
       : answer;
   const read = async (options: ReplicaReadOptions): Promise<Vetted<W>> =>
-    vet(await target.read(options), options.signal);
+    vet(await target.read(timeoutMs > SILENCE_MS ? { ...options, silenceMs: timeoutMs } : options), options.signal);
 
   const ride = (via?: Via, signal?: AbortSignal): Promise<void> =>
     reading.run(async (wasDropped) => {
       if (wasDropped) lagMs = age();
       const turn = ++begun;
       try {
-        const answer = await within(readTimer, timeoutMs, signal, (inner) => read({ signal: inner, via }));
+        const answer = await within(readTimer, timeoutMs, signal, (inner) =>
+          read({ signal: inner, via, lane: "upkeep" }),
+        );
         if (turn < taken) return;
         taken = turn;
         // Another request's storage write may have been dropped along with that request, so write again.
@@ -219,6 +220,7 @@ export function openFeed<W>(
   };
 
   const watcher: Watcher<W> = {
+    vet,
     retryMs: nextPauseMs,
     onError: failed,
     onAnswer(answer) {
@@ -231,18 +233,11 @@ export function openFeed<W>(
       confirmedAt -= lostMs;
       answeredAt -= lostMs;
       retryAt = -Infinity;
-      if (answers.latest) catchUpBy = now() + Math.min(timeoutMs, CATCH_UP_MS);
+      if (answers.latest) catchUpBy = now() + (isInherited() ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS));
       else void recall();
     },
     // A lost request is soon sent again, and a slow agent gets more time after a few attempts.
     silenceMs: () => Math.max(timeoutMs, Math.min(FIRST_MS * 1.25 ** failures, SILENCE_MS)),
-    close: () => void close(),
-    refreshIfOld: () => (isOld() ? refresh({}) : undefined),
-  };
-  const watch = watching && feedWatch(watching, { ...target, read, vet }, watcher);
-  const use = (): void => {
-    watching?.lifetimes.noticeFreeze();
-    watch?.use();
   };
   const restart = (): void => {
     retryAt = -Infinity;
@@ -257,7 +252,6 @@ export function openFeed<W>(
   const hurry = (mustWait: () => boolean, signal?: AbortSignal): Promise<void> =>
     within(readTimer, timeoutMs, signal, async (inner) => {
       while (mustWait() && !inner.aborted) {
-        watch?.use();
         // The first pauses are short, and a stream that is refused must get as far as long polling.
         if (failures >= REFUSALS_MAX && isAway() && isPausing() && now() - endedAt >= ASK_AGAIN_MS) restart();
         await within(sleep, ASK_AGAIN_MS, inner, change).catch(() => {});
@@ -279,7 +273,7 @@ export function openFeed<W>(
   const close = async (): Promise<void> => {
     if (isClosed) return;
     isClosed = true;
-    watch?.close();
+    watch?.stop();
     onClose();
     changed();
     // At the edge, the write belongs to the request that began it.
@@ -296,7 +290,6 @@ export function openFeed<W>(
     const current = shared(codec, () => decoder(answers, decode, empty));
     check ??= current;
     holders++;
-    const handle = watch?.handle();
     let isReleased = false;
     const isOpen = (): boolean => !isReleased && !isClosed;
     const peek = (obstacle: unknown = null): Lookup<T> => {
@@ -307,16 +300,17 @@ export function openFeed<W>(
       const stale =
         !!trouble ||
         source !== "server" ||
+        isInherited() ||
         now() >= (catchUpBy ?? Infinity) ||
         // The rows that ACLs leave are current.
         (!!hidden && (isWithheld || !(answers.latest as unknown[] | undefined)?.length)) ||
-        // An open replica without a watch grows old whenever nobody asks, and that is no trouble.
-        (isWatching() || !isOpen() ? ageMs : lagMs) > WAIT_MAX_MS;
+        // An open replica that wants no watch grows old whenever nobody asks, and that is no trouble.
+        (watch || !isOpen() ? ageMs : lagMs) > WAIT_MAX_MS;
       return { value, ageMs, stale, error: trouble ?? hidden ?? null, index, source };
     };
     const lookup = ({ signal, waitUntil = defaultWaitUntil }: LookupOptions = {}): Lookup<T> => {
       usedAt = now();
-      if (isOpen()) watch?.use(handle);
+      if (isOpen()) watch?.use(true);
       if (!isOpen() || !isDue()) return peek();
       if (!waitUntil && isEdgeRuntime()) {
         const obstacle = new Error("lookup() needs waitUntil to refresh here: pass it, or await ready()");
@@ -336,7 +330,7 @@ export function openFeed<W>(
       let timeout: unknown;
       usedAt = now();
       dropOverdue();
-      if (isOpen()) use();
+      if (isOpen()) watch?.use();
       if (!isWatching()) {
         if (!answers.latest) await recall();
         // During an outage, one request waits for the server and the others take the old value.
@@ -366,8 +360,7 @@ export function openFeed<W>(
           if (signal?.aborted) return;
           dropOverdue();
           if (!isPassive) {
-            use();
-            watch?.keepPlace();
+            watch?.use();
             const fresh = isWatching() ? caughtUp(signal) : ready({ signal }).catch(() => {});
             // A silent server must not delay the news of a deadline.
             const leftMs = shown ? expiry.leftMs() : Infinity;
@@ -391,20 +384,15 @@ export function openFeed<W>(
     return [replica, peek];
   };
 
-  watch?.use();
   return {
     background: !!watch,
     isWatching,
-    use,
-    state() {
-      // A watch that works would have brought any change.
-      const isCurrent = isWatching() && !error && catchUpBy === undefined;
-      return { ...answers, index, source, error, confirmedAt, answeredAt: isCurrent ? now() : answeredAt };
-    },
+    watcher,
+    state: () => ({ ...answers, index, source, error, confirmedAt }),
     open,
     shared,
     // From half of its time on. Feeds that began at different times then fall into step within one round.
-    wants: (sinceMs) => !!answers.latest && (usedAt >= sinceMs || !!watch?.hasHandle()) && isDue(freshMs / 2),
+    wants: (sinceMs) => !!answers.latest && usedAt >= sinceMs && isDue(freshMs / 2),
     ride,
     filteredByAcls() {
       // The stream of an earlier version does not tell, so ask. Only a failing call needs this.

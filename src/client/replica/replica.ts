@@ -3,7 +3,7 @@ import type { Uint64 } from "../../types/records.ts";
 
 /** How a replica is kept up to date. */
 export interface ReplicaOptions {
-  /** True keeps a watch until `close`, and false starts none. By default one runs while the replica is in use. */
+  /** True keeps a watch until `close`, and false starts none. By default one runs while you can read the replica. */
   background?: boolean;
   /** Without a watch: values up to this age are served without a refresh. Default: 5 s. */
   freshMs?: number;
@@ -13,7 +13,7 @@ export interface ReplicaOptions {
    */
   youngMs?: number;
   /**
-   * How long a lookup waits for a server. Default: 5 s. A first read that is queued behind others gets up to 20 s, as
+   * How long a lookup waits for a server. Default: 5 s. A first read that is queued behind others gets up to 60 s, as
    * long as those are being answered.
    */
   timeoutMs?: number;
@@ -58,7 +58,7 @@ export interface Replica<T> {
   lookup(options?: LookupOptions): Lookup<T>;
   /**
    * Like `lookup`, but waits for a first value or, without a watch, for a recent enough one. After the process was
-   * suspended or idle for some time, it waits up to 1 s. If no server is reachable, returns the cached value regardless
+   * suspended, it waits up to 1 s. If no server is reachable, returns the cached value regardless
    * of its age.
    * @throws the server's error, a TimeoutError or the signal's reason, if there is no value
    */

@@ -1,11 +1,28 @@
-// The watch of one feed. It starts when the feed is used, and ends when nobody has used it for a while.
-import type { Watched, WatchOptions } from "../watch/blocking-watch.ts";
+// The watch of one feed. It runs for as long as the feed can be read. Sockets and timers keep the watch from being
+// collected, so it refers to the feed only weakly, and so must everything that it is given.
+import type { Watched } from "../watch/blocking-watch.ts";
+import { inLane } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { isEdgeRuntime } from "../clock.ts";
-import { CROWDED_IDLE_MS, IDLE_MAX_MS, IDLE_MS, INTERVAL_MS, WAIT_GRACE_MS, WAIT_MS } from "../retries-and-timeouts.ts";
-import type { Lifetimes, Running, Refresh } from "../watch/lifetimes.ts";
+import { IDLE_MS, INTERVAL_MS, WAIT_GRACE_MS, WAIT_MS } from "../retries-and-timeouts.ts";
+import type { Lifetimes, Running } from "../watch/lifetimes.ts";
 import type { Source } from "../watch/shared-source.ts";
 import type { Target } from "../watch/target.ts";
+import type { Feed, FeedWatch, Watcher } from "./feed.ts";
+
+/** How requests and watches refer to their feed. */
+export class FeedRef {
+  #target: Pick<WeakRef<Feed<unknown>>, "deref"> | undefined;
+  readonly reload = async (): Promise<unknown> => this.deref()?.reload();
+
+  set(feed: Feed<unknown>, isWeak: boolean): void {
+    this.#target = isWeak ? new WeakRef(feed) : { deref: () => feed };
+  }
+
+  deref(): Feed<unknown> | undefined {
+    return this.#target?.deref();
+  }
+}
 
 /** What the watches of one client share. */
 export interface Watching {
@@ -13,127 +30,92 @@ export interface Watching {
   readonly lifetimes: Lifetimes;
   /** Its `sleep` keeps no process alive. */
   readonly clock: Clock;
-}
-
-/** A feed, as its watch sees it. */
-export interface Watcher<W> extends Required<Pick<WatchOptions, "onAnswer" | "retryMs">> {
-  onError(error: unknown, pauseMs?: number): void;
-  /** The first value of a watch may be the one that the feed has. */
-  onValue(value: W, isFirst: boolean): void;
-  /** The feed may have missed changes. @param lostMs time that the monotonic clock has not counted */
-  onGap(lostMs: number): void;
-  /** The limit on silence for a read that does not block. */
-  silenceMs(): number;
-  readonly refreshIfOld: Refresh;
-  readonly close: () => void;
-}
-
-/** Controls a feed's watch. */
-export interface FeedWatch {
-  isRunning(): boolean;
-  /**
-   * Notes a use, and starts the watch if the client has room for it.
-   * @param handle is given by a reader who cannot wait for a refresh
-   */
-  use(handle?: Refresh): void;
-  /** From now on, it does not end early for the sake of others. */
-  keepPlace(): void;
-  /** Once the watch has ended, the feed is refreshed for as long as a replica refers to this. */
-  handle(): Refresh;
-  hasHandle(): boolean;
-  /** Connects again. */
-  restart(): void;
-  close(): void;
+  /** The feeds whose watches run, each with the function that stops it. */
+  readonly watched: Map<FeedRef, () => void>;
+  /** Beyond this many, only a pinned watch starts. */
+  readonly most: number;
+  /** See `Running`. */
+  readonly holdsProcess: () => boolean;
+  /** Whether the process watches with more different tokens than it has connections. */
+  readonly isCrowded: () => boolean;
 }
 
 /** Returns a watch that has not started. */
-export function feedWatch<W>({ source, lifetimes, clock }: Watching, target: Target<W>, feed: Watcher<W>): FeedWatch {
+export function feedWatch(watching: Watching, target: Target, ref: FeedRef): FeedWatch {
+  const { source, lifetimes, clock, watched } = watching;
   const { now, random } = clock;
   const { isPinned } = target;
+  const feed = (): Watcher<unknown> | undefined => ref.deref()?.watcher;
   let over: AbortController | undefined;
-  let isClosed = false;
   let usedAt = now();
-  let idleMs = IDLE_MS;
-  let mayGiveWay = true;
-  /** A handler may make a replica, look it up and drop it. So after a lookup, the feed keeps the handle itself. */
-  const handles: { weak?: WeakRef<Refresh>; strong?: Refresh } = {};
+  let isLookedUp = false;
 
-  const read: Watched<W> = (options) => {
+  const vet: Watcher<unknown>["vet"] = async (answer, signal) => feed()?.vet(answer, signal) ?? answer;
+  const read: Watched<unknown> = (options) => {
     const wait = `${Math.round(WAIT_MS * (0.9 + 0.2 * random()))}ms`;
-    return target.read({ ...options, wait, silenceMs: options.index ? WAIT_GRACE_MS : feed.silenceMs() });
+    const silenceMs = options.index ? WAIT_GRACE_MS : feed()?.silenceMs();
+    return target.read(inLane("polls", { ...options, wait, silenceMs })).then((answer) => vet(answer, options.signal));
   };
-  const watched = { ...target, read };
+  const vetted = { ...target, read, vet };
 
   const follow = async (): Promise<void> => {
     over?.abort();
     const { signal } = (over = new AbortController());
+    const listener = (): Watcher<unknown> | undefined => (signal.aborted ? undefined : feed());
     const options: Parameters<Source>[1] = {
       ...clock,
       signal,
       intervalMs: INTERVAL_MS,
-      retryMs: feed.retryMs,
-      onAnswer: (answer) => signal.aborted || feed.onAnswer(answer),
-      onError: (error, pauseMs) => signal.aborted || feed.onError(error, pauseMs),
+      retryMs: () => feed()?.retryMs() ?? IDLE_MS,
+      onAnswer: (answer) => listener()?.onAnswer(answer),
+      onError: (error, pauseMs) => listener()?.onError(error, pauseMs),
     };
     let isFirst = true;
+    // Not inline, because a suspended function keeps its last operands from being collected.
+    const show = (value: unknown): void => listener()?.onValue(value, isFirst);
     try {
-      for await (const { value } of source(watched, options)) {
+      for await (const { value } of source(vetted, options)) {
         if (signal.aborted) return;
-        feed.onValue(value, isFirst);
+        show(value);
         isFirst = false;
       }
     } catch (failure) {
-      if (!signal.aborted) feed.onError(failure);
+      listener()?.onError(failure);
     }
   };
 
+  const stop = (): void => {
+    over?.abort();
+    over = vetted.rows = undefined;
+    watched.delete(ref);
+    lifetimes.remove(running);
+  };
   const running: Running = {
-    isIdle: (isCrowded) =>
-      !isPinned && now() - usedAt >= (isCrowded && mayGiveWay && !handles.strong ? CROWDED_IDLE_MS : idleMs),
-    stop() {
-      // If it starts again, it has a reader who comes back.
-      mayGiveWay = false;
-      over?.abort();
-      over = watched.rows = undefined;
-      if (handles.weak) lifetimes[isClosed ? "forget" : "keepFresh"](handles.weak);
-      lifetimes.remove(running);
-    },
-    close: feed.close,
-    thaw(lostMs) {
-      feed.onGap(lostMs);
-      // Its connection may be dead by now.
+    // `ready` waits for a watch to start again, so only a `lookup` would notice that it has given way.
+    isNeeded: () => !!feed() && (isLookedUp || !watching.isCrowded() || !running.isIdle()),
+    stop,
+    holdsProcess: watching.holdsProcess,
+    isIdle: () => !isPinned && now() - usedAt >= IDLE_MS,
+    disconnect: () => over?.abort(),
+    resume(lostMs) {
+      feed()?.onGap(lostMs);
       void follow();
     },
   };
 
   return {
     isRunning: () => !!over,
-    use(handle) {
-      const unusedMs = now() - usedAt;
-      usedAt += unusedMs;
-      handles.strong ??= handle;
+    use(isLookup) {
+      usedAt = now();
+      if (isLookup) isLookedUp = true;
+      else lifetimes.noticeFreeze();
+      if (over || (watched.size >= watching.most && !isPinned)) return;
+      watched.set(ref, stop);
       // At the edge, only a pinned watch runs, and no timer may serve several requests.
-      if (over || isClosed || !(isEdgeRuntime() || lifetimes.add(running, isPinned))) return;
-      // This reader has got an old value. Its next lookup should find the watch running.
-      if (handle) idleMs = Math.min(Math.max(idleMs, 2 * unusedMs), IDLE_MAX_MS);
-      if (handles.weak) lifetimes.forget(handles.weak);
-      running.thaw(0);
+      if (!isEdgeRuntime()) lifetimes.add(running);
+      running.resume(0);
     },
-    keepPlace: () => void (mayGiveWay = false),
-    handle() {
-      let handle = handles.weak?.deref();
-      if (!handle) {
-        handle = () => feed.refreshIfOld();
-        // Older Workers have no `WeakRef`.
-        if (!isPinned) handles.weak = new WeakRef(handle);
-      }
-      return handle;
-    },
-    hasHandle: () => !!handles.weak?.deref(),
     restart: () => void (over && follow()),
-    close() {
-      isClosed = true;
-      running.stop();
-    },
+    stop,
   };
 }

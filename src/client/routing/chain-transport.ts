@@ -30,8 +30,9 @@ export class ChainTransport extends Transport {
       wait,
       via,
       reload,
+      lane,
     }: ReplicaReadOptions = options ?? {};
-    const asker = { datacenter, token, signal, consistency, background, silenceMs };
+    const asker = { datacenter, token, signal, consistency, background, silenceMs, lane };
     try {
       return await super.read(path, { ...asker, index, wait, via, reload } as ReplicaReadOptions);
     } catch (error) {

@@ -10,7 +10,7 @@ import type { Pool } from "../discovery/instance-pool.ts";
 import type { Lookup, LookupOptions } from "../replica/replica.ts";
 import type { FeedOf } from "../replica/registry.ts";
 import { segment } from "../transport.ts";
-import { CROWDED_IDLE_MS } from "../retries-and-timeouts.ts";
+import { TICK_MS } from "../retries-and-timeouts.ts";
 import { send } from "./call.ts";
 import type { ChainReply } from "./chain-transport.ts";
 import { CHAINS } from "./chain-transport.ts";
@@ -125,7 +125,7 @@ function routedDiscovery(
           yield current;
         } else {
           // A target without a watch does not announce its changes, and those with one must stay in use.
-          await within(clock.sleep, Math.min(freshMs, CROWDED_IDLE_MS / 2), signal, router.change.wait).catch(() => {});
+          await within(clock.sleep, Math.min(freshMs, TICK_MS), signal, router.change.wait).catch(() => {});
         }
       }
     },
@@ -169,7 +169,6 @@ function routedDiscovery(
 /** Finds a split's target in memory, and returns all that it has looked at. Without `options`, refreshes nothing. */
 function walk(router: Router, split: Split, options?: LookupOptions): { seen: Instances[]; target?: Target } {
   const seen: Instances[] = [];
-  if (options) router.useAhead();
   for (const given of split.targets.filter(({ Peer }) => !Peer)) {
     const target = router.target(given);
     const known = options ? target.replica.lookup(options) : target.peek();

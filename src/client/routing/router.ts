@@ -9,7 +9,7 @@ import { RIGHTS } from "../discovery/instance-pool.ts";
 import type { Lookup, LookupOptions, Replica } from "../replica/replica.ts";
 import type { ChangesOptions, Feed, ReadyOptions } from "../replica/feed.ts";
 import type { FeedOf } from "../replica/registry.ts";
-import { RENEW_MS, TICK_MS } from "../retries-and-timeouts.ts";
+import { RENEW_MS } from "../retries-and-timeouts.ts";
 import { type Wakeup, wakeup } from "../wakeup.ts";
 import type { ChainReply } from "./chain-transport.ts";
 import type { RoutingPlan, Route, Split } from "./plan.ts";
@@ -40,7 +40,6 @@ export class Router {
   isClosed = false;
   readonly #open: (target: ChainTarget, isRemote: boolean) => Target;
   #plan: RoutingPlan | null = null;
-  #usedAt = -Infinity;
   readonly #feed: Feed<ChainReply>;
   readonly #clock: Clock;
   readonly #aheadAt = new WeakMap<Route, number>();
@@ -76,17 +75,8 @@ export class Router {
     const { error } = await this.chain.ready(options).catch((failure: unknown) => ({ error: failure }));
     options.signal?.throwIfAborted();
     const plan = this.plan();
-    this.useAhead();
     if (plan) return plan;
     throw new RoutingError(`the rules of ${this.name} could not be read: ${messageOf(error)}`, { cause: error });
-  }
-
-  /** While the service is in use, so are its rare splits and its failover targets. */
-  useAhead(): void {
-    const nowMs = this.#clock.now();
-    if (nowMs - this.#usedAt < TICK_MS) return;
-    this.#usedAt = nowMs;
-    for (const { pool } of [...this.targets.values()].slice(0, WATCHED_AHEAD_MAX)) pool.feed.use();
   }
 
   /** A target of the current plan. The first call opens its replica. */

@@ -1,6 +1,7 @@
 // Watches a read with blocking queries, following the rules for clients: reset the index if it goes backwards, never
 // send index 0 twice, skip unchanged answers, back off after failures, and do not spin if a query fails to block.
 import type { Uint64 } from "../../types/records.ts";
+import { inLane } from "../budget/budget.ts";
 import type { Sleep } from "../clock.ts";
 import { systemClock } from "../clock.ts";
 import { stringifyJson } from "../json.ts";
@@ -46,7 +47,7 @@ export async function* watch<T>(
     const start = now();
     let answer: Read<T>;
     try {
-      answer = await read({ signal, wait, index, hash });
+      answer = await read(inLane("upkeep", { signal, wait, index, hash }));
     } catch (error) {
       if (signal?.aborted) return;
       index = hash = undefined;

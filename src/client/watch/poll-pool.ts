@@ -16,7 +16,7 @@ import {
 } from "../retries-and-timeouts.ts";
 import type { ClientError, Read, ReadOptions } from "../transport.ts";
 import { wakeup, type Wakeup } from "../wakeup.ts";
-import type { Reserve } from "./connections.ts";
+import type { Reserve } from "../budget/budget.ts";
 import type { Target } from "./target.ts";
 
 /** Polls a target until the signal aborts. The answers go to `onAnswer`. */

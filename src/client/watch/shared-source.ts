@@ -2,11 +2,12 @@
 import type { WatchOptions } from "./blocking-watch.ts";
 import type { Sleep } from "../clock.ts";
 import { backoffMs, isEdgeRuntime, onAbort, within } from "../clock.ts";
-import { stringifyJson } from "../json.ts";
+import { isSameJson } from "../json.ts";
 import { BACKLOG_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
 import type { Read } from "../transport.ts";
 import { wakeup } from "../wakeup.ts";
-import type { Reserve } from "./connections.ts";
+import type { Reserve } from "../budget/budget.ts";
+import { joinEquals, type News, type Watch } from "./equal-watches.ts";
 import { type Poll, pollPool } from "./poll-pool.ts";
 import { emptyRows } from "./rows.ts";
 import type { Member } from "./stream.ts";
@@ -21,46 +22,56 @@ export type Source = <T>(target: Target<T>, options: Options) => AsyncIterable<R
 interface Group {
   readonly streams: StreamPool;
   readonly poll: Poll;
-  size: number;
+  /** By their question. */
+  readonly watches: Map<unknown, Watch[]>;
 }
 
-type News = { answer: Read<unknown>; isPolled?: boolean } | { answer?: undefined; error: unknown; pauseMs: number };
+/** The watches of a process at one agent. Those of one group may share connections. */
+export type Groups = Map<unknown, Group>;
 
-/** Returns the source of one client. */
-export function sharedSource(reserve: Reserve, mayStream: boolean): Source {
-  const groups = new Map<unknown, Group>();
+/** Returns the source of one client. @param sender is equal for clients whose watches may be in one group */
+export function sharedSource(groups: Groups, sender: () => string, reserve: Reserve, mayStream: boolean): Source {
   return async function* changes<T>(target: Target<T>, options: Options) {
     const { sleep, now, random } = options;
     const backoff = (failures: number): number => backoffMs(failures, random);
     const { retryMs = backoff } = options;
     if (options.signal?.aborted) return;
     // In a Worker, a connection belongs to the request that opened it.
-    const key = (!isEdgeRuntime() && target.group) || {};
+    const isShared = !isEdgeRuntime() && !!target.group;
+    const key = isShared ? sender() + target.group : {};
     const group = groups.get(key) ?? {
-      streams: streamPool(reserve, sleep, key === target.group ? backoff : retryMs),
+      streams: streamPool(reserve, sleep, isShared ? backoff : retryMs),
       poll: pollPool(reserve, sleep, now),
-      size: 0,
+      watches: new Map<unknown, Watch[]>(),
     };
     groups.set(key, group);
-    group.size++;
+    // Only a replica, which vets its answers, may miss a state when another watch takes over.
+    const question = target.vet ? `${target.isPinned} ${target.name}` : {};
+    const equals = group.watches.get(question) ?? [];
+    group.watches.set(question, equals);
 
     const backlog: News[] = [];
     const { wait, notify } = wakeup();
-    const leave = join(group, target, mayStream, options, (news) => {
-      // A slow reader must not hold up the others on its stream, so it misses the oldest states.
-      if (backlog.push(news) > BACKLOG_MAX) backlog.shift();
-      notify();
+    const leave = joinEquals(equals, {
+      tell(news) {
+        // A slow reader must not hold up the others on its stream, so it misses the oldest states.
+        if (backlog.push(news) > BACKLOG_MAX) backlog.shift();
+        notify();
+      },
+      connect: (tell) => join(group, target, mayStream, options, tell),
+      // A stream that resumed from its last ID would repeat older states.
+      onRelieved: () => void (target.rows = undefined),
     });
     const over = new AbortController();
     const { signal } = over;
     signal.addEventListener("abort", () => {
       leave();
-      if (!--group.size) groups.delete(key);
+      if (!equals.length) group.watches.delete(question);
+      if (!group.watches.size) groups.delete(key);
     });
     onAbort(options.signal, () => over.abort(), signal);
 
     let shown: T | undefined;
-    let shownText: string | undefined;
     try {
       while (!signal.aborted) {
         const news = backlog.shift();
@@ -69,7 +80,7 @@ export function sharedSource(reserve: Reserve, mayStream: boolean): Source {
         else {
           let answer = news.answer as Read<T>;
           try {
-            if (target.vet && !news.isPolled)
+            if (target.vet && !news.isVetted)
               answer = await within(sleep, SILENT_MS, signal, (inner) => target.vet!(answer, inner));
           } catch (error) {
             const pauseMs = retryMs(1);
@@ -78,10 +89,9 @@ export function sharedSource(reserve: Reserve, mayStream: boolean): Source {
             continue;
           }
           options.onAnswer?.(answer);
-          if (answer.value === shown) continue;
-          const text = stringifyJson((shown = answer.value));
-          if (text !== shownText) yield answer;
-          shownText = text;
+          const isNew = shown === undefined || !isSameJson(shown, answer.value);
+          shown = answer.value;
+          if (isNew) yield answer;
         }
       }
     } finally {
@@ -105,7 +115,7 @@ function join(
     tell({ error, pauseMs });
   };
   const onPolled = (answer: Read<unknown>): void => {
-    tell({ answer, isPolled: true });
+    tell({ answer, isVetted: true });
     // Whatever made the polls fail may also be why there is no stream.
     if (hasFailed) streams.retry();
     hasFailed = false;

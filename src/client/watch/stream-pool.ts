@@ -13,7 +13,7 @@ import {
   STREAM_WATCHES_MAX,
 } from "../retries-and-timeouts.ts";
 import type { ClientError } from "../transport.ts";
-import type { Reserve } from "./connections.ts";
+import type { Reserve } from "../budget/budget.ts";
 import { type Member, runStream, type Stream } from "./stream.ts";
 
 /** The streams of one group. */

@@ -1,8 +1,8 @@
 // The requests with which one GET can be read and watched.
 import type { WatchTarget } from "./blocking-watch.ts";
+import { inLane } from "../budget/budget.ts";
 import type { Query, Read, ReplicaReadOptions, Transport } from "../transport.ts";
 import { queryString } from "../transport.ts";
-import type { ReadQueue } from "./connections.ts";
 import type { Rows } from "./rows.ts";
 
 /** A `WatchTarget`, with what it needs to share connections. */
@@ -29,22 +29,30 @@ export function watchTarget<T>(
   query: Query,
   reads: ReplicaReadOptions,
   missing: T | undefined,
-  queue: ReadQueue,
 ): Target<T> {
   const { datacenter, token, consistency, background, reload, filter, nodeMeta, near } = reads;
   const asker = { datacenter, token, consistency, background };
   // A stream has its own limits on silence.
   const open = (at: string, given: Query, options: ReplicaReadOptions): Promise<Response> =>
-    transport.send({ method: "GET", path: at, query: given, options: { ...options, silenceMs: Infinity } });
-  const get = <R>(at: string, options: ReplicaReadOptions, given?: Query, absent?: R): Promise<Read<R>> => {
-    const read = (): Promise<Read<R>> => transport.read(at, options, given, absent);
-    return options.via || options.index || given?.["index"] ? read() : queue(read, !!background);
-  };
+    transport.send({
+      method: "GET",
+      path: at,
+      query: given,
+      options: inLane("reserved", { ...options, silenceMs: Infinity }),
+    });
+  const get = <R>(at: string, options: ReplicaReadOptions, given?: Query, absent?: R): Promise<Read<R>> =>
+    transport.read(
+      at,
+      inLane(options.index || given?.["index"] ? "reserved" : (options.lane ?? "polls"), options),
+      given,
+      absent,
+    );
   return {
     path,
-    name: path + queryString(query, { filter, nodeMeta }),
+    name: path + queryString(query, { filter, nodeMeta, near }),
     // Before 0.4.0, a key that ends in a slash means its tree in a stream of several watches.
-    group: path.endsWith("/") && !query["recurse"] ? undefined : JSON.stringify([datacenter, token, consistency]),
+    group:
+      path.endsWith("/") && !query["recurse"] ? undefined : JSON.stringify([transport.identity(reads), consistency]),
     reload,
     read: (options) => get(path, { ...reads, ...options }, query, missing),
     ask: (at, options, given) => get(at, { ...asker, ...options }, given, null),

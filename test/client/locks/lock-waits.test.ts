@@ -98,9 +98,14 @@ test("close ends a wait for a silent agent", async () => {
   await until(() => clock.sleeps.size === 0);
 });
 
-test("a closed client takes a free lock, but does not wait for one", async () => {
-  const { client } = world();
+test("a request that arrives after close waits for its lock, and gets it", async () => {
+  const { client, clock, store } = world();
   await client.close();
-  await using _held = await client.lock("k");
-  await assert.rejects(client.lock("k"), /was closed/);
+  const held = await client.lock("k");
+  const waiting = client.lock("k");
+  await until(() => store.blocked === 2);
+  await clock.advance(700);
+  await held.release();
+  await using next = await waiting;
+  assert.equal(store.entries.get("k")?.Session, next.session);
 });

@@ -64,7 +64,7 @@ test("the clients that hot reloads leave behind give their connections to the ne
   assert.equal((await w.whilst(next)).value?.value, "on");
 });
 
-test("keys that were read once give their watches to a key that is in use", async (t) => {
+test("keys that were read once leave room for the watch of a key that is in use", async (t) => {
   const w = await world(t);
   names(1_024).forEach(w.follow);
   await w.whilst(w.follow("further").ready());
@@ -72,7 +72,59 @@ test("keys that were read once give their watches to a key that is in use", asyn
   await w.whilst(w.follow("further").ready());
   await w.put("further", "on");
   await w.until(() => w.follow("further").lookup().value === "on");
-  assert.equal(w.open.size, 1);
+});
+
+for (const intercept of [undefined, asConsul])
+  test(`${intercept ? "without" : "with"} streams, 60 clients that follow the same keys cost what one does`, async (t) => {
+    const w = await world(t);
+    w.intercept = intercept;
+    const loads = [];
+    for (let reload = 0; reload < 60; reload++) {
+      const client = createClient(w.options);
+      t.after(() => client.close());
+      const replicas = names(5).map((key) => client.kv.follow(key, text));
+      await w.whilst(Promise.all(replicas.map((each) => each.ready())));
+      loads.push({ client, replicas });
+    }
+    // The newest asks for all, so another must take over.
+    for (const value of ["a", "b", "c"]) {
+      await w.put(names(5), value);
+      await w.until(() => loads.every(({ replicas }) => replicas.every((each) => each.lookup().value === value)), 500);
+      await w.pass(500);
+      assert.equal(w.open.size, intercept ? 5 : 1);
+      await loads.pop()!.client.close();
+    }
+  });
+
+test("clients with different tokens, headers or datacenters share no stream", async (t) => {
+  const w = await world(t);
+  const ways = [
+    {},
+    { token: "a" },
+    { token: () => "a" },
+    { token: () => "b" },
+    { headers: { A: "b" } },
+    { datacenter: "dc1" },
+  ];
+  for (const way of [...ways, ...ways]) {
+    const client = createClient({ ...w.options, ...way });
+    t.after(() => client.close());
+    await w.whilst(client.kv.follow("flag", text).ready());
+  }
+  await w.until(() => w.open.size === ways.length);
+});
+
+test("with more tokens than connections, unused watches stop, say so, and start at the next read", async (t) => {
+  const w = await world(t);
+  const own = w.follow("flag");
+  own.lookup();
+  const visitors = names(45, "visitor").map((token) => w.client.kv.follow("flag", text, { token }));
+  await w.pass(150_000);
+  w.requests.length = 0;
+  await w.put("flag", "on");
+  await w.pass(6_000);
+  assert.deepEqual([w.requests, own.lookup().value, visitors[0]!.lookup().stale], [[], "on", true]);
+  assert.equal((await w.whilst(visitors[1]!.ready())).value, "on");
 });
 
 test("a program's second client takes no watch from its first", async (t) => {
@@ -98,11 +150,11 @@ test("without streams, pinned watches stay below an agent's limit too", async (t
   assert.ok(w.peak <= 156, `${w.peak} connections`);
 });
 
-test("close() ends the loop of a replica that the client forgot while it was idle", async (t) => {
+test("close() ends the loop of a replica that only the program holds", async (t) => {
   const w = await world(t);
   const held = w.follow("held");
   await w.pass(66_000);
-  for (const key of names(1_001)) w.client.kv.follow(key, text, { background: false });
+  for (const key of names(1_025)) w.client.kv.follow(key, text, { background: false });
   const changes = held.changes();
   await w.whilst(changes.next());
   const next = changes.next();

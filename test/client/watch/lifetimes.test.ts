@@ -3,51 +3,23 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient, text } from "../../../src/client/index.ts";
 import { createClient as createRoutingClient } from "../../../src/client/routing/index.ts";
-import { names, world } from "./world.ts";
+import { asConsul, names, world } from "./world.ts";
 
-test("a watch ends a minute after its last use, and the next ready() has the current value", async (t) => {
-  const w = await world(t);
-  await w.whilst(w.follow("flag").ready());
-  await w.pass(55_000);
-  assert.equal(w.open.size, 1);
-  await w.pass(11_000);
-  assert.equal(w.open.size, 0);
-  await w.put("flag", "new");
-  const { value, stale } = await w.whilst(w.follow("flag").ready());
-  assert.deepEqual([value, stale, w.open.size], ["new", false, 1]);
-});
-
-test("a watch goes on while it is looked up, awaited or pinned, and the unused leave its stream", async (t) => {
-  const w = await world(t);
-  names(20).forEach(w.follow);
-  const used = w.follow("used");
-  const pinned = w.client.kv.follow("pinned", text, { background: true });
-  const changes = w.follow("awaited").changes();
-  await w.whilst(changes.next());
-  const next = changes.next();
-  for (let round = 0; round < 3; round++, used.lookup()) await w.pass(45_000);
-  const last = w.requests.findLast(({ pathname }) => pathname === "/v1/watch");
-  assert.deepEqual(last?.searchParams.getAll("of").sort(), ["kv/awaited", "kv/pinned", "kv/used"]);
-  await w.put(["used", "pinned", "awaited"], "new");
-  assert.equal((await w.whilst(next)).value?.value, "new");
-  assert.deepEqual([used.lookup().value, pinned.lookup().value], ["new", "new"]);
-});
-
-test("a rare lookup gets a value from the last minute, and its watch then lasts until the next one", async (t) => {
-  const w = await world(t);
-  const replicas = names(20).map(w.follow);
-  await w.pass(130_000);
-  await w.put(names(20), "second");
-  w.requests.length = 0;
-  await w.pass(66_000);
-  assert.deepEqual([w.open.size, w.requests.map(({ pathname }) => pathname)], [0, ["/v1/batch"]]);
-  for (const { value, stale } of replicas.map((each) => each.lookup()))
-    assert.deepEqual([value, stale], ["second", false]);
-  await w.pass(200_000);
-  await w.put("flags/0", "third");
-  await w.pass(10);
-  assert.equal(replicas[0]?.lookup().value, "third");
-});
+for (const intercept of [undefined, asConsul])
+  test(`${intercept ? "without" : "with"} streams, a lookup every 100 s is current`, async (t) => {
+    const w = await world(t);
+    w.intercept = intercept;
+    const held = w.follow("held");
+    await w.whilst(Promise.all([held.ready(), w.follow("asked").ready()]));
+    for (const expected of ["a", "b"]) {
+      await w.pass(99_000);
+      await w.put(["held", "asked"], expected);
+      await w.pass(1_000);
+      for (const { value, stale } of [held.lookup(), w.follow("asked").lookup()])
+        assert.deepEqual([value, stale], [expected, false]);
+    }
+    if (!intercept) assert.equal(w.requests.length, 1);
+  });
 
 for (const isSuspended of [false, true])
   test(`after a ${isSuspended ? "suspended machine" : "frozen process"} wakes, ready() refreshes briefly`, async (t) => {
@@ -70,9 +42,9 @@ for (const isSuspended of [false, true])
 for (const [name, create] of Object.entries({ plain: createClient, routing: createRoutingClient })) {
   const instance = { Node: "n", Address: "10.0.0.1", Service: { Service: "web", Port: 80 } };
 
-  test(`a closed ${name} client answers from its values, and starts no watch`, async (t) => {
+  test(`a closed ${name} client follows again, and has its old values during an outage`, async (t) => {
     const w = await world(t);
-    await w.put(["flag", "other"], "on");
+    await w.put("flag", "on");
     await w.whilst(w.writer.transport.write("PUT", "catalog/register", {}, {}, instance));
     const client = create(w.options);
     const read = async () => [
@@ -82,33 +54,42 @@ for (const [name, create] of Object.entries({ plain: createClient, routing: crea
     await w.whilst(read());
     await w.pass(20_000);
     await client.close();
-    w.requests.length = 0;
-    assert.deepEqual([await w.whilst(read()), w.requests], [["on", 1], []]);
-    assert.equal((await w.whilst(client.kv.follow("other", text, { background: true }).ready())).value, "on");
+    await w.until(() => w.open.size + w.clock.sleeps.size === 0);
     await w.put("flag", "off");
-    await w.pass(6_000);
-    assert.deepEqual([await w.whilst(read()), w.open.size, w.clock.sleeps.size], [["off", 1], 0, 0]);
+    const { value, stale } = client.kv.follow("flag", text).lookup();
+    assert.deepEqual([value, stale, await w.whilst(read())], ["on", true, ["off", 1]]);
+    await w.put("flag", "again");
+    await w.until(() => client.kv.follow("flag", text).lookup().value === "again");
+    await client.close();
+    w.intercept = () => new Response("No cluster leader", { status: 500 });
+    assert.deepEqual(await w.whilst(read(), 5_000), ["again", 1]);
+    await client.close();
   });
 
-  test(`a ${name} client ends the watches of an unused service, and finds a new instance at the next call`, async (t) => {
+  test(`a ${name} client that picks every 100 s finds a new instance, and no removed one`, async (t) => {
     const w = await world(t);
     await using client = create(w.options);
-    const web = client.discover("web", { fetch: async (url) => new Response(url) });
+    const web = client.discover("web");
     await w.whilst(web.ready());
-    await w.pass(66_000);
-    assert.equal(w.open.size, 0);
-    await w.whilst(w.writer.transport.write("PUT", "catalog/register", {}, {}, instance));
-    assert.equal(await (await w.whilst(web.fetch("/"))).text(), "http://10.0.0.1:80/");
+    for (const [route, expected] of [["register", "10.0.0.1"], ["deregister"]]) {
+      await w.pass(99_000);
+      await w.whilst(w.writer.transport.write("PUT", `catalog/${route}`, {}, {}, expected ? instance : { Node: "n" }));
+      await w.pass(1_000);
+      assert.equal(web.pick()?.address, expected);
+    }
   });
 }
 
-test("a replica beyond the limit of watches refreshes on demand, and gets a watch when there is room", async (t) => {
+test("a replica beyond the limit of watches tells its age, and gets a watch when there is room", async (t) => {
   const w = await world(t);
-  const [first] = names(1_024).map(w.follow);
-  await w.until(() => w.open.size === 4);
+  const held = names(2_048).map(w.follow);
+  await w.until(() => w.open.size === 8);
   await w.whilst(w.follow("further").ready());
   assert.equal(w.requests.at(-1)?.pathname, "/v1/kv/further");
-  await first?.close();
+  await w.pass(90_000);
+  const { stale, ageMs } = w.follow("further").lookup();
+  assert.deepEqual([stale, ageMs >= 90_000], [true, true]);
+  await held[0]!.close();
   await w.put("further", "on");
   await w.until(() => w.follow("further").lookup().value === "on");
 });

@@ -106,20 +106,45 @@ describe("a process with watches", () => {
       await program.says("proxied");
     });
 
-  test("stops refreshing the replicas of a client that a hot reload has dropped", async (t) => {
-    const program = run(
-      t,
-      [...runtimeCommand("node"), "--expose-gc"],
-      `let skippedMs = 0;
-      const clock = { now: () => performance.now() + skippedMs };
-      const load = async (client) => new WeakRef((await client.discover("consul", { timeoutMs: 100_000 }).ready()).value[0]);
-      const instance = await load(createClient({ address, clock }));
-      skippedMs = 60_000;
-      while (instance.deref()) await new Promise((resolve) => setTimeout(() => resolve(gc()), 500));
-      console.log("collected");`,
-    );
-    await program.says("collected");
-  });
+  for (const runtime of RUNTIMES) {
+    const collecting = { node: "--expose-gc", bun: "--expose-gc", deno: "--v8-flags=--expose-gc" }[runtime];
+
+    test(`ends the watches of a dropped client on ${runtime}, but not that of a replica that is held`, async (t) => {
+      const program = run(
+        t,
+        [...runtimeCommand(runtime), collecting],
+        `const load = async (client) => new WeakRef((await client.discover("consul", { timeoutMs: 100_000 }).ready()).value[0]);
+        let ended = 0;
+        const counting = (url, init) => {
+          if (url.includes("index=")) init.signal.addEventListener("abort", () => ended++);
+          return fetch(url, init);
+        };
+        const instances = [];
+        for (const more of [{}, { fetch: counting, watchSource: longPolls }]) instances.push(await load(createClient({ address, ...more })));
+        const { lookup } = createClient({ address }).kv.follow("held-${runtime}", text);
+        const collect = () => new Promise((resolve) => setTimeout(() => resolve(gc()), 500));
+        while (instances.some((each) => each.deref()) || ended < 2) await collect();
+        await consul.kv.put("held-${runtime}", "new");
+        while (lookup().value !== "new") await collect();
+        console.log("collected");`,
+      );
+      await program.says("collected");
+    });
+
+    test(`ends on ${runtime} once its watches are idle, even if their connections hold it`, async (t) => {
+      const program = run(
+        t,
+        runtimeCommand(runtime),
+        `let skippedMs = 0;
+        const clock = { now: () => performance.now() + skippedMs };
+        // The client cannot find this request's socket.
+        globalThis.held = createClient({ address, clock, fetch: (url, init) => fetch(url + "&", init) }).kv.follow("a", text, { timeoutMs: 100_000 });
+        await held.ready();
+        skippedMs = 60_000;`,
+      );
+      await program.ends();
+    });
+  }
 });
 
 for (const version of ["0.1.0", "0.3.0"] as const)

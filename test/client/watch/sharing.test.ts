@@ -111,7 +111,7 @@ test("all clients of a process share one limit on connections", async (t) => {
   for (let reload = 0; reload < 10; reload++) {
     const client = createClient({ address: "reloaded.example", fetch: agent.fetch });
     t.after(() => client.close());
-    for (const key of names(20)) void client.kv.follow(key, text).changes().next();
+    for (const key of names(20, `app${reload}/`)) void client.kv.follow(key, text).changes().next();
   }
   await eventually("the keys have been read again", () => agent.asked.length > 400 && held() >= 32);
   assert.equal(held(), 32);

@@ -23,7 +23,7 @@ export interface App {
 export const FLAGS = `await Promise.all(Array.from({ length: 20 }, (_, at) => consul.kv.follow("flags/" + at, text).ready()))
   .then((all) => "edit " + edit + " has " + all.filter(({ value, stale }) => value === "on" && !stale).length)`;
 
-/** An unused watch ends after a minute. A process that ends sooner did not wait for that. */
+/** A watch that holds the process lets go after a minute. A process that ends sooner did not wait for that. */
 const EXIT_MS = 45_000;
 /** Half of what an agent allows one machine. */
 const CONNECTIONS_MAX = 100;

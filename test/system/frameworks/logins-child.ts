@@ -126,6 +126,8 @@ async function costsAreAsStated(): Promise<void> {
   assert.ok(
     await count("`auth.api.getSession` on the server", () => auth.api.getSession({ headers: new Headers({ cookie }) })),
   );
+  const burst = Array.from({ length: 300 }, () => auth.api.getSession({ headers: new Headers({ cookie }) }));
+  assert.ok((await Promise.all(burst)).every(Boolean));
   assert.equal((await count("a sign-out", () => post("/sign-out", { ...newVisitor(), cookie }))).status, 200);
   assert.equal(await emailOf(cookie), undefined);
   assert.deepEqual(rows, sectionOf("Better Auth", "app-storage").match(/^\|.*\d \|$/gm));

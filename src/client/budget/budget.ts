@@ -1,0 +1,74 @@
+// The connections of a whole process to one agent, which allows 200 from one machine. Each kind of work has a lane of
+// its own, so that no kind waits behind another.
+import type { Clock, Sleep } from "../clock.ts";
+import { isEdgeRuntime, systemClock } from "../clock.ts";
+import { processWide, type Sharer } from "../process-wide.ts";
+import { LANE_SIZES, LEASE_MS, PATIENCE_MS } from "../retries-and-timeouts.ts";
+import { Lane } from "./lane.ts";
+
+/**
+ * The kinds of work. Upkeep is what replicas and locks send. Renewals keep or end a session or a registration. Polls
+ * stand in for a stream or a blocking query.
+ */
+export type LaneName = keyof typeof LANE_SIZES;
+
+/** Marks a request as the client's own. A watch's stream or blocking query has a connection "reserved" already. */
+export interface InLane {
+  lane?: LaneName | "reserved";
+}
+
+/** Returns the options of a request in that lane. */
+export const inLane = <const O extends object>(lane: InLane["lane"], options: O): O => ({ ...options, lane });
+
+/** Counts a watch's connection, unless `most` are open. Returns the function to call, once, when it has ended. */
+export type Reserve = (most: number) => (() => void) | undefined;
+
+/** What all clients of one agent share. */
+export class Budget {
+  readonly now: () => number;
+  /** Grows while the agent works through a queue of the client's own requests. */
+  progress = 0;
+  readonly #lanes = new Map<string, Lane>();
+  #reserved = 0;
+
+  constructor(now: () => number) {
+    this.now = now;
+  }
+
+  /** @param apart separates work that may be slow on its own, such as that for one datacenter */
+  lane(name: LaneName, apart: string, size: number = LANE_SIZES[name]): Lane {
+    const lanes = this.#lanes;
+    const key = `${name} ${size} ${apart}`;
+    let lane = lanes.get(key);
+    if (!lane) {
+      for (const [each, { isEmpty }] of lanes) if (isEmpty) lanes.delete(each);
+      lanes.set(key, (lane = new Lane(size, name === "blocking" ? Infinity : LEASE_MS, this.now)));
+      // A Worker's request must not wait for another's I/O. The calls of one tick belong to one request.
+      if (isEdgeRuntime()) void Promise.resolve().then(() => lanes.delete(key));
+    }
+    return lane;
+  }
+
+  readonly reserve: Reserve = (most) => {
+    if (this.#reserved >= most) return;
+    this.#reserved++;
+    return () => this.#reserved--;
+  };
+}
+
+/** Returns the budget of a client with these options. @param base the URL of its agent */
+export function budgetOf(base: string, client: Sharer & { clock?: Partial<Clock> }): Budget {
+  const { now, sleep } = { ...client.clock };
+  return processWide(client, base, () => new Budget((sleep && now) ?? systemClock.now));
+}
+
+/** Returns a timer for the time limit of a request that may be queued. It starts again while the queue moves. */
+export function patient(sleep: Sleep, budget: Budget | undefined): Sleep {
+  return async (ms, signal) => {
+    for (let leftMs = PATIENCE_MS; leftMs > 0; leftMs -= ms) {
+      const before = budget?.progress;
+      await sleep(ms, signal);
+      if (signal?.aborted || budget?.progress === before) return;
+    }
+  };
+}

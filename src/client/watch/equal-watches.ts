@@ -1,0 +1,47 @@
+// Watches that ask the same question, as those of the clients that hot reloads leave behind. Each starts by asking the
+// agent, so that it sees earlier writes. Once it has an answer, the older ones disconnect and listen to it.
+import type { Read } from "../transport.ts";
+
+/** What a watch hears. A polled answer is vetted already. */
+export type News =
+  | { answer: Read<unknown>; isVetted?: boolean }
+  | { answer?: undefined; error: unknown; pauseMs: number };
+
+/** One of them. */
+export interface Watch {
+  tell(news: News): void;
+  /** Starts to ask the agent, and returns the function that ends that. */
+  connect(tell: Watch["tell"]): () => void;
+  /** From now on it listens to a newer one. */
+  onRelieved(): void;
+  /** Set while it is connected. */
+  disconnect?: () => void;
+}
+
+/** Adds a watch to its equals, of which the newest is last. Returns the function that removes it. */
+export function joinEquals(equals: Watch[], watch: Watch): () => void {
+  const connect = (own: Watch): void => {
+    own.disconnect = own.connect((news) => {
+      const place = equals.indexOf(own);
+      own.tell(news);
+      for (let at = place - 1; at >= 0; at--) {
+        const older = equals[at]!;
+        // A newcomer's failure says nothing about a connection that works.
+        if (!news.answer && older.disconnect) break;
+        older.disconnect?.();
+        older.disconnect = undefined;
+        older.onRelieved();
+        older.tell(news.answer ? { answer: news.answer } : news);
+      }
+    });
+  };
+  equals.push(watch);
+  connect(watch);
+  return () => {
+    const place = equals.indexOf(watch);
+    const heir = equals[place - 1];
+    equals.splice(place, 1);
+    watch.disconnect?.();
+    if (watch.disconnect && heir && !heir.disconnect) connect(heir);
+  };
+}
