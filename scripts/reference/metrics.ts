@@ -52,6 +52,9 @@ async function populateWithCa(server: TestAgent): Promise<void> {
   await server.fetch("GET", "/v1/connect/ca/roots");
   // A route's metrics exist from its first request on.
   for (const path of CATALOG_NAMES.keys()) await server.fetch("OPTIONS", path.replace("*", "any"));
+  // A test agent has no listeners.
+  server.agent.instruments.connectionRefused("http");
+  server.agent.instruments.connectionEvicted("http");
   // The metrics of xDS exist from the first stream on.
   await loadAllLazy();
   openStream(server.agent, { token: null, address: "", send: () => true, end() {} });

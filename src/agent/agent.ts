@@ -83,7 +83,7 @@ export class Agent implements Topology {
   readonly stopped: (exitCode: number) => void;
   readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
   readonly #parts: Part[];
-  readonly #instruments: AgentInstruments;
+  readonly instruments: AgentInstruments;
 
   /** A part that gets `this` may use only the fields that are set above it, until the constructor has ended. */
   constructor(options: CoreOptions, pools: PoolConstructors | null, roleOf: (agent: Agent) => Role) {
@@ -101,7 +101,7 @@ export class Agent implements Topology {
     const random = (this.random = new Random(seedOf(platform.random(4))));
     const tokens = (this.tokens = new AgentTokens(config.acl, platform.blobs, logger));
     this.metrics = new Metrics({ platform, timers, telemetry, hostname: platform.host?.hostname ?? "" });
-    const instruments = (this.#instruments = agentInstruments(this.metrics, config.server));
+    const instruments = (this.instruments = agentInstruments(this.metrics, config.server));
     reportSlowTurns(timers, this.metrics, logger);
     this.defaultQuery = { ...READ_NOW, waitMs };
     this.resolver = config.acl.enabled ? new TokenResolver(this, (...asked) => fetchToken(this.route, ...asked)) : null;
@@ -253,7 +253,7 @@ export class Agent implements Topology {
     // A timer can fire early.
     if (due !== null) {
       const lateMs = Math.max(0, this.platform.now() - due);
-      this.#instruments.loopDelay.add(lateMs);
+      this.instruments.loopDelay.add(lateMs);
       this.lan.pool.loopDelay(lateMs);
       this.wan?.loopDelay(lateMs);
     }

@@ -5,6 +5,7 @@ import type { Counter, Meter, Sample } from "../../util/metric-instruments.ts";
 import type { Logger } from "./logger.ts";
 
 const SERVERS_MAX = 64;
+const LISTENERS_MAX = 16;
 const SLOW_LOG_INTERVAL_MS = 10_000;
 
 /** What an agent records about its event loop and its requests. */
@@ -14,16 +15,28 @@ export interface AgentInstruments {
   readonly requests: Counter;
   /** A call to the server at this address has failed. */
   callFailed(server: string): void;
+  /** A limit has refused a connection to this listener. */
+  connectionRefused(listener: string): void;
+  /** An idle connection was closed to admit a new one to this listener. */
+  connectionEvicted(listener: string): void;
   readonly limitExceeded: (kind: "read" | "write", isEnforced: boolean) => void;
 }
 
 /** Registers the instruments with `meter`. */
 export function agentInstruments(meter: Meter, isServer: boolean): AgentInstruments {
   const failed = meter.family("client.rpc.failed", "Counts a client agent's calls that ended in an error", ["server"]);
+  const refused = meter.family("connections.refused", "Counts refusals by a limit on connections or open files", [
+    "listener",
+  ]);
+  const evicted = meter.family("connections.evicted", "Counts new connections that took the place of an idle one", [
+    "listener",
+  ]);
   return {
     loopDelay: meter.sample("runtime.event_loop_delay", "Event loop delay, measured by how late timers fire"),
     requests: meter.counter("client.rpc", "Counts requests to the servers that started at this agent"),
     callFailed: (server) => failed.incrementer([server], SERVERS_MAX)(),
+    connectionRefused: (listener) => refused.incrementer([listener], LISTENERS_MAX)(),
+    connectionEvicted: (listener) => evicted.incrementer([listener], LISTENERS_MAX)(),
     limitExceeded: limitCounter(meter, isServer),
   };
 }
