@@ -10,6 +10,7 @@ import {
   type HttpListenerOptions,
   listenHttpOnSockets,
 } from "./node/http.ts";
+import { atLimit, HTTP_LIMIT, type LimitReport } from "./node/sockets/limit-report.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
@@ -19,8 +20,10 @@ export class HeldRequests {
   max: number;
   #count = 0;
   readonly #countOf = new Map<string, number>();
+  readonly #report: LimitReport | undefined;
 
-  constructor(max: number) {
+  constructor(max: number, report?: LimitReport) {
+    this.#report = report;
     this.max = max;
   }
 
@@ -34,6 +37,7 @@ export class HeldRequests {
     const { max } = this;
     // Reading the address can cost system calls.
     if (max === 0 || this.#count < max || (this.#countOf.get(request.remoteAddress) ?? 0) < max) return null;
+    this.#report?.refused(request.remoteAddress, atLimit(max, HTTP_LIMIT));
     return textReply(429, BUSY_TEXT, RETRY_AFTER);
   }
 
@@ -114,7 +118,7 @@ function watched(body: ReadableStream<Chunk>, ended: () => void): ReadableStream
 
 /** Like `listenHttpOnSockets`, but limits a client's held requests instead of its connections. */
 export async function listenWithHeldLimit(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
-  const held = new HeldRequests(options.connectionsPerClientMax);
+  const held = new HeldRequests(options.connectionsPerClientMax, options.report);
   const listener = await listenHttpOnSockets(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
   return { ...listener, limit: (max) => void (held.max = max) };
 }

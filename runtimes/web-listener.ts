@@ -2,7 +2,7 @@
 import { textReply, toResponse } from "../src/http/reply.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import { HeldRequests, isWhole } from "./held-requests.ts";
-import type { DescriptorBudget } from "./node/sockets/descriptor-limit.ts";
+import type { LimitOptions } from "./node/sockets/connection-limits.ts";
 import { FULL_TEXT, type Handle } from "./node/http.ts";
 
 /** A runtime's access to a request's connection. `C` is the context that it passes with each request. */
@@ -16,17 +16,17 @@ export interface ConnectionFacts<C> {
 export class WebAnswers<C> {
   readonly #handle: Handle;
   readonly #facts: ConnectionFacts<C>;
-  readonly #room: DescriptorBudget | undefined;
+  readonly #limits: LimitOptions;
   readonly #held: HeldRequests;
   /** Limit on held requests across all clients. */
   readonly #heldMax: number;
 
-  /** @param max limit on held requests per address; 0 for no limit @param room the process's descriptor budget */
-  constructor(handle: Handle, max: number, facts: ConnectionFacts<C>, room?: DescriptorBudget) {
+  /** @param max limit on held requests per address; 0 for no limit */
+  constructor(handle: Handle, max: number, facts: ConnectionFacts<C>, limits: LimitOptions = {}) {
     this.#handle = handle;
-    this.#room = room;
-    this.#heldMax = room?.clientsMax ?? Number.POSITIVE_INFINITY;
-    this.#held = new HeldRequests(max);
+    this.#limits = limits;
+    this.#heldMax = limits.room?.clientsMax ?? Number.POSITIVE_INFINITY;
+    this.#held = new HeldRequests(max, limits.report);
     this.#facts = facts;
   }
 
@@ -42,7 +42,7 @@ export class WebAnswers<C> {
     const refusal = this.#held.refusal(asked);
     if (refusal !== null) return toResponse(refusal);
     if (this.#held.count >= this.#heldMax) {
-      this.#room?.refused();
+      this.#limits.room?.refused(asked.remoteAddress, this.#limits.report);
       return toResponse(textReply(503, FULL_TEXT, ["Connection", "close"]));
     }
     const answer = this.#handle(asked);

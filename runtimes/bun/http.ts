@@ -53,7 +53,7 @@ export function listenNative(handle: Handle, options: HttpListenerOptions): Prom
       if (request.method === "GET") server.timeout(request, held ? 0 : idleSeconds);
     },
   };
-  const answers = new WebAnswers<BunServer>(handle, options.connectionsPerClientMax, facts, options.room);
+  const answers = new WebAnswers<BunServer>(handle, options.connectionsPerClientMax, facts, options);
   allowHeaders(options.headersMaxBytes ?? HEADERS_BYTES_MAX);
   const serve = (hostname: string): BunServer =>
     Bun.serve({

@@ -30,6 +30,8 @@ import { LogSink } from "./telemetry/log-output.ts";
 import { oldBunWarnings, refuseTlsOnOldBun } from "./old-bun.ts";
 import type { PeerHandle } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
+import type { LimitOptions } from "./sockets/connection-limits.ts";
+import { limitReport, type ListenerName } from "./sockets/limit-report.ts";
 import { serverPortLimit } from "./peers/server-port-limit.ts";
 import { keepSpareDescriptors } from "./sockets/spare-descriptors.ts";
 import { openBlobs } from "./storage/blobs.ts";
@@ -186,7 +188,7 @@ export class AgentInstance {
     if (this.#options.isAlone !== true)
       await this.#listenToPeers(async (path, body, from) => (await started).peer(path, body, from), config);
     if (config.server && config.ports.gateway > 0) {
-      const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection(true) };
+      const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection("gateway") };
       await this.#open(
         "ports.gateway, -bind",
         listenGateway(async () => (await started).gateway, at),
@@ -288,7 +290,7 @@ export class AgentInstance {
 
   async #listen(running: RunningAgent, config: AgentConfig): Promise<void> {
     const { httpConfig, limits } = config;
-    const httpOptions = (at: ListenAddress): HttpListenerOptions => ({
+    const httpOptions = (at: ListenAddress, name: ListenerName): HttpListenerOptions => ({
       ...(at.type === "tcp"
         ? { address: at.host, port: at.port }
         : { address: "", port: 0, unix: { ...config.unixSockets, path: at.path } }),
@@ -297,7 +299,7 @@ export class AgentInstance {
       headersTimeoutMs: httpConfig.readHeaderTimeoutMs,
       writeTimeoutMs: httpConfig.writeTimeoutMs,
       idleTimeoutMs: httpConfig.idleTimeoutMs,
-      room: this.#room,
+      ...this.#limits(name),
       ...(httpConfig.headerBytesMax > 0 ? { headersMaxBytes: httpConfig.headerBytesMax } : {}),
     });
     for (const at of config.addresses.http) {
@@ -307,7 +309,7 @@ export class AgentInstance {
           : `the client's address for this agent must be unix://${at.path}`;
       this.#http.push(
         await this.#runtime.listenHttp(running.handle, {
-          ...httpOptions(at),
+          ...httpOptions(at, "http"),
           spokeTls: (from) =>
             running.agent.logs.log("warn", "agent.http", "a client attempted TLS on a plain HTTP port", {
               from,
@@ -317,30 +319,38 @@ export class AgentInstance {
       );
     }
     for (const at of config.addresses.dns.filter((each) => each.type === "tcp")) {
-      const options = { address: at.host, port: at.port, room: this.#room };
+      const options = { address: at.host, port: at.port, ...this.#limits("dns") };
       this.#listeners.push(await this.#runtime.listenDns(running.dns, options));
     }
     const tls = this.#tls;
     if (tls === undefined) return;
-    for (const at of config.addresses.https) this.#http.push(await tls.listenHttps(running.handle, httpOptions(at)));
+    for (const at of config.addresses.https)
+      this.#http.push(await tls.listenHttps(running.handle, httpOptions(at, "https")));
     for (const at of config.addresses.dnsTls.filter((each) => each.type === "tcp")) {
-      const options = { address: at.host, port: at.port, room: this.#room };
+      const options = { address: at.host, port: at.port, ...this.#limits("dns_tls") };
       await this.#open("ports.dns_tls", listenDnsTcp(running.dns, options, tls.dnsAcceptor()));
     }
   }
 
   /** The options that protect one port for calls between agents. */
-  #protection(isGateway = false): Pick<CallListenerOptions, "room" | "security"> {
-    return { room: this.#room, security: this.#tls?.callSecurity(isGateway) };
+  #protection(name: ListenerName): LimitOptions & Pick<CallListenerOptions, "security"> {
+    return { ...this.#limits(name), security: this.#tls?.callSecurity(name === "gateway") };
+  }
+
+  #limits(name: ListenerName): LimitOptions {
+    return { room: this.#room, report: limitReport(name, () => this.#running?.agent) };
   }
 
   async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
     const max = SERVERS_IGNORE_HANDED_SOCKETS ? 0 : config.limits.rpcMaxConnsPerClient;
-    const limit = max > 0 ? { admit: serverPortLimit(max, () => this.#running?.agent) } : {};
+    const limit = max > 0 ? { perClientMax: serverPortLimit(max, () => this.#running?.agent) } : {};
     const refuses = (start: Uint8Array): boolean => this.#running?.agent.encryption.refuses(start) === true;
     const at = { address: reachable(config.bindAddress, config), port: config.ports.server, refuses, ...limit };
     if (config.server && at.port > 0)
-      await this.#open("-server-port, -bind", this.#runtime.listenPeers(peer, { ...at, ...this.#protection() }));
+      await this.#open(
+        "-server-port, -bind",
+        this.#runtime.listenPeers(peer, { ...at, ...this.#protection("server") }),
+      );
     if (config.gossipLan.port > 0) await this.#listenGossip(peer, "lan", config.gossipLan);
     if (config.server && config.gossipWan !== null) await this.#listenGossip(peer, "wan", config.gossipWan);
   }
@@ -353,7 +363,7 @@ export class AgentInstance {
     const path = `/gossip/1/${kind}`;
     return this.#open(
       `-serf-${kind}-port, -serf-${kind}-bind`,
-      listenGossip(peer, { address: reachable(address, this.#config), port, path, ...this.#protection() }),
+      listenGossip(peer, { address: reachable(address, this.#config), port, path, ...this.#protection("gossip") }),
     );
   }
 

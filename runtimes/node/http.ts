@@ -1,14 +1,15 @@
 // The HTTP listener on `node:http`, for Node and for other runtimes when they have nothing better. It writes replies
 // straight to the socket, because creating a `Request` and a `Response` would cost more than answering.
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Server, Socket } from "node:net";
+import type { Socket } from "node:net";
 import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
 import { bodyChunks, endedEarly } from "./http/stream-request.ts";
-import { ConnectionCounts, WriteTimeout } from "./sockets/connection-limits.ts";
-import type { DescriptorBudget } from "./sockets/descriptor-limit.ts";
+import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
+import { connectionOf } from "./sockets/connection.ts";
+import { HTTP_LIMIT } from "./sockets/limit-report.ts";
 import { addressOf, listen, type TlsAcceptor, withoutHandshake } from "./sockets/open-port.ts";
 import { HEAD_SLACK_BYTES, PlainConnection } from "./http/fast-path.ts";
 import { LastLines } from "./http/fast-reply.ts";
@@ -18,12 +19,12 @@ import { httpServer } from "./http/server.ts";
 import type { UnixSocket } from "./sockets/unix-socket.ts";
 import { MISSES_TRUNCATED_BODIES } from "./workarounds.ts";
 
-export interface HttpListenerOptions {
+export interface HttpListenerOptions extends LimitOptions {
   address: string;
   port: number;
   /** Listen here instead of on the address and port. */
   unix?: UnixSocket;
-  /** Connection limit per client address. Further connections get a 429 and are closed. */
+  /** Connection limit per client address. A further connection replaces an idle one, or else gets a 429. */
   connectionsPerClientMax: number;
   headersMaxBytes?: number;
   readTimeoutMs?: number;
@@ -31,8 +32,6 @@ export interface HttpListenerOptions {
   idleTimeoutMs?: number;
   /** How long a client may take to read a reply. */
   writeTimeoutMs?: number;
-  /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
-  room?: DescriptorBudget;
   /** Called with the address of a client that attempts TLS, at most once a minute. Only works with `node:http`. */
   spokeTls?: (address: string) => void;
 }
@@ -67,6 +66,9 @@ const BUSY = lastWords("429 Too Many Requests\r\nRetry-After: 1", BUSY_TEXT);
 /** The reply when the agent is running out of descriptors. */
 export const FULL_TEXT = "This agent has no room for more connections: its limit of open files is reached\n";
 const FULL = lastWords("503 Service Unavailable", FULL_TEXT);
+const RULES = { from: "client", setting: HTTP_LIMIT, explains: true, fullReply: FULL } as const;
+/** A refused client that sends nothing gets its reply after this long. */
+const REFUSAL_WAIT_MS = 500;
 /** The status for a malformed request, by parser error code. */
 const BROKEN = new Map([
   ["HPE_HEADER_OVERFLOW", "431 Request Header Fields Too Large"],
@@ -128,24 +130,27 @@ async function listenWith(
   Object.assign(server, { httpAllowHalfOpen: true });
   const open = new Set<Socket>();
   const others = server.listeners("connection") as ((socket: Socket) => void)[];
-  if (takesPlain) server.removeAllListeners("connection");
-  else server.on("connection", encodeTargets);
-  let max = options.connectionsPerClientMax;
-  if (takesPlain) {
-    const plain = {
-      handle,
-      others: (socket: Socket) => {
-        for (const take of others) take.call(server, socket);
-        encodeTargets(socket);
-      },
-      headersMaxBytes: options.headersMaxBytes,
-      firstMs: options.headersTimeoutMs ?? HEADERS_MS,
-      idleMs: options.idleTimeoutMs ?? IDLE_MS,
-      lastLines: new LastLines(options.idleTimeoutMs ?? IDLE_MS),
-      open,
-    };
-    server.on("connection", (socket: Socket) => void new PlainConnection(socket, plain));
-  }
+  const plain = {
+    handle,
+    others: (socket: Socket) => {
+      for (const take of others) take.call(server, socket);
+      encodeTargets(socket);
+    },
+    headersMaxBytes: options.headersMaxBytes,
+    firstMs: options.headersTimeoutMs ?? HEADERS_MS,
+    idleMs: options.idleTimeoutMs ?? IDLE_MS,
+    lastLines: new LastLines(options.idleTimeoutMs ?? IDLE_MS),
+    open,
+  };
+  server.removeAllListeners("connection").on("connection", (socket: Socket) => {
+    if (socket.destroyed) return;
+    const connection = connectionOf(socket);
+    // A request may be on its way. Its client takes this for the reply, and so knows that it has not run.
+    connection.farewell = () => void (socket.writable && socket.end(BUSY));
+    if (connection.isDismissed) refuse(socket, connection.farewell, open);
+    else if (takesPlain) void new PlainConnection(socket, plain);
+    else plain.others(socket);
+  });
   const writes = new WriteTimeout(options.writeTimeoutMs);
   server.on("connection", (socket: Socket) => writes.watch(socket));
   let tellTlsAt = 0;
@@ -162,8 +167,9 @@ async function listenWith(
     if (turns?.served?.complete) turns.lastWords = words;
     else if (socket.writable) socket.end(words);
   });
-  const guard = (owner: Server): void => limitConnections(owner, () => max, options.room);
-  const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, guard });
+  let max = options.connectionsPerClientMax;
+  const { admit } = new ConnectionLimit(options, { ...RULES, perClientMax: () => max });
+  const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, admit });
   return {
     port: listener.port,
     limit: (value) => {
@@ -178,19 +184,14 @@ async function listenWith(
   };
 }
 
-function limitConnections(server: Server, max: () => number, room: DescriptorBudget | undefined): void {
-  const counts = new ConnectionCounts();
-  server.on("connection", (socket: Socket) => {
-    if (room?.isFull(socket, "client")) {
-      socket.on("error", () => {});
-      socket.write(FULL);
-      // Close at once. In a burst, each client would otherwise hold a descriptor until it had read the reply.
-      socket.destroy();
-      return;
-    }
-    if (counts.admit(socket, max())) return;
-    socket.end(BUSY);
-    socket.destroySoon();
+/** Discards all input, and replies once it begins: some clients take an earlier reply for a broken connection. */
+function refuse(socket: Socket, reply: () => void, open: Set<Socket>): void {
+  const timer = setTimeout(reply, REFUSAL_WAIT_MS);
+  open.add(socket);
+  socket.on("data", reply).once("end", reply);
+  socket.once("close", () => {
+    clearTimeout(timer);
+    open.delete(socket);
   });
 }
 
@@ -280,8 +281,8 @@ type ServedSocket = Socket & { [TURNS]?: Turns };
 
 function serve(handle: Handle, message: IncomingMessage, response: ServerResponse): void {
   const socket: ServedSocket = message.socket;
-  // The connection was refused when it opened, so its requests must not run.
-  if (socket.writableEnded) return;
+  // The connection has had its last reply, so its requests must not run.
+  if (socket.writableEnded) return void message.resume();
   if (MISSES_TRUNCATED_BODIES) closeIfCutShort(message);
   const before = socket[TURNS];
   if (before !== undefined && before.served !== null) {

@@ -146,6 +146,12 @@ export const HTTP_IGNORES_TCP_KEEP_ALIVE: boolean = isBun;
 export const CRASHES_ON_GOAWAY: boolean = isDeno;
 
 /**
+ * For a stack trace through TypeScript, Deno opens the compiled file, and panics if no descriptor is free.
+ * sockets/connection.ts leaves the trace out. Present in Deno 2.9.6. Try descriptor-limit.node.test.ts on the sources.
+ */
+export const STACK_TRACES_NEED_DESCRIPTORS: boolean = isDeno;
+
+/**
  * `fetch` does not use ALL_PROXY or a SOCKS proxy, so tls/outside-fetch.ts leaves such requests to `fetch` only on the
  * other runtimes. Present in Node 24.21. No test covers it: call `fetch` with such a proxy in the environment.
  */

@@ -1,10 +1,9 @@
 // The heartbeats of a stream between agents, on a mocked clock, and the connections that a server needs.
 // Runner: own process
 import assert from "node:assert/strict";
-import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { openCallListener } from "../../runtimes/node/peers/listener.ts";
+import { CONNECTIONS_MAX } from "../../runtimes/node/peers/listener.ts";
 import { httpPeers, listenPeers } from "../../runtimes/node/peers.ts";
 import { PeerLink } from "../../runtimes/peer-link.ts";
 import { serveStream } from "../../runtimes/peer-stream-server.ts";
@@ -101,9 +100,6 @@ test("calls that wait for a stream go as requests if it does not open", async ()
   }
 });
 
-test("a port for calls has room for 5,000 agents with two connections each, and their next runs", async () => {
-  const server = createServer();
-  const listener = await openCallListener(server, { address: "127.0.0.1", port: 0 });
-  await listener.close();
-  assert.ok(server.maxConnections > 2 * 2 * 5000);
+test("a port for calls has room for 5,000 agents with two connections each, and their next runs", () => {
+  assert.ok(CONNECTIONS_MAX > 2 * 2 * 5000);
 });

@@ -2,9 +2,10 @@
 // prefix and may be pipelined; answers go out as they become ready. A client that sends slowly or does not read is
 // dropped, and its memory use is bounded until then.
 
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import type { Awaitable, Transport } from "../../../src/dns/source.ts";
-import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";
+import { ConnectionLimit, type LimitOptions } from "../sockets/connection-limits.ts";
+import { connectionOf } from "../sockets/connection.ts";
 import { addressOf, listen, type TlsAcceptor } from "../sockets/open-port.ts";
 
 /** A client must complete a message or read its answers at least this often. */
@@ -18,13 +19,11 @@ const WAITING_MAX = 64;
 const UNSENT_BYTES_MAX = 256 * 1024;
 
 /** Options of every DNS listener. */
-export interface DnsListenOptions {
+export interface DnsListenOptions extends LimitOptions {
   address: string;
   port: number;
   /** Called when the handler throws, which is a bug. The query gets no answer. */
   onError?(error: unknown): void;
-  /** The process's descriptor budget. */
-  room?: DescriptorBudget;
   /** Overrides `IDLE_MS` in tests. */
   idleMs?: number;
 }
@@ -35,17 +34,21 @@ export async function listenDnsTcp(
   options: DnsListenOptions,
   tls?: TlsAcceptor,
 ): Promise<DnsListener> {
-  const open = new Set<Connection>();
+  const open = new Set<DnsConnection>();
   // Bun 1.4.0 does not call a listener given to `createServer` for a socket that is handed over after its handshake.
   const server = createServer({ noDelay: true, allowHalfOpen: true }).on("connection", (socket) => {
     if (socket.destroyed) return;
-    const connection = new Connection(socket, addressOf(socket), handle, options);
+    const connection = new DnsConnection(socket, addressOf(socket), handle, options);
     open.add(connection);
     socket.once("close", () => open.delete(connection));
   });
-  const guard = (owner: Server): void => limitConnections(owner, options.room);
+  const { admit } = new ConnectionLimit(options, {
+    from: "client",
+    perClientMax: () => CONNECTIONS_PER_ADDRESS_MAX,
+    totalMax: CONNECTIONS_MAX,
+  });
   const { address, port } = options;
-  const listener = await listen(server, { address, port, bothFamilies: true, backlog: 1024, tls, guard });
+  const listener = await listen(server, { address, port, bothFamilies: true, backlog: 1024, tls, admit });
   const idleMs = options.idleMs ?? IDLE_MS;
   const sweep = setInterval(
     () => {
@@ -66,28 +69,6 @@ export async function listenDnsTcp(
   };
 }
 
-function limitConnections(server: Server, room: DescriptorBudget | undefined): void {
-  const perAddress = new Map<string, number>();
-  let total = 0;
-  server.prependListener("connection", (socket: Socket) => {
-    const from = socket.remoteAddress ?? "";
-    const count = perAddress.get(from) ?? 0;
-    if (total >= CONNECTIONS_MAX || count >= CONNECTIONS_PER_ADDRESS_MAX || room?.isFull(socket, "client")) {
-      socket.on("error", ignore);
-      socket.destroy();
-      return;
-    }
-    total += 1;
-    perAddress.set(from, count + 1);
-    socket.once("close", () => {
-      total -= 1;
-      const left = (perAddress.get(from) ?? 1) - 1;
-      if (left === 0) perAddress.delete(from);
-      else perAddress.set(from, left);
-    });
-  });
-}
-
 /** "D", the lowest first byte of the HTTP methods below. */
 const HTTP_BYTE_MIN = 0x44;
 const HTTP_METHOD = /^(?:GET |PUT |POST|HEAD|DELE|OPTI)$/;
@@ -96,7 +77,7 @@ const NO_HTTP =
   "This port is for DNS. The HTTP API has a port of its own: 8500, unless ports.http says otherwise.\n";
 
 /** One client. Its unparsed input never exceeds one message plus one chunk. */
-class Connection {
+class DnsConnection {
   readonly #socket: Socket;
   readonly #from: string;
   readonly #handle: DnsHandle;
@@ -165,6 +146,8 @@ class Connection {
       this.#unread = bytes.subarray(at);
       this.#active = performance.now();
     }
+    if (this.#waiting === 0 && this.#unread.length === 0) connectionOf(this.#socket).idle();
+    else connectionOf(this.#socket).busy();
     if (this.#isFull()) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();
     this.#endWhenDone();
@@ -209,10 +192,6 @@ class Connection {
   #endWhenDone(): void {
     if (this.#ended && this.#waiting === 0 && !this.#socket.isPaused()) this.#socket.end();
   }
-}
-
-function ignore(): void {
-  // A failed connection is closed, and there is no caller to report to.
 }
 
 /** `DnsService.handle`. The packet's buffer may be reused after the call returns. */

@@ -10,6 +10,7 @@ import type { Socket } from "node:net";
 import { GRPC_STATUS, type GrpcCall, type GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
 import { wellFormed } from "../../../src/util/bytes.ts";
 import { surviveGoaway } from "./deno-goaway.ts";
+import { serveHttp2 } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { framed, type GrpcEnd, GrpcFrames } from "./frames.ts";
 
@@ -40,6 +41,8 @@ export interface GrpcOptions {
   load(): Promise<(call: GrpcCall) => GrpcHandler>;
   /** The most calls that one address may have open. 0 means no limit. */
   callsPerClientMax(): number;
+  /** Called when an address is refused a call beyond those. */
+  refused?(address: string, why: string): void;
   /** 0 turns pings off. */
   readonly pingIntervalMs: number;
   readonly pingTimeoutMs: number;
@@ -78,10 +81,7 @@ export class GrpcCalls {
 
   /** Serves a connection, after its handshake if it has one. */
   serve(socket: Socket): void {
-    // HTTP/2 has no half-closed connections, and would not notice that the client has gone.
-    socket.allowHalfOpen = false;
-    socket.once("end", () => socket.destroy());
-    this.#server.emit("connection", socket);
+    serveHttp2(this.#server, socket);
   }
 
   /** Tells clients to try again later, and waits briefly for that to be sent. The caller then closes the sockets. */
@@ -120,6 +120,7 @@ export class GrpcCalls {
       return refuse(stream, { ":status": 415 });
     const open = this.#calls.get(address) ?? new Set();
     const refusal = this.#refusal(headers[":path"] ?? "", open.size);
+    if (refusal?.[0] === "resourceExhausted") this.#options.refused?.(address, refusal[1]);
     if (refusal !== null) return refuse(stream, { ...HEADERS, ...trailersOf(refusal) });
     const token = headers["x-consul-token"];
     const call = new ServedCall(stream, typeof token === "string" ? token : null, address, this.#options, this.#memory);

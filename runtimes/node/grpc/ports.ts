@@ -7,8 +7,9 @@ import { type GrpcPort, grpcSetting, grpcVerdict, isDefaultGrpcPort } from "../.
 import type { GrpcCall, GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
 import { RefusalLog } from "../../../src/rpc/refusal-log.ts";
 import { joinHostPort } from "../../../src/util/ip-address.ts";
-import { ConnectionCounts } from "../sockets/connection-limits.ts";
+import { ConnectionLimit } from "../sockets/connection-limits.ts";
 import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";
+import { HTTP_LIMIT, limitReport } from "../sockets/limit-report.ts";
 import { refuseOnOldBun } from "../old-bun.ts";
 import { type Listener, listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
 import type { NodeTls } from "../tls/agent-tls.ts";
@@ -21,12 +22,12 @@ export class GrpcPorts {
   readonly #agent: Agent;
   readonly #config: AgentConfig;
   #reloaded: AgentConfig;
-  readonly #room: DescriptorBudget;
   readonly #agentTls: NodeTls | undefined;
   /** It is apart from the agent's, so that a fault in `tls.grpc` harms only this port. */
   #tls: NodeTls | null = null;
   readonly #listeners = new Map<ListenAddress, Listener>();
-  readonly #connections = new ConnectionCounts();
+  readonly #limit: ConnectionLimit;
+  readonly #report = limitReport("grpc", () => this.#agent);
   readonly #refusals: RefusalLog;
   #calls: Promise<GrpcCalls> | null = null;
   #updating: Promise<void> = Promise.resolve();
@@ -37,7 +38,10 @@ export class GrpcPorts {
   constructor(agent: Agent, config: AgentConfig, room: DescriptorBudget, tls: NodeTls | undefined) {
     this.#agent = agent;
     this.#config = this.#reloaded = config;
-    this.#room = room;
+    this.#limit = new ConnectionLimit(
+      { room, report: this.#report },
+      { from: "client", perClientMax: () => this.#reloaded.limits.httpMaxConnsPerClient, setting: HTTP_LIMIT },
+    );
     this.#agentTls = tls;
     this.#refusals = new RefusalLog(
       () => performance.now(),
@@ -116,25 +120,14 @@ export class GrpcPorts {
   }
 
   #listen(at: ListenAddress, handshake: TlsAcceptor): Promise<Listener> {
-    const accept: TlsAcceptor = (raw) => {
-      if (this.#admits(raw)) void this.#serve(raw, handshake);
-      else raw.destroy();
-    };
     return listen(createServer(), {
       ...(at.type === "tcp"
         ? { address: at.host, port: at.port }
         : { address: "", port: 0, unix: { ...this.#config.unixSockets, path: at.path } }),
       bothFamilies: true,
-      tls: accept,
-      guard: (server) => this.#room.guard(server, "client"),
+      tls: (raw) => void (this.#isClosed ? raw.destroy() : this.#serve(raw, handshake)),
+      admit: this.#limit.admit,
     });
-  }
-
-  #admits(raw: Socket): boolean {
-    const max = this.#reloaded.limits.httpMaxConnsPerClient;
-    if (this.#connections.admit(raw, max)) return !this.#isClosed;
-    this.#refusals.note(raw.remoteAddress ?? "", `it has ${max} open: raise limits.http_max_conns_per_client`);
-    return false;
   }
 
   async #serve(raw: Socket, handshake: TlsAcceptor): Promise<void> {
@@ -160,6 +153,7 @@ export class GrpcPorts {
     return new GrpcCalls({
       load: () => (loaded ??= load()),
       callsPerClientMax: () => this.#reloaded.limits.httpMaxConnsPerClient,
+      refused: this.#report.refused,
       pingIntervalMs: this.#config.performance.grpcKeepaliveIntervalMs,
       pingTimeoutMs: this.#config.performance.grpcKeepaliveTimeoutMs,
       failed: (error) => agent.logs.log("error", "agent.grpc", "an xDS stream failed", { error }),

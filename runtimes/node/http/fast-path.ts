@@ -10,6 +10,7 @@ import { alreadyGone } from "../../../src/rpc/request.ts";
 import { andThen } from "../../../src/util/and-then.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
+import { type Connection, connectionOf } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { inBurst } from "./reply-bursts.ts";
 import { pump } from "./stream-reply.ts";
@@ -122,6 +123,7 @@ class PlainRequest implements HttpRequest {
 /** Serves one connection until it closes or is handed to `node:http`. */
 export class PlainConnection {
   readonly #socket: Socket;
+  readonly #connection: Connection;
   readonly #options: PlainOptions;
   readonly #headBytesMax: number;
   /** The previous request's headers, raw and parsed. Clients tend to repeat them exactly. */
@@ -145,6 +147,7 @@ export class PlainConnection {
 
   constructor(socket: Socket, options: PlainOptions) {
     this.#socket = socket;
+    this.#connection = connectionOf(socket);
     this.#options = options;
     this.#headBytesMax = Math.min(HEAD_BYTES_MAX, (options.headersMaxBytes ?? Infinity) + HEAD_SLACK_BYTES);
     options.open.add(socket);
@@ -234,11 +237,12 @@ export class PlainConnection {
 
   /** Answers the requests in `bytes`, in order. */
   #serve(bytes: Buffer): void {
+    this.#connection.busy();
     let at = 0;
     while (at < bytes.length) {
       const end = bytes.indexOf(END_OF_HEAD, at);
       const request = end === -1 || end - at > this.#headBytesMax ? null : this.#read(bytes, at, end);
-      // The connection was refused when it opened, so its requests must not run.
+      // The connection has had its last reply, so its requests must not run.
       if (this.#socket.writableEnded) return;
       if (request === "head only" && at === 0 && !this.#isHalf) return this.#awaitBody(bytes);
       if (request === null || request === "head only") return this.#handOn(bytes.subarray(at));
@@ -349,7 +353,8 @@ export class PlainConnection {
     const waiting = this.#waiting;
     this.#isBusy = false;
     this.#waiting = null;
-    if (waiting !== null) this.#serve(waiting);
+    if (waiting === null) this.#connection.idle();
+    else this.#serve(waiting);
     if (this.#isBusy) return;
     if (this.#isHalf) this.#socket.end();
     else if (this.#socket.isPaused()) this.#socket.resume();

@@ -2,11 +2,15 @@
 // after the handshake. In that case, Bun and Deno need workarounds to behave as Node does.
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import type { Socket } from "node:net";
+import { connectionOf } from "../sockets/connection.ts";
 import { CLOSES_UNLESS_LISTENING, NEGLECTS_HANDED_SOCKETS } from "../workarounds.ts";
 
 /** Like `createServer`. @param isBehindTls whether `listen` will be given a TLS acceptor */
 export function httpServer(options: ServerOptions, serve: RequestListener, isBehindTls: boolean): Server {
-  const server = createServer(options, serve);
+  const server = createServer(options, (message, response) => {
+    connectionOf(message.socket).followRequest(message, response);
+    serve(message, response);
+  });
   if (!isBehindTls) return server;
   // Deno closes a connection after each reply unless the server is listening.
   if (CLOSES_UNLESS_LISTENING) Object.defineProperty(server, "listening", { value: true });

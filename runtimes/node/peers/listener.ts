@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { CERTIFICATE_REQUIRED } from "../../../src/rpc/tls-policy.ts";
 import { apiIsElsewhere, type PeerHandle } from "../../peer-call-limits.ts";
 import { callBodies } from "./call-body.ts";
-import type { DescriptorBudget } from "../sockets/descriptor-limit.ts";
+import { ConnectionLimit, type LimitOptions } from "../sockets/connection-limits.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
 import { HTTP_IGNORES_TCP_KEEP_ALIVE, SERVERS_IGNORE_HANDED_SOCKETS } from "../workarounds.ts";
 
@@ -12,7 +12,7 @@ import { HTTP_IGNORES_TCP_KEEP_ALIVE, SERVERS_IGNORE_HANDED_SOCKETS } from "../w
  * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
  * old ones linger. Versions up to 0.2.0 open one for each call until their stream is open.
  */
-const CONNECTIONS_MAX = 32_768;
+export const CONNECTIONS_MAX = 32_768;
 const BACKLOG = 1024;
 
 /** TLS on a port for calls between agents. */
@@ -25,11 +25,11 @@ export interface CallSecurity {
 }
 
 /** Options for a listener that accepts calls from other agents. */
-export interface CallListenerOptions {
+export interface CallListenerOptions extends LimitOptions {
   address: string;
   port: number;
-  /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
-  room?: DescriptorBudget;
+  /** The most connections from this address; 0 for no limit. */
+  perClientMax?: (address: string) => number;
   security?: CallSecurity | undefined;
   /** Returns false for a new connection that must be closed. Bun before 1.4 ignores it. */
   admit?(socket: Socket): boolean;
@@ -41,8 +41,8 @@ export interface CallListenerOptions {
 const NEEDS_SOCKETS = HTTP_IGNORES_TCP_KEEP_ALIVE && !SERVERS_IGNORE_HANDED_SOCKETS;
 
 /** True if `node:net` will own the port, and hand its connections to the HTTP server. */
-export const isHandedSockets = ({ security, admit }: CallListenerOptions): boolean =>
-  NEEDS_SOCKETS || security !== undefined || admit !== undefined;
+export const isHandedSockets = ({ security, admit, perClientMax }: CallListenerOptions): boolean =>
+  NEEDS_SOCKETS || security !== undefined || admit !== undefined || perClientMax !== undefined;
 
 /**
  * Starts the listener.
@@ -54,17 +54,15 @@ export async function openCallListener(
   options: CallListenerOptions,
   closed: () => void = () => {},
 ): Promise<PeerListener> {
-  const { address, port, room, security, admit } = options;
+  const { address, port, security, admit, perClientMax = () => 0 } = options;
+  const setting = "limits.rpc_max_conns_per_client";
+  const limit = new ConnectionLimit(options, { from: "agent", perClientMax, setting, totalMax: CONNECTIONS_MAX });
   const listener = await listen(server, {
     address,
     port,
     backlog: BACKLOG,
     tls: security?.accept ?? (isHandedSockets(options) ? withoutHandshake : undefined),
-    guard: (owner) => {
-      owner.maxConnections = CONNECTIONS_MAX;
-      room?.guard(owner, "agent");
-      if (admit !== undefined) owner.on("connection", (socket) => admit(socket) || socket.destroy());
-    },
+    admit: (socket) => (admit === undefined || admit(socket) ? limit.admit(socket) : socket.destroy()),
   });
   return {
     port: listener.port,

@@ -1,24 +1,112 @@
-// Limits that keep one client from holding too many of a listener's resources.
+// Limits that keep one client from holding too many of a listener's resources. All limits on connections share one
+// rule: evict the connection that has been idle longest, and refuse the new one only if none is idle.
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
+import { type Connection, ConnectionGroup, connectionOf } from "./connection.ts";
+import type { DescriptorBudget } from "./descriptor-limit.ts";
+import { atLimit, type LimitReport } from "./limit-report.ts";
+import { addressOf } from "./open-port.ts";
 
-/** Counts open connections by address. All clients of a Unix socket count as one. */
-export class ConnectionCounts {
-  readonly #open = new Map<string, number>();
+/** How long a dismissed client may go on sending. A close with unread input is a reset, which can destroy the reply. */
+const LINGER_MS = 10_000;
+/** The most dismissed connections that a listener keeps open. */
+const LINGERING_MAX = 1024;
 
-  /** Counts a connection until it closes. Returns false if its address already has `max`. 0 means no limit. */
-  admit(socket: Socket, max: number): boolean {
-    const open = this.#open;
-    const address = socket.remoteAddress ?? "";
-    const count = (open.get(address) ?? 0) + 1;
-    if (max > 0 && count > max) return false;
-    open.set(address, count);
-    socket.once("close", () => {
-      const left = (open.get(address) ?? 1) - 1;
-      if (left === 0) open.delete(address);
-      else open.set(address, left);
-    });
+/** What an agent gives to each of its listeners. */
+export interface LimitOptions {
+  /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
+  room?: DescriptorBudget;
+  report?: LimitReport;
+}
+
+/** The limits of one listener. */
+export interface LimitRules {
+  readonly from: "agent" | "client";
+  /** 0 means no limit. All clients of a Unix socket count as one. */
+  perClientMax(address: string): number;
+  /** The name of that limit, unless it is fixed. */
+  readonly setting?: string;
+  readonly totalMax?: number;
+  /** A connection over these limits is only dismissed, and the protocol tells it why after the handshake. */
+  readonly explains?: boolean;
+  /** What a connection is sent if descriptors are lacking. */
+  readonly fullReply?: string;
+}
+
+/** Admits the connections of one listener. */
+export class ConnectionLimit {
+  readonly #options: LimitOptions;
+  readonly #rules: LimitRules;
+  readonly #all = new ConnectionGroup();
+  readonly #byAddress = new Map<string, ConnectionGroup>();
+  readonly #lingering = new Set<Connection>();
+
+  constructor(options: LimitOptions, rules: LimitRules) {
+    this.#options = options;
+    this.#rules = rules;
+  }
+
+  /** Counts a new connection until it closes, or refuses it. Call it before anything else serves the socket. */
+  readonly admit = (socket: Socket): void => {
+    const { room, report } = this.#options;
+    const { from, explains, fullReply } = this.#rules;
+    const connection = connectionOf(socket);
+    const address = addressOf(socket);
+    socket.on("error", () => {}).once("close", () => connection.closed());
+    const why = this.#refusal(address);
+    if (why !== null) report?.refused(address, why);
+    if (why !== null && !explains) return connection.destroy();
+    if (room?.admit(socket, from, why === null, report) === false) {
+      if (why === null) room.refused(address, report);
+      if (fullReply !== undefined) socket.write(fullReply);
+      // In a burst, each client would otherwise hold a descriptor until it had read the reply.
+      return connection.destroy();
+    }
+    connection.onDismissed(() => this.#linger(connection));
+    if (why === null) this.#count(connection, address);
+    else connection.dismiss();
+  };
+
+  /** Makes room for a connection from this address. Returns why there is none, or null. */
+  #refusal(address: string): string | null {
+    const { perClientMax, setting, totalMax = 0 } = this.#rules;
+    const max = perClientMax(address);
+    if (!this.#makeRoom(this.#byAddress.get(address), max)) return atLimit(max, setting);
+    return this.#makeRoom(this.#all, totalMax) ? null : `the port has ${totalMax} in use, which is a fixed limit`;
+  }
+
+  #makeRoom(group: ConnectionGroup | undefined, max: number): boolean {
+    if (max <= 0 || group === undefined || group.size < max) return true;
+    if (group.evict() === undefined) return false;
+    this.#options.report?.evicted();
     return true;
+  }
+
+  #count(connection: Connection, address: string): void {
+    const group = this.#byAddress.get(address) ?? new ConnectionGroup();
+    this.#byAddress.set(address, group.add(connection));
+    this.#all.add(connection);
+    const forget = (): void => {
+      this.#all.delete(connection);
+      if (group.delete(connection) && group.size === 0) this.#byAddress.delete(address);
+    };
+    connection.onDismissed(forget);
+    connection.onClosed(forget);
+  }
+
+  #linger(connection: Connection): void {
+    const lingering = this.#lingering;
+    if (lingering.size >= LINGERING_MAX) {
+      const [oldest] = lingering;
+      oldest?.farewell();
+      oldest?.destroy();
+    }
+    lingering.add(connection);
+    const timer = setTimeout(() => connection.destroy(), LINGER_MS).unref();
+    connection.onClosed(() => {
+      clearTimeout(timer);
+      lingering.delete(connection);
+    });
   }
 }
 

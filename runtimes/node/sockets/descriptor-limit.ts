@@ -1,7 +1,9 @@
 // Refuses clients before the process runs out of file descriptors (`ulimit -n`). Without a free descriptor, an agent
 // cannot extend its log or call other agents, and on some runtimes it stops listening permanently.
 import fs from "node:fs";
-import type { Server, Socket } from "node:net";
+import type { Socket } from "node:net";
+import { type Connection, ConnectionGroup, connectionOf } from "./connection.ts";
+import type { LimitReport } from "./limit-report.ts";
 
 /** Roughly how many descriptors an agent needs for its listeners, log and connections to other agents. */
 const OWN = 32;
@@ -9,6 +11,9 @@ const OWN = 32;
 const RESERVED_PART = 0.25;
 const RESERVED_MIN = 8;
 const RESERVED_MAX = 256;
+/** The share of that reserve that an agent must leave free, and a client that takes the place of another. */
+const LEFT_BY_AGENTS = 0.5;
+const LEFT_BY_SUCCESSORS = 0.75;
 /** How often a refusal is logged. */
 const LOG_MS = 10_000;
 
@@ -32,6 +37,12 @@ export class DescriptorBudget {
   #loggedAt = Number.NEGATIVE_INFINITY;
   #unsaid = 0;
   #counted = 0;
+  /** The clients of all listeners. An agent's connection is never closed for its descriptor. */
+  readonly #clients = new ConnectionGroup();
+  readonly #dismissed = new Set<Connection>();
+  /** The open connections with a descriptor of the reserve, and `#counted` when the last of them came. */
+  #inReserve = 0;
+  #countedWhenFull = 0;
 
   /** @param warn called, at a limited rate, when connections are refused */
   constructor(limit: number, warn: (message: string) => void) {
@@ -42,37 +53,51 @@ export class DescriptorBudget {
   }
 
   /**
-   * True if a new connection leaves too few descriptors free. Agents may use half of the reserve.
+   * Counts a new connection until it closes. Returns false if it leaves too few descriptors free.
    * @param from the kind of peer that connected
+   * @param mayEvict whether an idle client is closed to make room
    */
-  isFull(socket: Socket, from: "agent" | "client"): boolean {
-    if (this.#limit === Number.POSITIVE_INFINITY) return false;
-    // A new descriptor gets the lowest free number, which approximates how many are in use.
+  admit(socket: Socket, from: "agent" | "client", mayEvict: boolean, report?: LimitReport): boolean {
+    if (this.#limit === Number.POSITIVE_INFINITY) return true;
+    // A new descriptor gets the lowest free number, which approximates how many are in use. Deno does not expose it.
     const descriptor = (socket as { _handle?: { fd?: unknown } | null })._handle?.fd;
-    const free = this.#limit - (typeof descriptor === "number" ? descriptor : this.#count(socket));
-    if (free > (from === "agent" ? this.#reserved / 2 : this.#reserved)) return false;
-    this.refused();
+    const free = this.#limit - (typeof descriptor === "number" ? descriptor : OWN + this.#counted + 1);
+    const isInReserve = free <= this.#reserved;
+    if (isInReserve) this.#countedWhenFull = this.#counted;
+    // An eviction frees a low number, so the next connection would seem to have plenty of room.
+    const isFull = isInReserve || (this.#inReserve > 0 && this.#counted >= this.#countedWhenFull);
+    const isSuccessor = isFull && this.#freeOne(mayEvict, report);
+    const left = from === "agent" ? LEFT_BY_AGENTS : isSuccessor ? LEFT_BY_SUCCESSORS : 1;
+    if (free <= this.#reserved * left) return false;
+    this.#count(connectionOf(socket), from, isInReserve);
     return true;
   }
 
-  /** Estimates the descriptors in use on Deno, whose sockets do not expose theirs. */
-  #count(socket: Socket): number {
-    this.#counted += 1;
-    socket.once("close", () => (this.#counted -= 1));
-    return OWN + this.#counted;
+  #freeOne(mayEvict: boolean, report: LimitReport | undefined): boolean {
+    const [dismissed] = this.#dismissed;
+    const leaving = dismissed ?? (mayEvict ? this.#clients.evict() : undefined);
+    if (leaving !== dismissed) report?.evicted();
+    dismissed?.farewell();
+    leaving?.destroy();
+    return leaving !== undefined;
   }
 
-  /** Makes a listener close connections that exceed the budget. */
-  guard(server: Server, from: "agent" | "client"): void {
-    server.prependListener("connection", (socket: Socket) => {
-      if (!this.isFull(socket, from)) return;
-      socket.on("error", () => {});
-      socket.destroy();
+  #count(connection: Connection, from: "agent" | "client", isInReserve: boolean): void {
+    this.#counted += 1;
+    if (isInReserve) this.#inReserve += 1;
+    if (from === "client") this.#clients.add(connection);
+    connection.onDismissed(() => this.#dismissed.add(connection));
+    connection.onClosed(() => {
+      this.#counted -= 1;
+      if (isInReserve) this.#inReserve -= 1;
+      this.#clients.delete(connection);
+      this.#dismissed.delete(connection);
     });
   }
 
   /** Records that a connection or request was refused for lack of descriptors. */
-  refused(): void {
+  refused(address: string, report: LimitReport | undefined): void {
+    report?.refused(address, "the limit of open files is reached");
     this.#unsaid += 1;
     const now = performance.now();
     if (now - this.#loggedAt < LOG_MS) return;

@@ -21,8 +21,8 @@ export interface ListenOptions {
   /** As in Go, 0.0.0.0 then stands for the IPv6 addresses too. IPv4 clients may appear as `::ffff:a.b.c.d`. */
   bothFamilies?: boolean;
   tls?: TlsAcceptor | undefined;
-  /** Installs connection limits on the server that owns the port, so that they apply before any handshake. */
-  guard?(server: Server): void;
+  /** Sees each connection first, before any handshake, and may destroy it. */
+  admit?: (socket: Socket) => void;
 }
 
 /** An open port. */
@@ -34,11 +34,8 @@ export interface Listener {
 
 /** Serves a port with `server`. @throws OperationalError with the address if it cannot be bound. */
 export async function listen(server: Server, options: ListenOptions): Promise<Listener> {
-  const { tls, guard } = options;
-  if (tls === undefined) {
-    guard?.(server);
-    return bind(server, options);
-  }
+  const { tls } = options;
+  if (tls === undefined) return bind(server, options);
   const front = createServer({ noDelay: true, allowHalfOpen: true });
   const open = new Set<Socket>();
   const track = (socket: Socket): void => {
@@ -46,10 +43,9 @@ export async function listen(server: Server, options: ListenOptions): Promise<Li
     open.add(socket);
     socket.on("error", () => socket.destroy()).once("close", () => open.delete(socket));
   };
-  guard?.(front);
   front.on("connection", (raw: Socket) => {
     track(raw);
-    if (raw.destroyed || raw.writableEnded) return;
+    if (raw.destroyed) return;
     tls(raw, (socket) => {
       track(socket);
       server.emit("connection", socket);
@@ -78,7 +74,8 @@ let accepted = 0;
 export const acceptedCount = (): number => accepted;
 
 async function bind(server: Server, options: ListenOptions): Promise<Listener> {
-  const { address, unix, bothFamilies } = options;
+  const { address, unix, bothFamilies, admit } = options;
+  if (admit !== undefined) server.prependListener("connection", admit);
   server.on("connection", () => void accepted++);
   if (unix !== undefined) {
     await bindUnix(server, unix);

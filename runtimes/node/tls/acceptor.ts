@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { tlsReason } from "../peers/dialler.ts";
+import { connectionOf } from "../sockets/connection.ts";
 import type { TlsAcceptor } from "../sockets/open-port.ts";
 import type { Certificates, TlsBlock, TlsState } from "./certificate-holder.ts";
 
@@ -62,6 +63,7 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
     };
     const serve = (socket: Socket): void => {
       settle();
+      connectionOf(raw).continueAs(socket);
       ready(socket);
     };
     raw.once("close", settle).once("end", close);

@@ -1,16 +1,24 @@
 // The HTTP API over HTTP/2 (RFC 9113), for TLS connections that negotiate it. It uses the stream API of `node:http2`
 // directly, because the compatibility layer would add two objects to every request.
-import { constants, createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
+import {
+  constants,
+  createServer,
+  type Http2Server,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from "node:http2";
 import type { Socket } from "node:net";
-import type { Reply } from "../../../src/http/reply.ts";
+import { RETRY_AFTER } from "../../../src/http/error-replies.ts";
+import { type Reply, textReply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
 import { bodyChunks, endedEarly } from "../http/stream-request.ts";
 import { WriteTimeout } from "../sockets/connection-limits.ts";
+import { connectionOf, serveHttp2 } from "../sockets/connection.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { addressOf } from "../sockets/open-port.ts";
-import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
+import { BUSY_TEXT, type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
 import { percentEncoded } from "../http/non-ascii-urls.ts";
 import { pump } from "../http/stream-reply.ts";
 
@@ -26,6 +34,16 @@ const ignore = (): void => {};
 
 /** Returns a function that serves a connection whose handshake is complete. */
 export function http2Server(handle: Handle, options: HttpListenerOptions): (socket: Socket) => void {
+  const serving = serverOf(handle, options);
+  const refusing = serverOf(() => textReply(429, BUSY_TEXT, RETRY_AFTER), options);
+  // Without a GOAWAY, the client would try again on the same connection.
+  refusing.on("session", (session) =>
+    session.once("stream", (stream) => stream.once("close", () => setImmediate(() => session.close()))),
+  );
+  return (socket) => serveHttp2(connectionOf(socket).isDismissed ? refusing : serving, socket);
+}
+
+function serverOf(handle: Handle, options: HttpListenerOptions): Http2Server {
   const { idleTimeoutMs = IDLE_MS, readTimeoutMs = READ_MS, headersMaxBytes = HEADERS_BYTES_MAX } = options;
   const server = createServer({
     maxSessionMemory: SESSION_MEGABYTES_MAX,
@@ -53,12 +71,7 @@ export function http2Server(handle: Handle, options: HttpListenerOptions): (sock
       else request.reply(answer);
     });
   });
-  return (socket) => {
-    // HTTP/2 has no half-closed connections, and would not notice that the client has gone.
-    socket.allowHalfOpen = false;
-    socket.once("end", () => socket.destroy());
-    server.emit("connection", socket);
-  };
+  return server;
 }
 
 class Http2Request implements HttpRequest {

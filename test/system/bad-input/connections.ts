@@ -53,9 +53,14 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     const clients = Array.from({ length: 300 }, open);
     await eventually("a hundred are refused", () => clients.filter(({ pending }) => !pending).length >= 300 - LIMIT);
     // Refusals are sent in order, so none is still in flight after this one.
-    const last = open();
-    assert.equal((await last.next())?.status, 429);
-    last.close();
+    const late: RawConnection[] = [];
+    await eventually("one finds no idle connection to replace", async () => {
+      const last = new RawConnection(agent().ports.http);
+      late.push(last);
+      last.write(requestBytes("GET", "/v1/status/leader"));
+      return (await last.next())?.status === 429;
+    });
+    for (const client of late) client.close();
     // This process's own keep-alive connections may count towards the limit.
     const refused = clients.filter(({ pending }) => !pending);
     assert.ok(refused.length >= 300 - LIMIT && refused.length <= 300 - LIMIT + 10, `${refused.length} refused`);

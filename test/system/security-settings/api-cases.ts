@@ -231,7 +231,8 @@ export const apiCases = (certificate: Flat): Case[] => [
   keyCase("limits.http_max_conns_per_client", undefined, 1, async (trial, settings) => {
     const server = await trial.start(settings);
     const held = connect(server.ports.http, "127.0.0.1");
-    held.write("GET /v1/status/leader HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n");
+    // The begun request keeps the connection from being closed as idle.
+    held.write("GET /v1/status/leader HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\nGET /");
     await once(held, "data");
     return server
       .ask("PUT kv/a")

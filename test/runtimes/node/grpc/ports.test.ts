@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { connect as connectTcp, createServer } from "node:net";
+import { connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { surviveGoaway } from "../../../../runtimes/node/grpc/deno-goaway.ts";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { TYPE_URLS } from "../../../../src/features/mesh/xds/resources/source.ts";
 import { ENVOY_VERSIONS } from "../../../../src/types/envoy-versions.ts";
@@ -82,6 +84,22 @@ test("an agent serves xDS on its port and its socket, and ends the streams when 
   await agent.close();
   for (const call of calls) assert.equal(await call?.ended, "14 The agent is stopping");
   assert.equal(await subscribe({ port }), null);
+});
+
+test("a connection without calls makes room for a new one", async (t) => {
+  const port = await freePort();
+  await using agent = await agentWith("full", {
+    ports: { grpc: port, http: await freePort() },
+    limits: { http_max_conns_per_client: 1 },
+  });
+  const idle = connectHttp2(`http://127.0.0.1:${port}`).on("error", () => {});
+  surviveGoaway(idle);
+  t.after(() => idle.destroy());
+  await new Promise((served) => idle.once("remoteSettings", served));
+  const call = await eventually("room for a call", () => subscribe({ port }));
+  await eventually("the idle connection ends", () => idle.closed || idle.destroyed);
+  await agent.close();
+  assert.equal(await call.ended, "14 The agent is stopping");
 });
 
 test("an agent starts without the gRPC ports that it cannot open, and a reload tries them again", async () => {

@@ -120,18 +120,9 @@ test("HTTPS listener: connections count against the limit from before the handsh
   const port = await serve(patient, { connectionsPerClientMax: 1, headersTimeoutMs: HUNG_MS, idleTimeoutMs: HUNG_MS });
   const silent = connectTcp(port, "127.0.0.1");
   await once(silent, "connect");
-  assert.equal(await exchange(open(port)), "");
+  assert.match(await exchange(open(port)), /^HTTP\/1.1 429 /);
   silent.destroy();
-  for (const protocol of ["h2", "http/1.1", "h2"])
-    await eventually("room for a connection", () => {
-      const socket = open(port, { ALPNProtocols: [protocol] })
-        .on("error", () => {})
-        .resume();
-      return once(socket, "secureConnect").then(
-        () => socket.end(),
-        () => null,
-      );
-    });
+  await eventually("room for a connection", async () => (await exchange(open(port))).startsWith("HTTP/1.1 200 "));
 });
 
 test(

@@ -1,0 +1,146 @@
+// What the limits know of an accepted connection: since when it is idle, and how to close it without harm. The code
+// that serves its protocol reports both. A connection that reports nothing, such as a stream, is never idle.
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Http2Session } from "node:http2";
+import type { Socket } from "node:net";
+import { STACK_TRACES_NEED_DESCRIPTORS } from "../workarounds.ts";
+
+/** A shorter pause is a busy client between two requests. It is no longer than the `Retry-After` of a refusal. */
+const IDLE_MS_MIN = 1000;
+const BUSY = Number.POSITIVE_INFINITY;
+const connections = new WeakMap<Socket, Connection>();
+
+/** One connection. It is busy from the start, because its first request is on the way. */
+export class Connection {
+  /** By `performance.now()`. Infinite while it is busy. */
+  idleSinceMs: number = BUSY;
+  /** A limit has refused or evicted it. None of its requests may run. */
+  isDismissed = false;
+  /** Closes it while it is idle. A protocol that can tell the client that nothing more has run replaces this. */
+  farewell: () => void = () => this.destroy();
+  readonly #raw: Socket;
+  #socket: Socket;
+  readonly #onDismissed: (() => void)[] = [];
+  readonly #onClosed: (() => void)[] = [];
+  #requests = 0;
+  /** `node:http` reports a request only once its head is whole. Bytes beyond these show that one has begun. */
+  #bytesServed = Number.POSITIVE_INFINITY;
+
+  constructor(socket: Socket) {
+    this.#raw = this.#socket = socket;
+  }
+
+  /** False if a part of a request has arrived, or a part of a reply is unsent. */
+  get isQuiet(): boolean {
+    return this.#socket.writableLength === 0 && this.#socket.bytesRead <= this.#bytesServed;
+  }
+
+  /** A request has begun. */
+  busy(): void {
+    this.idleSinceMs = BUSY;
+  }
+
+  /** All requests are answered. */
+  idle(): void {
+    this.idleSinceMs = performance.now();
+  }
+
+  /** After a handshake, the connection goes on as `socket`. */
+  continueAs(socket: Socket): void {
+    connections.set((this.#socket = socket), this);
+  }
+
+  /** Is busy until a request of `node:http` has been both read and answered. */
+  followRequest(message: IncomingMessage, response: ServerResponse): void {
+    this.#begin();
+    const end = (): void => {
+      this.#bytesServed = this.#socket.bytesRead;
+      this.#end();
+    };
+    response.on("close", () => (message.complete ? end() : message.once("end", end)));
+  }
+
+  /** Is busy while the session has a stream. Its GOAWAY tells the client which streams have not run. */
+  followSession(session: Http2Session): void {
+    this.farewell = () => session.close();
+    this.idle();
+    session.on("stream", (stream) => {
+      this.#begin();
+      stream.on("close", () => this.#end());
+    });
+  }
+
+  onDismissed(listener: () => void): void {
+    this.#onDismissed.push(listener);
+  }
+
+  onClosed(listener: () => void): void {
+    this.#onClosed.push(listener);
+  }
+
+  dismiss(): void {
+    this.isDismissed = true;
+    for (const tell of this.#onDismissed.splice(0)) tell();
+  }
+
+  closed(): void {
+    for (const tell of this.#onClosed.splice(0)) tell();
+  }
+
+  /** Frees the descriptor at once. */
+  destroy(): void {
+    // Cancelling an unsent write creates an error.
+    const { stackTraceLimit } = Error;
+    if (STACK_TRACES_NEED_DESCRIPTORS) Error.stackTraceLimit = 0;
+    this.#socket.destroy();
+    this.#raw.destroy();
+    if (STACK_TRACES_NEED_DESCRIPTORS) Error.stackTraceLimit = stackTraceLimit;
+    // More connections may be accepted before the socket says so.
+    this.closed();
+  }
+
+  #begin(): void {
+    this.#requests += 1;
+    this.busy();
+  }
+
+  #end(): void {
+    if (--this.#requests === 0) this.idle();
+  }
+}
+
+/** The connections that count towards one limit. */
+export class ConnectionGroup extends Set<Connection> {
+  /** No member can be evicted before this time, so a flood of refusals costs no search for each. */
+  #searchAtMs = 0;
+
+  /** Closes the member that has been idle longest, and returns it. */
+  evict(): Connection | undefined {
+    const nowMs = performance.now();
+    if (nowMs < this.#searchAtMs) return undefined;
+    let longest: Connection | undefined;
+    for (const each of this) if (each.idleSinceMs < (longest?.idleSinceMs ?? nowMs) && each.isQuiet) longest = each;
+    this.#searchAtMs = (longest?.idleSinceMs ?? nowMs) + IDLE_MS_MIN;
+    if (longest === undefined || nowMs < this.#searchAtMs) return undefined;
+    longest.dismiss();
+    longest.farewell();
+    return longest;
+  }
+}
+
+/** The connection of an accepted socket, or of the TLS socket around it. */
+export function connectionOf(socket: Socket): Connection {
+  let connection = connections.get(socket);
+  if (connection === undefined) connections.set(socket, (connection = new Connection(socket)));
+  return connection;
+}
+
+/** Hands a socket to a server of `node:http2`. Its session hides the socket, but is made during this call. */
+export function serveHttp2(server: NodeJS.EventEmitter, socket: Socket): void {
+  // HTTP/2 has no half-closed connections, and would not notice that the client has gone.
+  socket.allowHalfOpen = false;
+  socket.once("end", () => socket.destroy());
+  const follow = (session: Http2Session): void => connectionOf(socket).followSession(session);
+  server.on("session", follow).emit("connection", socket);
+  server.off("session", follow);
+}
