@@ -62,7 +62,12 @@ export async function openCallListener(
     port,
     backlog: BACKLOG,
     tls: security?.accept ?? (isHandedSockets(options) ? withoutHandshake : undefined),
-    admit: (socket) => (admit === undefined || admit(socket) ? limit.admit(socket) : socket.destroy()),
+    admit: (socket) => {
+      // Old Bun's `node:http` never reports a close, so the count would grow until the port refused everyone.
+      if (SERVERS_IGNORE_HANDED_SOCKETS) return;
+      if (admit === undefined || admit(socket)) limit.admit(socket);
+      else socket.destroy();
+    },
   });
   return {
     port: listener.port,
