@@ -428,10 +428,14 @@ export function queryString(
   };
   const parameters = new URLSearchParams();
   // Do not merge the two objects: an endpoint may have its own `index` parameter.
-  for (const [name, value] of [query, common].flatMap(Object.entries<Query[string]>))
-    for (const item of [value ?? false].flat())
-      if (item !== false) parameters.append(name, item === true ? "" : `${item}`);
-  return `${parameters}` && `?${parameters}`;
+  for (const given of [query, common])
+    for (const name of Object.keys(given)) {
+      const value = given[name] ?? false;
+      for (const item of Array.isArray(value) ? value : [value])
+        if (item !== false) parameters.append(name, item === true ? "" : `${item}`);
+    }
+  const text = `${parameters}`;
+  return text && `?${text}`;
 }
 
 /** Encodes a name or id as one path segment. */
