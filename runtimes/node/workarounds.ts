@@ -35,6 +35,12 @@ export const SERVERS_IGNORE_HANDED_SOCKETS: boolean = isOldBun;
  */
 export const RAW_TLS_SOCKETS_STALL: boolean = isOldBun;
 
+/**
+ * `node:http` is built on `fetch`, which sends a request again if a reused connection breaks. cli/fetch.ts and
+ * consul-transport.ts ask for no reuse, which Bun 1.2.0 ignores. Ends with Bun 1.4.
+ */
+export const RESENDS_FROM_SHARED_POOL: boolean = isOldBun;
+
 // Certificates
 
 /**
@@ -111,7 +117,8 @@ export const OMITS_CURVE_P521: boolean = isBun;
 
 /**
  * `node:http` sends a request again if a reused connection breaks, so a write could be applied twice. peers.ts and
- * consul-transport.ts do not reuse connections for writes. Present in Deno 2.9.6. Try peers.test.ts.
+ * consul-transport.ts do not reuse connections for writes, and cli/fetch.ts hides that it does. Present in Deno 2.9.6.
+ * Try peers.test.ts.
  */
 export const RESENDS_ON_BROKEN_CONNECTION: boolean = isDeno;
 

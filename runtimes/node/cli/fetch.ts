@@ -7,6 +7,7 @@ import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage, Reques
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../../src/cli/io.ts";
 import { UNREF } from "../../../src/client/unref-key.ts";
+import { RESENDS_FROM_SHARED_POOL, RESENDS_ON_BROKEN_CONNECTION } from "../workarounds.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
@@ -24,6 +25,7 @@ export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fet
   async function follow(address: string, init: RequestInit, headers: Headers): Promise<LightResponse> {
     let url = new URL(address);
     const open = await (url.protocol === "https:" ? (secure ??= openSecure(options)) : openPlain());
+    if (RESENDS_FROM_SHARED_POOL) headers.set("connection", "close");
     const settings = {
       method: init.method ?? "GET",
       headers: Object.fromEntries(headers.entries()),
@@ -75,12 +77,15 @@ async function openSecure(options: TransportOptions): Promise<Open> {
   return (url, settings, answered) => request(url, { ...settings, ...tls }, answered);
 }
 
-function send(open: Open, url: URL, settings: RequestOptions, init: RequestInit): Promise<IncomingMessage> {
-  const { body, signal } = init;
+async function send(open: Open, url: URL, settings: RequestOptions, init: RequestInit): Promise<IncomingMessage> {
+  const { signal } = init;
+  const body = init.body instanceof Blob ? await init.body.bytes() : init.body;
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = open(url, settings, resolve);
-    if (UNREF in init) request.once("socket", init[UNREF] as () => void);
+    if (UNREF in init) request.once("socket", (socket) => socket.unref());
+    if (RESENDS_ON_BROKEN_CONNECTION && settings.method !== "GET")
+      request.once("socket", () => (request.reusedSocket = false));
     request.once("error", (error) => reject(Object.assign(error, { unixSocket: settings.socketPath })));
     // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
     if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));
