@@ -16,6 +16,7 @@ import {
 } from "../retries-and-timeouts.ts";
 import type { TransportOptions } from "../transport.ts";
 import { callFetch, isStream } from "../call-fetch.ts";
+import { sendOnce } from "../send-once.ts";
 
 /** How an attempt ended. */
 export type Outcome = Response | Failure;
@@ -65,6 +66,7 @@ export async function sendToPool(
   { visit, retries, count, attemptMs, totalMs = Infinity, ...rules }: Rules,
 ): Promise<Response> {
   const { signal } = init;
+  const send = visit.survives("broken") ? callFetch : sendOnce;
   const end = now() + totalMs;
   let instances = pool.instances();
   const choose = (): Instance => {
@@ -90,7 +92,7 @@ export async function sendToPool(
     try {
       // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
       response = await within(sleep, waitMs, signal, (late) =>
-        callFetch(fetch, instance.url + path, { ...init, signal: signal ? either(late, signal) : late }),
+        send(fetch, instance.url + path, { ...init, signal: signal ? either(late, signal) : late }),
       );
     } catch (cause) {
       error = cause;
