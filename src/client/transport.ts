@@ -4,10 +4,11 @@ import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
 import { type Budget, budgetOf, type InLane } from "./budget/budget.ts";
 import { isFull, QueuedRequest, type Received } from "./budget/queued-request.ts";
-import { callFetch, type ClientFetch, isStream, reason, unrepeatable, UNSENT } from "./call-fetch.ts";
+import { type callFetch, type ClientFetch, isStream, reason, UNSENT } from "./call-fetch.ts";
 import { type Clock, type Sleep, timerSleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import { ROTATIONS_MAX, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
+import { sendOnce } from "./send-once.ts";
 import { Silence, takesLong, waitMsOf } from "./silence.ts";
 import { foreignReplyTest } from "./strangers.ts";
 
@@ -133,8 +134,6 @@ export type ReplicaReadOptions = ReadOptions &
     reload?: (() => Promise<unknown>) | (() => Promise<unknown>)[];
     /** Sends and times a request that must keep no process alive. */
     background?: { fetch: typeof callFetch; sleep: Sleep };
-    /** The request has a text body, and must not arrive twice. */
-    isOnce?: boolean;
   };
 
 /** The key under which `fetch` gets that `reload`. A test agent looks for it, and any other `fetch` ignores it. */
@@ -324,7 +323,7 @@ export class Transport {
   #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
     const { method, path, options = {}, body } = request;
     const defaults = this.#defaults;
-    const { signal, reload, background, silenceMs, isOnce, token = defaults.token } = options as ReplicaReadOptions;
+    const { signal, reload, background, silenceMs, token = defaults.token } = options as ReplicaReadOptions;
     const [ms, sleep] = this.limit(options);
     const limitMs = !silenceMs && takesLong(method, path) ? Infinity : ms;
     const silence = new Silence(limitMs, sleep, signal, !!streams);
@@ -339,7 +338,7 @@ export class Transport {
       const init = {
         method,
         headers,
-        body: (isOnce ? unrepeatable(sent as string) : sent) as BodyInit,
+        body: sent as BodyInit,
         // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
         // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
         signal: silence.signal ?? new AbortController().signal,
@@ -347,7 +346,7 @@ export class Transport {
         ...(reload && { [RELOAD]: reload }),
       };
       isSent = true;
-      const response = await (background?.fetch ?? callFetch)(defaults.fetch, to, init);
+      const response = await (background?.fetch ?? sendOnce)(defaults.fetch, to, init);
       const reply = { response, text: streams?.(response) ? undefined : await silence.text(response) };
       isSent = !isFull(reply);
       silence.restart(Infinity);
