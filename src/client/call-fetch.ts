@@ -12,17 +12,6 @@ export function isStream(body: unknown): boolean {
   return "getReader" in Object(body) || Symbol.asyncIterator in Object(body);
 }
 
-/** If a reused connection breaks, Bun and Deno silently send its request again, unless the body is a stream. */
-export function unrepeatable(text: string): BodyInit {
-  if (!("Bun" in globalThis || "Deno" in globalThis)) return text;
-  return new ReadableStream({
-    pull(stream) {
-      stream.enqueue(new TextEncoder().encode(text));
-      stream.close();
-    },
-  });
-}
-
 /** Calls a `fetch` function, or the `fetch` method of an object. */
 export async function callFetch(
   fetch: ClientFetch | { fetch: ClientFetch } | undefined = globalThis,

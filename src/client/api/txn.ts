@@ -1,7 +1,7 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn
 import { parseJson, stringifyJson } from "../json.ts";
 import { decodeEntry, type WireKeyValue } from "../kv/wire.ts";
-import type { ReadOptions, ReplicaReadOptions, Transport } from "../transport.ts";
+import type { ReadOptions, Transport } from "../transport.ts";
 import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../types.ts";
 
 interface WireOutcome {
@@ -14,10 +14,7 @@ export type Txn = (operations: readonly TxnOperation[], options?: ReadOptions) =
 
 /** Creates that method. */
 export function txnCall(transport: Transport): Txn {
-  return async (operations, given) => {
-    // A second one would count again, or fail on the key that the first has written.
-    const isOnce = operations.some(({ KV }) => KV?.Verb === "increment" || KV?.Verb === "cas-expiring");
-    const options: ReplicaReadOptions | undefined = isOnce ? { ...given, isOnce } : given;
+  return async (operations, options) => {
     const body = stringifyJson(operations.map(encodeOperation));
     const { response, text } = await transport.ask({ method: "PUT", path: "txn", options, body, outcomes: [409] });
     const { Results, Errors } = parseJson(text) as WireOutcome;

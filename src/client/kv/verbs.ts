@@ -5,7 +5,7 @@ import { systemClock, within } from "../clock.ts";
 import { warnOfIgnoredTtl } from "./ignored-ttl.ts";
 import { isBytes } from "../json.ts";
 import { expiryOf } from "./wire.ts";
-import type { Body, RequestOptions, ReplicaReadOptions, Transport } from "../transport.ts";
+import type { Body, RequestOptions, Transport } from "../transport.ts";
 import { ClientError, plainKey } from "../transport.ts";
 import { txnCall } from "../api/txn.ts";
 import type { KeyValue, TxnOperation } from "../types.ts";
@@ -66,7 +66,7 @@ async function run(
   transport: Transport,
   key: string,
   operations: Operation[],
-  options: ReplicaReadOptions | undefined,
+  options: RequestOptions | undefined,
   expected?: RegExp,
 ): Promise<KeyValue | null> {
   const Key = plainKey(key);
@@ -119,8 +119,6 @@ export function kvVerbs(transport: Transport): KvVerbs {
       const entry = (await run(transport, key, [{ Verb: "increment", By, TTL }], options))!;
       return { value: +new TextDecoder().decode(entry.Value), ...expiryOf(entry) };
     },
-    // A second request would report as missing the key that the first has taken.
-    take: (key, options) =>
-      run(transport, key, [{ Verb: "get" }, { Verb: "delete" }], { ...options, isOnce: true }, MISSING),
+    take: (key, options) => run(transport, key, [{ Verb: "get" }, { Verb: "delete" }], options, MISSING),
   };
 }
