@@ -1,10 +1,11 @@
 // Sends a write at most once. If a connection breaks, the `fetch` of Bun and of Deno silently sends its request again,
 // though it may have been applied. Neither has an option against that, but each never repeats one kind of body.
+// Where that body is not possible, the write gets a new connection, on which neither repeats anything.
 import { callFetch, isStream, reason } from "./call-fetch.ts";
 
 const runtime = globalThis as {
   Bun?: { version: string; semver: { order(a: string, b: string): number } };
-  Deno?: object;
+  Deno?: { createHttpClient?(options: object): { close(): void } };
 };
 // Tests replace both.
 const firstFetch = /* @__PURE__ */ (() => globalThis.fetch)();
@@ -75,24 +76,31 @@ const onBun: typeof callFetch = async (fetch, url, init) => {
 const onDeno: typeof callFetch = async (fetch, url, init) => {
   const given = init.body;
   const isText = typeof given === "string";
-  if (isStream(given) || !(isBuiltIn(fetch) || (isText && url.includes("/v1/txn") && NEVER_TEXT.test(given))))
-    return callFetch(fetch, url, init);
+  if (isStream(given)) return callFetch(fetch, url, init);
+  if (!(isBuiltIn(fetch) || (isText && url.includes("/v1/txn") && NEVER_TEXT.test(given))))
+    return onNewDenoConnection(fetch, url, init);
   const isForm = given instanceof FormData || given instanceof URLSearchParams;
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
+  // An empty Blob would be chunked, which some servers and proxies refuse.
+  if (!body.size) return onNewDenoConnection(fetch, url, init);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
   for (let left = NOT_BEGUN_MAX; ; left--) {
     try {
-      const response = await callFetch(fetch, url, { ...init, body });
-      // An empty Blob is chunked, which some servers refuse. Consul does so for events.
-      const isRefused = response.status === 411 || (response.status === 400 && url.includes("/v1/event/fire/"));
-      if (body.size || !isRefused) return response;
-      response.body?.cancel().catch(() => {});
-      return callFetch(fetch, url, init);
+      return await callFetch(fetch, url, { ...init, body });
     } catch (error) {
       if (!left || !NOT_BEGUN.test(reason(Object(error)))) throw error;
     }
   }
+};
+
+const onNewDenoConnection: typeof callFetch = (fetch, url, init) => {
+  const value = "client" in init ? undefined : runtime.Deno!.createHttpClient?.({});
+  if (!value) return callFetch(fetch, url, init);
+  // A program's own `fetch` may have a client with its certificates, which a spread of `init` must not replace.
+  const enumerable = !fetch || !/^https/i.test(url);
+  const own = Object.defineProperty({ ...init }, "client", { value, enumerable, writable: true });
+  return callFetch(fetch, url, own).finally(() => value.close());
 };

@@ -138,7 +138,7 @@ const SCENARIOS: Record<Scenario, () => Promise<void>> = {
       await failsOnce(() => own.increment("n"));
       await failsOnce(() => own.take("n"));
       await failsOnce(() => own.put("n", "1", { cas: 0, ttlMs: 1000 }));
-      if (!("Deno" in globalThis)) await failsOnce(() => own.put("n", "1"));
+      await failsOnce(() => own.put("n", "1"));
     }
     assert.deepEqual(bodies, ["text", "text"]);
   },
