@@ -1,11 +1,11 @@
 // Sends a write at most once. If a connection breaks, the `fetch` of Bun and of Deno silently sends its request again,
 // though it may have been applied. Neither has an option against that, but each never repeats one kind of body.
-// Where that body is not possible, the write gets a new connection, on which neither repeats anything.
+// Where that body is not possible, the write gets a new connection. Only Deno before 2.9.6 repeats it there.
 import { callFetch, isStream, reason } from "./call-fetch.ts";
 
 const runtime = globalThis as {
   Bun?: { version: string; semver: { order(a: string, b: string): number } };
-  Deno?: { createHttpClient?(options: object): { close(): void } };
+  Deno?: { version: { deno: string }; createHttpClient?(options: object): { close(): void } };
 };
 // Tests replace both.
 const firstFetch = /* @__PURE__ */ (() => globalThis.fetch)();
@@ -14,7 +14,7 @@ const firstSetTimeout = /* @__PURE__ */ (() => globalThis.setTimeout)();
 /** How Deno says that an HTTP/2 server has not begun a request (RFC 9113, 8.7), as nginx does after every 1,000. */
 const NOT_BEGUN = /error received: (not a result of an error|refused stream)/;
 const NOT_BEGUN_MAX = 3;
-/** A program's own `fetch` has never had these transactions as text on Deno, and relies on their arriving once. */
+/** A program's own `fetch` has never had these transactions as text, and relies on their arriving once. */
 const NEVER_TEXT =
   /"Verb":"(increment|cas-expiring)"|^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\2}}]$/;
 /** Servers keep an idle connection for at least this long. */
@@ -25,6 +25,9 @@ let wroteAt = 0;
 /** False for a mock or a wrapper, which may read the body as it was given. */
 const isBuiltIn = (fetch: object = globalThis.fetch): boolean =>
   fetch === firstFetch && firstFetch.name === "fetch" && !("mock" in fetch);
+
+const mayChangeBody = (fetch: object | undefined, url: string, body: unknown): boolean =>
+  isBuiltIn(fetch) || (typeof body === "string" && url.includes("/v1/txn") && NEVER_TEXT.test(body));
 
 /** Like `callFetch`, but a request other than a read fails if its connection breaks. */
 export const sendOnce: typeof callFetch = (fetch, url, init) => {
@@ -40,8 +43,13 @@ const onBun: typeof callFetch = async (fetch, url, init) => {
   // These repeat the head of a stream, and then hang.
   const isOld = /^1\.[0-3]\./.test(version);
   const given = init.body ?? "";
-  if (isOld || init.redirect || !isBuiltIn(fetch) || !(typeof given === "string" || given instanceof Uint8Array))
-    return callFetch(fetch, url, { ...init, keepalive: false });
+  if (
+    isOld ||
+    init.redirect ||
+    !mayChangeBody(fetch, url, given) ||
+    !(typeof given === "string" || given instanceof Uint8Array)
+  )
+    return onNewBunConnection(fetch, url, init);
 
   // The caller may change its bytes while they wait for a connection.
   const bytes = typeof given === "string" ? new TextEncoder().encode(given) : new Uint8Array(given);
@@ -69,27 +77,33 @@ const onBun: typeof callFetch = async (fetch, url, init) => {
   if (origin !== new URL(url).origin)
     for (const name of ["authorization", "proxy-authorization", "cookie", "host"]) headers.delete(name);
   const next = response.status === 303 ? { method: "GET", body: null } : { body: bytes };
-  return callFetch(fetch, href, { ...init, ...next, headers, keepalive: false });
+  return onNewBunConnection(fetch, href, { ...init, ...next, headers });
 };
+
+const onNewBunConnection: typeof callFetch = (fetch, url, init) => callFetch(fetch, url, { ...init, keepalive: false });
 
 /** Deno repeats no Blob, but sends its length and follows redirects with it. */
 const onDeno: typeof callFetch = async (fetch, url, init) => {
   const given = init.body;
   const isText = typeof given === "string";
   if (isStream(given)) return callFetch(fetch, url, init);
-  if (!(isBuiltIn(fetch) || (isText && url.includes("/v1/txn") && NEVER_TEXT.test(given))))
-    return onNewDenoConnection(fetch, url, init);
+  if (!mayChangeBody(fetch, url, given)) return onNewDenoConnection(fetch, url, init);
   const isForm = given instanceof FormData || given instanceof URLSearchParams;
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
-  // An empty Blob would be chunked, which some servers and proxies refuse.
-  if (!body.size) return onNewDenoConnection(fetch, url, init);
+  // An empty Blob is chunked, which some servers and proxies refuse. So it is the last resort.
+  if (!body.size && !/^(1\.|2\.([0-8]\.|9\.[0-5]\b))/.test(runtime.Deno!.version.deno))
+    return onNewDenoConnection(fetch, url, init);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
   for (let left = NOT_BEGUN_MAX; ; left--) {
     try {
-      return await callFetch(fetch, url, { ...init, body });
+      const response = await callFetch(fetch, url, { ...init, body });
+      const isRefused = response.status === 411 || (response.status === 400 && url.includes("/v1/event/fire/"));
+      if (body.size || !isRefused) return response;
+      response.body?.cancel().catch(() => {});
+      return callFetch(fetch, url, init);
     } catch (error) {
       if (!left || !NOT_BEGUN.test(reason(Object(error)))) throw error;
     }

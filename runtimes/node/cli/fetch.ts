@@ -90,8 +90,12 @@ async function send(open: Open, url: URL, settings: RequestOptions, init: Reques
     // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
     if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));
     else if (body instanceof Uint8Array) request.setHeader("Content-Length", body.length);
-    // On a reused connection, Deno aborts the request without emitting an error.
-    signal?.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
+    // On a reused connection, Deno emits no error for an abort, and sends the request again.
+    const abort = (): void => {
+      reject(signal!.reason as Error);
+      request.reusedSocket = false;
+    };
+    signal?.addEventListener("abort", abort, { once: true });
     if (body instanceof ReadableStream) Readable.fromWeb(body as never).pipe(request);
     else request.end(body ?? undefined);
   });

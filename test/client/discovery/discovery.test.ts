@@ -80,7 +80,8 @@ test("an instance uses its service address, falling back to the node address", a
 test("the load balancer forwards the method, headers and body, but not the client's own options", async () => {
   const it = world(named("a"));
   await it.web.fetch("/", { method: "POST", headers: { A: "b" }, body: "text", retries: 1, timeoutMs: 1_000 });
-  const { signal, ...init } = it.calls[0]?.init ?? {};
+  // Deno's own option `client` keeps it from sending the request twice.
+  const { signal, client: _, ...init } = it.calls[0]?.init ?? {};
   assert.deepEqual(init, { method: "POST", headers: { A: "b" }, body: "text" });
   assert.equal(signal?.aborted, false);
   assert.equal(it.clock.sleeps.size, 0);

@@ -61,6 +61,9 @@ describe("a process with watches", () => {
           await client.kv.get("a", { index: 1e9, wait: "100ms" });
         }
         await consul.kv.entry("a", text).watch().next();
+        const { kv } = createClient(loaded);
+        await kv.get("a");
+        await kv.get("a", { index: 1e9, wait: "10m", signal: AbortSignal.timeout(200) }).catch(() => {});
         await consul.kv.get("a", { index: 1e9, wait: "300ms" });
         console.log("done");`,
       );
