@@ -7,7 +7,7 @@ export const BACKOFF_MAX_MS = 30_000;
 
 /** By default, a request fails if the agent is silent for this long. */
 export const SILENCE_MS = 20_000;
-/** The same for a call with the program's own signal, which usually ends it first. Node's `fetch` has this limit too. */
+/** The same for a call with the program's own signal, which usually ends it first. Node has this limit too. */
 export const SIGNAL_SILENCE_MS = 300_000;
 /** A refused request is repeated this often if the token has changed. A blocking query may outlast several tokens. */
 export const ROTATIONS_MAX = 8;
@@ -16,6 +16,14 @@ export const UPLOAD_BYTES_PER_MS = 4;
 
 /** How many requests of each kind a process sends to one agent at a time. */
 export const LANE_SIZES = { calls: 16, upkeep: 16, renewals: 8, blocking: 32, polls: 6 } as const;
+/** A distant agent gets one call at a time for each millisecond of its fastest reply, up to this many. */
+export const DISTANT_CALLS_MAX = 96;
+/** Its distance counts as known after this many replies. The first ones include handshakes. */
+export const DISTANCE_REPLIES = 32;
+/** After this many have overtaken it, the oldest request gets its turn. */
+export const OVERTAKES_MAX = 7;
+/** The connection of an aborted request counts for this much longer. */
+export const CLOSING_MS = 50;
 /** At most this many wait in each lane. */
 export const QUEUE_MAX = 100_000;
 /** A request that takes this long no longer holds up its lane. */
@@ -116,6 +124,8 @@ export const PINNED_CONNECTIONS_MAX = 150;
 export const FOLDER_CONNECTIONS_MAX = 32;
 /** The same for a key's. */
 export const KEY_CONNECTIONS_MAX = 24;
+/** With more watches without a connection than this, idle ones give way. */
+export const REREADERS_MAX = 256;
 /** A watch without a connection reads this often. */
 export const REREAD_MS = 5_000;
 /** If its folder keeps changing, it reads this often. This must exceed `HELD_MS`. */

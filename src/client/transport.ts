@@ -2,7 +2,7 @@
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
-import { type Budget, budgetOf, type InLane } from "./budget/budget.ts";
+import { type ConnectionBudget, budgetOf, fetchKindOf, type InLane } from "./budget/budget.ts";
 import { isFull, QueuedRequest, type Received } from "./budget/queued-request.ts";
 import { type callFetch, type ClientFetch, isStream, reason, UNSENT } from "./call-fetch.ts";
 import { type Clock, type Sleep, timerSleep } from "./clock.ts";
@@ -31,7 +31,7 @@ export interface TransportOptions<Token extends TokenSource = string> {
    */
   silenceMs?: number | undefined;
   /**
-   * How many requests of one kind the process sends to the agent at a time. Default: 16 calls, and 32 blocking queries.
+   * How many requests of one kind the process sends at a time. Default: 16 calls, or up to 96 for a distant agent.
    * With `Infinity`, no request waits, not even for an agent that is full.
    */
   concurrency?: number | undefined;
@@ -163,7 +163,8 @@ export class Transport {
   readonly #reached = new Set<string>();
   readonly #isStranger = foreignReplyTest();
   #hadHeaders = false;
-  readonly #budget: Budget;
+  readonly #budget: ConnectionBudget;
+  readonly #fetchKind: number;
   readonly #defaults: TransportOptions<TokenSource> & { clock?: Partial<Clock>; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}) {
@@ -171,6 +172,7 @@ export class Transport {
     this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
     this.#defaults = options;
     this.#budget = budgetOf(this.#base, options);
+    this.#fetchKind = fetchKindOf(options);
   }
 
   /** Returns the base URL, datacenter and token for a request with these options. A token function is left out. */
@@ -315,7 +317,8 @@ export class Transport {
     if (size === Infinity || lane === "reserved") return;
     const isRepeatable = !isStream(body);
     // A silent datacenter or a slow upload must not hold up other calls.
-    const apart = `${!isRepeatable || takesLong(method, path)} ${this.identity(options).datacenter ?? ""}`;
+    const isSlow = !isRepeatable || takesLong(method, path);
+    const apart = `${this.#fetchKind} ${isSlow} ${this.identity(options).datacenter ?? ""}`;
     return new QueuedRequest({ budget: this.#budget, lane, apart, size, silenceMs, sleep, isRepeatable });
   }
 
@@ -377,7 +380,7 @@ export class Transport {
         }
       })
       .catch((cause: unknown) => {
-        queued?.end();
+        queued?.end(!!signal?.aborted);
         if (signal?.aborted) throw cause;
         let why = reason(Object(cause));
         if (lacksToken) why = `the token function failed: ${why}`;
@@ -390,7 +393,7 @@ export class Transport {
 // The function lets bundlers drop the class if it is unused.
 const OWN_SEND: unknown = /* @__PURE__ */ (() => Reflect.get(Transport.prototype, "send"))();
 
-/** A program's own renewals and heartbeats. They pass its other calls, but a flood of them must not delay the client's. */
+/** A program's own renewals and heartbeats pass its other calls, but a flood of them must not delay the client's. */
 const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 /** Ends the message of a write whose reply did not arrive. */
 export const MAY_HAVE_HAPPENED = "; the write may have happened";

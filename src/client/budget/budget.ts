@@ -2,9 +2,9 @@
 // its own, so that no kind waits behind another.
 import type { Clock, Sleep } from "../clock.ts";
 import { isEdgeRuntime, systemClock } from "../clock.ts";
-import { processWide, type Sharer } from "../process-wide.ts";
-import { LANE_SIZES, LEASE_MS, PATIENCE_MS } from "../retries-and-timeouts.ts";
-import { Lane } from "./lane.ts";
+import { identityOf, processWide, type Sharer } from "../process-wide.ts";
+import { DISTANCE_REPLIES, DISTANT_CALLS_MAX, LANE_SIZES, LEASE_MS, PATIENCE_MS } from "../retries-and-timeouts.ts";
+import { RequestLane } from "./lane.ts";
 
 /**
  * The kinds of work. Upkeep is what replicas and locks send. Renewals keep or end a session or a registration. Polls
@@ -24,25 +24,40 @@ export const inLane = <const O extends object>(lane: InLane["lane"], options: O)
 export type Reserve = (most: number) => (() => void) | undefined;
 
 /** What all clients of one agent share. */
-export class Budget {
+export class ConnectionBudget {
   readonly now: () => number;
   /** Grows while the agent works through a queue of the client's own requests. */
   progress = 0;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #lanes = new Map<string, RequestLane>();
   #reserved = 0;
+  #replies = 0;
+  #fastestMs: number;
 
-  constructor(now: () => number) {
+  /** @param isLocal whether slow replies can only mean a busy machine */
+  constructor(now: () => number, isLocal: boolean) {
     this.now = now;
+    this.#fastestMs = isLocal ? 0 : DISTANT_CALLS_MAX;
+  }
+
+  /** Learns the agent's distance. One that has been full gets no further connections for it. */
+  noteReply(tookMs: number, isFull: boolean): void {
+    this.#replies++;
+    this.#fastestMs = isFull ? 0 : Math.min(this.#fastestMs, tookMs);
+  }
+
+  #sizeOf(name: LaneName): number {
+    return Math.max(LANE_SIZES[name], name === "calls" && this.#replies >= DISTANCE_REPLIES ? this.#fastestMs : 0);
   }
 
   /** @param apart separates work that may be slow on its own, such as that for one datacenter */
-  lane(name: LaneName, apart: string, size: number = LANE_SIZES[name]): Lane {
+  lane(name: LaneName, apart: string, size?: number): RequestLane {
     const lanes = this.#lanes;
     const key = `${name} ${size} ${apart}`;
     let lane = lanes.get(key);
     if (!lane) {
       for (const [each, { isEmpty }] of lanes) if (isEmpty) lanes.delete(each);
-      lanes.set(key, (lane = new Lane(size, name === "blocking" ? Infinity : LEASE_MS, this.now)));
+      lane = new RequestLane(() => size ?? this.#sizeOf(name), name === "blocking" ? Infinity : LEASE_MS, this.now);
+      lanes.set(key, lane);
       // A Worker's request must not wait for another's I/O. The calls of one tick belong to one request.
       if (isEdgeRuntime()) void Promise.resolve().then(() => lanes.delete(key));
     }
@@ -57,13 +72,26 @@ export class Budget {
 }
 
 /** Returns the budget of a client with these options. @param base the URL of its agent */
-export function budgetOf(base: string, client: Sharer & { clock?: Partial<Clock> }): Budget {
+export function budgetOf(base: string, client: Sharer & { clock?: Partial<Clock> }): ConnectionBudget {
   const { now, sleep } = { ...client.clock };
-  return processWide(client, base, () => new Budget((sleep && now) ?? systemClock.now));
+  return processWide(client, base, () => new ConnectionBudget((sleep && now) ?? systemClock.now, LOOPBACK.test(base)));
+}
+
+const LOOPBACK = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1])[:/]/;
+
+/**
+ * A program's `fetch` may wait for another client's call, so it needs lanes of its own. They are found by its source,
+ * because a handler or a hot reload makes a new function each time.
+ */
+export function fetchKindOf(client: Sharer): number {
+  const { fetch } = client;
+  return fetch
+    ? identityOf(processWide(client, typeof fetch === "function" ? Function.toString.call(fetch) : "", Object))
+    : 0;
 }
 
 /** Returns a timer for the time limit of a request that may be queued. It starts again while the queue moves. */
-export function patient(sleep: Sleep, budget: Budget | undefined): Sleep {
+export function patient(sleep: Sleep, budget: ConnectionBudget | undefined): Sleep {
   return async (ms, signal) => {
     for (let leftMs = PATIENCE_MS; leftMs > 0; leftMs -= ms) {
       const before = budget?.progress;

@@ -1,8 +1,8 @@
 // Takes one request through its process's budget: it waits for its turn, and for an agent that is full.
 import { backoffMs, type Sleep, TimeoutError } from "../clock.ts";
-import { LEASE_MS, POLL_MIN_MS, REREAD_EACH_MS, SILENCE_MS } from "../retries-and-timeouts.ts";
-import type { Budget, LaneName } from "./budget.ts";
-import type { Lane, Turn } from "./lane.ts";
+import { CLOSING_MS, LEASE_MS, POLL_MIN_MS, REREAD_EACH_MS, SILENCE_MS } from "../retries-and-timeouts.ts";
+import type { ConnectionBudget, LaneName } from "./budget.ts";
+import type { RequestLane, Turn } from "./lane.ts";
 
 /** A response, with its body unless that is a stream. */
 export interface Received {
@@ -15,9 +15,9 @@ type Attempt = (url: string) => Promise<Received>;
 
 /** How one request waits. */
 export interface Queueing {
-  readonly budget: Budget;
+  readonly budget: ConnectionBudget;
   readonly lane: LaneName;
-  /** See `Budget.lane`. */
+  /** See `ConnectionBudget.lane`. */
   readonly apart: string;
   /** The program's own size for each lane. */
   readonly size: number | undefined;
@@ -33,7 +33,7 @@ export const isFull = ({ response, text }: Received): boolean =>
 /** One request's turns. */
 export class QueuedRequest {
   readonly #how: Queueing;
-  readonly #turns = new Map<Turn, Lane>();
+  readonly #turns = new Map<Turn, RequestLane>();
   #isOver = false;
 
   constructor(how: Queueing) {
@@ -46,9 +46,14 @@ export class QueuedRequest {
   }
 
   /** Gives up its turns, even if `fetch` ignores an abort. */
-  end(): void {
+  end(isAborted: boolean): void {
     this.#isOver = true;
-    for (const [turn, lane] of this.#turns) lane.leave(turn);
+    for (const [turn, lane] of this.#turns) {
+      const leave = (): void => lane.leave(turn, isAborted);
+      // Deadlines that began together end together. Each request would open a connection just before its own abort.
+      if (isAborted && !turn.queued && lane.waiting) void this.#how.sleep(CLOSING_MS).then(leave);
+      else leave();
+    }
   }
 
   async #call(name: LaneName, url: string, attempt: Attempt): Promise<Received> {
@@ -64,7 +69,7 @@ export class QueuedRequest {
     }
     const reply = await this.#insist(url, attempt);
     if (!isFull(reply)) lane.answeredAt = budget.now();
-    if (lane.waiting.size && name !== "calls") budget.progress++;
+    if (lane.waiting && name !== "calls") budget.progress++;
     this.#leave(lane, turn, reply);
     return reply;
   }
@@ -77,7 +82,7 @@ export class QueuedRequest {
     const leftMs = (): number => Math.max(0, endsAt - budget.now());
     let reply: Received | undefined;
     while (turn.queued && !reply) {
-      await sleep(Math.min(leftMs(), Math.max(POLL_MIN_MS, lane.waiting.size * REREAD_EACH_MS)), turn.queued.signal);
+      await sleep(Math.min(leftMs(), Math.max(POLL_MIN_MS, lane.waiting * REREAD_EACH_MS)), turn.queued.signal);
       const polled = turn.queued && (await this.#call("polls", withWait(url, 0), attempt));
       if (polled && (!leftMs() || hasChanged(url, polled))) reply = polled;
       else if (polled?.text === undefined) polled?.response.body?.cancel().catch(() => {});
@@ -88,11 +93,13 @@ export class QueuedRequest {
     return reply;
   }
 
-  /** Other processes may have filled the agent. The request keeps its turn while it pauses, which relieves the agent. */
+  /** Other processes may have filled the agent. The request keeps its turn while it pauses, to relieve it. */
   async #insist(url: string, attempt: Attempt): Promise<Received> {
-    const { silenceMs, sleep, isRepeatable } = this.#how;
+    const { budget, silenceMs, sleep, isRepeatable } = this.#how;
     for (let refusals = 0, pausedMs = 0; ; refusals++) {
+      const sentAt = budget.now();
       const reply = await attempt(url);
+      budget.noteReply(budget.now() - sentAt, isFull(reply));
       if (!isFull(reply) || !isRepeatable) return reply;
       const pauseMs = backoffMs(Math.min(refusals - 1, 2));
       if ((pausedMs += pauseMs) > Math.min(silenceMs, SILENCE_MS)) return reply;
@@ -100,7 +107,7 @@ export class QueuedRequest {
     }
   }
 
-  #join(name: LaneName): [Lane, Turn] {
+  #join(name: LaneName): [RequestLane, Turn] {
     if (this.#isOver) throw new Error("the request has ended");
     const { budget, apart, size } = this.#how;
     const lane = budget.lane(name, apart, size);
@@ -109,10 +116,10 @@ export class QueuedRequest {
     return [lane, turn];
   }
 
-  #leave(lane: Lane, turn: Turn, { response }: Received): void {
+  #leave(lane: RequestLane, turn: Turn, { response }: Received): void {
     this.#turns.delete(turn);
-    // Node's `fetch` frees a connection one turn of the event loop after its reply. The next request would open another.
-    if (lane.waiting.size && response.url && setImmediate) setImmediate(() => lane.leave(turn));
+    // Node's `fetch` frees a connection one turn of the event loop after its reply. Until then it opens another.
+    if (lane.waiting && response.url && setImmediate) setImmediate(() => lane.leave(turn));
     else lane.leave(turn);
   }
 }

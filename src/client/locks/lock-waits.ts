@@ -1,14 +1,14 @@
 // What the waits for locks of one client share, so that closing it ends them. They are found by the client's `session`,
 // because `acquireLock` and `acquireSemaphore` take any object that has one.
 import type { SessionArea } from "../api/session.ts";
-import type { Budget } from "../budget/budget.ts";
+import type { ConnectionBudget } from "../budget/budget.ts";
 
 /** The waits of one client. */
 export interface Waits {
   /** Each ends one wait, and resolves when that has cleaned up. */
   readonly open: Set<() => Promise<unknown>>;
   /** Absent in a client that the program has made itself. */
-  budget?: Budget;
+  budget?: ConnectionBudget;
   /** True once the servers have granted a session, which shows that they know the agent's node. */
   hadSession?: boolean;
 }

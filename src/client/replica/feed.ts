@@ -1,5 +1,5 @@
 // What the rest of the client sees of a feed. `replica-feed.ts` implements it.
-import type { Budget } from "../budget/budget.ts";
+import type { ConnectionBudget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import type { BatchedFeed } from "./refresh-together.ts";
 import type { Lookup, LookupOptions, Replica } from "./replica.ts";
@@ -107,7 +107,7 @@ export interface FeedContext<W> {
   readonly kept?: Kept;
   readonly hiding?: Hiding<W>;
   readonly initial?: FeedState<W>;
-  readonly budget: Budget;
+  readonly budget: ConnectionBudget;
   /** Called once. */
   readonly onClose: () => void;
   /** Refreshes this feed, along with others that have been looked up since `sinceMs`. */

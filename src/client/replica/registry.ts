@@ -1,5 +1,5 @@
 // A client's feeds, one for each question, so that a handler can ask for a replica in every request.
-import type { Budget } from "../budget/budget.ts";
+import type { ConnectionBudget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { isEdgeRuntime, onAbort } from "../clock.ts";
 import { FEEDS_MAX } from "../retries-and-timeouts.ts";
@@ -42,7 +42,7 @@ export interface Feeds {
 export function sharedFeeds(
   transport: Transport,
   clock: Clock,
-  budget: Budget,
+  budget: ConnectionBudget,
   given: WatchingOptions & { storage?: ClientStorage },
 ): Feeds {
   const { storage } = given;

@@ -36,7 +36,7 @@ export interface Watching {
   readonly most: number;
   /** See `Running`. */
   readonly holdsProcess: () => boolean;
-  /** Whether the process watches with more different tokens than it has connections. */
+  /** Whether the process has far more watches than its connections can carry. */
   readonly isCrowded: () => boolean;
 }
 

@@ -1,14 +1,14 @@
 // Connects a client to the watches of its process. Nothing here may refer to a feed: see `watch.ts`.
-import type { Budget } from "../budget/budget.ts";
+import type { ConnectionBudget } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { systemClock } from "../clock.ts";
 import { identityOf, processWide } from "../process-wide.ts";
-import { CONNECTIONS_MAX, OTHER_WATCHES_MAX, WATCHES_MAX } from "../retries-and-timeouts.ts";
+import { CONNECTIONS_MAX, OTHER_WATCHES_MAX, REREADERS_MAX, WATCHES_MAX } from "../retries-and-timeouts.ts";
 import type { ReplicaReadOptions, TokenSource, TransportOptions } from "../transport.ts";
 import { unrefFetch, unrefSleep } from "../unref.ts";
 import { longPolls, type WatchSource } from "../watch/blocking-watch.ts";
 import { lifetimes } from "../watch/lifetimes.ts";
-import { type Groups, sharedSource } from "../watch/shared-source.ts";
+import { sharedSource, type Watches } from "../watch/shared-source.ts";
 import type { Watching } from "./watch.ts";
 
 /** The options of a client that concern its watches. */
@@ -16,7 +16,7 @@ export type WatchingOptions = TransportOptions<TokenSource> & { watchSource?: Wa
 
 /** Returns what the watches of a new client share, and the `background` of their requests. */
 export function watchingOf(
-  budget: Budget,
+  budget: ConnectionBudget,
   clock: Clock,
   given: WatchingOptions,
 ): Watching & Required<Pick<ReplicaReadOptions, "background">> {
@@ -24,7 +24,10 @@ export function watchingOf(
   const isOwnSource = !watchSource || watchSource === longPolls;
   const sleep = clock.sleep === systemClock.sleep ? unrefSleep : clock.sleep;
   const unrefClock = { ...clock, sleep };
-  const groups = processWide<Groups>(given, `watches ${identityOf(budget)}`, () => new Map());
+  const watches = processWide<Watches>(given, `watches ${identityOf(budget)}`, () => ({
+    groups: new Map(),
+    withoutConnection: new Set(),
+  }));
   // Clients share streams only if the agent cannot tell their requests apart.
   const sender = (): string => {
     const { token, fetch, headers } = given;
@@ -35,14 +38,14 @@ export function watchingOf(
   };
   let holdsProcess = false;
   return {
-    source: isOwnSource ? sharedSource(groups, sender, budget.reserve, !watchSource) : watchSource,
+    source: isOwnSource ? sharedSource(watches, sender, budget.reserve, !watchSource) : watchSource,
     lifetimes: processWide({ clock: given.clock }, "lifetimes", () => lifetimes(unrefClock)),
     clock: unrefClock,
     watched: new Map(),
     most: isOwnSource ? WATCHES_MAX : OTHER_WATCHES_MAX,
     // A program's own timers hold the process anyway.
     holdsProcess: () => (holdsProcess || !isOwnSource) && sleep === unrefSleep,
-    isCrowded: () => groups.size > CONNECTIONS_MAX,
+    isCrowded: () => watches.groups.size > CONNECTIONS_MAX || watches.withoutConnection.size > REREADERS_MAX,
     background: { sleep, fetch: unrefFetch((holds) => (holdsProcess = holds)) },
   };
 }

@@ -31,10 +31,14 @@ interface Folder extends Wakeup {
   readonly close: () => void;
 }
 
-/** Returns the `Poll` of one group. */
-export function pollPool(reserve: Reserve, sleep: Sleep, now: () => number = systemClock.now): Poll {
+/** Returns the `Poll` of one group. It keeps the watches that repeat a plain read in `withoutConnection`. */
+export function pollPool(
+  withoutConnection: Set<object>,
+  reserve: Reserve,
+  sleep: Sleep,
+  now: () => number = systemClock.now,
+): Poll {
   const folders = new Map<string, Folder>();
-  const withoutConnection = new Set<object>();
 
   /**
    * At a restore, Consul ends its blocking queries with their old answers. Another one with that index would then wait

@@ -27,10 +27,18 @@ interface Group {
 }
 
 /** The watches of a process at one agent. Those of one group may share connections. */
-export type Groups = Map<unknown, Group>;
+export interface Watches {
+  readonly groups: Map<unknown, Group>;
+  readonly withoutConnection: Set<object>;
+}
 
 /** Returns the source of one client. @param sender is equal for clients whose watches may be in one group */
-export function sharedSource(groups: Groups, sender: () => string, reserve: Reserve, mayStream: boolean): Source {
+export function sharedSource(
+  { groups, withoutConnection }: Watches,
+  sender: () => string,
+  reserve: Reserve,
+  mayStream: boolean,
+): Source {
   return async function* changes<T>(target: Target<T>, options: Options) {
     const { sleep, now, random } = options;
     const backoff = (failures: number): number => backoffMs(failures, random);
@@ -41,7 +49,7 @@ export function sharedSource(groups: Groups, sender: () => string, reserve: Rese
     const key = isShared ? sender() + target.group : {};
     const group = groups.get(key) ?? {
       streams: streamPool(reserve, sleep, isShared ? backoff : retryMs),
-      poll: pollPool(reserve, sleep, now),
+      poll: pollPool(withoutConnection, reserve, sleep, now),
       watches: new Map<unknown, Watch[]>(),
     };
     groups.set(key, group);

@@ -1,7 +1,7 @@
 // A process has one budget of connections for each agent, and calls beyond it wait their turn.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Lane } from "../../../src/client/budget/lane.ts";
+import { RequestLane } from "../../../src/client/budget/lane.ts";
 import { createClient, text } from "../../../src/client/index.ts";
 import { isOutage } from "../../../src/client/outage.ts";
 import { FakeClock, settle, whilst } from "../fake-clock.ts";
@@ -16,6 +16,7 @@ function slow(delayMs: number | ((url: string) => number), more = {}) {
   const fetch = async (url: string, { method, signal }: RequestInit) => {
     sent.push(new URL(url).pathname.slice("/v1/kv/".length));
     await clock.sleep(typeof delayMs === "number" ? delayMs : delayMs(url), signal!);
+    signal!.throwIfAborted();
     return Response.json(method === "GET" || url.includes("renew") ? [] : true);
   };
   const options = { clock, fetch, ...more };
@@ -64,12 +65,16 @@ test("a call that is aborted in the queue is never sent, and one that is running
   const last = it.client.kv.put("last", "");
   stop.abort(new Error("gone"));
   await Promise.all(aborted.map((each) => assert.rejects(each, /^Error: gone$/)));
-  await whilst(it.clock, 1_000, last);
-  assert.deepEqual([it.sent.slice(16), it.clock.now(), it.clock.sleeps.size], [["last"], 1_000, 0]);
+  await whilst(it.clock, 1_050, last);
+  assert.deepEqual([it.sent.slice(16), it.clock.now(), it.clock.sleeps.size], [["last"], 1_050, 0]);
 });
 
 test("a full queue refuses a call, until one leaves", () => {
-  const lane = new Lane(1, Infinity, () => 0);
+  const lane = new RequestLane(
+    () => 1,
+    Infinity,
+    () => 0,
+  );
   const [first] = Array.from({ length: 100_001 }, () => lane.join());
   assert.throws(() => lane.join(), /100000 calls wait for this agent already, so this one was not sent/);
   lane.leave(first!);
@@ -182,4 +187,50 @@ test("a reply after 23 s reaches a caller who has set a longer limit", async () 
   const calls = [kv.put("a", "", { signal }), kv.entry("a", text).update(() => "b", { signal }), replica.ready()];
   const without = assert.rejects(kv.get("a"), /no answer within 20000 ms/);
   await whilst(it.clock, 23_000, Promise.all([...calls, without]));
+});
+
+test("calls whose deadlines end one after the other open no further connections", async () => {
+  const it = slow(Infinity);
+  const stops = names(100).map(() => new AbortController());
+  const calls = stops.map(({ signal }) => it.client.kv.put("a", "", { signal }).catch(String));
+  for (const [at, stop] of stops.entries()) {
+    stop.abort();
+    await calls[at];
+    await settle(1);
+  }
+  assert.equal(it.sent.length, 16);
+});
+
+test("under a lasting overload, calls with a deadline still succeed, and so does one without", async () => {
+  const it = slow(100, { concurrency: 1 });
+  let answered = 0;
+  let hasPatientEnded = false;
+  for (let step = 0; step < 80; step++) {
+    const stop = new AbortController();
+    void it.clock.sleep(400).then(() => stop.abort());
+    it.client.kv.get("a", { signal: stop.signal }).then(() => step >= 40 && answered++, String);
+    if (step === 30) void it.client.kv.get("a").then(() => (hasPatientEnded = true));
+    await it.clock.advance(50);
+  }
+  assert.deepEqual([answered >= 12, hasPatientEnded], [true, true], `${answered} of at most 20`);
+});
+
+test("a distant agent gets more calls at a time, and a slow one on this machine does not", async () => {
+  for (const [address, expected] of [
+    ["far.example", 50],
+    ["localhost:8500", 16],
+  ] as const) {
+    const it = slow(50, { address });
+    await whilst(it.clock, 50, Promise.all(it.burst(32)));
+    it.burst(200);
+    assert.equal(it.sent.length - 32, expected);
+  }
+});
+
+test("a program's fetch may call the same agent through another client during a burst", async () => {
+  const it = slow(1);
+  const fetch = (url, init) => it.client.kv.get("secret").then(() => it.options.fetch(url, init));
+  const { kv } = createClient({ ...it.options, fetch });
+  await whilst(it.clock, 1, Promise.all(names(20).map((key) => kv.put(key, ""))));
+  assert.ok(it.clock.now() < 10);
 });

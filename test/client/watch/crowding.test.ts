@@ -161,3 +161,14 @@ test("close() ends the loop of a replica that only the program holds", async (t)
   await w.client.close();
   assert.equal((await w.whilst(next)).done, true);
 });
+
+test("without streams, hundreds of keys that were read once give way to a new one", async (t) => {
+  const w = await world(t);
+  w.intercept = asConsul;
+  names(290).forEach(w.follow);
+  await w.pass(66_000);
+  const late = w.follow("late");
+  await w.pass(500);
+  await w.put("late", "on");
+  await w.until(() => late.lookup().value === "on");
+});
