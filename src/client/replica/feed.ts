@@ -50,8 +50,10 @@ export interface Watcher<W> {
 /** A watch, as its feed sees it. */
 export interface FeedWatch {
   isRunning(): boolean;
-  /** Notes a use, and starts the watch if the client has room for it. @param isLookup if the reader cannot wait */
-  use(isLookup?: boolean): void;
+  /** Notes a use, and starts the watch if the client has room for it. A `lookup` passes its `hold`. */
+  use(hold?: object): void;
+  /** While a replica refers to this, the watch does not give way to others. */
+  hold(): object;
   /** Connects again. */
   restart(): void;
   stop(): void;

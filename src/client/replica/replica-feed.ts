@@ -290,6 +290,7 @@ export function openFeed<W>(
     const current = shared(codec, () => decoder(answers, decode, empty));
     check ??= current;
     holders++;
+    const hold = watch?.hold();
     let isReleased = false;
     const isOpen = (): boolean => !isReleased && !isClosed;
     const peek = (obstacle: unknown = null): Lookup<T> => {
@@ -310,7 +311,7 @@ export function openFeed<W>(
     };
     const lookup = ({ signal, waitUntil = defaultWaitUntil }: LookupOptions = {}): Lookup<T> => {
       usedAt = now();
-      if (isOpen()) watch?.use(true);
+      if (isOpen()) watch?.use(hold);
       if (!isOpen() || !isDue()) return peek();
       if (!waitUntil && isEdgeRuntime()) {
         const obstacle = new Error("lookup() needs waitUntil to refresh here: pass it, or await ready()");

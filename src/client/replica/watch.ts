@@ -48,7 +48,8 @@ export function feedWatch(watching: Watching, target: Target, ref: FeedRef): Fee
   const feed = (): Watcher<unknown> | undefined => ref.deref()?.watcher;
   let over: AbortController | undefined;
   let usedAt = now();
-  let isLookedUp = false;
+  /** A handler may look a replica up and drop it. Its next lookup cannot wait for a watch, so that counts as held. */
+  const holds: { weak?: WeakRef<object>; strong?: object } = {};
 
   const vet: Watcher<unknown>["vet"] = async (answer, signal) => feed()?.vet(answer, signal) ?? answer;
   const read: Watched<unknown> = (options) => {
@@ -91,8 +92,7 @@ export function feedWatch(watching: Watching, target: Target, ref: FeedRef): Fee
     lifetimes.remove(running);
   };
   const running: Running = {
-    // `ready` waits for a watch to start again, so only a `lookup` would notice that it has given way.
-    isNeeded: () => !!feed() && (isLookedUp || !watching.isCrowded() || !running.isIdle()),
+    isNeeded: () => !!feed() && (!watching.isCrowded() || !running.isIdle() || !!holds.weak?.deref()),
     stop,
     holdsProcess: watching.holdsProcess,
     isIdle: () => !isPinned && now() - usedAt >= IDLE_MS,
@@ -105,15 +105,22 @@ export function feedWatch(watching: Watching, target: Target, ref: FeedRef): Fee
 
   return {
     isRunning: () => !!over,
-    use(isLookup) {
+    use(hold) {
       usedAt = now();
-      if (isLookup) isLookedUp = true;
+      if (hold) holds.strong = hold;
       else lifetimes.noticeFreeze();
       if (over || (watched.size >= watching.most && !isPinned)) return;
       watched.set(ref, stop);
       // At the edge, only a pinned watch runs, and no timer may serve several requests.
       if (!isEdgeRuntime()) lifetimes.add(running);
       running.resume(0);
+    },
+    hold() {
+      const known = holds.weak?.deref();
+      const hold = known ?? {};
+      // Older Workers have no `WeakRef`.
+      if (!known && !isPinned) holds.weak = new WeakRef(hold);
+      return hold;
     },
     restart: () => void (over && follow()),
     stop,

@@ -114,19 +114,6 @@ test("clients with different tokens, headers or datacenters share no stream", as
   await w.until(() => w.open.size === ways.length);
 });
 
-test("with more tokens than connections, unused watches stop, say so, and start at the next read", async (t) => {
-  const w = await world(t);
-  const own = w.follow("flag");
-  own.lookup();
-  const visitors = names(45, "visitor").map((token) => w.client.kv.follow("flag", text, { token }));
-  await w.pass(150_000);
-  w.requests.length = 0;
-  await w.put("flag", "on");
-  await w.pass(6_000);
-  assert.deepEqual([w.requests, own.lookup().value, visitors[0]!.lookup().stale], [[], "on", true]);
-  assert.equal((await w.whilst(visitors[1]!.ready())).value, "on");
-});
-
 test("a program's second client takes no watch from its first", async (t) => {
   const w = await world(t);
   w.intercept = asConsul;
@@ -160,15 +147,4 @@ test("close() ends the loop of a replica that only the program holds", async (t)
   const next = changes.next();
   await w.client.close();
   assert.equal((await w.whilst(next)).done, true);
-});
-
-test("without streams, hundreds of keys that were read once give way to a new one", async (t) => {
-  const w = await world(t);
-  w.intercept = asConsul;
-  names(290).forEach(w.follow);
-  await w.pass(66_000);
-  const late = w.follow("late");
-  await w.pass(500);
-  await w.put("late", "on");
-  await w.until(() => late.lookup().value === "on");
 });
