@@ -13,7 +13,7 @@ import { type Declarations, declarationsIn, isEntry, recordedTypes, TYPED_RELEAS
 
 /** A program gets these from us. It cannot make its own, mostly because they have private fields. */
 const OURS =
-  /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|Transport|NodeTls|NodePlatform) .*\{$/gm;
+  /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|Transport|NodeTls|NodePlatform|DescriptorBudget) .*\{$/gm;
 
 function comparable(version: string, text: string): string {
   const common = text
