@@ -35,7 +35,7 @@ const START_MS_MAX = 30_000;
 export const RUN: Readonly<Record<string, string[]>> = {
   node: [bin("node")],
   bun: [bin("bun")],
-  deno: [bin("deno"), "run", "-A", "--unstable-net"],
+  deno: [bin("deno"), "run", "-A"],
 };
 
 /** Finds an unused port. */

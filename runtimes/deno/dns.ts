@@ -1,5 +1,5 @@
-// The DNS listener on Deno. UDP uses Deno.listenDatagram if `--unstable-net` enables it (60,000 answers per second),
-// and node:dgram otherwise (3,000). TCP works as on Node.
+// The DNS listener on Deno. UDP uses Deno.listenDatagram if `--unstable-net` enables it, and node:dgram otherwise.
+// TCP works as on Node.
 
 import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
 import type { OpenUdp, Send } from "../node/dns/udp.ts";

@@ -5,6 +5,7 @@ import { createSocket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns/tcp.ts";
 import { listenDnsUdp, type OpenUdp } from "./dns/udp.ts";
+import { ALLOCATES_RECEIVE_BUFFER_PER_PACKET } from "./workarounds.ts";
 
 export { recurse } from "./dns/recursor-sockets.ts";
 
@@ -40,7 +41,7 @@ export const openDgram: OpenUdp = async (address, port, sharing, receive) => {
     type: ipv6 ? "udp6" : "udp4",
     reusePort: sharing === "port",
     reuseAddr: sharing === "address",
-    recvBufferSize: RECEIVE_BYTES,
+    recvBufferSize: ALLOCATES_RECEIVE_BUFFER_PER_PACKET ? undefined : RECEIVE_BYTES,
     // Replies go to a packet's source address, so there is nothing to resolve.
     lookup: (hostname, _options, found) => found(null, hostname, ipv6 ? 6 : 4),
   });
