@@ -29,6 +29,22 @@ function mixB(lane: number, word: number): number {
   return (Math.imul((b << 13) | (b >>> 19), 5) + 0x561ccd1b) | 0;
 }
 
+/** `mixA` and `mixB` over many words. It repeats their factors, because a bundle turns constants into variables. */
+function mixWords(view: DataView, count: number, laneA: number, laneB: number): { a: number; b: number } {
+  let a = laneA | 0;
+  let b = laneB | 0;
+  for (let i = 0; i < count; i++) {
+    const word = view.getInt32(i << 2, true);
+    a ^= Math.imul(word, 0xcc9e2d51 | 0);
+    b ^= Math.imul(word, 0x1b873593);
+    a = (a << 15) | (a >>> 17);
+    b = (b << 13) | (b >>> 19);
+    a = ((a << 2) + a + 0x38495ab5) | 0;
+    b = ((b << 2) + b + 0x561ccd1b) | 0;
+  }
+  return { a, b };
+}
+
 /** Feeds the fields of a row into its hash. */
 export type HashFields<Row> = (row: Row, hasher: Pick<StateHash, "number" | "string" | "bytes" | "value">) => void;
 
@@ -116,12 +132,8 @@ export class StateHash {
     let i = 0;
     if (length >= LARGE_BYTES) {
       this.#isLarge = true;
-      const view = new DataView(bytes.buffer, bytes.byteOffset, length);
-      for (; i + 3 < length; i += 4) {
-        const word = view.getInt32(i, true);
-        a = mixA(a, word);
-        b = mixB(b, word);
-      }
+      ({ a, b } = mixWords(new DataView(bytes.buffer, bytes.byteOffset, length), length >> 2, a, b));
+      i = length & ~3;
     }
     for (; i + 3 < length; i += 4) {
       const word = bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24);

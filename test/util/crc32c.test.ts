@@ -36,3 +36,15 @@ test("CRC-32C matches its bitwise definition for every length up to 200", () => 
     assert.equal(crc32c(bytes), ~crc >>> 0, `length ${length}`);
   }
 });
+
+test("a long input, which is folded, has the checksum of its short pieces", () => {
+  const bytes = Uint8Array.from({ length: 100_000 }, (_, i) => Math.imul(i * i + 1, 0x9e3779b1) >>> 24);
+  for (const around of [3072, 8192, 8192 + 836, 2 * 8192 + 836, 99_000])
+    for (let end = around - 8; end < around + 12; end++) {
+      const start = end % 3;
+      const seed = Math.imul(end, 0x85ebca6b) >>> 0;
+      let expected = seed;
+      for (let at = start; at < end; at += 200) expected = crc32c(bytes, expected, at, Math.min(end, at + 200));
+      assert.equal(crc32c(bytes, seed, start, end), expected, `${start} to ${end}`);
+    }
+});
