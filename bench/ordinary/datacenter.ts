@@ -1,6 +1,7 @@
 // Three durable servers and a client agent on loopback, with default timings. A side whose program is etcd has three
 // members. Costs are read from /proc, so a side must be the program itself, and not a launcher that starts it.
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -25,6 +26,25 @@ const ENV = { ...process.env, CHECKPOINT_DISABLE: "1", DENO_NO_UPDATE_CHECK: "1"
 export const folder: string = mkdtempSync(join(tmpdir(), "bench-ordinary-"));
 const settingsFile = join(folder, "agent.json");
 writeFileSync(settingsFile, JSON.stringify(SETTINGS));
+
+/** Gives later agents ACLs, a gossip key and mutual TLS. Callers use plain HTTP and the default token. */
+export function secure([program, ...first]: readonly string[]): void {
+  for (const words of ["tls ca create", "tls cert create -server"])
+    execFileSync(program!, [...first, ...words.split(" ")], { cwd: folder });
+  const token = randomUUID();
+  const defaults = {
+    ca_file: join(folder, "consul-agent-ca.pem"),
+    cert_file: join(folder, "dc1-server-consul-0.pem"),
+    key_file: join(folder, "dc1-server-consul-0-key.pem"),
+    verify_outgoing: true,
+  };
+  const secured = {
+    encrypt: randomBytes(32).toString("base64"),
+    tls: { defaults, internal_rpc: { verify_incoming: true, verify_server_hostname: true } },
+    acl: { enabled: true, default_policy: "deny", tokens: { initial_management: token, agent: token, default: token } },
+  };
+  writeFileSync(settingsFile, JSON.stringify({ ...SETTINGS, ...secured }));
+}
 
 const running = new Set<Program>();
 process.on("exit", () => {

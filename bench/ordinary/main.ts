@@ -2,17 +2,17 @@
 // that reach the disk, and peak memory. It runs the built command, as users do.
 //
 //   npm run build && node bench/ordinary/main.ts --side consul=consul --side etcd=etcd --runtimes node,bun,deno
-//   [--rounds 5] [--only put-40k,watch-client,start]
+//   [--rounds 5] [--only put-40k,watch-client,start] [--secured]
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { root, RUN } from "../agent/servers.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
-import { cpuMsOf, type Datacenter, devStartMs, folder, isEtcd, startDatacenter } from "./datacenter.ts";
+import { cpuMsOf, type Datacenter, devStartMs, folder, isEtcd, secure, startDatacenter } from "./datacenter.ts";
 import { GROUPS, type Workload } from "./workloads.ts";
 
-const { values: flags } = parseArgs({ options: TURN_FLAGS });
+const { values: flags } = parseArgs({ options: { ...TURN_FLAGS, secured: { type: "boolean" } } });
 const rounds = Number(flags.rounds);
 const names = ["start", ...Object.values(GROUPS).flatMap(Object.keys)];
 const chosen = flags.only === "" ? names : flags.only.split(",");
@@ -68,6 +68,7 @@ async function compareGroup(group: string, rows: readonly [string, Workload][]):
   await Promise.all([...sides.values()].flatMap(({ all }) => all.map((each) => each.kill())));
 }
 
+if (flags.secured) secure([...RUN["node"]!, join(root, "dist/cli.js")]);
 if (chosen.includes("start"))
   await new Turns(new Map(commands), rounds).compare(async (command): Promise<Record<string, number>> =>
     isEtcd(command) ? {} : { "start of agent -dev, ms": await devStartMs(command) },
