@@ -12,12 +12,13 @@ import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
 import { heapWatch } from "./host/heap-watch.ts";
+import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
 import { print } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
-import { LACKS_V8_HEAP } from "./workarounds.ts";
+import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "./workarounds.ts";
 
 /** Interval between heap usage checks. */
 const HEAP_CHECK_MS = 1000;
@@ -72,6 +73,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
     const running = await instance.start();
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
+    if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, HEAP_CHECK_MS, read.config.server).unref();
     stopHandling = handleSignals(instance, running, end);
     const mute = runtime.tellReady();
     if (mute !== null)

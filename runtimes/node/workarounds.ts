@@ -244,6 +244,12 @@ export const LACKS_ENGINE_METRICS: boolean = isBun || isDeno;
 export const PROFILES_IDLE_TIME_AS_PROGRAM: boolean = isDeno;
 
 /**
+ * `v8.setFlagsFromString` does not reach a collector, so run-agent.ts does not tune it.
+ * Present in Bun 1.4.5 and Deno 2.9.6. Try setting --trace-gc with it.
+ */
+export const IGNORES_LATE_V8_FLAGS: boolean = isBun || isDeno;
+
+/**
  * V8's flags are ignored in NODE_OPTIONS, so the advice of host/heap-watch.ts names DENO_V8_FLAGS.
  * Present in Deno 2.9.6. Try --max-old-space-size in NODE_OPTIONS.
  */

@@ -1,0 +1,55 @@
+// The settings of V8's garbage collector that suit an agent's present size.
+//
+// V8 counts new buffers against the room of the old generation, but sizes that room from objects alone. With a heap of
+// 25 MiB, every 9 MiB of large values then start a full collection. And under any load the young generation grows to
+// 128 MiB, which is more than all the rest of a client agent.
+
+const MIB = 1024 * 1024;
+/** A server may grow by this much between full collections, or by the size of its objects if that is more. */
+const ROOM_BYTES = 128 * MIB;
+const STEP_PERCENT = 25;
+const CLIENT_YOUNG_BYTES = 16 * MIB;
+
+const GROWTH = "heap-growing-percent";
+const YOUNG_GROWTH = "semi-space-growth-factor";
+const COUNTS_BUFFERS = "external-memory-accounted-in-global-limit";
+const YOUNG_BUFFERS = "scavenger-max-new-space-capacity-mb";
+
+/** V8 prints an error for a flag that it does not know, so each version is tried: those of Node 22, 24 and 26. */
+const KNOWN: ReadonlyMap<string, readonly string[]> = new Map([
+  ["12.4", [GROWTH, YOUNG_GROWTH]],
+  ["13.6", [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS, YOUNG_BUFFERS]],
+  ["14.6", [GROWTH, YOUNG_GROWTH, COUNTS_BUFFERS]],
+]);
+
+/** In bytes. */
+export interface HeapSizes {
+  objects: number;
+  buffers: number;
+  young: number;
+  /** The limit of the old generation. */
+  limit: number;
+}
+
+/** The flags that may be set on this version of V8. @param given the operator's own flags, which win */
+export function tunableFlags(v8: string, given: string): string[] {
+  const own = given.replaceAll("_", "-").replaceAll("semi-space-size", YOUNG_GROWTH);
+  return (KNOWN.get(v8.split(".", 2).join(".")) ?? []).filter((name) => !own.includes(name));
+}
+
+/** The value of each flag. */
+export function collectorFlags(
+  { objects, buffers, young, limit }: HeapSizes,
+  isServer: boolean,
+): Record<string, number | boolean> {
+  const percent = (100 * Math.max(ROOM_BYTES, objects)) / (objects + buffers);
+  return {
+    [GROWTH]: isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : STEP_PERCENT,
+    // Its limit is fixed at the start, but its growth can be stopped.
+    [YOUNG_GROWTH]: !isServer && young >= CLIENT_YOUNG_BYTES ? 1 : 2,
+    // Values may far exceed the heap's limit. If they counted then, V8 would collect all the time.
+    [COUNTS_BUFFERS]: objects + buffers < limit,
+    // A young collection then frees dead buffers after 16 MiB instead of 128.
+    [YOUNG_BUFFERS]: 4,
+  };
+}

@@ -1,0 +1,25 @@
+// Keeps V8's garbage collector set as `collector-flags.ts` says. The flags apply to the whole process, so an embedded
+// agent must not call this.
+import { PerformanceObserver } from "node:perf_hooks";
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
+import { collectorFlags, tunableFlags } from "./collector-flags.ts";
+import { heapUse } from "./heap-watch.ts";
+
+/** V8 reads these flags at each collection. Call this after the start, because a change invalidates cached code. */
+export function tuneCollector(isServer: boolean): void {
+  const names = tunableFlags(process.versions.v8, [...process.execArgv, process.env["NODE_OPTIONS"]].join(" "));
+  const { limit } = heapUse();
+  const current = new Map<string, unknown>();
+  const adjust = (): void => {
+    const { used_heap_size: objects, external_memory: buffers } = getHeapStatistics();
+    const young = getHeapSpaceStatistics().find((space) => space.space_name === "new_space")?.space_size ?? 0;
+    const wanted = collectorFlags({ objects, buffers, young, limit }, isServer);
+    for (const name of names.filter((each) => current.get(each) !== wanted[each])) {
+      const value = wanted[name];
+      current.set(name, value);
+      setFlagsFromString(typeof value === "number" ? `--${name}=${value}` : `--${value ? "" : "no-"}${name}`);
+    }
+  };
+  adjust();
+  if (names.length > 0) new PerformanceObserver(adjust).observe({ entryTypes: ["gc"] });
+}

@@ -1,0 +1,36 @@
+// The flags for V8's garbage collector, and their effect in a real process.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { collectorFlags, tunableFlags } from "../../../../runtimes/node/host/collector-flags.ts";
+
+const MIB = 2 ** 20;
+
+function run(...words: string[]): { full: number; youngMiB: number } {
+  const child = fileURLToPath(new URL("collector-child.ts", import.meta.url));
+  const { stdout, stderr } = spawnSync(process.execPath, [child, ...words], { encoding: "utf8" });
+  assert.equal(stderr, "");
+  return JSON.parse(stdout);
+}
+
+test("large values start fewer full collections on a server", () => {
+  const [tuned, untuned] = ["server", "untuned"].map((role) => run(role, "100").full);
+  assert.ok(tuned < untuned, `${tuned} and ${untuned}`);
+});
+
+test("a client agent's young generation stays small", () => {
+  const [tuned, untuned] = ["client", "untuned"].map((role) => run(role).youngMiB);
+  assert.ok(tuned <= 32 && untuned > 32, `${tuned} and ${untuned} MiB`);
+});
+
+test("many values get a quarter as much garbage, and do not count against a smaller heap", () => {
+  const flags = collectorFlags({ objects: 30 * MIB, buffers: 1_000 * MIB, young: 0, limit: 256 * MIB }, true);
+  assert.deepEqual([flags["heap-growing-percent"], flags["external-memory-accounted-in-global-limit"]], [25, false]);
+});
+
+test("no flag is set on an untried version, or in place of the operator's", () => {
+  assert.deepEqual(tunableFlags("13.60.1", ""), []);
+  assert.deepEqual(tunableFlags("12.4.254", "--heap_growing_percent=50"), ["semi-space-growth-factor"]);
+  assert.deepEqual(tunableFlags("12.4.254", "--max-semi-space-size=64"), ["heap-growing-percent"]);
+});
