@@ -61,7 +61,15 @@ export function concat(
 /** True if both hold the same bytes. Not constant-time, so do not use it for secrets. */
 export function equal(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i += 1) if (a[i] !== b[i]) return false;
+  let i = 0;
+  // A restore compares every value with its old one. Views pay off only for long ones.
+  if (a.length >= 512) {
+    const left = new DataView(a.buffer, a.byteOffset, a.length);
+    const right = new DataView(b.buffer, b.byteOffset, b.length);
+    for (const end = a.length - 3; i < end; i += 4)
+      if (left.getInt32(i, true) !== right.getInt32(i, true)) return false;
+  }
+  for (; i < a.length; i += 1) if (a[i] !== b[i]) return false;
   return true;
 }
 

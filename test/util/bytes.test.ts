@@ -18,6 +18,12 @@ test("byte arrays are concatenated and compared correctly", () => {
   assert.equal(concat([]).length, 0);
 });
 
+test("long byte arrays differ by any one byte, wherever they start", () => {
+  const bytes = Uint8Array.from({ length: 516 }, (_, i) => i).subarray(1);
+  assert.ok(equal(bytes, bytes.slice()));
+  for (const [at, byte] of bytes.entries()) assert.equal(equal(bytes, bytes.with(at, byte ^ 1)), false);
+});
+
 test("bytes are formatted as hex and as UUIDs, and UUIDs are recognized", () => {
   const bytes = Uint8Array.from({ length: 16 }, (_, i) => i * 17);
   assert.equal(hex(bytes), "00112233445566778899aabbccddeeff");
