@@ -101,6 +101,13 @@ export class Encoder {
     this.#sized(length, BIN8);
   }
 
+  /** Appends values that are encoded already. */
+  writeEncoded(bytes: Uint8Array): void {
+    this.#room(bytes.length);
+    this.#bytes.set(bytes, this.#at);
+    this.#at += bytes.length;
+  }
+
   #object(value: object): void {
     if (value instanceof Uint8Array) {
       this.#binary(value);

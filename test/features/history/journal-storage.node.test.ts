@@ -96,7 +96,11 @@ test("the max_size and keep settings delete the oldest journal files", async () 
   const options = disk();
   const agent = await startTestAgent({ ...options, settings: { journal: { keep: "1m", max_size: "1MB" } } });
   const indexes: number[] = [];
-  for (let count = 10; count < 30; count++) indexes.push(await put(agent, `a${count}`, `${count}`.repeat(45_000)));
+  // Large values would give way instead.
+  for (let count = 10; count < 30; count++) {
+    for (let part = 0; part < 90; part++) await manage(agent, "PUT", `kv/b${count}/${part}`, "x".repeat(900));
+    indexes.push(await put(agent, `a${count}`, `${count}`.repeat(450)));
+  }
   await agent.settle();
   assert.ok((await stored(options.blobs)).length <= 1024 * 1024);
   assert.match(
@@ -105,7 +109,7 @@ test("the max_size and keep settings delete the oldest journal files", async () 
   );
   assert.equal((await agent.fetch("GET", `/v1/history?until=${indexes[0]}`)).status, 410);
   await agent.advance(55_000);
-  assert.equal(await valueAt(agent, "a25", indexes[15]!), "25".repeat(45_000));
+  assert.equal(await valueAt(agent, "a25", indexes[15]!), "25".repeat(450));
   await agent.advance(20_000);
   assert.deepEqual([(await history(agent)).Rows, await valueAt(agent, "a28", indexes[18]!)], [[], 410]);
   await agent.stop();

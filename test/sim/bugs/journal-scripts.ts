@@ -72,11 +72,13 @@ export const historyFillsDisk: Directed = {
     const [a] = await script.settled();
     for (let i = 0; i < 16; i += 1) await put(script, a, `large/${i}`, "x".repeat(400_000));
     await script.pass(1000);
-    const begins = (): number => a.server?.store.recorder.view(0).start.index ?? 0;
-    const isWhole = begins() === 0;
+    const { recorder } = a.server!.store;
+    const used = (): number => recorder.files.chain(recorder.mark.from).reduce((sum, { bytes }) => sum + bytes, 0);
+    const isWhole = recorder.view(0).start.index === 0;
+    const before = used();
     a.disk.faults.full = true;
     script.ask(a, "PUT", "/v1/kv/refused", "x");
-    a.disk.faults.full = !(await script.until(() => begins() > 0, 5000));
+    a.disk.faults.full = !(await script.until(() => used() <= before / 2, 5000));
     if (!(await script.done(a, "PUT", "/v1/kv/after", "x")))
       script.world.found("progress", "writes stay refused while history takes the disk");
     return isWhole;

@@ -1,6 +1,6 @@
 // The encoding of journal rows. A block has two columns: the heads, which a search reads in full, and the bodies, of
 // which it decodes only those that it wants. Blocks are joined by concatenating their columns.
-import { Decoder, Encoder } from "../../../codec/value.ts";
+import { type DecodeOptions, Decoder, Encoder } from "../../../codec/value.ts";
 import type { Author } from "../../../state/command.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { LARGE_BYTES, type Pieces } from "../../../util/pieces.ts";
@@ -52,6 +52,12 @@ export class BlockWriter {
     writeHead(this.#heads, index, atMs, table, key, this.#bodiesBytes - offset);
   }
 
+  /** Adds a row of another block without decoding it. */
+  copy({ index, atMs, table, key, offset, bytes }: PlacedHead, bodies: Uint8Array): void {
+    this.#bodies.writeEncoded(bodies.subarray(offset, offset + bytes));
+    writeHead(this.#heads, index, atMs, table, key, bytes);
+  }
+
   /** Returns the rows, and starts a new block. */
   take(): Block {
     const block = [this.#heads.copy(), [...this.#pieces, this.#bodies.copy()]] as const;
@@ -83,6 +89,9 @@ export class BlockWriter {
     bodies.reset();
   }
 }
+
+/** In the bodies from a `BlockWriter`, every second piece is a large value. */
+export const isValuePiece = (_piece: Uint8Array, at: number): boolean => at % 2 === 1;
 
 function writeHead(heads: Encoder, index: number, atMs: number, table: string, key: string, bytes: number): void {
   heads.write(index);
@@ -132,8 +141,12 @@ export async function readHeads(column: Uint8Array, pause: () => Promise<void>):
 }
 
 /** Decodes one row. */
-export function readEntry({ index, atMs, table, key, offset, bytes }: PlacedHead, bodies: Uint8Array): JournalEntry {
-  const body = new Decoder(bodies.subarray(offset, offset + bytes));
+export function readEntry(
+  { index, atMs, table, key, offset, bytes }: PlacedHead,
+  bodies: Uint8Array,
+  options?: DecodeOptions,
+): JournalEntry {
+  const body = new Decoder(bodies.subarray(offset, offset + bytes), options);
   const by = (body.read() ?? undefined) as Author | undefined;
   const record = (): object | null => (table === "kv" ? readKey(body, key) : (body.read() as object | null));
   const entry = { index, atMs, by, table, key, before: record(), after: record() };

@@ -61,7 +61,7 @@ export class Journal {
     this.#state = state;
     this.#filler = filler;
     this.files = new JournalFiles(host, { lost: () => filler()?.search(), diskFull: () => this.giveWay() });
-    this.#thinner = new Thinner(host, this.files);
+    this.#thinner = new Thinner(host, this.files, state);
     this.scrubber = new Scrubber(host, this.files);
     this.#tail = new JournalTail(journal.exclude, platform.tables?.table("journal"));
     this.#isStored = platform.tables !== undefined;
@@ -259,6 +259,11 @@ export class Journal {
       ),
     );
     return readReplaced(blobs, index);
+  }
+
+  /** The folders whose large values gave way in the last day. */
+  async crowdedFolders(): Promise<string[]> {
+    return this.isOn ? await this.#thinner.crowded.recent() : [];
   }
 
   /** Must settle before `view` is called with the same index. */

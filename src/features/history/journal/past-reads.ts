@@ -182,7 +182,7 @@ export class PastReads {
     const [forgotten] = hasValues ? yield* filtered(past.forgotten, (key) => seesKey(rights, key)) : [];
     if (forgotten !== undefined)
       throw notKept(
-        `The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: it was forgotten, excluded or part of a very large write`,
+        `The value that ${JSON.stringify(forgotten)} had at index ${index} is not in the journal: it was forgotten, excluded, part of a very large write, or a large value that gave way in a full journal`,
       );
     if (hasValues && this.#guardsOldValues(rights)) yield* this.#refuseOldValues(past, rights);
     if (work !== undefined) yield* work.join();

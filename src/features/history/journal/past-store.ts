@@ -212,7 +212,8 @@ async function oldRecords(
         return void unknown.push({ key: prefix, recurse: true });
       throw notKept(
         `Some of these keys have changed since index ${index}, and the journal has left that out. ` +
-          "They are in journal.exclude, or one write was too large. Ask for other keys, or for a later moment.",
+          "They are in journal.exclude, one write was too large, or their large values gave way in a full journal. " +
+          "Ask for other keys, or for a later moment.",
       );
     },
     thinned({ table, key, first, last }) {

@@ -1,6 +1,9 @@
 // The journal's finished segments: writes them to files, finds them again, and deletes the oldest. Changes to the files
 // run one at a time. A failure is logged, and never reaches the server.
 import { OperationalError } from "../../../types/error.ts";
+import { lengthOf } from "../../../util/bytes.ts";
+import { listOf, type Pieces } from "../../../util/pieces.ts";
+import { isFlood, outlineOf, writePieces } from "./flood.ts";
 import { JournalClock } from "./retention-clock.ts";
 import { heldBytesMax, type JournalHost } from "./host.ts";
 import { JournalRoom } from "./disk-budget.ts";
@@ -14,6 +17,7 @@ import {
   SEGMENT_PREFIX,
   type SegmentContent,
   segmentName,
+  segmentPieces,
 } from "./segment.ts";
 
 /** How much waits in memory while the disk fails. */
@@ -108,10 +112,7 @@ export class JournalFiles {
   /** Writes the segments that are only in memory. Never rejects. */
   save(): Promise<void> {
     return this.inTurn(async () => {
-      for (const segment of [...this.#segments.values()].filter(isUnsaved)) {
-        const file = await encodeSegment(await this.read(segment), this.#host.platform.compression);
-        if (!this.isStopped && this.has(segment)) await this.write(segment, file);
-      }
+      for (const segment of [...this.#segments.values()].filter(isUnsaved)) await this.#save(segment);
       this.#isFailing = false;
     }).catch((error: unknown) => {
       if (!this.#isFailing)
@@ -121,12 +122,26 @@ export class JournalFiles {
     });
   }
 
+  async #save(segment: Segment): Promise<void> {
+    const host = this.#host;
+    const content = await this.read(segment);
+    const isRaw = isFlood(host, segment, content);
+    const file = await (isRaw ? segmentPieces(content, undefined) : encodeSegment(content, host.platform.compression));
+    if (this.isStopped || !this.has(segment)) return;
+    await this.write(segment, file);
+    if (isRaw) segment.outline = await outlineOf(host, content);
+  }
+
   /** Writes or replaces a segment's file. Call it from `inTurn`. */
-  async write(segment: Segment, file: Uint8Array): Promise<void> {
-    const name = typeof segment.source === "string" ? segment.source : segmentName(segment, file.length);
-    await this.#host.platform.blobs.write(name, file);
+  async write(segment: Segment, file: Pieces): Promise<void> {
+    const { blobs } = this.#host.platform;
+    const bytes = lengthOf(listOf(file));
+    const name = typeof segment.source === "string" ? segment.source : segmentName(segment, bytes);
+    await (file instanceof Uint8Array ? blobs.write(name, file) : writePieces(blobs, name, file));
     segment.source = name;
-    segment.bytes = file.length;
+    segment.bytes = bytes;
+    // It may have values that were just forgotten.
+    segment.outline = undefined;
     this.#segments.set(keyOf(segment.to), segment);
   }
 
@@ -166,6 +181,7 @@ export class JournalFiles {
     await this.write(joined, file).catch(ignoreDiskFull);
     for (const segment of old) {
       segment.replacedBy = joined;
+      segment.outline = undefined;
       this.#segments.delete(keyOf(segment.to));
     }
     this.#segments.set(keyOf(joined.to), joined);

@@ -46,6 +46,14 @@ export interface SegmentContent {
   readonly thinned?: readonly Thinned[];
 }
 
+/** What lets the large values of a file give way without reading it. */
+export interface Outline {
+  /** The file's content without the bodies. */
+  readonly content: SegmentContent;
+  /** All its rows, without their large values. */
+  readonly light: Block;
+}
+
 /** The rows with an index above `from` and up to `to`. Its content may have other rows too, which readers ignore. */
 export interface Segment {
   readonly from: Boundary;
@@ -54,6 +62,8 @@ export interface Segment {
   forgets: readonly Forgetting[];
   /** The name of its file, or its content until that file is written. */
   source: string | Promise<SegmentContent>;
+  /** Only for the file of a flood that this run has written. */
+  outline?: Outline | undefined;
   /** Set once its rows have moved to another segment, for readers that are under way. */
   replacedBy?: Segment;
 }
@@ -87,9 +97,17 @@ export function parseSegmentName(name: string): { segment: Segment; hasForgets: 
 
 /** Encodes uncompressed content as a file: a CRC-32C of the rest, a header, and the two columns. */
 export async function encodeSegment(
-  { blocks, skipped, forgets, thinned = [] }: SegmentContent,
+  content: SegmentContent,
   compression: Compression | undefined,
 ): Promise<Uint8Array> {
+  return concat(await segmentPieces(content, compression));
+}
+
+/** The same file in pieces. Without compression, nothing is copied. */
+export async function segmentPieces(
+  { blocks, skipped, forgets, thinned = [] }: SegmentContent,
+  compression: Compression | undefined,
+): Promise<Uint8Array[]> {
   const oldestFirst = [...blocks].reverse();
   const columns: Uint8Array[][] = [];
   for (const column of [0, 1] as const) {
@@ -99,23 +117,32 @@ export async function encodeSegment(
   const sizes = columns.map(lengthOf);
   const format = thinned.length === 0 ? { format: FORMAT } : { format: THINNED_FORMAT, thinned };
   const header = encode({ ...format, isCompressed: compression !== undefined, skipped, forgets, sizes });
-  const file = concat([new Uint8Array(CHECKSUM_BYTES), header, ...columns.flat()]);
-  new DataView(file.buffer, file.byteOffset).setUint32(0, crc32c(file.subarray(CHECKSUM_BYTES)));
-  return file;
+  const pieces = [header, ...columns.flat()];
+  const checksum = new Uint8Array(CHECKSUM_BYTES);
+  const crc = pieces.reduce((seed, piece) => crc32c(piece, seed), 0);
+  new DataView(checksum.buffer).setUint32(0, crc);
+  return [checksum, ...pieces];
 }
 
-/** The buffer in which the last column was joined. A busy journal reuses it, and an idle one lets it go. */
+/** A busy journal reuses this buffer, and an idle one lets it go. */
 let spare: WeakRef<ArrayBuffer> | undefined;
 
-async function compressed(pieces: readonly Uint8Array[], compression: Compression): Promise<Uint8Array> {
-  const length = lengthOf(pieces);
+/** Lends `length` bytes of any content until `use` has settled. */
+export async function borrowed<T>(length: number, use: (room: Uint8Array<ArrayBuffer>) => T | Promise<T>): Promise<T> {
   let buffer = spare?.deref();
   spare = undefined;
   if (buffer === undefined || buffer.byteLength < length) buffer = new ArrayBuffer(Math.ceil(length * 1.25));
-  const packed = await compression.compress(concat(pieces, new Uint8Array(buffer, 0, length)));
-  // A program's own `Compression` may return its input.
-  if (packed.buffer !== buffer) spare = new WeakRef(buffer);
-  return packed;
+  const result = await use(new Uint8Array(buffer, 0, length));
+  spare = new WeakRef(buffer);
+  return result;
+}
+
+function compressed(pieces: readonly Uint8Array[], compression: Compression): Promise<Uint8Array> {
+  return borrowed(lengthOf(pieces), async (room) => {
+    const packed = await compression.compress(concat(pieces, room));
+    // A program's own `Compression` may return its input.
+    return packed.buffer === room.buffer ? new Uint8Array(packed) : packed;
+  });
 }
 
 /** Returns null if the file is damaged, or if this version or platform cannot read it. */

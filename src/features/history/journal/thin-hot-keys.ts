@@ -1,9 +1,14 @@
-// Makes room in a full journal by dropping the older changes of hot records, so that they do not push out the history
-// of all others. See "Hot records" in DESIGN.md.
+// Makes room in a full journal by dropping the older changes of hot records, and older large values, so that they do
+// not push out the history of all others. See "Hot records" and "Large values" in DESIGN.md.
 import { KEPT_TABLES } from "../../../state/noteworthy-changes.ts";
 import type { TableName } from "../../../state/schema.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { joined } from "../../../util/pieces.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
-import { type Block, copyRows, type PlacedHead, readHeads } from "./block.ts";
+import { BlockWriter, type PlacedHead, readHeads } from "./block.ts";
+import { CrowdedFolders } from "./crowded-folders.ts";
+import { withoutBareRows } from "./drop-bare-rows.ts";
+import { addLightened, bodyBytes, crowdingRows, isLarge } from "./large-values.ts";
 import { bytesOf, type JournalFiles } from "./segment-files.ts";
 import { type JournalHost, pause } from "./host.ts";
 import type { Thinned } from "./rows.ts";
@@ -14,6 +19,8 @@ const EXAMINED = `${SEGMENT_PREFIX}examined`;
 /** Hot records are found in a window of rows that would fill this many segments. */
 const WINDOW_SEGMENTS = 4;
 const WINDOW_FILES_MAX = 256;
+/** Large values may always take this share of a segment, and of the journal if they are spread over `keep`. */
+const LARGE_SHARE = 1 / 4;
 /** The size of a head without its key. */
 const HEAD_BYTES = 20;
 const WARN_AGAIN_MS = 3_600_000;
@@ -24,8 +31,9 @@ const STARTS_KEPT = 3;
 /** A segment with the heads of each of its blocks, oldest first. */
 interface Opened {
   readonly segment: Segment;
+  /** It has no bodies if it is that of an outline. */
   readonly content: SegmentContent;
-  readonly blocks: readonly { block: Block; heads: PlacedHead[] }[];
+  readonly blocks: readonly PlacedHead[][];
   /** By `idOf`. */
   readonly records: ReadonlyMap<string, Share>;
   readonly bytes: number;
@@ -38,22 +46,35 @@ interface Share {
   bytes: number;
 }
 
+/** What a window gives up. */
+interface Losses {
+  readonly hot: ReadonlyMap<string, Share>;
+  /** The rows that lose their values. */
+  readonly large: ReadonlySet<PlacedHead>;
+}
+
 const idOf = ({ table, key }: Pick<Share, "table" | "key">): string => `${table} ${key}`;
 const sum = <T>(items: Iterable<T>, of: (item: T) => number): number =>
   [...items].reduce((total, item) => total + of(item), 0);
 
 /** Thins the files of one journal. */
 export class Thinner {
+  readonly crowded: CrowdedFolders;
   /** The indexes at which a restart may begin, oldest first. A file must still end at each of them. */
   #starts: number[] = [];
   /** Where this run began. The log has rebuilt the files after it, with all their rows. */
   #firstStart: number | undefined;
   readonly #host: JournalHost;
   readonly #files: JournalFiles;
+  readonly #state: () => StateStore;
+  /** The oldest of the starts that were forgotten since the last run. */
+  #freedStart = Infinity;
   #examined: number | null = null;
   #warned = { at: -Infinity, ids: new Set<string>() };
 
-  constructor(host: JournalHost, files: JournalFiles) {
+  constructor(host: JournalHost, files: JournalFiles, state: () => StateStore) {
+    this.crowded = new CrowdedFolders(host);
+    this.#state = state;
     this.#host = host;
     this.#files = files;
   }
@@ -66,12 +87,13 @@ export class Thinner {
 
   /** The newest snapshot is durable. */
   forgetOldStarts(): void {
+    this.#freedStart = Math.min(this.#freedStart, ...this.#starts.slice(0, -STARTS_KEPT));
     this.#starts = this.#starts.slice(-STARTS_KEPT);
   }
 
   /** Thins the oldest files until the chain fits, but spares the newest half of `bytesMax`. Call it from `inTurn`. */
   async run(chain: () => readonly Segment[], bytesMax: number): Promise<void> {
-    const { blobs } = this.#host.platform;
+    const { blobs, tables } = this.#host.platform;
     if (sum(chain(), bytesOf) <= bytesMax) return;
     const before = (this.#examined ??= Math.min(
       Number(text((await blobs.read(EXAMINED)) ?? utf8("0"))),
@@ -79,18 +101,35 @@ export class Thinner {
     ));
     // The mark may be left from another history.
     if (!(before <= (chain()[0]?.to.index ?? 0))) this.#examined = 0;
+    // The remains on both sides of it can now be joined. Otherwise each snapshot of a flood would leave a file.
+    this.#examined = Math.min(this.#examined, this.#freedStart);
+    this.#freedStart = Infinity;
     while (sum(chain(), bytesOf) > bytesMax && !this.#files.isStopped) {
       let spared = bytesMax / 2;
       const window = await this.#nextWindow(chain().filter((segment) => (spared -= bytesOf(segment)) < 0));
       if (window.length === 0) break;
       const hot = hotRecords(window, segmentBytes(this.#host));
+      const large = this.#crowding(window, hot, bytesMax);
+      const losses = { hot, large: new Set(large) };
       // Each snapshot leaves a file, even if only expiring keys were written since the last.
       const isSparse = 2 * window.filter(({ bytes }) => bytes === 0).length > window.length;
-      for (const group of hot.size > 0 || isSparse ? this.#groups(window, hot) : []) await this.#rewrite(group, hot);
+      if (hot.size > 0 || large.length > 0 || isSparse)
+        for (const group of this.#groups(window, losses)) await this.#rewrite(group, losses);
       this.#examined = window.at(-1)!.segment.to.index;
       this.#warn(hot);
+      if (large.length > 0) await this.crowded.note(large);
     }
-    if (this.#examined !== before) await blobs.write(EXAMINED, utf8(String(this.#examined))).catch(() => {});
+    // A restart forgets these starts, but must join the remains around them. Table storage has no snapshots.
+    const mark = Math.min(this.#examined, ...(tables === undefined ? this.#starts : []));
+    if (this.#examined !== before) await blobs.write(EXAMINED, utf8(String(mark))).catch(() => {});
+  }
+
+  /** The large rows that take more than the window's share of the journal. Those of hot keys are thinned instead. */
+  #crowding(window: readonly Opened[], hot: Losses["hot"], bytesMax: number): PlacedHead[] {
+    const spanMs = Math.max(0, window.at(-1)!.segment.to.atMs - window[0]!.segment.from.atMs);
+    const share = segmentBytes(this.#host) + bytesMax * Math.min(1, spanMs / this.#host.journal.keepMs);
+    const rows = window.flatMap(({ blocks }) => blocks.flat().filter((head) => isLarge(head) && !hot.has(idOf(head))));
+    return crowdingRows(rows, share * LARGE_SHARE);
   }
 
   /** The next files to examine, oldest first. The last examined one comes too, so that small remains are joined. */
@@ -109,25 +148,26 @@ export class Thinner {
 
   async #open(segment: Segment): Promise<Opened> {
     const host = this.#host;
-    const content = await this.#files.read(segment);
-    const blocks: Opened["blocks"][number][] = [];
+    const content = segment.outline?.content ?? (await this.#files.read(segment));
+    const blocks: PlacedHead[][] = [];
     const records = new Map<string, Share>();
     for (const block of content.blocks.toReversed()) {
       const all = await readHeads(await expand(content, block[0], host.platform.compression), () => pause(host));
       const heads = all.filter(({ index }) => index <= segment.to.index);
-      blocks.push({ block, heads });
+      blocks.push(heads);
       for (const head of heads) count(records, head, 1, HEAD_BYTES + head.key.length + head.bytes);
     }
     return { segment, content, blocks, records, bytes: sum(records.values(), ({ bytes }) => bytes) };
   }
 
   /** Splits a window into the runs that become one file each. */
-  #groups(window: readonly Opened[], hot: ReadonlyMap<string, Share>): Opened[][] {
+  #groups(window: readonly Opened[], { hot, large }: Losses): Opened[][] {
     const groups: Opened[][] = [];
     let bytes = 0;
     for (const each of window) {
       const { from, to } = each.segment;
-      const left = each.bytes - sum(hot.keys(), (id) => each.records.get(id)?.bytes ?? 0);
+      const lost = bodyBytes(each.blocks.flat().filter((head) => large.has(head)));
+      const left = each.bytes - lost - sum(hot.keys(), (id) => each.records.get(id)?.bytes ?? 0);
       const group = groups.at(-1);
       const joins =
         group !== undefined &&
@@ -141,9 +181,8 @@ export class Thinner {
     return groups;
   }
 
-  /** Replaces the files of a group by one that has only the first and the last row of each hot record. */
-  async #rewrite(group: readonly Opened[], hot: ReadonlyMap<string, Share>): Promise<void> {
-    const { compression } = this.#host.platform;
+  /** Replaces the files of a group by one without the losses. The first and the last row of a hot record stay. */
+  async #rewrite(group: readonly Opened[], { hot, large }: Losses): Promise<void> {
     const spans = new Map<string, Thinned>();
     const widen = ({ table, key, first, last }: Thinned): void => {
       const id = idOf({ table, key });
@@ -154,30 +193,49 @@ export class Thinner {
       for (const span of content.thinned ?? [])
         if (span.first < segment.to.index) widen({ ...span, last: Math.min(span.last, segment.to.index) });
     const thinned = new Set([...hot.keys()].filter((id) => sum(group, (each) => each.records.get(id)?.rows ?? 0) > 2));
-    if (thinned.size === 0 && group.length === 1) return;
-    for (const { heads } of group.flatMap(({ blocks }) => blocks))
-      for (const head of heads) if (thinned.has(idOf(head))) widen({ ...head, first: head.index, last: head.index });
+    const heads = group.flatMap(({ blocks }) => blocks.flat());
+    if (thinned.size === 0 && group.length === 1 && !heads.some((head) => large.has(head))) return;
+    for (const head of heads) if (thinned.has(idOf(head))) widen({ ...head, first: head.index, last: head.index });
     const stays = (head: PlacedHead): boolean => {
       const span = thinned.has(idOf(head)) ? spans.get(idOf(head))! : null;
       return span === null || head.index === span.first || head.index === span.last;
     };
-    const blocks: Block[] = [];
-    for (const { content, blocks: parts } of group)
-      for (const { block, heads } of parts) {
-        blocks.push(copyRows(heads.filter(stays), await expand(content, block[1], compression)));
-        await pause(this.#host);
-      }
+    const writer = new BlockWriter();
+    for (const each of group) await this.#copy(writer, each, stays, large);
     const skipped = group.flatMap(({ content }) => content.skipped).sort((a, b) => a[1] - b[1]);
+    const remains = {
+      blocks: [writer.take()],
+      isCompressed: false,
+      skipped: [...new Map(skipped)],
+      forgets: group.flatMap(({ content }) => content.forgets),
+      thinned: [...spans.values()],
+    };
     await this.#files.replace(
       group.map(({ segment }) => segment),
-      {
-        blocks: blocks.reverse(),
-        isCompressed: false,
-        skipped: [...new Map(skipped)],
-        forgets: group.flatMap(({ content }) => content.forgets),
-        thinned: [...spans.values()],
-      },
+      large.size === 0 ? remains : await withoutBareRows(this.#host, this.#state, remains),
     );
+  }
+
+  /** Copies what remains of a segment. If it has an outline, its file is read only for a large value that stays. */
+  async #copy(
+    writer: BlockWriter,
+    { segment, content, blocks }: Opened,
+    stays: (head: PlacedHead) => boolean,
+    large: Losses["large"],
+  ): Promise<void> {
+    const host = this.#host;
+    const { outline } = segment;
+    if (outline !== undefined && !blocks[0]!.some((head) => isLarge(head) && !large.has(head) && stays(head))) {
+      const [heads, bodies] = outline.light;
+      for (const head of await readHeads(heads, () => pause(host))) if (stays(head)) writer.copy(head, joined(bodies));
+      return;
+    }
+    const whole = outline === undefined ? content : await this.#files.read(segment);
+    for (const [at, block] of whole.blocks.toReversed().entries()) {
+      const bodies = await expand(whole, block[1], host.platform.compression);
+      addLightened(writer, blocks[at]!.filter(stays), bodies, (head) => large.has(head));
+      await pause(host);
+    }
   }
 
   #warn(hot: ReadonlyMap<string, Share>): void {
