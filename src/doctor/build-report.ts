@@ -19,6 +19,7 @@ import { clocks, failureTolerance, serverCount, versions } from "./datacenter-ch
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 import { firstCauses, isLeaderless } from "./first-causes.ts";
+import { crowdedHistory } from "./history-check.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { otherAgents } from "./other-agents-check.ts";
@@ -66,6 +67,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   alerts,
   backup: backups,
   "recovery-file": ({ recovery }) => recoveryFile(recovery),
+  history: ({ agent }) => (agent instanceof Unknown ? null : crowdedHistory(agent)),
   clocks,
   "open-files": ofAgent(openFiles),
   "read-replicas": readReplicas,

@@ -180,6 +180,8 @@ export interface AgentFacts {
   Heap: Fill | null;
   /** Only from a datacenter that accounts for its memory. */
   Held?: HeldMemory;
+  /** The folders whose large values the journal dropped in the last day. Null stands for those that ACLs hide. */
+  CrowdedFolders?: (string | null)[];
   /** Empty if the agent stores nothing. */
   DataDir: string;
   Disk: { Bytes: Fill; Inodes: Fill } | null;

@@ -1,5 +1,5 @@
 // The route behind `doctor`: the facts that no other route has. It judges nothing, and reveals no secret.
-import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
+import { type Need, toList, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { tokenFor } from "../../../agent/local/catalog-diff.ts";
@@ -14,6 +14,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { isSameSecret } from "../../../agent/acl/secret-cache.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
+import type { Journal } from "../../history/journal/journal.ts";
 import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
 import { addressFacts } from "./address-facts.ts";
@@ -97,6 +98,19 @@ async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynce
     .slice(0, UNSYNCED_MAX);
 }
 
+/** A folder's name reveals keys, so it needs what a listing needs. */
+async function crowdedFolders(agent: Agent, asker: string): Promise<(string | null)[]> {
+  const journal = agent.role.server?.store.recorder as Journal | null | undefined;
+  const shown = new Set<string | null>();
+  for (const folder of (await journal?.crowdedFolders()) ?? []) {
+    const state = await stateOf(agent, asker, [toRead("key", folder), toList(folder)]);
+    shown.add(state === "good" || state === "unused" ? folder : null);
+    // Each further folder would wait for the token as long.
+    if (state === "unknown") break;
+  }
+  return [...shown];
+}
+
 const agentFacts: AgentAction<null, AgentFacts> = {
   ...LOCAL_READ,
   name: "agent.doctor",
@@ -119,6 +133,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       askBrokenLinks(agent, asker),
     ]);
     const SetUpFor = await firstDatacenter(agent);
+    const CrowdedFolders = await crowdedFolders(agent, asker);
     const { caFile } = config.tls.internalRpc;
     const isBehind = agent.role.server?.reads.catchUp.isDone === false;
     const heap = host?.heap?.();
@@ -162,6 +177,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       OpenFilesMax: host?.openFilesMax?.() ?? null,
       Heap: heap ? { Used: heap.used, Limit: heap.limit } : null,
       ...(agent.role.server?.memory && { Held: agent.role.server.memory.use }),
+      ...(CrowdedFolders.length > 0 && { CrowdedFolders }),
       DataDir: config.dataDir,
       // Blocks that are reserved for root do not count as room.
       Disk: disk

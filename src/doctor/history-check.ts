@@ -1,0 +1,20 @@
+// The check that large values do not crowd a server's journal.
+import type { AgentFacts } from "./facts.ts";
+import { RESTART, some, type Verdict } from "./finding.ts";
+
+const nameOf = (folder: string | null): string =>
+  folder === null ? "a folder that this token may not list (see the server's log)" : JSON.stringify(folder || "/");
+
+/** Null unless the journal has dropped such values lately. */
+export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdict | null {
+  if (CrowdedFolders === undefined) return null;
+  const then = OnWorkers ? "Deploy the Worker again." : "Do so on all servers, and restart them one at a time.";
+  return [
+    {
+      Severity: "warning",
+      Problem: `Large values fill the journal, so their older versions can no longer be read or restored. They are in ${some(CrowdedFolders.map(nameOf))}.`,
+      Remedy: `If they need no history, add their prefix to journal.exclude. Otherwise raise journal.max_size. ${then}`,
+      Commands: OnWorkers ? [] : [RESTART],
+    },
+  ];
+}
