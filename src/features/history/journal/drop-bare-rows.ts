@@ -15,7 +15,7 @@ import { segmentBytes, type SegmentContent } from "./segment.ts";
 const BYTES_A_BARE_ROW = 1024;
 /** Fewer rows are not worth a prefix. */
 const PREFIX_ROWS_MIN = 16;
-/** How many keys under a prefix are searched for a setting. On table storage, each is a billed read of a large value. */
+/** How many keys under a prefix are searched for a setting. On table storage, each is a billed read. */
 const SEARCHED_KEYS = { memory: 65_536, stored: 64 };
 const SLICE_ROWS = 4096;
 
