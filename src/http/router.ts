@@ -17,18 +17,27 @@ function overlapsOf(routes: ReadonlyMap<string, unknown>): Set<string> {
   return found;
 }
 
+type Find<T> = (path: string) => T | undefined;
+
 /** Returns a function that looks a request's path up in `routes`. */
-export function routerOf<T>(routes: ReadonlyMap<string, T>): (path: string) => T | undefined {
-  const router = new RegExpRouter<{ prefix: string; value: T }>();
-  const paths = [...routes.keys()].sort((a, b) => Number(isWildcard(a)) - Number(isWildcard(b)) || b.length - a.length);
-  // `/v1/kv/*` also serves `/v1/kv`. A wildcard that overlaps with another route needs its slash.
+export function routerOf<T>(routes: ReadonlyMap<string, T>): Find<T> {
   const overlaps = overlapsOf(routes);
-  for (const path of paths)
-    router.add("ALL", path, { prefix: overlaps.has(path) ? stem(path) : "", value: routes.get(path) as T });
   // Keys are asked for most often, and the pattern that matches all wildcards at once takes 6 % of a put.
   const keys = overlaps.has("/v1/kv/*") ? undefined : routes.get("/v1/kv/*");
+  // Building that pattern takes milliseconds, which the first request should not wait for without need.
+  let byWildcard: Find<T> | undefined;
   return (path) => {
     if (keys !== undefined && path.startsWith("/v1/kv/")) return keys;
+    return routes.get(path) ?? (byWildcard ??= wildcardRouter(routes, overlaps))(path);
+  };
+}
+
+function wildcardRouter<T>(routes: ReadonlyMap<string, T>, overlaps: ReadonlySet<string>): Find<T> {
+  const router = new RegExpRouter<{ prefix: string; value: T }>();
+  // `/v1/kv/*` also serves `/v1/kv`. A wildcard that overlaps with another route needs its slash.
+  for (const path of [...routes.keys()].filter(isWildcard).sort((a, b) => b.length - a.length))
+    router.add("ALL", path, { prefix: overlaps.has(path) ? stem(path) : "", value: routes.get(path) as T });
+  return (path) => {
     for (const [{ prefix, value }] of router.match("ALL", path)[0]) if (path.startsWith(prefix)) return value;
     return undefined;
   };
