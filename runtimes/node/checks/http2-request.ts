@@ -1,7 +1,8 @@
 // Sends the request of an HTTP check over HTTP/2 (RFC 9113), for a server that speaks nothing else.
-import { connect, type IncomingHttpHeaders } from "node:http2";
+import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
+import { builtin } from "../builtin.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import type { Incoming, Outgoing } from "./http1-request.ts";
 import { HTTP2_LIMITS } from "./http2-transport.ts";
@@ -13,6 +14,7 @@ const HOP = /^(?:host|connection|keep-alive|proxy-connection|upgrade|http2-setti
 /** Like `sendHttp1`, on a connection that has agreed on `h2`. */
 export async function sendHttp2(socket: Socket, request: Outgoing): Promise<Incoming> {
   const { target, method, body, signal } = request;
+  const { connect } = await builtin("http2");
   const session = connect(originOf(target), { ...HTTP2_LIMITS, createConnection: () => socket });
   surviveGoaway(session);
   const close = (): void => {

@@ -1,8 +1,9 @@
 // gRPC and H2PING checks using `node:http2`, on Node, Bun and Deno.
-import { type ClientHttp2Session, type ClientSessionOptions, connect } from "node:http2";
+import type { ClientHttp2Session, ClientSessionOptions } from "node:http2";
 import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
+import { builtin } from "../builtin.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { dialCheck } from "./check-dial.ts";
 import { type CheckTlsOptions, checkTlsOptions, withGoCompatibility } from "./check-tls.ts";
@@ -61,6 +62,7 @@ async function withSession<T>(
   const host = place.host.replace(/%25(?=.)/, "%");
   const secured = tls === null ? undefined : withGoCompatibility(tlsOptions(tls, host));
   const url = originOf({ isSecure: tls !== null, host, port: place.port });
+  const { connect } = await builtin("http2");
   const socket = RAW_TLS_SOCKETS_STALL
     ? null
     : await dialCheck({ ...place, host }, secured && { ...secured, ALPNProtocols: ["h2"] }, signal);

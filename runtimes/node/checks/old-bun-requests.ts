@@ -1,7 +1,8 @@
 // Checks on Bun before 1.4 use its own HTTP clients. With raw TLS sockets, Bun 1.2 stalls or crashes under many checks.
-import { type ClientHttp2Session, connect } from "node:http2";
+import type { ClientHttp2Session } from "node:http2";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
+import { builtin } from "../builtin.ts";
 import { httpCall } from "../http/client.ts";
 import { openTrusted } from "../tls/trust.ts";
 import type { Incoming, Outgoing } from "./http1-request.ts";
@@ -45,6 +46,7 @@ export function sessionOnOldBun(
   signal: AbortSignal,
 ): Promise<ClientHttp2Session> {
   const open = async (options: ConnectionOptions): Promise<ClientHttp2Session> => {
+    const { connect } = await builtin("http2");
     const session = connect(url, options);
     try {
       await unlessAborted(new Promise((done, fail) => session.on("error", fail).once("connect", done)), signal);
