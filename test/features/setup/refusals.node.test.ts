@@ -1,6 +1,6 @@
 // What must not start, and which invitations must not be made, with real processes.
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startAgent } from "../../../runtimes/node/index.ts";
@@ -133,6 +133,12 @@ test("a datacenter that was not set up by `init` refuses to create an invitation
   t.after(() => agent.stop());
   const { status, text } = await agent.fetch("PUT", "/v1/operator/invitation", {});
   assert.match(`${status} ${text}`, /^409 Invitations need servers that were set up by "proconsul init"/);
+});
+
+test("`init` does not take the cache of a user whose home is the data directory for data", async (t) => {
+  const s1 = await Machine.create(t, "s1", "node");
+  mkdirSync(join(s1.dataDir, ".cache/proconsul"), { recursive: true });
+  assert.equal((await s1.init()).code, 0);
 });
 
 test("`init` names files to remove only if the data is lost, and works after that", async (t) => {

@@ -145,6 +145,8 @@ export async function checkUnused(
     isSeed(name) ||
     name.endsWith(".tmp") ||
     name === "lost+found" ||
+    // The data directory is often the home of the service's user.
+    name === ".cache" ||
     `${dataDir}/${name}` === configDir;
   const present = [
     ...(await host.list(configDir)),
