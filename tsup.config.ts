@@ -44,13 +44,13 @@ export const commonJsEntries: string[] = ["client", "client/admin", "client/rout
 const { cloudflare: _worker, ...sharingEntries } = libraryEntries;
 
 /** The `proconsul` command, bundled with its dependencies. */
-export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
+export const commandEntry: Record<string, string> = { cli: "runtimes/package/cli.ts" };
 
 /** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
 export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
 
 /** Node prints the line of an uncaught error, so lines stay short. */
-const lineLimit = 200;
+export const lineLimit = 200;
 
 async function builds(): Promise<Options[]> {
   const define = { PROCONSUL_COMMIT: JSON.stringify(buildCommit()) };

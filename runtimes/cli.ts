@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The `proconsul` command: `node dist/cli.js`, `bun dist/cli.js` and `deno run -A dist/cli.js` are the same program.
+// The `proconsul` command, from the sources and in the single executable. The package's is package/cli.ts.
 import { main } from "./main.ts";
 
 await main(process.argv.slice(2));

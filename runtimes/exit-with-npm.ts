@@ -6,8 +6,11 @@ const LOOK_MS = 250;
 /** Matches single-command scripts, whose shell waits for the agent. Other scripts may leave it running on purpose. */
 const ONE_COMMAND = /^(?:proconsul\b|node agent\.ts\b)[^&|;]*$/;
 
-/** Recorded early, because the shell may be killed while the rest of the program loads. */
-const shell = process.ppid;
+/**
+ * Recorded early, because the shell may be killed while the rest of the program loads. It is global, because the
+ * package loads a second copy of this file with the agent's script.
+ */
+const shell = ((globalThis as { PROCONSUL_SHELL?: number }).PROCONSUL_SHELL ??= process.ppid);
 
 /** Calls `ended` when the shell that waits for this process exits. @returns a function that stops watching */
 export function whenShellEnds(ended: () => void): () => void {

@@ -58,7 +58,7 @@ const unquoted = (word: string): string => word.replaceAll(/'([^']*)'|"([^"]*)"|
 
 /** PowerShell takes typographic quotes for plain ones. */
 const forPowerShell = (text: string): string =>
-  /[$`“-„]/.test(text) ? `'${text.replaceAll(/['‘-‛]/g, "$&$&")}'` : `"${text}"`;
+  /[$`\u201c-\u201e]/.test(text) ? `'${text.replaceAll(/['\u2018-\u201b]/g, "$&$&")}'` : `"${text}"`;
 
 /** cmd expands variables between quotes too. */
 const forCmd = (text: string): string =>

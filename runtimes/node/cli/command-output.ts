@@ -46,3 +46,26 @@ export class CommandOutput {
     this.#tell();
   }
 }
+
+let opened: Record<"stdout" | "stderr", CommandOutput> | undefined;
+
+/** Opened on first use, because a program that imports `loadClientOptions` owns its streams. */
+export function outputs(): Record<"stdout" | "stderr", CommandOutput> {
+  return (opened ??= { stdout: new CommandOutput(process.stdout), stderr: new CommandOutput(process.stderr) });
+}
+
+/** Waits for both streams. */
+export async function drain(): Promise<void> {
+  await outputs().stdout.drain();
+  await outputs().stderr.drain();
+}
+
+/** Flushes the output and ends the process. Output that could not be stored turns success into failure. */
+export async function exitWith(code: number): Promise<never> {
+  const { stdout, stderr } = outputs();
+  await stdout.drain();
+  const { failure } = stdout;
+  if (failure !== null) stderr.write(`The command has run, but its output is incomplete: ${failure.message}\n`);
+  await stderr.drain();
+  process.exit(failure === null ? code : code || 1);
+}

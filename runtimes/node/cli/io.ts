@@ -20,7 +20,7 @@ import type {
   SpawnOptions,
   VersionInfo,
 } from "../../../src/cli/io.ts";
-import { CommandOutput } from "./command-output.ts";
+import { drain, exitWith, outputs } from "./command-output.ts";
 import { killChild, launchOf } from "../host/launch.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 
@@ -115,28 +115,6 @@ function connectionIo(): ConnectionIo {
     fetch: cliFetch({}),
     transport: checkedFetch,
   };
-}
-
-let opened: Record<"stdout" | "stderr", CommandOutput> | undefined;
-
-/** Opened on first use, because a program that imports this file for `loadClientOptions` owns its streams. */
-function outputs(): NonNullable<typeof opened> {
-  return (opened ??= { stdout: new CommandOutput(process.stdout), stderr: new CommandOutput(process.stderr) });
-}
-
-async function drain(): Promise<void> {
-  await outputs().stdout.drain();
-  await outputs().stderr.drain();
-}
-
-/** Flushes the output and ends the process. Output that could not be stored turns success into failure. */
-export async function exitWith(code: number): Promise<never> {
-  const { stdout, stderr } = outputs();
-  await stdout.drain();
-  const { failure } = stdout;
-  if (failure !== null) stderr.write(`The command has run, but its output is incomplete: ${failure.message}\n`);
-  await stderr.drain();
-  process.exit(failure === null ? code : code || 1);
 }
 
 async function readStdin(): Promise<Uint8Array> {

@@ -3,7 +3,8 @@ import { runCli } from "../../../src/cli/run.ts";
 import { cliFeatures } from "../../../src/features/commands.ts";
 import { COMMIT, VERSION } from "../../../src/version.ts";
 import type { Runtime } from "../agent-instance.ts";
-import { exitWith, nodeCliIo } from "./io.ts";
+import { exitWith } from "./command-output.ts";
+import { nodeCliIo } from "./io.ts";
 
 /** Runs one command line and ends the process with its exit code. Only a command that runs an agent loads one. */
 export async function run(args: readonly string[], load: () => Promise<{ runtime: Runtime }>): Promise<void> {

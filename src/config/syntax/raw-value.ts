@@ -60,7 +60,7 @@ export class ConfigSyntaxError extends Error {
 
 /** Names the usual cause of an unexpected character, or returns "". */
 export function usualCause(character: string): string {
-  if (/['‘-„]/.test(character)) return ': use straight double quotes (")';
+  if (/['\u2018-\u201e]/.test(character)) return ': use straight double quotes (")';
   return /[\s\p{Cf}]/u.test(character) ? ": delete this invisible character" : "";
 }
 

@@ -46,7 +46,7 @@ export function formatInvitation({
 }
 
 /** What mail, chat and editors put around an invitation or between its lines. None of it can be part of one. */
-const WRAPPING = /[\s<>`´*\p{Quotation_Mark}\p{Cf}]/gu;
+const WRAPPING = /[\s<>`\u00b4*\p{Quotation_Mark}\p{Cf}]/gu;
 /** The first line of a code block, which may name a language. */
 const FENCE = /^[\s>]*(?:`{3,}|~{3,}) *(?:(?!pci)[\w-]+[ \r]*\n)?/;
 

@@ -14,7 +14,7 @@ export const isStray = (name: string): boolean => isHidden(name) || LEFT_OVER.te
 
 const NAME_BYTES_MAX = 120;
 const UNSAFE = /[<>:"/\\|?*\p{C}\p{Zl}\p{Zp}\ufffd]|^\s|[\s.]$|~\d/u;
-const DEVICE = /^(?:con|prn|aux|nul|conin\$|conout\$|(?:com|lpt)[\d¹²³]) *(?:\.|$)/i;
+const DEVICE = /^(?:con|prn|aux|nul|conin\$|conout\$|(?:com|lpt)[\d\u00b9\u00b2\u00b3]) *(?:\.|$)/i;
 
 /** True if a file or a folder of this name comes back from git under the same name on every system, and is read. */
 export const isPortable = (name: string): boolean =>
