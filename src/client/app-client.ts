@@ -2,6 +2,7 @@
 // Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
 import type { Added } from "./added.ts";
 import { budgetOf } from "./budget/budget.ts";
+import { queueOf } from "./budget/queue.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
 import type { TokenSource, TransportOptions } from "./transport.ts";
@@ -43,6 +44,11 @@ import { type Optional, withDefaults } from "./with-defaults.ts";
 
 /** Options for `createClient`. */
 export interface ClientOptions<Token extends TokenSource = string> extends TransportOptions<Token> {
+  /**
+   * How many requests of one kind the process sends at a time. Default: 16 calls, or up to 96 for a distant agent.
+   * With `Infinity`, no request waits, not even for an agent that is full.
+   */
+  concurrency?: number | undefined;
   /** A second-level cache for the data that `discover` and `kv.follow` hold in memory. */
   storage?: ClientStorage;
   /** Keeps work alive after a response. It must serve all requests, as the one from "cloudflare:workers" does. */
@@ -116,7 +122,7 @@ interface AddedToClient {
 
 /** Creates a client. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions<TokenSource> = {}): Client {
-  return clientWith(discover, options, new Transport(options));
+  return clientWith(discover, options, new Transport(options, queueOf(options)));
 }
 
 /**
@@ -130,7 +136,7 @@ export function clientWith<D extends Discovery>(
   reader: Transport,
   closing?: (feed: Feed<unknown>) => unknown,
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
-  const transport = new Transport(options);
+  const transport = new Transport(options, queueOf(options));
   const clock: Clock = withDefaults(systemClock, options.clock);
   const { waitUntil } = options;
   const budget = budgetOf(transport.identity({}).base, options);

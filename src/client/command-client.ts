@@ -22,8 +22,8 @@ export interface Client extends AdminAreas {
 
 /** Creates a client. This sends no requests. */
 export function createClient(options: TransportOptions = {}): Client {
-  // A command waits for as long as its user does, like those of Consul. It reports a full agent at once.
-  const transport = new Transport({ silenceMs: Infinity, concurrency: Infinity, ...options });
+  // A command waits for as long as its user does, like those of Consul.
+  const transport = new Transport({ silenceMs: Infinity, ...options });
   return {
     ...adminAreas(transport),
     kv: { ...kvRequests(transport), ...kvVerbs(transport) },

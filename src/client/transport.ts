@@ -2,10 +2,9 @@
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
-import { type ConnectionBudget, budgetOf, fetchKindOf, type InLane } from "./budget/budget.ts";
-import { isFull, QueuedRequest, type Received } from "./budget/queued-request.ts";
+import type { InLane } from "./budget/budget.ts";
 import { type callFetch, type ClientFetch, isStream, reason, UNSENT } from "./call-fetch.ts";
-import { type Clock, type Sleep, timerSleep } from "./clock.ts";
+import type { Clock, Sleep } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import { ROTATIONS_MAX, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { sendOnce } from "./send-once.ts";
@@ -30,11 +29,6 @@ export interface TransportOptions<Token extends TokenSource = string> {
    * with a `signal`. `Infinity` turns the limit off.
    */
   silenceMs?: number | undefined;
-  /**
-   * How many requests of one kind the process sends at a time. Default: 16 calls, or up to 96 for a distant agent.
-   * With `Infinity`, no request waits, not even for an agent that is full.
-   */
-  concurrency?: number | undefined;
   /** Sent with every request. */
   headers?: Record<string, string>;
   /** A `fetch` function, or an object with one, such as a Worker's service binding. Defaults to the global `fetch`. */
@@ -156,6 +150,25 @@ export interface Reply {
   text: string;
 }
 
+/** A response, with its body unless that is a stream. */
+export interface Received {
+  response: Response;
+  text: string | undefined;
+}
+
+/** Whether Proconsul or Consul has refused the connection, before it read the request. */
+export const isFull = ({ response, text }: Received): boolean =>
+  response.status === 429 && !!text?.startsWith("Your IP is issuing too many");
+
+/** Makes a request wait for its turn, if it needs one. Commands and the web UI have no queue. */
+export type Queue = (base: string, request: ClientRequest, silenceMs: number, sleep?: Sleep) => Queued | undefined;
+
+/** `budget/queued-request.ts` implements it. */
+interface Queued {
+  send(url: string, waitMs: number, attempt: (url: string) => Promise<Received>): Promise<Received>;
+  end(isAborted: boolean): void;
+}
+
 /** Sends all of the client's API requests, one per method call. */
 export class Transport {
   readonly #base: string;
@@ -163,16 +176,14 @@ export class Transport {
   readonly #reached = new Set<string>();
   readonly #isStranger = foreignReplyTest();
   #hadHeaders = false;
-  readonly #budget: ConnectionBudget;
-  readonly #fetchKind: number;
+  readonly #queue: Queue | undefined;
   readonly #defaults: TransportOptions<TokenSource> & { clock?: Partial<Clock>; Headers?: typeof Headers };
 
-  constructor(options: TransportOptions<TokenSource> = {}) {
+  constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue) {
     const address = options.address || "http://127.0.0.1:8500";
     this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
     this.#defaults = options;
-    this.#budget = budgetOf(this.#base, options);
-    this.#fetchKind = fetchKindOf(options);
+    this.#queue = queue;
   }
 
   /** Returns the base URL, datacenter and token for a request with these options. A token function is left out. */
@@ -305,23 +316,6 @@ export class Transport {
     }
   }
 
-  /** Returns nothing for a request that needs no turn. @throws ClientError if `concurrency` is invalid */
-  #queued(
-    { method, path, options = {}, body }: ClientRequest,
-    silenceMs: number,
-    sleep: Sleep,
-  ): QueuedRequest | undefined {
-    const size = this.#defaults.concurrency ?? undefined;
-    const { lane = RENEWS.test(path) ? "upkeep" : "calls" } = options as InLane;
-    if (size !== undefined && !(size >= 1)) throw new ClientError(0, "", "concurrency must be at least 1");
-    if (size === Infinity || lane === "reserved") return;
-    const isRepeatable = !isStream(body);
-    // A silent datacenter or a slow upload must not hold up other calls.
-    const isSlow = !isRepeatable || takesLong(method, path);
-    const apart = `${this.#fetchKind} ${isSlow} ${this.identity(options).datacenter ?? ""}`;
-    return new QueuedRequest({ budget: this.#budget, lane, apart, size, silenceMs, sleep, isRepeatable });
-  }
-
   /** Sends a request, and reads the reply's body unless it `streams`. */
   #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
     const { method, path, options = {}, body } = request;
@@ -330,7 +324,7 @@ export class Transport {
     const [ms, sleep] = this.limit(options);
     const limitMs = !silenceMs && takesLong(method, path) ? Infinity : ms;
     const silence = new Silence(limitMs, sleep, signal, !!streams);
-    const queued = this.#queued(request, limitMs, sleep ?? timerSleep);
+    const queued = this.#queue?.(this.#base, request, limitMs, sleep);
     const waitMs = method === "GET" ? waitMsOf(url) : 0;
     const fixed = typeof token === "function" ? undefined : this.#headers(token);
     let isSent = false;
@@ -393,8 +387,6 @@ export class Transport {
 // The function lets bundlers drop the class if it is unused.
 const OWN_SEND: unknown = /* @__PURE__ */ (() => Reflect.get(Transport.prototype, "send"))();
 
-/** A program's own renewals and heartbeats pass its other calls, but a flood of them must not delay the client's. */
-const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 /** Ends the message of a write whose reply did not arrive. */
 export const MAY_HAVE_HAPPENED = "; the write may have happened";
 

@@ -2,7 +2,7 @@
 // its own, so that no kind waits behind another.
 import type { Clock, Sleep } from "../clock.ts";
 import { isEdgeRuntime, systemClock } from "../clock.ts";
-import { identityOf, processWide, type Sharer } from "../process-wide.ts";
+import { processWide, type Sharer } from "../process-wide.ts";
 import { DISTANCE_REPLIES, DISTANT_CALLS_MAX, LANE_SIZES, LEASE_MS, PATIENCE_MS } from "../retries-and-timeouts.ts";
 import { RequestLane } from "./lane.ts";
 
@@ -78,17 +78,6 @@ export function budgetOf(base: string, client: Sharer & { clock?: Partial<Clock>
 }
 
 const LOOPBACK = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1])[:/]/;
-
-/**
- * A program's `fetch` may wait for another client's call, so it needs lanes of its own. They are found by its source,
- * because a handler or a hot reload makes a new function each time.
- */
-export function fetchKindOf(client: Sharer): number {
-  const { fetch } = client;
-  return fetch
-    ? identityOf(processWide(client, typeof fetch === "function" ? Function.toString.call(fetch) : "", Object))
-    : 0;
-}
 
 /** Returns a timer for the time limit of a request that may be queued. It starts again while the queue moves. */
 export function patient(sleep: Sleep, budget: ConnectionBudget | undefined): Sleep {

@@ -1,14 +1,9 @@
 // Takes one request through its process's budget: it waits for its turn, and for an agent that is full.
 import { backoffMs, type Sleep, TimeoutError } from "../clock.ts";
 import { CLOSING_MS, LEASE_MS, POLL_MIN_MS, REREAD_EACH_MS, SILENCE_MS } from "../retries-and-timeouts.ts";
+import { isFull, type Received } from "../transport.ts";
 import type { ConnectionBudget, LaneName } from "./budget.ts";
 import type { RequestLane, Turn } from "./lane.ts";
-
-/** A response, with its body unless that is a stream. */
-export interface Received {
-  response: Response;
-  text: string | undefined;
-}
 
 /** Sends the request once. */
 type Attempt = (url: string) => Promise<Received>;
@@ -25,10 +20,6 @@ export interface Queueing {
   readonly sleep: Sleep;
   readonly isRepeatable: boolean;
 }
-
-/** Whether Proconsul or Consul has refused the connection, before it read the request. */
-export const isFull = ({ response, text }: Received): boolean =>
-  response.status === 429 && !!text?.startsWith("Your IP is issuing too many");
 
 /** One request's turns. */
 export class QueuedRequest {

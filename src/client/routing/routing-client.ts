@@ -2,6 +2,7 @@
 import type { TokenSource } from "../transport.ts";
 import type { Client, ClientOptions } from "../app-client.ts";
 import { clientWith } from "../app-client.ts";
+import { queueOf } from "../budget/queue.ts";
 import type { DiscoverOptions } from "../discovery/discovery.ts";
 import { ChainTransport } from "./chain-transport.ts";
 import type { RoutedDiscovery } from "./routed-discovery.ts";
@@ -16,7 +17,7 @@ export interface RoutingClient extends Client {
 
 /** Creates a client that obeys the rules. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions<TokenSource> = {}): RoutingClient {
-  return clientWith(discoverRouted, options, new ChainTransport(options), (feed) =>
+  return clientWith(discoverRouted, options, new ChainTransport(options, queueOf(options)), (feed) =>
     feed.shared<Router | undefined>(Router, () => undefined)?.close(),
   );
 }
