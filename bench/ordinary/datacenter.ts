@@ -144,7 +144,7 @@ async function startAgents(command: readonly string[], home: string, ports: read
   return { all, client, leader: all.find((each) => address.endsWith(`:${each.ports.server}`))! };
 }
 
-function startAgent(command: readonly string[], ports: Ports, flags: readonly string[]): Program {
+export function startAgent(command: readonly string[], ports: Ports, flags: readonly string[]): Program {
   const common = ["-bind=127.0.0.1", "-client=127.0.0.1", `-config-file=${settingsFile}`];
   const portFlags = PORT_NAMES.map((name) => `-${name}-port=${ports[name]}`);
   return new Program([...command, "agent", ...flags, ...common, ...portFlags], ports);
@@ -176,9 +176,9 @@ async function startEtcd(command: readonly string[], home: string, ports: readon
 /** Below the ephemeral ports, which the connections of other agents could take before a slow agent listens. */
 let nextPort = 21_000;
 
-const newPorts = (): Ports => Object.fromEntries(PORT_NAMES.map((name) => [name, nextPort++])) as Ports;
+export const newPorts = (): Ports => Object.fromEntries(PORT_NAMES.map((name) => [name, nextPort++])) as Ports;
 
-async function until<T>(what: string, look: () => Promise<T>, pauseMs = 50): Promise<NonNullable<T>> {
+export async function until<T>(what: string, look: () => Promise<T>, pauseMs = 50): Promise<NonNullable<T>> {
   for (const endMs = performance.now() + READY_MS_MAX; performance.now() < endMs; await sleep(pauseMs)) {
     const found = await look().catch(() => null);
     if (found) return found;
