@@ -1,6 +1,5 @@
 // The interfaces that an agent needs from its environment. Each runtime in `runtimes/` implements `Platform`, as does
 // the simulator. Agent code uses no global clock, timer, fetch or randomness.
-import type { Sha256 } from "./codec/snapshot-frame.ts";
 import type { CheckOutcome } from "./check/alias.ts";
 import type { CheckQueue } from "./check/check-queue.ts";
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
@@ -15,6 +14,7 @@ import type { HostFacts } from "./types/host-facts.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
 import type { QuotaReport } from "./types/usage.ts";
 import type { MemoryBudget } from "./util/memory-budget.ts";
+import type { Sha256 } from "./util/native-hash.ts";
 
 export type { RotatedFileOptions } from "./config/audit.ts";
 export type { StoredTable, TableStorage } from "./state/storage/stored-tables.ts";
@@ -124,7 +124,7 @@ export interface Platform {
   readonly compression?: Compression;
   /** Compresses a whole body. Absent if a `CompressionStream` is as fast. */
   readonly gzip?: (body: string | Uint8Array) => Promise<Uint8Array<ArrayBuffer>>;
-  /** Starts a native SHA-256, for the snapshots on a server's disk. If absent, they are slower to save and load. */
+  /** Starts a native SHA-256, for snapshots. If absent, they are slower. The first one serves the whole process. */
   sha256?(): Sha256;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;

@@ -29,6 +29,7 @@ import { dialCheck } from "./checks/check-dial.ts";
 import { checkTlsOptions, withGoCompatibility } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
+import { nativeHash, type Sha256 } from "../../src/util/native-hash.ts";
 import { compression, gzip } from "./compression.ts";
 import { dialError, dialTimeout } from "./sockets/dial-error.ts";
 import { withGossip } from "./peers/gossip-client.ts";
@@ -118,6 +119,7 @@ export class NodePlatform implements Platform {
     (await import("./telemetry/statsd-sender.ts")).sendStatsd(...args);
   readonly compression: Compression = compression;
   readonly gzip: typeof gzip = gzip;
+  readonly sha256: () => Sha256 = sha256;
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly openArchive: NonNullable<Platform["openArchive"]>;
@@ -128,6 +130,7 @@ export class NodePlatform implements Platform {
   #lastMemory: ReturnType<HostFacts["memory"]> = { rss: 0, heapUsed: 0, heapTotal: 0 };
 
   constructor(options: NodePlatformOptions) {
+    nativeHash.sha256 = sha256;
     this.log = options.log;
     this.blobs = options.blobs;
     if (options.raftFiles !== undefined) this.raftFiles = options.raftFiles;
@@ -178,10 +181,6 @@ export class NodePlatform implements Platform {
     return crypto.getRandomValues(new Uint8Array(length));
   }
 
-  sha256(): ReturnType<typeof createHash> {
-    return createHash("sha256");
-  }
-
   async profile(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>> {
     return (await import("./profiles/profiler.ts")).takeProfile(order);
   }
@@ -226,3 +225,5 @@ async function connectTcp(host: string, port: number, timeoutMs: number, tls?: C
     clearTimeout(timer);
   }
 }
+
+const sha256 = (): Sha256 => createHash("sha256");

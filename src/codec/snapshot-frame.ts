@@ -4,9 +4,9 @@
 //   trailer  u32 0xffffffff · u32 CRC-32C of the rest · u64 frame count · SHA-256 of all payloads in order
 // Integers are big-endian. Writer and reader both stream, and buffer at most one frame.
 
-import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
+import { bulkSha256 } from "../util/bulk-sha256.ts";
 import { concat, equal } from "../util/bytes.ts";
 import { crc32c } from "../util/crc32c.ts";
 
@@ -32,14 +32,10 @@ export function startsAsFrames(bytes: Uint8Array): boolean {
 
 /** Writes a frame stream. Concatenate the results of its methods in order. */
 export class FrameWriter {
-  readonly #hash: Sha256;
+  readonly #hash = bulkSha256();
   #count = 0;
   #started = false;
   #finished = false;
-
-  constructor(hash: Sha256 = sha256.create()) {
-    this.#hash = hash;
-  }
 
   /** Encodes the parts as one frame, after the stream header if it is the first. Asserts the limit on their size. */
   push(...payload: Uint8Array[]): Uint8Array<ArrayBuffer> {
@@ -81,25 +77,15 @@ export class FrameWriter {
 
 type Expecting = "header" | "frame header" | "payload" | "trailer" | "end";
 
-/** A SHA-256 that is fed in parts. */
-export interface Sha256 {
-  update(bytes: Uint8Array): unknown;
-  digest(): Uint8Array;
-}
-
 /** Reads a frame stream from chunks of any size. */
 export class FrameReader {
-  readonly #hash: Sha256;
+  readonly #hash = bulkSha256();
   #parts: Uint8Array[] = [];
   #have = 0;
   #expecting: Expecting = "header";
   #need: number = HEADER.length;
   #crc = 0;
   #count = 0;
-
-  constructor(hash: Sha256 = sha256.create()) {
-    this.#hash = hash;
-  }
 
   /** Whole frames read so far. */
   get count(): number {

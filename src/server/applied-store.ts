@@ -8,6 +8,7 @@ import type { Command, CommandResult } from "../state/command.ts";
 import { fenceMove } from "../state/commands/source-of-truth-fence.ts";
 import { StateStore } from "../state/store.ts";
 import { isOverQuota } from "../types/error.ts";
+import { nativeHash } from "../util/native-hash.ts";
 import type { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
 import type { ServerPart } from "./server-part.ts";
@@ -71,6 +72,8 @@ export class AppliedStore {
 
   constructor(host: AppliedStoreHost) {
     this.#host = host;
+    // For a platform that a program has written. Ours have made their offer already.
+    nativeHash.sha256 ??= host.platform.sha256?.bind(host.platform);
     this.#stored = StoredState.of(host.platform);
     this.#use(this.#state);
   }

@@ -3,6 +3,7 @@
 // https://developer.hashicorp.com/consul/api-docs/snapshot
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../types/error.ts";
+import { bulkSha256 } from "./bulk-sha256.ts";
 import { concat, hex, text, utf8 } from "./bytes.ts";
 import { tarEnd, tarHeader, tarPadding, TarReader } from "./tar.ts";
 
@@ -56,7 +57,7 @@ export class SnapshotTarReader {
   readonly #sums = new Map<string, string>();
   readonly #side = new Map<string, Uint8Array>();
   #name = "";
-  #hash = sha256.create();
+  #hash = bulkSha256();
   #pieces: Uint8Array[] = [];
   #stateSize = 0;
 
@@ -110,7 +111,7 @@ export class SnapshotTarReader {
     if (name !== STATE && size > SIDE_FILE_MAX) throw refused(`${name} is too large`);
     if (name === STATE) this.#stateSize = size;
     this.#name = name;
-    this.#hash = sha256.create();
+    this.#hash = bulkSha256();
     this.#pieces = [];
   }
 

@@ -9,6 +9,7 @@ import type { ConnectionIo, ConnectionSettings } from "../../../src/cli/agent-ad
 import { resolveConnection } from "../../../src/cli/agent-address-and-token.ts";
 import { systemClock } from "../../../src/client/clock.ts";
 import type { ClientOptions } from "../../../src/client/app-client.ts";
+import { nativeHash } from "../../../src/util/native-hash.ts";
 import { checkedFetch, cliFetch } from "./fetch.ts";
 import { readableError } from "../file-error.ts";
 import type {
@@ -28,6 +29,8 @@ const SIGNALS: readonly CliSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
 
 /** @param args the arguments after the program name */
 export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgent: CliIo["runAgent"]): CliIo {
+  // Loaded on first use, since few commands hash. Bun 1.2.0 has no getBuiltinModule.
+  nativeHash.sha256 ??= () => process.getBuiltinModule?.("node:crypto").createHash("sha256");
   const { stdout, stderr } = outputs();
   return {
     ...connectionIo(),

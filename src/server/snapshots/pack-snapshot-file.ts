@@ -1,6 +1,6 @@
 // Packs and unpacks a snapshot file: the tar of util/snapshot-tar.ts, compressed by gzip.
-import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../types/error.ts";
+import { bulkSha256 } from "../../util/bulk-sha256.ts";
 import { concat } from "../../util/bytes.ts";
 import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
 import { isConsulState, snapshotTarEnds, SnapshotTarReader, type SnapshotMeta } from "../../util/snapshot-tar.ts";
@@ -96,7 +96,7 @@ export async function packSnapshotFile(
       await pause?.();
     }
   }
-  const hash = sha256.create();
+  const hash = bulkSha256();
   for await (const slice of slices()) hash.update(slice);
   const meta = { Version: 1, ID: `1-${index}-${Math.floor(wallMs)}`, Index: index, Term: 1, Size: state.length };
   const { head, tail } = snapshotTarEnds(meta, hash.digest(), Math.floor(wallMs / 1000));

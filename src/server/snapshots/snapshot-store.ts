@@ -1,7 +1,7 @@
 // Snapshots on durable storage. Each is written in slices from an immutable view while writes continue, and is verified
 // in full before use. The newest two are kept. The file uses the framing of codec/snapshot-frame.ts. Its first record
 // is the log position, and the rest come from state/snapshot.ts.
-import { FrameReader, FrameWriter, type Sha256 } from "../../codec/snapshot-frame.ts";
+import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";
 import { arrayHead } from "../../codec/list-in-parts.ts";
 import { decode, Encoder, SHARED } from "../../codec/value.ts";
 import { pacer, pushInTurns, STEP_BYTES } from "../../host/async-turns.ts";
@@ -28,13 +28,12 @@ export async function saveSnapshot(
   timers: Timers,
   point: SnapshotPoint,
   view: StateSnapshot,
-  hash?: Sha256,
 ): Promise<number> {
   const name = nameOf(point);
   const file = await blobs.create(name);
   let bytes = 0;
   try {
-    for await (const chunk of encodeSnapshot(timers, point, view, hash)) {
+    for await (const chunk of encodeSnapshot(timers, point, view)) {
       await file.write(chunk);
       bytes += chunk.length;
     }
@@ -49,7 +48,7 @@ export async function saveSnapshot(
 
 /** Loads the newest intact snapshot, or returns null. Damaged ones are reported to `damaged` and skipped. */
 export async function loadSnapshot(
-  platform: Pick<Platform, "blobs" | "sha256">,
+  platform: Pick<Platform, "blobs">,
   damaged: (name: string, error: unknown) => void,
 ): Promise<LoadedSnapshot | null> {
   const { blobs } = platform;
@@ -58,7 +57,7 @@ export async function loadSnapshot(
     const chunks = await blobs.open(name);
     if (chunks === null) continue;
     try {
-      const decoder = new SnapshotDecoder(undefined, null, platform.sha256?.());
+      const decoder = new SnapshotDecoder();
       for await (const chunk of chunks) decoder.push(chunk);
       return decoder.finish();
     } catch (error) {
@@ -75,9 +74,8 @@ export async function* encodeSnapshot(
   timers: Timers,
   point: SnapshotPoint,
   view: Pick<StateSnapshot, "records">,
-  hash?: Sha256,
 ): AsyncGenerator<Uint8Array> {
-  const writer = new FrameWriter(hash);
+  const writer = new FrameWriter();
   const pace = pacer(timers);
   // A frame ends by its real size, because a row of any table can be large.
   const batch = new Encoder();
@@ -110,7 +108,7 @@ export async function decodeInSlices(timers: Timers, snapshot: Chunks): Promise<
 export class SnapshotDecoder {
   /** Replaces each checked record. Null leaves it out. */
   rewrite: ((record: SnapshotRecord) => SnapshotRecord | null) | null = null;
-  readonly #reader: FrameReader;
+  readonly #reader = new FrameReader();
   readonly #restorer: StateRestorer;
   readonly #check: ((record: SnapshotRecord) => void) | undefined;
   #point: SnapshotPoint | null = null;
@@ -119,8 +117,7 @@ export class SnapshotDecoder {
    * @param check validates each record, and throws to reject it.
    * @param storage receives the rows. Without it, the store is built in memory.
    */
-  constructor(check?: (record: SnapshotRecord) => void, storage: StateStorage | null = null, hash?: Sha256) {
-    this.#reader = new FrameReader(hash);
+  constructor(check?: (record: SnapshotRecord) => void, storage: StateStorage | null = null) {
     this.#restorer = new StateRestorer(storage);
     this.#check = check;
   }

@@ -24,7 +24,7 @@ const ENTRY_BYTES = 512;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
-  readonly platform: Pick<Platform, "now" | "blobs" | "sha256" | "memory" | "cacheBytes">;
+  readonly platform: Pick<Platform, "now" | "blobs" | "memory" | "cacheBytes">;
   readonly timers: Timers;
   readonly instruments: ServerInstruments;
   readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
@@ -118,7 +118,7 @@ export class SnapshotTaker implements ServerPart {
       const view = store.state.snapshot();
       const createdMs = platform.now();
       await store.recorder?.flush();
-      this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view, platform.sha256?.());
+      this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);
       const endedMs = platform.now();
       this.#logBytes -= logBytes;
       this.#hasFailed = false;

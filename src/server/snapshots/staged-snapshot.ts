@@ -2,10 +2,10 @@
 // an immutable view of the state is encoded twice: once for the length and checksum, and again while streaming. This
 // works even on a full disk. If the state lives in table storage, it is staged in a blob and streamed from there,
 // unless a quota forbids that.
-import { sha256 } from "@noble/hashes/sha2.js";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
+import { bulkSha256 } from "../../util/bulk-sha256.ts";
 import { snapshotTarEnds } from "../../util/snapshot-tar.ts";
 
 /** Blobs that one request needs. They are deleted at each start. */
@@ -45,7 +45,7 @@ const deleteStaged = (blobs: Blobs, name: string): Promise<void> =>
 async function stage({ blobs, id, wallMs, point, chunks }: StagingOptions): Promise<StagedSnapshot> {
   const name = `${STAGED_PREFIX}${id}`;
   const file = blobs === null ? null : await blobs.create(name);
-  const hash = sha256.create();
+  const hash = bulkSha256();
   let Size = 0;
   try {
     for await (const chunk of chunks()) {

@@ -141,7 +141,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/snapshots/snapshot-taker.ts",
-        "      this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view, platform.sha256?.());",
+        "      this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);",
         "      this.#host.taken(point);\n      await saveSnapshot(platform.blobs, timers, point, view);",
       ),
     ],

@@ -1,0 +1,10 @@
+// Where a runtime offers its hash to bulk-sha256.ts. It is a file of its own, so that the offer loads nothing.
+
+/** A SHA-256 that is fed in parts. */
+export interface Sha256 {
+  update(bytes: Uint8Array): unknown;
+  digest(): Uint8Array;
+}
+
+/** Set by the platform and by the command line. */
+export const nativeHash: { sha256?: (() => Sha256 | undefined) | undefined } = {};
