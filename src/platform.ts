@@ -282,6 +282,7 @@ export interface Blobs {
 }
 
 export interface BlobWriter {
+  /** The caller may reuse `chunk` once this has resolved. */
   write(chunk: Uint8Array): Promise<void>;
   commit(): Promise<void>;
   abort(): Promise<void>;

@@ -7,6 +7,7 @@
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import { bulkSha256 } from "../util/bulk-sha256.ts";
+import type { Room } from "../util/byte-pool.ts";
 import { concat, equal } from "../util/bytes.ts";
 import { crc32c } from "../util/crc32c.ts";
 
@@ -36,6 +37,12 @@ export class FrameWriter {
   #count = 0;
   #started = false;
   #finished = false;
+  readonly #room: Room | undefined;
+
+  /** @param room holds each frame. The default is new memory. */
+  constructor(room?: Room) {
+    this.#room = room;
+  }
 
   /** Encodes the parts as one frame, after the stream header if it is the first. Asserts the limit on their size. */
   push(...payload: Uint8Array[]): Uint8Array<ArrayBuffer> {
@@ -52,7 +59,8 @@ export class FrameWriter {
     const view = new DataView(header.buffer);
     view.setUint32(0, length);
     view.setUint32(4, crc);
-    return concat([this.#header(), header, ...payload]);
+    const start = this.#header();
+    return concat([start, header, ...payload], this.#room?.(start.length + header.length + length));
   }
 
   /** Returns the trailer. */

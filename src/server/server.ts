@@ -15,6 +15,7 @@ import { AccessHold } from "./acl/access-hold.ts";
 import { AclDuties } from "./acl/initialize-and-reap-tokens.ts";
 import { AclRequests } from "./acl/acl-requests.ts";
 import { mayRevoke } from "./acl/pending-revocations.ts";
+import type { Room } from "../util/byte-pool.ts";
 import { AppliedStore } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { valueOf } from "./consensus/proposal-errors.ts";
@@ -198,7 +199,7 @@ export class Server implements LocalServer {
   }
 
   /** The store as a snapshot file. `chunks` yields the same bytes each time. */
-  snapshot(): { point: SnapshotPoint; chunks(): AsyncGenerator<Uint8Array> } {
+  snapshot(): { point: SnapshotPoint; chunks(room?: Room): AsyncGenerator<Uint8Array> } {
     const point = this.#running.pointAt(this.appliedIndex);
     return { point, chunks: encodeSnapshot.bind(null, this.timers, point, this.state.snapshot()) };
   }

@@ -20,3 +20,15 @@ export function allocate(length: number): Uint8Array<ArrayBuffer> {
   used += length;
   return cut;
 }
+
+/** Provides `length` bytes to fill. */
+export type Room = (length: number) => Uint8Array<ArrayBuffer>;
+
+/** Provides the same memory each time, so each result is valid only until the next. New memory costs five copies. */
+export function reusedRoom(): Room {
+  let buffer = new Uint8Array(0);
+  return (length) => {
+    if (length > buffer.length) buffer = new Uint8Array(length + (length >>> 2));
+    return buffer.subarray(0, length);
+  };
+}

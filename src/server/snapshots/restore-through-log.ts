@@ -91,15 +91,21 @@ async function* whole(snapshot: Sized): AsyncGenerator<Uint8Array> {
 
 /** Full parts, because each takes a round of Raft, and then the last one. */
 async function* partsOf(snapshot: Chunks): AsyncGenerator<[data: Uint8Array, isLast: boolean]> {
-  let rest: Uint8Array = new Uint8Array(0);
+  let held: Uint8Array[] = [];
+  let missing = PART_BYTES;
   for await (const slice of slicesOf(snapshot, PART_BYTES)) {
-    rest = concat([rest, slice]);
-    if (rest.length <= PART_BYTES) continue;
-    yield [rest.subarray(0, PART_BYTES), false];
-    rest = rest.subarray(PART_BYTES);
+    if (missing > 0) held.push(slice.subarray(0, missing));
+    if (slice.length > missing) {
+      yield [joined(held), false];
+      held = [slice.subarray(missing)];
+      missing += PART_BYTES;
+    }
+    missing -= slice.length;
   }
-  yield [rest, true];
+  yield [joined(held), true];
 }
+
+const joined = (pieces: readonly Uint8Array[]): Uint8Array => (pieces.length === 1 ? pieces[0]! : concat(pieces));
 
 /** What `RestoreWriter` needs from the leader. */
 export interface RestoreHost {

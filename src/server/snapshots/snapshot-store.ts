@@ -3,7 +3,7 @@
 // is the log position, and the rest come from state/snapshot.ts.
 import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";
 import { arrayHead } from "../../codec/list-in-parts.ts";
-import { decode, Encoder, SHARED } from "../../codec/value.ts";
+import { decode, Encoder, LOG_ENTRY } from "../../codec/value.ts";
 import { pacer, pushInTurns, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
@@ -13,6 +13,7 @@ import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../state/store.ts";
 import type { StateStorage } from "../../state/storage/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
+import { reusedRoom, type Room } from "../../util/byte-pool.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-file-names.ts";
 
@@ -33,7 +34,7 @@ export async function saveSnapshot(
   const file = await blobs.create(name);
   let bytes = 0;
   try {
-    for await (const chunk of encodeSnapshot(timers, point, view)) {
+    for await (const chunk of encodeSnapshot(timers, point, view, reusedRoom())) {
       await file.write(chunk);
       bytes += chunk.length;
     }
@@ -74,8 +75,9 @@ export async function* encodeSnapshot(
   timers: Timers,
   point: SnapshotPoint,
   view: Pick<StateSnapshot, "records">,
+  room?: Room,
 ): AsyncGenerator<Uint8Array> {
-  const writer = new FrameWriter();
+  const writer = new FrameWriter(room);
   const pace = pacer(timers);
   // A frame ends by its real size, because a row of any table can be large.
   const batch = new Encoder();
@@ -122,9 +124,11 @@ export class SnapshotDecoder {
     this.#check = check;
   }
 
+  /** The store may keep views into `chunk`, so it must never change. */
   push(chunk: Uint8Array): void {
     for (const frame of this.#reader.push(chunk)) {
-      const batch = decode(frame, SHARED) as unknown[];
+      // A large value stays in its frame, as it does in an entry.
+      const batch = decode(frame, LOG_ENTRY) as unknown[];
       const from = this.#point === null ? 1 : 0;
       if (this.#point === null) this.#point = batch[0] as SnapshotPoint;
       for (let at = from; at < batch.length; at++) {

@@ -175,7 +175,7 @@ export async function* readParts(
         heldBytes = 0;
       }
       const taken = rest.subarray(0, PART_BYTES - heldBytes);
-      held.push(taken.slice());
+      held.push(taken);
       heldBytes += taken.length;
       rest = rest.subarray(taken.length);
     }

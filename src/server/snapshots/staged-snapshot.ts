@@ -6,6 +6,7 @@ import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { bulkSha256 } from "../../util/bulk-sha256.ts";
+import { reusedRoom, type Room } from "../../util/byte-pool.ts";
 import { snapshotTarEnds } from "../../util/snapshot-tar.ts";
 
 /** Blobs that one request needs. They are deleted at each start. */
@@ -27,7 +28,7 @@ export interface StagingOptions {
   wallMs: number;
   point: SnapshotPoint;
   /** The encoded state, from `Server.snapshot`. Every call must yield the same bytes. */
-  chunks(): AsyncIterable<Uint8Array>;
+  chunks(room?: Room): AsyncIterable<Uint8Array>;
 }
 
 /** Creates a snapshot. @throws OperationalError from blob storage, such as `disk-full`. */
@@ -48,7 +49,7 @@ async function stage({ blobs, id, wallMs, point, chunks }: StagingOptions): Prom
   const hash = bulkSha256();
   let Size = 0;
   try {
-    for await (const chunk of chunks()) {
+    for await (const chunk of chunks(reusedRoom())) {
       hash.update(chunk);
       Size += chunk.length;
       await file?.write(chunk);
