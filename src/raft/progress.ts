@@ -26,6 +26,8 @@ export class Progress {
   isPaused = false;
   /** In `snapshot`: the newest snapshot's index when the transfer was requested. */
   snapshotIndex = 0;
+  /** Positive while it catches up after a snapshot: the entries that the last compaction kept for it, or Infinity. */
+  sparedEntries = 0;
   /** No snapshot is sent before this time. */
   snapshotAfterMs: number = -Infinity;
   /** When the peer last replied. Initially, when tracking began. */
@@ -77,6 +79,7 @@ export class Progress {
   becomeSnapshot(snapshotIndex: number): void {
     this.#become("snapshot");
     this.snapshotIndex = snapshotIndex;
+    this.sparedEntries = Infinity;
   }
 
   becomeLost(): void {

@@ -3,11 +3,14 @@
 import { assert } from "../util/assert.ts";
 import type { RaftCore } from "./core.ts";
 import { heardLeader } from "./election-timer.ts";
+import type { Progress } from "./progress.ts";
 import { becomeFollower } from "./role.ts";
 import type { SnapshotPoint } from "./types.ts";
 
 /** How much log may be retained for a follower that is receiving an older snapshot, in units of `trailingEntries`. */
 const PATIENCE = 4;
+/** For how many election timeouts it may be silent. Its replies wait behind the snapshot, on the link and the disk. */
+const SILENCE = 20;
 
 /** Compacts the log below a durable local snapshot, except for the trailing entries. */
 export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
@@ -19,7 +22,7 @@ export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   let index = Math.min(snapshot.index, core.persistence.stableIndex);
   if (index <= log.baseIndex) return;
   index = log.trailing(index, limits.trailingEntries, limits.trailingBytes);
-  index = Math.min(index, neededByFollowers(core));
+  index = spareFollowers(core, index);
   if (index <= log.baseIndex) return;
   const term = log.termAt(index)!;
   log.compact(index);
@@ -27,16 +30,30 @@ export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   core.emit({ type: "compact", index, term });
 }
 
-/** A follower that is receiving a snapshot needs the entries after it, or it would need snapshot after snapshot. */
-function neededByFollowers(core: RaftCore): number {
-  let index = Infinity;
+/**
+ * Lowers the index up to which the log is compacted. A follower needs the entries after its snapshot until it has
+ * caught up, or it would need snapshot after snapshot. One that does not gain on the log is given up.
+ */
+function spareFollowers(core: RaftCore, wanted: number): number {
+  let index = wanted;
   for (const progress of core.leadership?.progress.values() ?? []) {
-    if (progress.state !== "snapshot") continue;
-    if (core.now - progress.lastContactMs >= core.timings.electionTimeoutMs) continue;
-    if (core.snapshotIndex - progress.snapshotIndex > PATIENCE * core.limits.trailingEntries) continue;
-    index = Math.min(index, progress.snapshotIndex);
+    const needed = neededAfter(progress);
+    if (progress.state !== "snapshot") {
+      const spared = wanted - needed;
+      progress.sparedEntries = spared < progress.sparedEntries ? spared : 0;
+      if (progress.sparedEntries <= 0 || needed < core.log.baseIndex) continue;
+    }
+    if (core.now - progress.lastContactMs >= SILENCE * core.timings.electionTimeoutMs) continue;
+    if (core.snapshotIndex - needed > PATIENCE * core.limits.trailingEntries) continue;
+    index = Math.min(index, needed);
   }
   return index;
+}
+
+/** Where the entries that a follower lacks begin. After a transfer it is probed there, until its own reply arrives. */
+function neededAfter({ state, snapshotIndex, next, match }: Progress): number {
+  if (state === "snapshot") return snapshotIndex;
+  return state === "probe" ? next - 1 : match;
 }
 
 /**
