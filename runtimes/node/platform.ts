@@ -39,7 +39,7 @@ import { knock } from "./peers/dialler.ts";
 import { descriptorLimit } from "./sockets/descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./host/forwarding-addresses.ts";
-import { cacheBytes, heapUse } from "./host/heap-watch.ts";
+import { cacheBytes, heapUse, residentUse } from "./host/heap-watch.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { portNamed } from "./checks/service-ports.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
@@ -96,6 +96,7 @@ export class NodePlatform implements Platform {
     memory: () => this.#memory(),
     openFilesMax: () => [descriptorLimit()].find(Number.isFinite) ?? null,
     heap: heapUse,
+    resident: residentUse,
     engine: engineFacts,
     usage: hostUsage,
     addresses: ownAddresses,

@@ -11,7 +11,7 @@ import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
-import { heapWatch } from "./host/heap-watch.ts";
+import { heapWatch, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
@@ -68,9 +68,10 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     const tool = selfCommand();
     instance = new AgentInstance({ ...read, runtime, flags, isAlone, tool, backupStore, starting, stopped: end });
     const { report } = instance.sink;
-    // Watch the heap during startup too. Bun is skipped because it does not use V8.
+    // Watch the memory during startup too. Bun's heap has no limit of its own.
     const warn = (message: string): void => report({ type: "log", level: "warn", module: "agent", message });
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
+    setInterval(residentWatch(warn), HEAP_CHECK_MS).unref();
     const running = await instance.start();
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
     if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, HEAP_CHECK_MS, read.config.server).unref();

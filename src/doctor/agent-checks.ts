@@ -22,6 +22,7 @@ const OPEN_FILES_MIN = 4096;
 const DISK_FULL = 0.9;
 /** From 80%, V8 ends a process that spends most of its time collecting garbage. */
 const HEAP_FULL = 0.7;
+const MACHINE_FULL = 0.7;
 const CRITICALLY_FULL = 0.95;
 const MIB = 1024 * 1024;
 
@@ -206,8 +207,28 @@ export function disk({ Disk, DataDir, Exposure }: AgentFacts): Verdict {
   ];
 }
 
-/** The JavaScript heap. */
-export function heap({ Heap }: AgentFacts): Verdict {
+/** The JavaScript heap, and the whole process, which also holds the values of keys. */
+export function heap({ Heap, Resident }: AgentFacts): Verdict {
+  if (Resident === undefined) return fullHeap(Heap);
+  // Bun reports the process as its heap.
+  return [...fullMachine(Resident), ...(Heap?.Limit === Resident.Limit ? [] : fullHeap(Heap))];
+}
+
+function fullMachine(resident: Fill): Verdict {
+  const part = partOf(resident);
+  if (part < MACHINE_FULL) return [];
+  const limit = Math.round(resident.Limit / MIB);
+  return [
+    {
+      Severity: part >= CRITICALLY_FULL ? "critical" : "warning",
+      Problem: `The agent uses ${percent(part)} of the ${limit} MiB of its machine or container, so the system may kill it.`,
+      Remedy: "Give it twice as much memory, or store less data. On another machine, this shows the largest folders:",
+      Commands: ["proconsul snapshot save sizes.snap", "proconsul snapshot inspect -kvdetails sizes.snap"],
+    },
+  ];
+}
+
+function fullHeap(Heap: Fill | null): Verdict {
   if (Heap === null) return notTold("the limit of its heap");
   const part = partOf(Heap);
   if (part < HEAP_FULL) return [];

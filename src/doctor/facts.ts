@@ -178,6 +178,8 @@ export interface AgentFacts {
   OpenFilesMax: number | null;
   /** In bytes. */
   Heap: Fill | null;
+  /** The bytes of the process, and of its machine or container. Older agents do not say. */
+  Resident?: Fill;
   /** Only from a datacenter that accounts for its memory. */
   Held?: HeldMemory;
   /** The folders whose large values the journal dropped in the last day. Null stands for those that ACLs hide. */

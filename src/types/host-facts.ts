@@ -11,6 +11,8 @@ export interface HostFacts {
   /** How many files the process may open, or null if that is not known. */
   openFilesMax?(): number | null;
   heap?(): HeapUse;
+  /** Resident memory, and that of the machine or container. The limit is Infinity if it is not known. */
+  resident?(): HeapUse;
   /** Absent if the runtime does not measure these things. */
   readonly engine?: EngineFacts | undefined;
   /** Reads the machine's resource usage. The disk is the one that holds `directory`. */

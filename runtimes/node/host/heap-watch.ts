@@ -1,4 +1,5 @@
 // Warns when the heap is nearly full. Garbage collection then dominates, and a start can take a minute, not seconds.
+// It also warns when the machine or container is nearly full, because the values of keys lie outside the heap.
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../../src/platform.ts";
@@ -25,8 +26,10 @@ const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFac
 });
 
 /** Implements `HostFacts.heap`. Bun's heap has no limit, so there it compares the process with the machine. */
-export function heapUse(): HeapUse {
-  if (!LACKS_V8_HEAP) return oldGeneration(getHeapStatistics());
+export const heapUse = (): HeapUse => (LACKS_V8_HEAP ? residentUse() : oldGeneration(getHeapStatistics()));
+
+/** Implements `HostFacts.resident`. */
+export function residentUse(): HeapUse {
   return { used: ifAvailable(() => process.memoryUsage.rss()) ?? 0, limit: memoryLimit() };
 }
 
@@ -44,16 +47,34 @@ export const cacheBytes = (): number => cacheBytesFor(memoryLimit(), heapUse().l
 
 /** Returns a function to call periodically. @param warn called once each time the heap becomes nearly full */
 export function heapWatch(warn: (message: string) => void, facts: () => HeapFacts = getHeapStatistics): () => void {
+  return whenFull(
+    () => oldGeneration(facts()),
+    (figures) =>
+      warn(
+        `The heap is nearly full: ${figures}. Everything takes much longer, and the agent may run out of memory. ` +
+          `Raise the limit, for example with ${FLAGS_VARIABLE}=--max-old-space-size=4096 (MiB), or store less data`,
+      ),
+  );
+}
+
+/** Like `heapWatch`, for the whole process. */
+export function residentWatch(warn: (message: string) => void, use: () => HeapUse = residentUse): () => void {
+  return whenFull(use, (figures) =>
+    warn(
+      `The agent uses most of the memory of its machine or container: ${figures}. The system may kill it. ` +
+        "Give it more memory, or store less data",
+    ),
+  );
+}
+
+function whenFull(use: () => HeapUse, say: (figures: string) => void): () => void {
   let isSaid = false;
   return () => {
-    const { used, limit } = oldGeneration(facts());
+    const { used, limit } = use();
     const part = used / limit;
     if (part < ROOM_AGAIN) isSaid = false;
     if (isSaid || part < FULL) return;
     isSaid = true;
-    warn(
-      `The heap is nearly full: ${Math.round(used / MIB)} of ${Math.round(limit / MIB)} MiB. Everything takes much longer, and the agent may run out of memory. ` +
-        `Raise the limit, for example with ${FLAGS_VARIABLE}=--max-old-space-size=4096 (MiB), or store less data`,
-    );
+    say(`${Math.round(used / MIB)} of ${Math.round(limit / MIB)} MiB`);
   };
 }

@@ -175,6 +175,19 @@ test("`doctor` reports a low open-file limit, a full disk and a full heap, most 
   for (const check of ["open-files", "heap", "disk"]) passes(await examine(running), check);
 });
 
+test("`doctor` reports an agent that fills its machine, though its heap has room", async (t) => {
+  const use = { used: 1500 * MIB, limit: 2000 * MIB };
+  const host = Object.assign(new Machine(), { resident: () => use });
+  const { running } = await single(t, { platform: { host } });
+  assert.equal(finding(await examine(running), "heap", /75% of the 2000 MiB of its machine/).Severity, "warning");
+  for (use.limit of [4000 * MIB, Infinity]) passes(await examine(running), "heap");
+  // As on Bun.
+  use.limit = 1550 * MIB;
+  host.heap = host.resident;
+  const findings = (await examine(running)).Findings.filter(({ Check }) => Check === "heap");
+  assert.deepEqual(findings.map(({ Severity }) => Severity), ["critical"]);
+});
+
 test("`doctor` reports an unverified or failing backup", async (t) => {
   const storage = new MemoryObjects();
   const agent = await single(t, {

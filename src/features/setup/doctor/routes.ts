@@ -137,6 +137,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { caFile } = config.tls.internalRpc;
     const isBehind = agent.role.server?.reads.catchUp.isDone === false;
     const heap = host?.heap?.();
+    const resident = host?.resident?.();
     const disk = usage?.disk;
     const LostDatacenters = lostDatacenters(agent);
     const LockOut = followers.get(agent)?.facts();
@@ -176,6 +177,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
         caFile.endsWith(`/${CA_FILE}`) && { ConfigDir: caFile.slice(0, -CA_FILE.length - 1) }),
       OpenFilesMax: host?.openFilesMax?.() ?? null,
       Heap: heap ? { Used: heap.used, Limit: heap.limit } : null,
+      ...(resident && resident.limit < Infinity && { Resident: { Used: resident.used, Limit: resident.limit } }),
       ...(agent.role.server?.memory && { Held: agent.role.server.memory.use }),
       ...(CrowdedFolders.length > 0 && { CrowdedFolders }),
       DataDir: config.dataDir,
