@@ -13,6 +13,7 @@ import type { TableStorage } from "./state/storage/stored-tables.ts";
 import type { HostFacts } from "./types/host-facts.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
 import type { QuotaReport } from "./types/usage.ts";
+import type { Chunks } from "./util/chunks.ts";
 import type { MemoryBudget } from "./util/memory-budget.ts";
 import type { Sha256 } from "./util/native-hash.ts";
 
@@ -124,6 +125,8 @@ export interface Platform {
   readonly compression?: Compression;
   /** Compresses a whole body. Absent if a `CompressionStream` is as fast. */
   readonly gzip?: (body: string | Uint8Array) => Promise<Uint8Array<ArrayBuffer>>;
+  /** For snapshot files. Absent if a `CompressionStream` is as fast. */
+  readonly gzipStreams?: GzipStreams;
   /** Starts a native SHA-256, for snapshots. If absent, they are slower. The first one serves the whole process. */
   sha256?(): Sha256;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
@@ -138,6 +141,13 @@ export interface Platform {
   readonly grpcAddresses?: ((port: "grpc" | "grpcTls") => readonly ListenAddress[]) | undefined;
   /** True if the platform implements `auto_reload_config`. Otherwise that setting is refused. */
   readonly watchesConfig?: boolean;
+}
+
+/** Gzip that works only as fast as its result is read. */
+export interface GzipStreams {
+  compress(chunks: Chunks): AsyncGenerator<Uint8Array>;
+  /** Throws the runtime's own error for damaged input. */
+  decompress(chunks: Chunks): AsyncGenerator<Uint8Array>;
 }
 
 /** A server's access to its backup archive. */

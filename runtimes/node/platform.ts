@@ -31,6 +31,7 @@ import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
 import { nativeHash, type Sha256 } from "../../src/util/native-hash.ts";
 import { compression, gzip } from "./compression.ts";
+import { gzipStreams } from "./gzip-streams.ts";
 import { dialError, dialTimeout } from "./sockets/dial-error.ts";
 import { withGossip } from "./peers/gossip-client.ts";
 import { http2ProbeBy } from "./checks/http2-transport.ts";
@@ -120,6 +121,7 @@ export class NodePlatform implements Platform {
     (await import("./telemetry/statsd-sender.ts")).sendStatsd(...args);
   readonly compression: Compression = compression;
   readonly gzip: typeof gzip = gzip;
+  readonly gzipStreams: typeof gzipStreams = gzipStreams;
   readonly sha256: () => Sha256 = sha256;
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;

@@ -64,7 +64,8 @@ async function save(c: Context): Promise<Reply> {
     "X-Consul-Lastcontact",
     String(Math.round(snapshot.lastContactMs)),
   ];
-  const tar = readable(gzipChunks(snapshot.tar()), () => {
+  const packed = c.agent.platform.gzipStreams?.compress(snapshot.tar()) ?? gzipChunks(snapshot.tar());
+  const tar = readable(packed, () => {
     snapshot.discard().catch((error: unknown) => c.agent.log.error("failed to delete a staged backup", { error }));
   });
   return reply(200, headers, tar);
@@ -145,11 +146,12 @@ const isHere = (c: Context): boolean => c.datacenter === "" || c.datacenter === 
 
 /** Sends a large state to the leader in parts, if it is ours and the leader takes them. */
 async function restoreOnMachine(c: Context, file: Chunks, choice: Choice | null): Promise<object | void> {
-  const { size, isConsul, state, whole } = await openSnapshotFile(file, () => ownTurn(c.agent.timers));
+  const { timers, platform } = c.agent;
+  const { size, isConsul, state, whole } = await openSnapshotFile(file, () => ownTurn(timers), platform.gzipStreams);
   const atOnce = async (): Promise<object | void> => inOneCall(c, (await whole()).state, choice);
   // Another datacenter's gateway may lead each part to a server of another version.
   if (size <= PART_BYTES || isConsul || !isHere(c)) return atOnce();
-  const id = hex(c.agent.platform.random(16));
+  const id = hex(platform.random(16));
   let offset = 0;
   const send = async (step: UploadStep["step"]): Promise<AccessReport | null | void> =>
     c.act(snapshotUpload, { id, offset, step, ...choice });

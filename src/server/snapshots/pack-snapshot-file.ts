@@ -1,4 +1,5 @@
 // Packs and unpacks a snapshot file: the tar of util/snapshot-tar.ts, compressed by gzip.
+import type { GzipStreams } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { bulkSha256 } from "../../util/bulk-sha256.ts";
 import { concat } from "../../util/bytes.ts";
@@ -26,9 +27,9 @@ export interface OpenSnapshotFile {
 }
 
 /** Starts to read a file. @throws OperationalError, now or later, if it is incomplete or corrupt. */
-export async function openSnapshotFile(file: Chunks, pause?: Pause): Promise<OpenSnapshotFile> {
+export async function openSnapshotFile(file: Chunks, pause?: Pause, gzip?: GzipStreams): Promise<OpenSnapshotFile> {
   const reader = new SnapshotTarReader();
-  const rest = stateChunks(file, reader, pause);
+  const rest = stateChunks(gzip?.decompress(file) ?? gunzipChunks(file), reader, pause);
   let head: Uint8Array = new Uint8Array(0);
   while (head.length < HEAD_BYTES) {
     const next = await rest.next();
@@ -60,10 +61,10 @@ export async function unpackSnapshotFile(
   return (await openSnapshotFile(file, pause)).whole();
 }
 
-async function* stateChunks(file: Chunks, reader: SnapshotTarReader, pause?: Pause): AsyncGenerator<Uint8Array> {
+async function* stateChunks(tar: Chunks, reader: SnapshotTarReader, pause?: Pause): AsyncGenerator<Uint8Array> {
   let sincePause = 0;
   try {
-    for await (const slice of slicesOf(gunzipChunks(file), SLICE_BYTES)) {
+    for await (const slice of slicesOf(tar, SLICE_BYTES)) {
       // The reader returns views into the slice. They need no copy, because the slice is not reused.
       const pieces = reader.push(slice);
       if (reader.stateSize > STATE_BYTES_MAX)
