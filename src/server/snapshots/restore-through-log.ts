@@ -11,7 +11,7 @@ import { concat } from "../../util/bytes.ts";
 import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
 import { type AccessRewrite, rewritten } from "../acl/rewrite-restored-access.ts";
 import type { StoredState } from "../stored-state.ts";
-import { decodeInSlices, SnapshotDecoder } from "./snapshot-store.ts";
+import { SnapshotDecoder, validateSnapshot } from "./snapshot-store.ts";
 
 /** One entry of a restore: the snapshot's bytes from `offset` on. An empty part cancels the restore. */
 export interface RestorePart extends Pick<Command, "atMs" | "by"> {
@@ -29,6 +29,9 @@ export type LoggedCommand = Command | RestorePart;
 
 /** A part is applied in one turn, and this is about 5 ms of work. */
 export const PART_BYTES: number = 128 * 1024;
+/** Large values are little work for their size, so a snapshot whose average record is large takes fewer rounds. */
+const LARGE_RECORD_BYTES = 4096;
+const LARGE_PART_BYTES = 512 * 1024;
 /** A restore is abandoned after this many entries without a new part, because it blocks snapshots. */
 const ENTRIES_BETWEEN_MAX = 16_384;
 const CALL_OFF_MS = 1000;
@@ -89,16 +92,18 @@ async function* whole(snapshot: Sized): AsyncGenerator<Uint8Array> {
   if (length !== snapshot.length) throw new OperationalError("storage-failed", "the uploaded snapshot is gone");
 }
 
+type Parts = AsyncGenerator<[data: Uint8Array, isLast: boolean]>;
+
 /** Full parts, because each takes a round of Raft, and then the last one. */
-async function* partsOf(snapshot: Chunks): AsyncGenerator<[data: Uint8Array, isLast: boolean]> {
+async function* partsOf(snapshot: Chunks, partBytes: number): Parts {
   let held: Uint8Array[] = [];
-  let missing = PART_BYTES;
+  let missing = partBytes;
   for await (const slice of slicesOf(snapshot, PART_BYTES)) {
     if (missing > 0) held.push(slice.subarray(0, missing));
     if (slice.length > missing) {
       yield [joined(held), false];
       held = [slice.subarray(missing)];
-      missing += PART_BYTES;
+      missing += partBytes;
     }
     missing -= slice.length;
   }
@@ -149,9 +154,11 @@ export class RestoreWriter {
       const stored = this.#stored();
       if (stored?.canStage !== true) {
         const bytes = "length" in snapshot ? (snapshot as Sized) : await gathered(snapshot);
-        // Only the level is kept, so that this copy of the store is freed before the next is built.
-        await this.#needLevel((await decodeInSlices(timers, bytes)).store.level, reachLevel);
-        await this.#writeParts(rewrite ? rewritten(timers, whole(bytes), rewrite) : whole(bytes), by, rewrite);
+        const { level, records } = await validateSnapshot(timers, bytes);
+        await this.#needLevel(level, reachLevel);
+        const partBytes = bytes.length / records < LARGE_RECORD_BYTES ? PART_BYTES : LARGE_PART_BYTES;
+        const logged = rewrite ? rewritten(timers, whole(bytes), rewrite) : whole(bytes);
+        await this.#writeParts(partsOf(logged, partBytes), by, rewrite);
       } else
         await stored.stage(
           timers,
@@ -183,12 +190,12 @@ export class RestoreWriter {
     if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
   }
 
-  async #writeParts(snapshot: Chunks, by: Author | undefined, rewrite: AccessRewrite | undefined): Promise<void> {
+  async #writeParts(parts: Parts, by: Author | undefined, rewrite: AccessRewrite | undefined): Promise<void> {
     const restore = Symbol();
     this.#open = restore;
     try {
       let offset = 0;
-      for await (const [data, isLast] of partsOf(snapshot)) {
+      for await (const [data, isLast] of parts) {
         rewrite?.check();
         await this.#writePart(offset, isLast, data, by);
         offset += data.length;

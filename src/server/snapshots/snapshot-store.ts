@@ -97,13 +97,17 @@ export async function* encodeSnapshot(
 }
 
 /**
- * Decodes and validates a user-supplied snapshot, a slice at a time.
+ * Validates a user-supplied snapshot, a slice at a time. Its store is not kept, to leave room for the next.
  * @throws OperationalError if it is damaged or incomplete, or has invalid records.
  */
-export async function decodeInSlices(timers: Timers, snapshot: Chunks): Promise<LoadedSnapshot> {
-  const decoder = new SnapshotDecoder(checkSnapshotRecord);
+export async function validateSnapshot(timers: Timers, snapshot: Chunks): Promise<{ level: number; records: number }> {
+  let records = 0;
+  const decoder = new SnapshotDecoder((record) => {
+    checkSnapshotRecord(record);
+    records++;
+  });
   await pushInTurns(decoder, snapshot, pacer(timers));
-  return decoder.finish();
+  return { level: decoder.finish().store.level, records };
 }
 
 /** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */
