@@ -103,6 +103,7 @@ export class Server implements LocalServer {
       address: addressOf,
       committed: (logIndex) => store.leaderCommitted(logIndex),
       guard: (from) => group.recovery.guard(from),
+      refreshSnapshot: () => snapshots.refresh(),
     });
     this.reads = new Reads({ ...host, blocking: this.#answers.blocking });
     const memory = (this.memory = MemoryGuard.of(host));

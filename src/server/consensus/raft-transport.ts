@@ -27,6 +27,8 @@ export interface RaftTransportOptions {
   address(id: string): string | null;
   /** @throws OperationalError if calls from this server must be refused. */
   guard(from: Peer): void;
+  /** A snapshot is about to be sent. */
+  refreshSnapshot?(): Promise<void>;
   /** A leader has reported its commit index. */
   committed(logIndex: number): void;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
@@ -90,6 +92,7 @@ export class RaftTransport {
       timers,
       address,
       isVoter: (id) => isVoter(options.consensus()?.raft.configuration ?? NO_SERVERS, id),
+      refresh: () => options.refreshSnapshot?.(),
       sent: (to, index, ok) => options.consensus()?.snapshotSent(to, index, ok),
       log,
     });

@@ -21,6 +21,8 @@ const THRESHOLD_FACTOR_MAX = 8;
 const LOG_BYTES_MIN = 8 * 1024 * 1024;
 /** A threshold above the default raises that in proportion, up to the size at which a snapshot does not wait. */
 const ENTRY_BYTES = 512;
+/** A byte of log costs a follower at least this many times what a byte of a new snapshot costs the leader. */
+const REPLAY_COST = 8;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
@@ -36,7 +38,8 @@ export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshol
 /** Schedules and takes snapshots. */
 export class SnapshotTaker implements ServerPart {
   readonly #host: SnapshotTakerHost;
-  #busy = false;
+  /** The snapshot in progress. */
+  #saving: Promise<void> | null = null;
   /** Bytes applied since the last successful snapshot started. */
   #logBytes = 0;
   /** The size of the last snapshot. */
@@ -95,14 +98,22 @@ export class SnapshotTaker implements ServerPart {
     this.#logBytes += bytes;
     // Each entry is judged alone, because a server that sleeps forgets the sum, and loads its log when it wakes.
     const isLarge = bytes > (cacheSize(this.#host.platform.memory, "log", this.#host.snapshotThreshold) ?? Infinity);
-    if (!this.#hasFailed && (isLarge || this.#isDue(THRESHOLD_FACTOR_MAX))) void this.take();
+    if (!this.#hasFailed && this.#saving === null && (isLarge || this.#isDue(THRESHOLD_FACTOR_MAX))) void this.take();
   }
 
-  /** Takes a snapshot now, unless one is in progress. Failures are logged. */
+  /**
+   * Takes a snapshot for a follower, if that spares it a log of large entries. Raft keeps the log for the follower only
+   * up to a number of entries, which it counts from the older snapshot. So many small ones are better replayed.
+   */
+  async refresh(): Promise<void> {
+    const isLong = this.#logBytes > Math.max(LOG_BYTES_MIN, this.#snapshotBytes / REPLAY_COST);
+    if (isLong && this.#grown < this.#host.snapshotThreshold && !this.#hasFailed) await this.take();
+  }
+
+  /** Takes a snapshot now, or waits for the one in progress. Failures are logged. */
   async take(): Promise<void> {
-    if (this.#busy) return;
-    const logBytes = this.#logBytes;
-    const { platform, timers, instruments, store, log } = this.#host;
+    if (this.#saving !== null) return this.#saving;
+    const { store } = this.#host;
     if (store.isStored) {
       this.#logBytes = 0;
       this.#compactedAt = store.appliedIndex;
@@ -111,7 +122,12 @@ export class SnapshotTaker implements ServerPart {
     }
     // A snapshot taken now would lack the parts applied so far, which the rest depend on.
     if (store.isRestoring) return;
-    this.#busy = true;
+    await (this.#saving = this.#save().finally(() => (this.#saving = null)));
+  }
+
+  async #save(): Promise<void> {
+    const logBytes = this.#logBytes;
+    const { platform, timers, instruments, store, log } = this.#host;
     try {
       const point = this.#point;
       const startedMs = platform.now();
@@ -130,8 +146,6 @@ export class SnapshotTaker implements ServerPart {
       this.#hasFailed = true;
       if ((error as OperationalError).code === "disk-full") store.recorder?.giveWay();
       log("error", "failed to take snapshot; the log is kept until one succeeds", { error });
-    } finally {
-      this.#busy = false;
     }
   }
 }

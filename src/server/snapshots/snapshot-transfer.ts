@@ -51,6 +51,8 @@ export interface SnapshotSenderOptions {
   /** Returns a server's address, or null if it is unknown. */
   address(id: string): string | null;
   isVoter(id: string): boolean;
+  /** Called before each transfer. It may take a newer snapshot. */
+  refresh?(): Promise<void> | undefined;
   /** Called once at the end of each transfer; `index` is the snapshot's. */
   sent(to: string, index: number, ok: boolean): void;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
@@ -85,6 +87,7 @@ export class SnapshotSender {
     const { blobs, log, sent } = this.#options;
     let index = 0;
     try {
+      await this.#options.refresh?.();
       const name = await newestSnapshot(blobs);
       if (name === null) throw new OperationalError("not-found", "there is no snapshot to send");
       ({ index } = placeOf(name));
