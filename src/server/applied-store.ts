@@ -33,6 +33,9 @@ const COPIED_BYTES_MAX = 4 * 1024 * 1024;
 /** Earlier versions seldom compacted the log of a server that sleeps. Each start would read all of it. */
 const LEFT_ENTRIES_MAX = 256;
 
+/** From this size on, the memory of a value is worth more than the time to decode its entry. */
+const SHARED_BYTES_MIN = 16 * 1024;
+
 /** A write of this server that waits for its entry to be applied. */
 export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
 
@@ -160,8 +163,7 @@ export class AppliedStore {
     const { platform, instruments, parts } = this.#host;
     this.#applied = entry.index;
     this.#restoring.passed(entry);
-    const command =
-      entry.kind === "command" ? ((pending?.command ?? decode(entry.data, LOG_ENTRY)) as LoggedCommand) : null;
+    const command = entry.kind === "command" ? commandOf(entry, pending?.command ?? null) : null;
     if (command === null || command.type === "server.restore") return this.#applyOther(command, entry, pending);
     const committedMs = platform.now();
     const previousIndex = entry.index + this.#indexOffset - 1;
@@ -249,6 +251,12 @@ export class AppliedStore {
     this.#indexOffset = store.lastIndex - logIndex;
     for (const part of this.#host.parts) part.replaced?.(logIndex);
   }
+}
+
+/** A server's own command needs no decoding. But a large value would then be held twice, in the store and the log. */
+function commandOf({ data }: Entry, own: LoggedCommand | null): LoggedCommand {
+  const isKept = own !== null && (data.length < SHARED_BYTES_MIN || !("value" in own));
+  return isKept ? own : (decode(data, LOG_ENTRY) as LoggedCommand);
 }
 
 /** Removes the applied entries from storage. They stay in memory for now, where a backup may need them. */
