@@ -11,6 +11,7 @@ import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
+import { collectBuffersEarly } from "./host/collect-buffers.ts";
 import { heapWatch, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, imageDataDir } from "./config/image-data-dir.ts";
@@ -71,6 +72,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     // Watch the memory during startup too. Bun's heap has no limit of its own.
     const warn = (message: string): void => report({ type: "log", level: "warn", module: "agent", message });
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
+    else if (read.config.server) collectBuffersEarly();
     setInterval(residentWatch(warn), HEAP_CHECK_MS).unref();
     const running = await instance.start();
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
