@@ -130,7 +130,7 @@ test("an interrupted snapshot restore is cancelled in the log as soon as the dis
   assert.deepEqual(
     leader.entries.map(({ offset, data }) => [offset, data.length]),
     [
-      [0, 128 * 1024],
+      [0, 512 * 1024],
       [0, 0],
     ],
   );

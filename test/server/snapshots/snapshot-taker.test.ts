@@ -10,6 +10,7 @@ import { loadSnapshot } from "../../../src/server/snapshots/snapshot-store.ts";
 import { SnapshotTaker, type SnapshotTakerHost } from "../../../src/server/snapshots/snapshot-taker.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { nativeHash } from "../../../src/util/native-hash.ts";
 import { VirtualClock } from "../../host/virtual-clock.ts";
 import { kv, Log } from "../../state/fixtures.ts";
 
@@ -81,14 +82,17 @@ test("a server takes no snapshot while a restore is in progress", async () => {
   assert.equal(tries, 1);
 });
 
-test("a large log of few entries gets a snapshot at the interval, unless the last snapshot is larger", async () => {
+test("a large log of few entries gets a snapshot at the interval, unless the last snapshot is larger", async (t) => {
+  const { sha256 } = nativeHash;
+  t.after(() => void (nativeHash.sha256 = sha256));
+  nativeHash.sha256 = () => createHash("sha256");
   const MIB = 1024 * 1024;
   const clock = new VirtualClock();
   const timers = new Timers(clock);
   clock.wake = () => timers.wake();
   const log = new Log();
   log.value({ ...kv.set("large", ""), value: new Uint8Array(9 * MIB) });
-  const platform = { now: () => clock.now(), blobs: new MemoryBlobs(), sha256: () => createHash("sha256") };
+  const platform = { now: () => clock.now(), blobs: new MemoryBlobs() };
   let started = 0;
   let taken = 0;
   const isBusy = (): boolean => taken < started;
@@ -126,6 +130,7 @@ test("a large log of few entries gets a snapshot at the interval, unless the las
   assert.deepEqual(await grow(1), [3, 3]);
   taker.stop();
   // The portable SHA-256 agrees with the one that wrote the file.
+  nativeHash.sha256 = undefined;
   const loaded = await loadSnapshot({ blobs: platform.blobs }, (name) => assert.fail(name));
   assert.equal(loaded?.store.hash(), log.store.hash());
 });

@@ -1,0 +1,58 @@
+// Servers whose store consists of large values.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Cluster, type Node } from "../cluster.ts";
+
+const VALUE_BYTES = 250_000;
+
+async function put(node: Node, key: number): Promise<void> {
+  let status = 0;
+  const value = new Uint8Array(VALUE_BYTES).fill(node.server.appliedIndex);
+  void node.fetch("PUT", `/v1/kv/large/${key}`, value).then((reply) => (status = reply.status));
+  await node.cluster.until(() => status !== 0, "a put");
+  assert.equal(status, 200);
+}
+
+const logged = (node: Node, start: string) => node.logs.filter(({ message }) => message.startsWith(start));
+
+test("a new server on a slow link needs one snapshot, while the leader takes others", async (t) => {
+  const raft = { snapshotThreshold: 1, trailingLogs: 8 };
+  const cluster = await Cluster.start(1, { raft, platformOf: () => ({ cacheBytes: 1 << 20 }) });
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  for (let key = 0; key < 32; key++) await put(leader, key);
+  cluster.bytesPerMs = 1000;
+  const added = await cluster.join();
+  await cluster.until(() => logged(leader, "sending snapshot").length > 0, "a transfer");
+  cluster.cut([added]);
+  await cluster.advance(1000);
+  const taken = logged(leader, "snapshot complete").length;
+  for (let key = 0; key < 10; key++) await put(leader, key);
+  await cluster.until(() => logged(leader, "snapshot complete").length > taken, "another snapshot");
+  cluster.heal();
+  await cluster.until(() => added.server.appliedIndex === leader.server.appliedIndex, "the new server", 120_000);
+  assert.equal(added.server.state.hash(), leader.server.state.hash());
+  assert.equal(logged(leader, "sending snapshot").length, 1);
+});
+
+test("a new server gets a new snapshot instead of a long log of large values", async (t) => {
+  const cluster = await Cluster.start(1, { raft: { trailingLogs: 1 } });
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  for (let times = 0; times < 36; times++) await put(leader, 0);
+  await cluster.until(() => leader.server.raft.baseIndex > 0, "a snapshot", 120_000);
+  for (let times = 0; times < 36; times++) await put(leader, 0);
+  const { appliedIndex } = leader.server;
+  const added = await cluster.join();
+  await cluster.until(() => added.server.appliedIndex >= appliedIndex, "the new server");
+  assert.ok(added.server.raft.baseIndex >= appliedIndex);
+});
+
+test("the leader keeps a large value once, inside its entry", async (t) => {
+  const cluster = await Cluster.start(1);
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  await put(leader, 7);
+  const row = [...leader.server.state.snapshot().records()].find((each) => each.table === "kv");
+  assert.ok(Buffer.from(row!.record.Value.buffer).includes("large/7"));
+});
