@@ -16,3 +16,6 @@ export async function gathered(chunks: AsyncIterable<Uint8Array>): Promise<Uint8
   for await (const chunk of chunks) all.push(chunk);
   return concat(all);
 }
+
+/** Like `concat`, but a single piece is not copied. */
+export const joined = (pieces: readonly Uint8Array[]): Uint8Array => (pieces.length === 1 ? pieces[0]! : concat(pieces));

@@ -19,8 +19,9 @@ import {
 
 /** No blob name has this suffix. */
 const TEMPORARY = ".tmp";
-/** Large blobs are read in pieces of this size. */
+/** Blobs are read in pieces. Each takes a trip to the thread pool, so they grow once a blob has proved large. */
 const PIECE_BYTES = 256 * 1024;
+const LARGE_PIECE_BYTES = 1024 * 1024;
 
 /**
  * Opens the blobs in `dir`, creating it if needed, and removes partial files left by a crash.
@@ -234,7 +235,7 @@ class FileBlobWriter implements BlobWriter {
 async function* pieces(file: OpenFile, path: string): AsyncGenerator<Uint8Array> {
   try {
     for (let position = 0; ;) {
-      const piece = new Uint8Array(PIECE_BYTES);
+      const piece = new Uint8Array(position < LARGE_PIECE_BYTES ? PIECE_BYTES : LARGE_PIECE_BYTES);
       const count = await file.read(piece, position);
       if (count === 0) return;
       position += count;

@@ -7,8 +7,7 @@ import type { Entry } from "../../raft/types.ts";
 import type { Author, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
-import { concat } from "../../util/bytes.ts";
-import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
+import { type Chunks, gathered, joined, slicesOf } from "../../util/chunks.ts";
 import { type AccessRewrite, rewritten } from "../acl/rewrite-restored-access.ts";
 import type { StoredState } from "../stored-state.ts";
 import { SnapshotDecoder, validateSnapshot } from "./snapshot-store.ts";
@@ -85,7 +84,7 @@ type Sized = Chunks & { readonly length: number };
 /** @throws OperationalError if the bytes end early. */
 async function* whole(snapshot: Sized): AsyncGenerator<Uint8Array> {
   let length = 0;
-  for await (const slice of slicesOf(snapshot, PART_BYTES)) {
+  for await (const slice of slicesOf(snapshot, LARGE_PART_BYTES)) {
     length += slice.length;
     yield slice;
   }
@@ -98,7 +97,7 @@ type Parts = AsyncGenerator<[data: Uint8Array, isLast: boolean]>;
 async function* partsOf(snapshot: Chunks, partBytes: number): Parts {
   let held: Uint8Array[] = [];
   let missing = partBytes;
-  for await (const slice of slicesOf(snapshot, PART_BYTES)) {
+  for await (const slice of slicesOf(snapshot, partBytes)) {
     if (missing > 0) held.push(slice.subarray(0, missing));
     if (slice.length > missing) {
       yield [joined(held), false];
@@ -110,7 +109,6 @@ async function* partsOf(snapshot: Chunks, partBytes: number): Parts {
   yield [joined(held), true];
 }
 
-const joined = (pieces: readonly Uint8Array[]): Uint8Array => (pieces.length === 1 ? pieces[0]! : concat(pieces));
 
 /** What `RestoreWriter` needs from the leader. */
 export interface RestoreHost {

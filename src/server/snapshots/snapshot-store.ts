@@ -6,7 +6,7 @@ import { arrayHead } from "../../codec/list-in-parts.ts";
 import { decode, Encoder, LOG_ENTRY } from "../../codec/value.ts";
 import { pacer, pushInTurns, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
-import type { Blobs, Platform } from "../../platform.ts";
+import type { Blobs, BlobWriter, Platform } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { checkSnapshotRecord } from "../../state/record-form.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
@@ -30,20 +30,32 @@ export async function saveSnapshot(
   point: SnapshotPoint,
   view: StateSnapshot,
 ): Promise<number> {
-  const name = nameOf(point);
-  const file = await blobs.create(name);
+  const bytes = await writeSnapshot(await blobs.create(nameOf(point)), timers, point, view);
+  await pruneSnapshots(blobs);
+  return bytes;
+}
+
+/** Fills a file and commits it, or else aborts it. Returns its size in bytes. */
+export async function writeSnapshot(file: BlobWriter, timers: Timers, point: SnapshotPoint, view: StateSnapshot): Promise<number> {
+  // One frame is encoded while the one before is written, so two buffers take turns.
+  const rooms = [reusedRoom(), reusedRoom()];
+  let frames = 0;
+  let writing = Promise.resolve();
   let bytes = 0;
   try {
-    for await (const chunk of encodeSnapshot(timers, point, view, reusedRoom())) {
-      await file.write(chunk);
+    for await (const chunk of encodeSnapshot(timers, point, view, (length) => rooms[frames++ % 2]!(length))) {
+      await writing;
+      writing = file.write(chunk);
+      // It may fail before it is awaited.
+      writing.catch(() => {});
       bytes += chunk.length;
     }
+    await writing;
     await file.commit();
   } catch (error) {
     await file.abort();
     throw error;
   }
-  await pruneSnapshots(blobs);
   return bytes;
 }
 

@@ -8,7 +8,7 @@ import type { BlobWriter, Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
-import { concat } from "../../util/bytes.ts";
+import { joined } from "../../util/chunks.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import { newestSnapshot, placeOf } from "./snapshot-file-names.ts";
 
@@ -173,7 +173,7 @@ export async function* readParts(
     while (rest.length > 0) {
       // Yield a full part only when more data follows, so that `isLast` is correct.
       if (heldBytes === PART_BYTES) {
-        yield { data: concat(held), isLast: false };
+        yield { data: joined(held), isLast: false };
         held = [];
         heldBytes = 0;
       }
@@ -183,7 +183,7 @@ export async function* readParts(
       rest = rest.subarray(taken.length);
     }
   }
-  yield { data: concat(held), isLast: true };
+  yield { data: joined(held), isLast: true };
 }
 
 /** Decodes and verifies a snapshot incrementally. Its methods throw OperationalError. */
@@ -284,8 +284,8 @@ export class SnapshotReceiver<Store> {
       // Copy, because the decoder keeps views into incomplete frames.
       const own = data.slice();
       const { timers } = this.#options;
-      await pushInTurns(transfer.decoder, own, timers === undefined ? () => {} : pacer(timers));
-      await transfer.writer.write(own);
+      const pace = timers === undefined ? () => {} : pacer(timers);
+      await Promise.all([transfer.writer.write(own), pushInTurns(transfer.decoder, own, pace)]);
       transfer.offset += data.length;
       if (isLast) await this.#end(from, term, transfer);
     } catch (error) {

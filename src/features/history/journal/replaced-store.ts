@@ -3,9 +3,8 @@
 import { pacer, pushInTurns } from "../../../host/async-turns.ts";
 import type { Blobs } from "../../../platform.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";
-import { encodeSnapshot, SnapshotDecoder } from "../../../server/snapshots/snapshot-store.ts";
+import { SnapshotDecoder, writeSnapshot } from "../../../server/snapshots/snapshot-store.ts";
 import type { StateSnapshot } from "../../../state/snapshot.ts";
-import { reusedRoom } from "../../../util/byte-pool.ts";
 import type { JournalHost } from "./host.ts";
 import { inRange, type JournalPoint } from "./rows.ts";
 import type { Forgetting } from "./segment.ts";
@@ -29,13 +28,7 @@ export async function saveReplaced(
 ): Promise<void> {
   for (const { name } of await listReplaced(blobs)) await blobs.delete(name);
   const file = await blobs.create(`${PREFIX}${restore.index}-${Math.floor(restore.atMs)}`);
-  try {
-    for await (const chunk of encodeSnapshot(timers, point, view, reusedRoom())) await file.write(chunk);
-    await file.commit();
-  } catch (error) {
-    await file.abort();
-    throw error;
-  }
+  await writeSnapshot(file, timers, point, view);
 }
 
 /** The snapshot that the restore at this index replaced, or null. */
