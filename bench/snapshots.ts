@@ -99,7 +99,7 @@ async function measure(command: readonly string[]): Promise<Map<string, number>>
   const snapshot = (verb: string): Promise<unknown> =>
     promisify(execFile)(command[0]!, [...command.slice(1), "snapshot", verb, address, file]);
 
-  await step("three writes of each", () => writeAll(leader, 3));
+  await step("two writes of each", () => writeAll(leader, 2));
   await step("snapshot save", () => whileRewriting(leader, snapshot("save")));
   figures.set("snapshot save: MB", statSync(file).size / 1e6);
   await step("a new server", () => whileRewriting(leader, addServer()));
