@@ -18,4 +18,5 @@ export async function gathered(chunks: AsyncIterable<Uint8Array>): Promise<Uint8
 }
 
 /** Like `concat`, but a single piece is not copied. */
-export const joined = (pieces: readonly Uint8Array[]): Uint8Array => (pieces.length === 1 ? pieces[0]! : concat(pieces));
+export const joined = (pieces: readonly Uint8Array[]): Uint8Array =>
+  pieces.length === 1 ? pieces[0]! : concat(pieces);

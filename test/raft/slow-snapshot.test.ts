@@ -6,7 +6,11 @@ import { Transcript } from "./transcript.ts";
 /** A group whose leader, a, has begun to send its snapshot of index 8 to c. */
 function sending() {
   const transcript = new Transcript();
-  const run = (commands: string): string => commands.split("; ").map((line) => transcript.run(line)).join("\n");
+  const run = (commands: string): string =>
+    commands
+      .split("; ")
+      .map((line) => transcript.run(line))
+      .join("\n");
   /** Commits four entries without c, takes a snapshot, and returns the base of the log. */
   const compact = (): number => {
     run("propose a w x y z; settle a b; snapshot a; write a");

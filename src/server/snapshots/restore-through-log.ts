@@ -109,7 +109,6 @@ async function* partsOf(snapshot: Chunks, partBytes: number): Parts {
   yield [joined(held), true];
 }
 
-
 /** What `RestoreWriter` needs from the leader. */
 export interface RestoreHost {
   readonly timers: Timers;

@@ -36,7 +36,12 @@ export async function saveSnapshot(
 }
 
 /** Fills a file and commits it, or else aborts it. Returns its size in bytes. */
-export async function writeSnapshot(file: BlobWriter, timers: Timers, point: SnapshotPoint, view: StateSnapshot): Promise<number> {
+export async function writeSnapshot(
+  file: BlobWriter,
+  timers: Timers,
+  point: SnapshotPoint,
+  view: StateSnapshot,
+): Promise<number> {
   // One frame is encoded while the one before is written, so two buffers take turns.
   const rooms = [reusedRoom(), reusedRoom()];
   let frames = 0;

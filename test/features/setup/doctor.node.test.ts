@@ -185,7 +185,10 @@ test("`doctor` reports an agent that fills its machine, though its heap has room
   use.limit = 1550 * MIB;
   host.heap = host.resident;
   const findings = (await examine(running)).Findings.filter(({ Check }) => Check === "heap");
-  assert.deepEqual(findings.map(({ Severity }) => Severity), ["critical"]);
+  assert.deepEqual(
+    findings.map(({ Severity }) => Severity),
+    ["critical"],
+  );
 });
 
 test("`doctor` reports an unverified or failing backup", async (t) => {
