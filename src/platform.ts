@@ -292,7 +292,8 @@ export interface Blobs {
 }
 
 export interface BlobWriter {
-  /** The caller may reuse `chunk` once this has resolved. */
+  /** True if it no longer needs a chunk once `write` has resolved. That saves a copy. */
+  readonly keepsNoChunks?: boolean;
   write(chunk: Uint8Array): Promise<void>;
   commit(): Promise<void>;
   abort(): Promise<void>;

@@ -89,6 +89,7 @@ export class MemoryBlobs implements Blobs {
 }
 
 class MemoryBlobWriter implements BlobWriter {
+  readonly keepsNoChunks = true;
   readonly #commit: (bytes: Uint8Array<ArrayBuffer>) => void;
   #chunks: Uint8Array[] | null = [];
   #length = 0;

@@ -179,6 +179,7 @@ class FileBlobs implements Blobs {
 }
 
 class FileBlobWriter implements BlobWriter {
+  readonly keepsNoChunks = true;
   readonly #file: OpenFile;
   readonly #path: string;
   readonly #publish: () => Promise<void>;

@@ -6,6 +6,7 @@ import { arrayHead } from "../../codec/list-in-parts.ts";
 import { decode, Encoder, LOG_ENTRY } from "../../codec/value.ts";
 import { pacer, pushInTurns, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
+import { lendChunk } from "../../host/lend-chunk.ts";
 import type { Blobs, BlobWriter, Platform } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { checkSnapshotRecord } from "../../state/record-form.ts";
@@ -50,7 +51,7 @@ export async function writeSnapshot(
   try {
     for await (const chunk of encodeSnapshot(timers, point, view, (length) => rooms[frames++ % 2]!(length))) {
       await writing;
-      writing = file.write(chunk);
+      writing = lendChunk(file, chunk);
       // It may fail before it is awaited.
       writing.catch(() => {});
       bytes += chunk.length;

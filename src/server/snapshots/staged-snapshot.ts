@@ -2,6 +2,7 @@
 // an immutable view of the state is encoded twice: once for the length and checksum, and again while streaming. This
 // works even on a full disk. If the state lives in table storage, it is staged in a blob and streamed from there,
 // unless a quota forbids that.
+import { lendChunk } from "../../host/lend-chunk.ts";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
@@ -52,7 +53,7 @@ async function stage({ blobs, id, wallMs, point, chunks }: StagingOptions): Prom
     for await (const chunk of chunks(reusedRoom())) {
       hash.update(chunk);
       Size += chunk.length;
-      await file?.write(chunk);
+      if (file !== null) await lendChunk(file, chunk);
     }
     await file?.commit();
   } catch (error) {

@@ -1,5 +1,6 @@
 // Saves a flood of large values cheaply. Compressing them would cost more than all the rest of their writes, and they
 // soon give way anyway. See "Large values" in DESIGN.md.
+import { lendChunk } from "../../../host/lend-chunk.ts";
 import type { Blobs } from "../../../platform.ts";
 import { concat, lengthOf } from "../../../util/bytes.ts";
 import { listOf } from "../../../util/pieces.ts";
@@ -64,7 +65,7 @@ export async function writePieces(blobs: Blobs, name: string, pieces: readonly U
       for (const piece of pieces) {
         const isCopied = piece.length < UNCOPIED_BYTES;
         if (!isCopied || used + piece.length > chunk.length) {
-          await file.write(chunk.subarray(0, used));
+          await lendChunk(file, chunk.subarray(0, used));
           used = 0;
         }
         if (isCopied) {
@@ -72,7 +73,7 @@ export async function writePieces(blobs: Blobs, name: string, pieces: readonly U
           used += piece.length;
         } else await file.write(piece);
       }
-      await file.write(chunk.subarray(0, used));
+      await lendChunk(file, chunk.subarray(0, used));
     });
     await file.commit();
   } catch (error) {
