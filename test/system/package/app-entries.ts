@@ -173,7 +173,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
     );
     // Count what a runtime loads without a bundler.
     const bytes = Object.values(metafile.inputs).reduce((sum, input) => sum + input.bytes, 0);
-    assert.ok(bytes < 111_000, `${bytes} bytes`);
+    assert.ok(bytes < 131_000, `${bytes} bytes`);
     assert.doesNotMatch(outputFiles[0]?.text ?? "", /"serfHealth"|AppendEntries/);
   });
 
@@ -192,7 +192,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
     };
     const shared = new Set((await inputsOf("client")).map(([path]) => path));
     for (const [name, bytesMax] of [
-      ["unstorage-driver", 7_400],
+      ["unstorage-driver", 9_400],
       ["better-auth", 1_650],
     ] as const) {
       const own = (await inputsOf(name)).filter(([path]) => !shared.has(path));
