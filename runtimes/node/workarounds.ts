@@ -251,6 +251,12 @@ export const PROFILES_IDLE_TIME_AS_PROGRAM: boolean = isDeno;
 export const IGNORES_LATE_V8_FLAGS: boolean = isBun || isDeno;
 
 /**
+ * Large values start too many collections. The flags against that, in host/collector-flags.ts, depend on this version.
+ * Present in Node 26.15. Try host/tune-collector.node.test.ts.
+ */
+export const v8Version = (): string => process.versions.v8;
+
+/**
  * V8's flags are ignored in NODE_OPTIONS, so the advice of host/heap-watch.ts names DENO_V8_FLAGS.
  * Present in Deno 2.9.6. Try --max-old-space-size in NODE_OPTIONS.
  */

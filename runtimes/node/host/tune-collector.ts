@@ -2,12 +2,13 @@
 // agent must not call this.
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
+import { v8Version } from "../workarounds.ts";
 import { collectorFlags, tunableFlags } from "./collector-flags.ts";
 import { heapUse } from "./heap-watch.ts";
 
 /** V8 reads these flags at each collection. Call this after the start, because a change invalidates cached code. */
 export function tuneCollector(isServer: boolean): void {
-  const names = tunableFlags(process.versions.v8, [...process.execArgv, process.env["NODE_OPTIONS"]].join(" "));
+  const names = tunableFlags(v8Version(), [...process.execArgv, process.env["NODE_OPTIONS"]].join(" "));
   const { limit } = heapUse();
   const current = new Map<string, unknown>();
   const adjust = (): void => {
