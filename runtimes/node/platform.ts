@@ -29,7 +29,7 @@ import { dialCheck } from "./checks/check-dial.ts";
 import { checkTlsOptions, withGoCompatibility } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
-import { nativeHash, type Sha256 } from "../../src/util/native-hash.ts";
+import { nativeHash } from "../../src/util/native-hash.ts";
 import { compression, gzip } from "./compression.ts";
 import { gzipStreams } from "./gzip-streams.ts";
 import { dialError, dialTimeout } from "./sockets/dial-error.ts";
@@ -122,7 +122,6 @@ export class NodePlatform implements Platform {
   readonly compression: Compression = compression;
   readonly gzip: typeof gzip = gzip;
   readonly gzipStreams: typeof gzipStreams = gzipStreams;
-  readonly sha256: () => Sha256 = sha256;
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly openArchive: NonNullable<Platform["openArchive"]>;
@@ -184,6 +183,10 @@ export class NodePlatform implements Platform {
     return crypto.getRandomValues(new Uint8Array(length));
   }
 
+  sha256(): ReturnType<typeof createHash> {
+    return sha256();
+  }
+
   async profile(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>> {
     return (await import("./profiles/profiler.ts")).takeProfile(order);
   }
@@ -229,4 +232,4 @@ async function connectTcp(host: string, port: number, timeoutMs: number, tls?: C
   }
 }
 
-const sha256 = (): Sha256 => createHash("sha256");
+const sha256 = (): ReturnType<typeof createHash> => createHash("sha256");
