@@ -2,8 +2,10 @@
 import type { AgentFacts } from "./facts.ts";
 import { RESTART, some, type Verdict } from "./finding.ts";
 
-const nameOf = (folder: string | null): string =>
-  folder === null ? "a folder that this token may not list (see the server's log)" : JSON.stringify(folder || "/");
+function nameOf(folder: string | null): string {
+  if (folder === null) return "a folder that this token may not list (see the server's log)";
+  return folder === "" ? "keys outside any folder" : JSON.stringify(folder);
+}
 
 /** Null unless the journal has dropped such values lately. */
 export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdict | null {
@@ -13,7 +15,7 @@ export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdi
     {
       Severity: "warning",
       Problem: `Large values fill the journal, so their older versions can no longer be read or restored. They are in ${some(CrowdedFolders.map(nameOf))}.`,
-      Remedy: `If they need no history, add their prefix to journal.exclude. Otherwise raise journal.max_size. ${then}`,
+      Remedy: `If they need no history, add their prefix to journal.exclude, which also erases the past of small values under it. Otherwise raise journal.max_size. ${then}`,
       Commands: OnWorkers ? [] : [RESTART],
     },
   ];

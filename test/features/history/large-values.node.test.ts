@@ -145,3 +145,32 @@ test("doctor names the folder only to a token that may list it", async () => {
   }
   await agent.stop();
 });
+
+test("a read that is under way while its files are joined misses no row", async () => {
+  const agent = await startTestAgent({ ...disk(), ...small, config: {} });
+  const after = await put(agent, "setting", "first");
+  const expected: number[] = [];
+  for (let round = 0; round < 6; round++) {
+    expected.unshift(await put(agent, "setting", `${round}`));
+    await flood(agent, 3, 30_000, (step) => `tf/${step}`, 3 * round);
+  }
+  const view = agent.agent.server.store.recorder.view(after);
+  await flood(agent, 40, 30_000, (step) => `tf/${step}`, 18);
+  const seen: number[] = [];
+  const wants = ({ key }) => key === "setting";
+  await view.scan({ after, until: Infinity, wants, take: ({ index }) => seen.push(index) > 0 });
+  assert.deepEqual(seen, expected);
+  await agent.stop();
+});
+
+test("a flood in many folders names real ones, and one without a folder is described in words", async () => {
+  for (const [suffix, expected] of [
+    ["/state", /in "team\d+\/"/],
+    ["", /in keys outside any folder/],
+  ] as const) {
+    const agent = await startTestAgent(small);
+    await flood(agent, 60, 30_000, (step) => `team${step}${suffix}`);
+    assert.match(crowdedHistory({ CrowdedFolders: await crowded(agent) })[0].Problem, expected);
+    await agent.stop();
+  }
+});

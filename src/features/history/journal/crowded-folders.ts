@@ -10,12 +10,12 @@ const NAME = `${SEGMENT_PREFIX}crowded`;
 const WARN_AGAIN_MS = 3_600_000;
 const REPORTED_MS = 86_400_000;
 const FOLDERS_MAX = 16;
-/** A folder is named if it has this share of what was dropped. */
+/** A folder is named if it has the most of what was dropped, or this share. */
 const NAMED_SHARE = 1 / 4;
 
 type Warning = readonly [folder: string, atMs: number];
 
-/** The folders that crowd one journal. "" stands for keys without a common folder. */
+/** The folders that crowd one journal. "" stands for keys outside any folder. */
 export class CrowdedFolders {
   readonly #host: JournalHost;
   #warnings: readonly Warning[] | undefined;
@@ -34,13 +34,15 @@ export class CrowdedFolders {
   async note(rows: readonly PlacedHead[]): Promise<void> {
     const { platform, log } = this.#host;
     const bytesMin = bodyBytes(rows) * NAMED_SHARE;
-    const heavy = groupsOf(rows, ({ key }) => topFolder(key)).filter((group) => bodyBytes(group) >= bytesMin);
-    for (const prefix of heavy.length === 0 ? [""] : heavy.map(commonPrefix)) {
+    const heavy = groupsOf(rows, ({ key }) => topFolder(key))
+      .sort((a, b) => bodyBytes(b) - bodyBytes(a))
+      .filter((group, place) => place === 0 || bodyBytes(group) >= bytesMin);
+    for (const prefix of heavy.map(commonPrefix)) {
       const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
       const warned = await this.#within(WARN_AGAIN_MS);
       if (warned.includes(folder) || warned.length >= FOLDERS_MAX) continue;
       log("warn", "large values fill the journal, so it drops their older versions: see journal.max_size", {
-        folder: folder || "/",
+        folder: folder || "(none)",
       });
       const others = this.#warnings!.filter(([other]) => other !== folder);
       this.#warnings = [[folder, platform.wall()], ...others.slice(0, FOLDERS_MAX - 1)];

@@ -67,12 +67,14 @@ export class JournalReader implements JournalView {
         const heads = await readHeads(await expand(content, block[0], compression), () => pause(host));
         let bodies: Uint8Array | undefined;
         for (const head of heads.reverse()) {
+          // A file that was joined meanwhile also has the rows of older segments, whose turn is still to come.
+          if (head.index <= segment.from.index) break;
           if (head.index <= scan.after) return;
           if (++work > sliceWork) {
             work = 0;
             await pause(host);
           }
-          if (head.index > until || head.index <= segment.from.index || !scan.wants(head)) continue;
+          if (head.index > until || !scan.wants(head)) continue;
           work += ROW_WORK + head.bytes / BYTES_A_WORK;
           let entry = readEntry(head, (bodies ??= await expand(content, block[1], compression)));
           if (thinned.some((span) => isIn(span, head))) entry = { ...entry, isThinned: true };
