@@ -40,3 +40,9 @@ export function reason(error: unknown): string {
   const { cause, message } = error as Error & { cause?: { message?: string; errors?: { message?: string }[] } };
   return cause?.message || cause?.errors?.[0]?.message || message || String(error);
 }
+
+/**
+ * A key in the options of a request that must keep no process alive. The `fetch` of `loadClientOptions` passes the
+ * socket to its value, and any other ignores it.
+ */
+export const UNREF: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.unref");

@@ -2,9 +2,8 @@
 // through the runtime. Where it cannot, the request is an ordinary one, and `lifetimes.ts` lets the process exit.
 import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep } from "./clock.ts";
-import { callFetch } from "./call-fetch.ts";
+import { callFetch, UNREF } from "./call-fetch.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
-import { UNREF } from "./unref-key.ts";
 
 interface Socket {
   readonly alpnProtocol?: string;

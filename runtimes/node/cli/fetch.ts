@@ -6,7 +6,7 @@
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage, RequestOptions } from "node:http";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../../src/cli/io.ts";
-import { UNREF } from "../../../src/client/unref-key.ts";
+import { UNREF } from "../../../src/client/call-fetch.ts";
 import { RESENDS_FROM_SHARED_POOL, RESENDS_ON_BROKEN_CONNECTION } from "../workarounds.ts";
 
 /** The same limit as in the built-in `fetch`. */
