@@ -14,7 +14,7 @@ export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdi
   return [
     {
       Severity: "warning",
-      Problem: `Large values fill the journal, so their older versions can no longer be read or restored. They are in ${some(CrowdedFolders.map(nameOf))}.`,
+      Problem: `In the last day, large values filled the journal, so their older versions can no longer be read or restored. The heaviest were in ${some(CrowdedFolders.map(nameOf))}.`,
       Remedy: `If they need no history, add their prefix to journal.exclude, which also erases the past of small values under it. Otherwise raise journal.max_size. ${then}`,
       Commands: OnWorkers ? [] : [RESTART],
     },
