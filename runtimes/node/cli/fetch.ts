@@ -83,7 +83,7 @@ async function send(open: Open, url: URL, settings: RequestOptions, init: Reques
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = open(url, settings, resolve);
-    if (UNREF in init) request.once("socket", (socket) => socket.unref());
+    if (UNREF in init) request.once("socket", init[UNREF] as () => void);
     if (RESENDS_ON_BROKEN_CONNECTION && settings.method !== "GET")
       request.once("socket", () => (request.reusedSocket = false));
     request.once("error", (error) => reject(Object.assign(error, { unixSocket: settings.socketPath })));

@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { cliFetch } from "../../../../runtimes/node/cli/fetch.ts";
 import { listen } from "../../../../runtimes/node/sockets/open-port.ts";
+import { UNREF } from "../../../../src/client/call-fetch.ts";
 
 const server = createServer((request, response) => {
   const [, status, location = ""] = /^\/(\d{3})\/(.*)$/.exec(request.url ?? "") ?? [];
@@ -37,6 +38,13 @@ test("CLI fetch: cross-origin, streamed and endless redirects are returned, not 
   assert.deepEqual([streamed.status, await streamed.text()], [307, "elsewhere"]);
   const round = await fetch(`${base}/307/`, asked);
   assert.deepEqual([round.status, await round.text()], [307, "elsewhere"]);
+});
+
+test("CLI fetch: a watch gets its socket, and so knows that it keeps no process alive", async () => {
+  const seen: string[] = [];
+  const answer = await fetch(`${base}/a`, { [UNREF]: (socket) => seen.push(typeof socket.unref) } as RequestInit);
+  await answer.text();
+  assert.deepEqual(seen, ["function"]);
 });
 
 test("CLI fetch: the light stand-ins have the members of Response and Headers that the client does not use", async () => {
