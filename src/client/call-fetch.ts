@@ -7,6 +7,18 @@ export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
 export const UNSENT: RegExp =
   /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
 
+/** Matches a URL on this machine. */
+export const LOOPBACK: RegExp = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1])[:/]/;
+
+/** Matches the versions of Bun before 1.4, whose HTTP client differs in many ways. */
+export const OLD_BUN: RegExp = /^1\.[0-3]\./;
+
+const firstFetch = /* @__PURE__ */ (() => globalThis.fetch)();
+
+/** False if the program or a test has replaced `fetch`. */
+export const isRuntimeFetch = (fetch: object = globalThis.fetch): boolean =>
+  fetch === firstFetch && firstFetch.name === "fetch";
+
 /** True for bodies that can be read only once: streams (including Node's) and generators. */
 export function isStream(body: unknown): boolean {
   return "getReader" in Object(body) || Symbol.asyncIterator in Object(body);

@@ -1,14 +1,14 @@
 // Sends a write at most once. If a connection breaks, the `fetch` of Bun and of Deno silently sends its request again,
 // though it may have been applied. Neither has an option against that, but each never repeats one kind of body.
 // Where that body is not possible, the write gets a new connection. Only Deno before 2.9.6 repeats it there.
-import { callFetch, isStream, reason } from "./call-fetch.ts";
+import { callFetch, isRuntimeFetch, isStream, OLD_BUN, reason } from "./call-fetch.ts";
+import { isBytes } from "./json.ts";
 
 const runtime = globalThis as {
   Bun?: { version: string; semver: { order(a: string, b: string): number } };
   Deno?: { version: { deno: string }; createHttpClient?(options: object): { close(): void } };
 };
-// Tests replace both.
-const firstFetch = /* @__PURE__ */ (() => globalThis.fetch)();
+// Fake timers replace it.
 const firstSetTimeout = /* @__PURE__ */ (() => globalThis.setTimeout)();
 
 /** How Deno says that an HTTP/2 server has not begun a request (RFC 9113, 8.7), as nginx does after every 1,000. */
@@ -23,16 +23,15 @@ const IDLE_MS = 1000;
 let wroteAt = 0;
 
 /** False for a mock or a wrapper, which may read the body as it was given. */
-const isBuiltIn = (fetch: object = globalThis.fetch): boolean =>
-  fetch === firstFetch && firstFetch.name === "fetch" && !("mock" in fetch);
-
-const mayChangeBody = (fetch: object | undefined, url: string, body: unknown): boolean =>
-  isBuiltIn(fetch) || (typeof body === "string" && url.includes("/v1/txn") && NEVER_TEXT.test(body));
+const mayChangeBody = (fetch: object | undefined = globalThis.fetch, url: string, body: unknown): boolean =>
+  (isRuntimeFetch(fetch) && !("mock" in fetch)) ||
+  (typeof body === "string" && url.includes("/v1/txn") && NEVER_TEXT.test(body));
 
 /** Like `callFetch`, but a request other than a read fails if its connection breaks. */
 export const sendOnce: typeof callFetch = (fetch, url, init) => {
-  const send = runtime.Bun ? onBun : runtime.Deno ? onDeno : callFetch;
-  return (/^(GET|HEAD)$/i.test(init.method ?? "GET") ? callFetch : send)(fetch, url, init);
+  if (/^(GET|HEAD)$/i.test(init.method ?? "GET")) return callFetch(fetch, url, init);
+  if (runtime.Bun) return onBun(fetch, url, init);
+  return runtime.Deno ? onDeno(fetch, url, init) : callFetch(fetch, url, init);
 };
 
 /** Bun repeats no stream, and nothing on a new connection. */
@@ -40,18 +39,16 @@ const onBun: typeof callFetch = async (fetch, url, init) => {
   const { version, semver } = runtime.Bun!;
   // Newer versions repeat only the methods that HTTP calls idempotent.
   if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return callFetch(fetch, url, init);
-  // These repeat the head of a stream, and then hang.
-  const isOld = /^1\.[0-3]\./.test(version);
   const given = init.body ?? "";
   if (
-    isOld ||
+    // These versions repeat the head of a stream, and then hang.
+    OLD_BUN.test(version) ||
     init.redirect ||
     !mayChangeBody(fetch, url, given) ||
-    !(typeof given === "string" || given instanceof Uint8Array)
+    !(typeof given === "string" || isBytes(given))
   )
     return onNewBunConnection(fetch, url, init);
 
-  // The caller may change its bytes while they wait for a connection.
   const bytes = typeof given === "string" ? new TextEncoder().encode(given) : new Uint8Array(given);
   // Bun drops the connection if the reply comes before the stream's end, and its own kind of stream ends soonest.
   const body = new ReadableStream({

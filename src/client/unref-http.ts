@@ -1,4 +1,6 @@
 // A GET that keeps no process alive, for runtimes whose `fetch` gives a request no socket of its own.
+import { isRuntimeFetch, LOOPBACK, OLD_BUN } from "./call-fetch.ts";
+
 interface IncomingMessage extends AsyncIterable<Uint8Array> {
   readonly statusCode: number;
   readonly headers: Record<string, string>;
@@ -24,28 +26,28 @@ interface Runtime {
 }
 
 const runtime = globalThis as unknown as Runtime;
-const firstFetch = globalThis.fetch;
 
 /** True if such a request is needed, and would go where the program's `fetch` goes. */
-export function needsNodeHttp(url: string): boolean {
+export function needsNodeHttp(url: string, isLasting: boolean): boolean {
   const { process, Deno } = runtime;
   const { bun, undici = "" } = process.versions;
   const isSecure = /^https/i.test(url);
-  if (globalThis.fetch !== firstFetch || firstFetch.name !== "fetch") return false;
+  if (!isRuntimeFetch()) return false;
   // Before Bun 1.4, `node:http` is built on `fetch`.
-  if (bun) return !/^1\.[0-3]\./.test(bun) && isDirect(new URL(url));
+  if (bun) return !OLD_BUN.test(bun) && isDirect(url);
   // Only a lasting request is worth a handshake of its own.
-  if (Deno) return (!isSecure || /\/v1\/watch|[?&]index=/.test(url)) && isDirect(new URL(url));
+  if (Deno) return (!isSecure || isLasting) && isDirect(url);
   // From version 8, undici prefers HTTP/2.
   return isSecure && parseInt(undici) >= 8 && isPlain(runtime[Symbol.for("undici.globalDispatcher.2")]);
 }
 
 /** False if the `fetch` of Bun or Deno may use a proxy for this URL. */
-function isDirect({ protocol, hostname, host }: URL): boolean {
+function isDirect(url: string): boolean {
+  const { protocol, hostname, host, href } = new URL(url);
   const { process, Deno } = runtime;
   // Looking for a proxy must not prompt for a permission.
   const { state, partial } = Deno?.permissions.querySync?.({ name: "env" }) ?? {};
-  if (Deno && (state !== "granted" || partial)) return /^(localhost|127\.[\d.]+|\[::1])$/.test(hostname);
+  if (Deno && (state !== "granted" || partial)) return LOOPBACK.test(href);
   const setting = (name: string): string => process.env[name] || process.env[name.toUpperCase()] || "";
   if (!setting(`${protocol.slice(0, -1)}_proxy`) && !setting("all_proxy")) return true;
   return setting("no_proxy")

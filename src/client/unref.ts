@@ -2,7 +2,7 @@
 // through the runtime. Where it cannot, the request is an ordinary one, and `lifetimes.ts` lets the process exit.
 import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep } from "./clock.ts";
-import { callFetch, UNREF } from "./call-fetch.ts";
+import { callFetch, OLD_BUN, UNREF } from "./call-fetch.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
 
 interface Socket {
@@ -42,7 +42,7 @@ export const unrefFetch =
       return callFetch(fetch, url, init);
     };
     if (!process?.getBuiltinModule || isEdgeRuntime()) return process ? plainly() : callFetch(fetch, url, init);
-    if (!fetch && needsNodeHttp(url)) {
+    if (!fetch && needsNodeHttp(url, !!holds)) {
       holds?.(false);
       // After a failure, `fetch` follows redirects, may trust other CAs, and gives the errors that callers know.
       return getByNodeHttp(url, init).catch((error: unknown) =>
@@ -54,7 +54,7 @@ export const unrefFetch =
     const unref = (socket: Socket): void => {
       socket.unref?.();
       // Before version 1.4, Bun only imitates a socket.
-      holds?.(/^1\.[0-3]\./.test(`${process.versions?.bun}`));
+      holds?.(OLD_BUN.test(`${process.versions?.bun}`));
     };
     const onSent: OnSent = ({ request, socket }) => {
       // With HTTP/2, other requests share the socket. Otherwise undici references it again for the next one.

@@ -1,5 +1,6 @@
 // The connections of a whole process to one agent, which allows 200 from one machine. Each kind of work has a lane of
 // its own, so that no kind waits behind another.
+import { LOOPBACK } from "../call-fetch.ts";
 import type { Clock, Sleep } from "../clock.ts";
 import { isEdgeRuntime, systemClock } from "../clock.ts";
 import { processWide, type Sharer } from "../process-wide.ts";
@@ -76,8 +77,6 @@ export function budgetOf(base: string, client: Sharer & { clock?: Partial<Clock>
   const { now, sleep } = { ...client.clock };
   return processWide(client, base, () => new ConnectionBudget((sleep && now) ?? systemClock.now, LOOPBACK.test(base)));
 }
-
-const LOOPBACK = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1])[:/]/;
 
 /** Returns a timer for the time limit of a request that may be queued. It starts again while the queue moves. */
 export function patient(sleep: Sleep, budget: ConnectionBudget | undefined): Sleep {
