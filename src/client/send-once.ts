@@ -49,7 +49,7 @@ const onBun: typeof callFetch = async (fetch, url, init) => {
   )
     return onNewBunConnection(fetch, url, init);
 
-  const bytes = typeof given === "string" ? new TextEncoder().encode(given) : new Uint8Array(given);
+  const bytes = typeof given === "string" ? new TextEncoder().encode(given) : given;
   // Bun drops the connection if the reply comes before the stream's end, and its own kind of stream ends soonest.
   const body = new ReadableStream({
     type: "direct",

@@ -5,7 +5,7 @@ import type { Uint64 } from "../types/records.ts";
 import type { InLane } from "./budget/budget.ts";
 import { type callFetch, type ClientFetch, isStream, reason, UNSENT } from "./call-fetch.ts";
 import type { Clock, Sleep } from "./clock.ts";
-import { parseJson, stringifyJson } from "./json.ts";
+import { isBytes, parseJson, stringifyJson } from "./json.ts";
 import { ROTATIONS_MAX, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { sendOnce } from "./send-once.ts";
 import { Silence, takesLong, waitMsOf } from "./silence.ts";
@@ -318,7 +318,9 @@ export class Transport {
 
   /** Sends a request, and reads the reply's body unless it `streams`. */
   #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
-    const { method, path, options = {}, body } = request;
+    const { method, path, options = {}, body: given } = request;
+    // The caller may reuse its bytes while the request waits. A Buffer's own `slice` would not copy them.
+    const body = isBytes(given) ? Uint8Array.prototype.slice.call(given) : given;
     const defaults = this.#defaults;
     const { signal, reload, background, silenceMs, token = defaults.token } = options as ReplicaReadOptions;
     const [ms, sleep] = this.limit(options);

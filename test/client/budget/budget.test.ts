@@ -32,6 +32,20 @@ test("the calls of all clients share 16 connections, and start in order", async 
   assert.deepEqual([w.peak, w.requests.map(({ pathname }) => pathname)], [16, names(300, "/v1/kv/flags/")]);
 });
 
+test("a write that waits its turn sends the bytes that it was called with", async (t) => {
+  const w = await world(t);
+  const client = createClient(w.options);
+  for (const reused of [new Uint8Array(1), Buffer.alloc(1)]) {
+    const keys = names(40);
+    await w.whilst(Promise.all(keys.map((key, at) => client.kv.put(key, reused.fill(at)))));
+    const stored = await w.whilst(Promise.all(keys.map((key) => client.kv.get(key))));
+    assert.deepEqual(
+      stored.map(({ value }) => value!.Value![0]),
+      [...keys.keys()],
+    );
+  }
+});
+
 test("concurrency sets the number, and a bad one is refused", async () => {
   for (const [concurrency, expected] of [
     [2, 2],
