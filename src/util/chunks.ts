@@ -1,5 +1,6 @@
 // Bytes that are either all there, or still arriving.
 import { concat } from "./bytes.ts";
+import { joined } from "./pieces.ts";
 
 /** The chunks of a stream must not be changed after they were yielded. */
 export type Chunks = Uint8Array | AsyncIterable<Uint8Array>;
@@ -17,6 +18,26 @@ export async function gathered(chunks: AsyncIterable<Uint8Array>): Promise<Uint8
   return concat(all);
 }
 
-/** Like `concat`, but a single piece is not copied. */
-export const joined = (pieces: readonly Uint8Array[]): Uint8Array =>
-  pieces.length === 1 ? pieces[0]! : concat(pieces);
+/** Parts of equal length, and then the last one, which is empty only if there are no bytes. */
+export type Parts = AsyncGenerator<{ data: Uint8Array; isLast: boolean }>;
+
+/** Cuts the bytes from `offset` on into parts of `partBytes`. */
+export async function* partsOf(chunks: Chunks, partBytes: number, offset = 0): Parts {
+  let skip = offset;
+  let held: Uint8Array[] = [];
+  let missing = partBytes;
+  for await (const whole of slicesOf(chunks, partBytes)) {
+    const slice = whole.subarray(skip);
+    skip -= whole.length - slice.length;
+    if (slice.length === 0) continue;
+    if (missing > 0) held.push(slice.subarray(0, missing));
+    // A full part waits for more bytes, so that `isLast` is correct.
+    if (slice.length > missing) {
+      yield { data: joined(held), isLast: false };
+      held = [slice.subarray(missing)];
+      missing += partBytes;
+    }
+    missing -= slice.length;
+  }
+  yield { data: joined(held), isLast: true };
+}

@@ -7,7 +7,7 @@ import type { Entry } from "../../raft/types.ts";
 import type { Author, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
-import { type Chunks, gathered, joined, slicesOf } from "../../util/chunks.ts";
+import { type Chunks, gathered, type Parts, partsOf, slicesOf } from "../../util/chunks.ts";
 import { type AccessRewrite, rewritten } from "../acl/rewrite-restored-access.ts";
 import type { StoredState } from "../stored-state.ts";
 import { SnapshotDecoder, validateSnapshot } from "./snapshot-store.ts";
@@ -89,24 +89,6 @@ async function* whole(snapshot: Sized): AsyncGenerator<Uint8Array> {
     yield slice;
   }
   if (length !== snapshot.length) throw new OperationalError("storage-failed", "the uploaded snapshot is gone");
-}
-
-type Parts = AsyncGenerator<[data: Uint8Array, isLast: boolean]>;
-
-/** Full parts, because each takes a round of Raft, and then the last one. */
-async function* partsOf(snapshot: Chunks, partBytes: number): Parts {
-  let held: Uint8Array[] = [];
-  let missing = partBytes;
-  for await (const slice of slicesOf(snapshot, partBytes)) {
-    if (missing > 0) held.push(slice.subarray(0, missing));
-    if (slice.length > missing) {
-      yield [joined(held), false];
-      held = [slice.subarray(missing)];
-      missing += partBytes;
-    }
-    missing -= slice.length;
-  }
-  yield [joined(held), true];
 }
 
 /** What `RestoreWriter` needs from the leader. */
@@ -192,7 +174,7 @@ export class RestoreWriter {
     this.#open = restore;
     try {
       let offset = 0;
-      for await (const [data, isLast] of parts) {
+      for await (const { data, isLast } of parts) {
         rewrite?.check();
         await this.#writePart(offset, isLast, data, by);
         offset += data.length;

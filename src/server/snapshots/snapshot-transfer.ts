@@ -8,7 +8,7 @@ import type { BlobWriter, Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
-import { joined } from "../../util/chunks.ts";
+import { type Parts, partsOf } from "../../util/chunks.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import { newestSnapshot, placeOf } from "./snapshot-file-names.ts";
 
@@ -154,36 +154,10 @@ export class SnapshotSender {
 }
 
 /** The bytes of a blob from `offset` on, in parts. */
-export async function* readParts(
-  blobs: Blobs,
-  name: string,
-  offset: number,
-): AsyncGenerator<{ data: Uint8Array; isLast: boolean }> {
+export async function* readParts(blobs: Blobs, name: string, offset: number): Parts {
   const chunks = await blobs.open(name);
   if (chunks === null) throw new OperationalError("not-found", `snapshot ${name} is gone`);
-  let skip = offset;
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
-  for await (const chunk of chunks) {
-    let rest = chunk;
-    if (skip > 0) {
-      rest = chunk.subarray(Math.min(skip, chunk.length));
-      skip -= chunk.length - rest.length;
-    }
-    while (rest.length > 0) {
-      // Yield a full part only when more data follows, so that `isLast` is correct.
-      if (heldBytes === PART_BYTES) {
-        yield { data: joined(held), isLast: false };
-        held = [];
-        heldBytes = 0;
-      }
-      const taken = rest.subarray(0, PART_BYTES - heldBytes);
-      held.push(taken);
-      heldBytes += taken.length;
-      rest = rest.subarray(taken.length);
-    }
-  }
-  yield { data: joined(held), isLast: true };
+  yield* partsOf(chunks, PART_BYTES, offset);
 }
 
 /** Decodes and verifies a snapshot incrementally. Its methods throw OperationalError. */
