@@ -4,7 +4,6 @@ import { type DecodeOptions, Decoder, Encoder } from "../../../codec/value.ts";
 import type { Author } from "../../../state/command.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { LARGE_BYTES, type Pieces } from "../../../util/pieces.ts";
-import { concat } from "../../../util/bytes.ts";
 import type { JournalEntry, JournalHead, KeptChange } from "./rows.ts";
 
 /** Encoded rows, oldest first. */
@@ -99,13 +98,6 @@ function writeHead(heads: Encoder, index: number, atMs: number, table: string, k
   heads.write(table);
   heads.write(key);
   heads.write(bytes);
-}
-
-/** A block with some of another block's rows, which are not decoded. */
-export function copyRows(rows: readonly PlacedHead[], bodies: Uint8Array): Block {
-  const heads = new Encoder();
-  for (const { index, atMs, table, key, bytes } of rows) writeHead(heads, index, atMs, table, key, bytes);
-  return [heads.copy(), concat(rows.map(({ offset, bytes }) => bodies.subarray(offset, offset + bytes)))];
 }
 
 function readKey(body: Decoder, Key: string): object | null {

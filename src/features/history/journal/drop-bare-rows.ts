@@ -5,7 +5,7 @@ import { ifLasting } from "../../../state/kv-deadlines.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { joined } from "../../../util/pieces.ts";
-import { copyRows, type PlacedHead, readEntry, readHeads } from "./block.ts";
+import { BlockWriter, type PlacedHead, readEntry, readHeads } from "./block.ts";
 import { type JournalHost, pause } from "./host.ts";
 import { isForgotten } from "./kept-records.ts";
 import { commonPrefix, groupsOf, SETTING_BYTES } from "./large-values.ts";
@@ -67,8 +67,9 @@ export async function withoutBareRows(
       notes = withGap(notes, prefix, crowd);
     }
   }
-  const staying = heads.filter((head) => !dropped.has(head));
-  return { ...notes, blocks: [copyRows(staying, bodies)] };
+  const writer = new BlockWriter();
+  for (const head of heads) if (!dropped.has(head)) writer.copy(head, bodies);
+  return { ...notes, blocks: [writer.take()] };
 }
 
 const isSetting = (entry: KVEntry): boolean => entry.Value.length < SETTING_BYTES && ifLasting(entry) !== null;
