@@ -5,24 +5,15 @@
 const REST_BYTES = 209 * 4;
 const STEP_BYTES = 8192;
 /** The last dropped words, and then the next part of the input. */
-const words: Int32Array = /* @__PURE__ */ new Int32Array(512 + STEP_BYTES / 4);
+const words: Int32Array = /* @__PURE__ */ new Int32Array((REST_BYTES + STEP_BYTES) / 4);
 
 /** Shorter inputs gain nothing. */
 export const FOLDED_BYTES_MIN = 3072;
 
-/**
- * Adds to each word from `to` on the five dropped words that belong to it. The closure and the masks let V8 treat the
- * array as a constant, and leave out its checks of bounds.
- */
-const addDropped = /* @__PURE__ */ (
-  (all: Int32Array) =>
-  (to: number, count: number): void => {
-    for (let step = 0; step < count; step++) {
-      const i = step & 2047;
-      all[(to & 511) + i]! ^= all[i]! ^ all[i + 14]! ^ all[i + 39]! ^ all[i + 54]! ^ all[i + 144]!;
-    }
-  }
-)(words);
+/** Adds to each word from `to` on the five dropped words that belong to it. */
+function addDropped(all: Int32Array, to: number, count: number): void {
+  for (let i = 0; i < count; i++) all[to + i]! ^= all[i]! ^ all[i + 14]! ^ all[i + 39]! ^ all[i + 54]! ^ all[i + 144]!;
+}
 
 /** Returns bytes that take a CRC register of 0 to where `input` takes `register`. They last until the next call. */
 export function folded(input: Uint8Array, register: number): Uint8Array {
@@ -32,11 +23,11 @@ export function folded(input: Uint8Array, register: number): Uint8Array {
     const length = Math.min(STEP_BYTES, dropped - at);
     bytes.set(input.subarray(at, at + length), REST_BYTES);
     if (at === 0) for (let i = 0; i < 4; i++) bytes[REST_BYTES + i]! ^= register >>> (8 * i);
-    addDropped(REST_BYTES >> 2, length >> 2);
+    addDropped(words, REST_BYTES >> 2, length >> 2);
     bytes.copyWithin(0, length, length + REST_BYTES);
   }
   // The rest stays, so zeros take its place among the dropped words.
   bytes.fill(0, REST_BYTES, 2 * REST_BYTES).set(input.subarray(dropped), 2 * REST_BYTES);
-  addDropped(REST_BYTES >> 1, REST_BYTES >> 2);
+  addDropped(words, REST_BYTES >> 1, REST_BYTES >> 2);
   return bytes.subarray(2 * REST_BYTES, 2 * REST_BYTES + input.length - dropped);
 }
