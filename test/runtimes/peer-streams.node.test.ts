@@ -1,9 +1,11 @@
 // The heartbeats of a stream between agents, on a mocked clock, and the connections that a server needs.
 // Runner: own process
 import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import { Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { CONNECTIONS_MAX } from "../../runtimes/node/peers/listener.ts";
+import { openCallListener } from "../../runtimes/node/peers/listener.ts";
 import { httpPeers, listenPeers } from "../../runtimes/node/peers.ts";
 import { PeerLink } from "../../runtimes/peer-link.ts";
 import { serveStream } from "../../runtimes/peer-stream-server.ts";
@@ -100,6 +102,13 @@ test("calls that wait for a stream go as requests if it does not open", async ()
   }
 });
 
-test("a port for calls has room for 5,000 agents with two connections each, and their next runs", () => {
-  assert.ok(CONNECTIONS_MAX > 2 * 2 * 5000);
+test("a port for calls has room for 5,000 agents with two connections each, and their next runs", async () => {
+  // Only the limit sees these sockets, which need no descriptors.
+  const server = createServer().removeAllListeners("connection");
+  const listener = await openCallListener(server, { address: "127.0.0.1", port: 0 });
+  const sockets = Array.from({ length: 32_769 }, () => new Socket());
+  for (const socket of sockets) server.emit("connection", socket);
+  const firstRefused = sockets.findIndex(({ destroyed }) => destroyed);
+  await listener.close();
+  assert.ok(firstRefused > 2 * 2 * 5000, `${firstRefused}`);
 });
