@@ -116,12 +116,6 @@ export const OMITS_CURVE_P521: boolean = isBun;
 // HTTP
 
 /**
- * The `recvBufferSize` of `node:dgram` does not reach the kernel, and is allocated for each packet instead. dns.ts
- * leaves it out. Present in Deno 2.9.6. Try dns/udp-buffers.test.ts.
- */
-export const ALLOCATES_RECEIVE_BUFFER_PER_PACKET: boolean = isDeno;
-
-/**
  * `node:http` sends a request again if a reused connection breaks, so a write could be applied twice. peers.ts and
  * consul-transport.ts do not reuse connections for writes, and cli/fetch.ts hides that it does. Present in Deno 2.9.6.
  * Try peers.test.ts.
@@ -177,6 +171,12 @@ export const FETCH_LACKS_SOCKS_AND_ALL_PROXY: boolean = !isBun && !isDeno;
 export const WEB_SOCKET_HAS_OWN_TLS_OPTIONS: boolean = isBun;
 
 // Sockets
+
+/**
+ * The `recvBufferSize` of `node:dgram` does not reach the kernel, and is allocated for each packet instead. dns.ts
+ * leaves it out. Present in Deno 2.9.6. Try dns/udp-buffers.test.ts.
+ */
+export const ALLOCATES_RECEIVE_BUFFER_PER_PACKET: boolean = isDeno;
 
 /**
  * The interval between TCP keep-alive probes stays at the system's 75 s. On Linux, sockets/keep-alive.ts triggers the

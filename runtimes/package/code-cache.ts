@@ -30,7 +30,7 @@ export function cachePath(file: string, source: Uint8Array, env: NodeJS.ProcessE
       env.NODE_OPTIONS,
       process.argv.includes("-dev"),
     ];
-    // Of the source, V8 checks only the length.
+    // V8 checks only the source's length, so the name has its checksum.
     return folder && `${folder}/${PREFIX}${crc32(source)}-${crc32(JSON.stringify(use))}`;
   } catch {
     return null;

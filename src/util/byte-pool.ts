@@ -24,7 +24,7 @@ export function allocate(length: number): Uint8Array<ArrayBuffer> {
 /** Provides `length` bytes to fill. */
 export type Room = (length: number) => Uint8Array<ArrayBuffer>;
 
-/** Provides the same memory each time, so each result is valid only until the next. New memory costs five copies. */
+/** Provides the same memory each time, because allocating is slow. Each result is valid only until the next. */
 export function reusedRoom(): Room {
   let buffer = new Uint8Array(0);
   return (length) => {

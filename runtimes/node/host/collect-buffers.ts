@@ -1,5 +1,5 @@
 // Bun lets dead buffers grow as large as the live ones before it collects, which doubles a server with large values.
-// A collection takes time for objects and not for bytes, so just there an earlier one is cheap.
+// A collection's time depends on the number of objects, so an early one is cheap when most memory is in buffers.
 import { ifAvailable } from "./system-answers.ts";
 
 const MIB = 1024 * 1024;
