@@ -38,10 +38,10 @@ export async function callFetch(
     return await (typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init));
   } catch (error) {
     // Node refuses the signals of jsdom before it sends anything. The callers stop waiting by themselves.
-    if (init.signal && /Expected signal.*AbortSignal/.test(reason(Object(error))))
+    if (init.signal && /Expected signal.*AbortSignal/.test(reason(error)))
       return callFetch(fetch, url, { ...init, signal: null });
     // Node and Deno obey https://fetch.spec.whatwg.org/#port-blocking.
-    if (!/^bad port$|port \d+ are blocked/.test(reason(Object(error)))) throw error;
+    if (!/^bad port$|port \d+ are blocked/.test(reason(error))) throw error;
   }
   const { port, host } = new URL(url);
   throw new TypeError(`fetch blocks port ${port}: move ${host} to another port`);
@@ -49,7 +49,7 @@ export async function callFetch(
 
 /** Finds the most specific message: in the cause, its first error (for multi-address hosts), or the error itself. */
 export function reason(error: unknown): string {
-  const { cause, message } = error as Error & { cause?: { message?: string; errors?: { message?: string }[] } };
+  const { cause, message } = Object(error) as Error & { cause?: { message?: string; errors?: { message?: string }[] } };
   return cause?.message || cause?.errors?.[0]?.message || message || String(error);
 }
 

@@ -102,7 +102,7 @@ const onDeno: typeof callFetch = async (fetch, url, init) => {
       response.body?.cancel().catch(() => {});
       return callFetch(fetch, url, init);
     } catch (error) {
-      if (!left || !NOT_BEGUN.test(reason(Object(error)))) throw error;
+      if (!left || !NOT_BEGUN.test(reason(error))) throw error;
     }
   }
 };

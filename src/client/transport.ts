@@ -318,9 +318,12 @@ export class Transport {
 
   /** Sends a request, and reads the reply's body unless it `streams`. */
   #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
-    const { method, path, options = {}, body: given } = request;
+    const { method, path, options = {} } = request;
+    let { body } = request;
     // The caller may reuse its bytes while the request waits. A Buffer's own `slice` would not copy them.
-    const body = isBytes(given) ? Uint8Array.prototype.slice.call(given) : given;
+    if (isBytes(body)) body = Uint8Array.prototype.slice.call(body);
+    // Plain JavaScript may also pass an ArrayBuffer or another view.
+    else if (Object(body).byteLength) body = structuredClone(body);
     const defaults = this.#defaults;
     const { signal, reload, background, silenceMs, token = defaults.token } = options as ReplicaReadOptions;
     const [ms, sleep] = this.limit(options);
@@ -378,7 +381,7 @@ export class Transport {
       .catch((cause: unknown) => {
         queued?.end(!!signal?.aborted);
         if (signal?.aborted) throw cause;
-        let why = reason(Object(cause));
+        let why = reason(cause);
         if (lacksToken) why = `the token function failed: ${why}`;
         if (isSent && method !== "GET" && !UNSENT.test(why.replace(url, ""))) why += MAY_HAVE_HAPPENED;
         throw new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });

@@ -35,9 +35,14 @@ test("the calls of all clients share 16 connections, and start in order", async 
 test("a write that waits its turn sends the bytes that it was called with", async (t) => {
   const w = await world(t);
   const client = createClient(w.options);
-  for (const reused of [new Uint8Array(1), Buffer.alloc(1)]) {
+  const bytes = new Uint8Array(1);
+  for (const reused of [bytes, Buffer.from(bytes.buffer), bytes.buffer, new DataView(bytes.buffer)]) {
     const keys = names(40);
-    await w.whilst(Promise.all(keys.map((key, at) => client.kv.put(key, reused.fill(at)))));
+    const writes = keys.map((key, at) => {
+      bytes[0] = at;
+      return client.kv.put(key, reused as Uint8Array);
+    });
+    await w.whilst(Promise.all(writes));
     const stored = await w.whilst(Promise.all(keys.map((key) => client.kv.get(key))));
     assert.deepEqual(
       stored.map(({ value }) => value!.Value![0]),
