@@ -7,7 +7,7 @@ import type { Progress } from "./progress.ts";
 import { becomeFollower } from "./role.ts";
 import type { SnapshotPoint } from "./types.ts";
 
-/** How much log may be retained for a follower that is receiving an older snapshot, in units of `trailingEntries`. */
+/** How much log may be retained for a follower that is receiving an older snapshot, in units of the trailing log. */
 const PATIENCE = 4;
 /** For how many election timeouts it may be silent. Its replies wait behind the snapshot, on the link and the disk. */
 const SILENCE = 20;
@@ -16,13 +16,14 @@ const SILENCE = 20;
 export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   assert(snapshot.index <= core.deliveredIndex, `snapshot ${snapshot.index} is beyond what was delivered`);
   if (snapshot.index <= core.snapshotIndex) return;
+  const { log, limits, snapshotIndex: previous } = core;
   core.snapshotIndex = snapshot.index;
-  const { log, limits } = core;
   // Entries that are not yet durable may have to be written again.
   let index = Math.min(snapshot.index, core.persistence.stableIndex);
   if (index <= log.baseIndex) return;
   index = log.trailing(index, limits.trailingEntries, limits.trailingBytes);
-  index = spareFollowers(core, index);
+  // The log since the previous snapshot has just been in memory, however large. So only older bytes are counted.
+  index = spareFollowers(core, index, log.trailing(previous, Infinity, PATIENCE * limits.trailingBytes));
   if (index <= log.baseIndex) return;
   const term = log.termAt(index)!;
   log.compact(index);
@@ -32,9 +33,10 @@ export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
 
 /**
  * Lowers the index up to which the log is compacted. A follower needs the entries after its snapshot until it has
- * caught up, or it would need snapshot after snapshot. One that does not gain on the log is given up.
+ * caught up, or it would need snapshot after snapshot. One that does not gain on the log is given up. No
+ * follower holds the log below `lowest`.
  */
-function spareFollowers(core: RaftCore, wanted: number): number {
+function spareFollowers(core: RaftCore, wanted: number, lowest: number): number {
   let index = wanted;
   for (const progress of core.leadership?.progress.values() ?? []) {
     const needed = neededAfter(progress);
@@ -45,7 +47,7 @@ function spareFollowers(core: RaftCore, wanted: number): number {
     }
     if (core.now - progress.lastContactMs >= SILENCE * core.timings.electionTimeoutMs) continue;
     if (core.snapshotIndex - needed > PATIENCE * core.limits.trailingEntries) continue;
-    index = Math.min(index, needed);
+    index = Math.min(index, Math.max(needed, lowest));
   }
   return index;
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Transcript } from "./transcript.ts";
 
 /** A group whose leader, a, has begun to send its snapshot of index 8 to c. */
-function sending() {
+function sending(limits = "trailing=2") {
   const transcript = new Transcript();
   const run = (commands: string): string =>
     commands
@@ -19,7 +19,7 @@ function sending() {
   const withoutC = (ms: number): void => {
     for (let passed = 0; passed < ms; passed += 10) run("advance 10; settle a b");
   };
-  run("group a b c trailing=2 election=100; campaign a; settle; cut c; propose a u v");
+  run(`group a b c ${limits} election=100; campaign a; settle; cut c; propose a u v`);
   compact();
   run("run 80; heal; drop; advance 10; deliver c; deliver a; deliver c; deliver a");
   assert.match(run("progress a"), /c: snapshot/);
@@ -38,6 +38,11 @@ test("the log does not wait for a follower that stays silent", () => {
   const { compact, withoutC } = sending();
   withoutC(2000);
   assert.equal(compact(), 10);
+});
+
+test("the log that waits for a follower is limited in bytes too", () => {
+  const { compact } = sending("trailing=100 bytes=2");
+  assert.deepEqual([compact(), compact(), compact(), compact(), compact()], [8, 8, 8, 12, 16]);
 });
 
 for (const [state, steps] of [

@@ -277,8 +277,13 @@ function timingsOf(
 
 function limitsOf(
   named: Map<string, string>,
-): ReturnType<typeof numbers<"maxEntriesPerMessage" | "maxInflight" | "trailingEntries">> {
-  return numbers(named, { entries: "maxEntriesPerMessage", inflight: "maxInflight", trailing: "trailingEntries" });
+): ReturnType<typeof numbers<"maxEntriesPerMessage" | "maxInflight" | "trailingEntries" | "trailingBytes">> {
+  return numbers(named, {
+    entries: "maxEntriesPerMessage",
+    inflight: "maxInflight",
+    trailing: "trailingEntries",
+    bytes: "trailingBytes",
+  });
 }
 
 /** Runs a transcript and returns it with its actual output. */
