@@ -114,7 +114,9 @@ test("damaged Raft log: a last record that is torn at any byte is truncated", SL
     const { store, loaded } = await openOn(diskWith([LAST, bytes]), { notice: (text) => notices.push(text) });
     await store.close();
     assert.ok(printLog(loaded) === expected, `torn at ${at - start} of ${end - start}`);
-    assert.equal(notices.length, at === start || at >= payloadEnd ? 0 : 1);
+    // A record starts with a salted checksum, whose first bytes may be zero. A tear within them leaves no trace.
+    const hasRemains = bytes.subarray(start, at).some((byte) => byte !== 0);
+    assert.equal(notices.length, hasRemains && at < payloadEnd ? 1 : 0);
     assert.ok((await outcome(diskWith([LAST, bytes]))) === expected);
   }
 });
