@@ -135,6 +135,12 @@ export const MISSES_TRUNCATED_BODIES: boolean = isDeno;
 export const CLOSES_UNLESS_LISTENING: boolean = isDeno;
 
 /**
+ * The parser of `node:http` bypasses a socket's stream, so new bytes may overtake those that were put back with
+ * `unshift`. http/server.ts ends the bypass. Present in Deno 2.9.6. Try peers/first-bytes.test.ts.
+ */
+export const OVERTAKES_UNSHIFTED_BYTES: boolean = isDeno;
+
+/**
  * On a socket that is handed to it, `node:http` applies no timeouts, and writes a reply's head without an encoding.
  * http/server.ts makes up for both. Present in Bun 1.4.5. Try tls/clients.test.ts.
  */

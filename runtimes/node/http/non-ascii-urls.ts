@@ -3,6 +3,7 @@
 // LF, as from `printf | nc`, so those get their CR. This parses just enough to find where each request starts (RFC
 // 9112, sections 6 and 7), and leaves the rest to `node:http`.
 import type { Socket } from "node:net";
+import { parseFromStream } from "./server.ts";
 
 // oxlint-disable-next-line no-control-regex -- all but ASCII
 const ABOVE_ASCII = /[^\u0000-\u007f]/g;
@@ -25,8 +26,8 @@ export const percentEncoded = (bytes: string): string =>
 export function encodeTargets(socket: Socket): void {
   const [read] = socket.listeners("data") as ((bytes: Buffer) => void)[];
   if (read === undefined) return;
-  // The parser bypasses the stream until another listener is added, or on Deno until `unconsume` is called.
-  (socket as { parser?: { unconsume?(): void } }).parser?.unconsume?.();
+  // The parser bypasses the stream until another listener is added, or on Deno until this call.
+  parseFromStream(socket);
   const targets = new TargetEncoder();
   socket.off("data", read);
   socket.on("data", (bytes: Buffer) => read.call(socket, targets.encode(bytes)));

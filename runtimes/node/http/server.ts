@@ -3,7 +3,7 @@
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import type { Socket } from "node:net";
 import { connectionOf } from "../sockets/connection.ts";
-import { CLOSES_UNLESS_LISTENING, NEGLECTS_HANDED_SOCKETS } from "../workarounds.ts";
+import { CLOSES_UNLESS_LISTENING, NEGLECTS_HANDED_SOCKETS, OVERTAKES_UNSHIFTED_BYTES } from "../workarounds.ts";
 
 /** Like `createServer`. @param isBehindTls whether `listen` will be given a TLS acceptor */
 export function httpServer(options: ServerOptions, serve: RequestListener, isBehindTls: boolean): Server {
@@ -11,6 +11,7 @@ export function httpServer(options: ServerOptions, serve: RequestListener, isBeh
     connectionOf(message.socket).followRequest(message, response);
     serve(message, response);
   });
+  if (OVERTAKES_UNSHIFTED_BYTES) server.on("connection", parseFromStream);
   if (!isBehindTls) return server;
   // Deno closes a connection after each reply unless the server is listening.
   if (CLOSES_UNLESS_LISTENING) Object.defineProperty(server, "listening", { value: true });
@@ -19,6 +20,11 @@ export function httpServer(options: ServerOptions, serve: RequestListener, isBeh
   // Bun writes a reply's head as a string without an encoding, and its body as bytes.
   server.on("connection", (socket: Socket) => socket.setDefaultEncoding("latin1"));
   return server;
+}
+
+/** Makes `node:http` take a socket's bytes from its "data" events. */
+export function parseFromStream(socket: Socket): void {
+  (socket as { parser?: { unconsume?(): void } }).parser?.unconsume?.();
 }
 
 /** Bun applies no timeouts to a connection that it did not accept. */
