@@ -8,6 +8,7 @@ import { accessOf } from "./access-flag.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { printableLine } from "./escape-control-characters.ts";
+import { linksLeftOff } from "./links-left-off.ts";
 
 /** `open`: there is no access to protect. Otherwise, why the datacenter could not say. */
 export type Protection = "protected" | "open" | ClientError;
@@ -69,7 +70,8 @@ const SUMMARIES: Readonly<Record<AccessReport["Mode"], string>> = {
 };
 
 /** A report in words. */
-export function accessText({ Mode, Added, LeftOut, Removed, Stayed, Anonymous, Clashes }: AccessReport): string {
+export function accessText(report: AccessReport): string {
+  const { Mode, Added, LeftOut, Removed, Stayed, Anonymous, Clashes, LinksLeftOff = [] } = report;
   const lines = [
     Added > 0 &&
       `Tokens that become valid: ${Added}.${Mode === "replace" ? " Any that were deleted since are among them." : ""}`,
@@ -81,5 +83,6 @@ export function accessText({ Mode, Added, LeftOut, Removed, Stayed, Anonymous, C
     Anonymous === "datacenter" && "The anonymous token keeps its rights, which differ from those in the snapshot.",
     ...Clashes.map((clash) => `A name is taken, so ${printableLine(clash)}.`),
   ];
-  return [`Access: ${SUMMARIES[Mode]}`, ...lines.filter((line) => line !== false)].join("\n  ");
+  const access = [`Access: ${SUMMARIES[Mode]}`, ...lines.filter((line) => line !== false)].join("\n  ");
+  return [access, ...linksLeftOff(LinksLeftOff)].join("\n");
 }

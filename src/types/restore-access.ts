@@ -27,6 +27,15 @@ export interface AccessReport {
   Anonymous: "" | "snapshot" | "datacenter";
   /** The first 20 policies, roles and auth methods whose names both sides use, and what becomes of each. */
   Clashes: string[];
+  /** What the snapshot's cluster was linked to, and this one is not. Absent if there is nothing. At most 64. */
+  LinksLeftOff?: OutsideLink[];
+}
+
+/** Something outside a cluster that its servers act on. A field that does not apply is "". */
+export interface OutsideLink {
+  Kind: "worker" | "datacenter" | "backup" | "agents";
+  Name: string;
+  Address: string;
 }
 
 /** What a restore may be told. */

@@ -2,6 +2,7 @@
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Configuration } from "../../raft/types.ts";
+import { notLeader } from "../../rpc/errors.ts";
 import type { Upstream } from "../../rpc/route-dependencies.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
@@ -201,7 +202,7 @@ export class ServerRole implements Role {
 
   /**
    * Replaces the store with a snapshot, on the leader. Returns what that did to access, or null if there was none to
-   * protect. @throws OperationalError if the snapshot is damaged.
+   * protect. @throws OperationalError if the snapshot is damaged, or this is not a leader that has caught up.
    */
   async restore(
     snapshot: Chunks,
@@ -209,6 +210,8 @@ export class ServerRole implements Role {
     options: RestoreOptions = {},
   ): Promise<AccessReport | null> {
     const { gate, config, timers } = this.#agent;
+    // Until a new leader has applied its log, its store may lack the very access that is to be protected.
+    if (!this.server.leading) throw notLeader();
     const rewrite = this.#rewriteFor(asker, options);
     if (options.isDryRun === true) return rewrite === undefined ? null : previewAccess(timers, snapshot, rewrite);
     const by = [
@@ -228,6 +231,8 @@ export class ServerRole implements Role {
         tokensRemoved: rewrite.report.Removed,
         tokensLeftOut: rewrite.report.LeftOut,
       });
+    const links = rewrite?.report?.LinksLeftOff?.map(({ Name }) => Name);
+    if (links) this.#logger.warn("this cluster does not connect to the snapshot's other datacenters", { links });
     return rewrite?.report ?? null;
   }
 
@@ -236,7 +241,9 @@ export class ServerRole implements Role {
     const { config, tokens } = this.#agent;
     if (mode === undefined && !(config.acl.enabled && server.state.aclResetIndex() > 0)) return undefined;
     const ownSecrets = [tokens.agent, tokens.dns, this.replicationToken()];
-    const request = { mode, undoes, owner, ownSecrets, isPrimary: server.federation.isPrimary, isFromInit };
+    const { isPrimary } = server.federation;
+    const datacenters = this.wan.router.datacenters();
+    const request = { mode, undoes, owner, ownSecrets, isPrimary, isFromInit, datacenters };
     return new AccessRewrite(server, request, server.store.stored?.canStage === true);
   }
 

@@ -2,6 +2,7 @@
 import { GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { tokenHash } from "../../acl/hash.ts";
 import { POLICY_TEMPLATES } from "../../acl/templates.ts";
+import { opensLink } from "../../state/outside-links.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
@@ -71,5 +72,5 @@ export const openTokens = (state: StateStore): AclToken[] =>
 export const workerTokens = (state: StateStore): ReturnType<StateStore["purposedTokens"]> =>
   state
     .purposedTokens()
-    .filter(({ WorkerAddress }) => WorkerAddress !== "")
+    .filter(opensLink)
     .sort((a, b) => a.token.CreateTime - b.token.CreateTime);

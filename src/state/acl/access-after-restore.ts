@@ -8,6 +8,7 @@ import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
 import { quote } from "../../util/quote.ts";
 import { derivedPurposes, describedMark, haveOneOrigin, showsImport } from "../before-level-4.ts";
 import { sameData } from "../deep-equal.ts";
+import { carriesLink, opensLink, outsideLinksOf } from "../outside-links.ts";
 import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
 import type { StateStore } from "../store.ts";
@@ -39,6 +40,8 @@ export interface AccessRequest {
   readonly isPrimary: boolean;
   /** Whether `init` set this datacenter up. */
   readonly isFromInit: boolean;
+  /** This datacenter, and those that it is linked to. */
+  readonly datacenters: readonly string[];
 }
 
 /** Empty tables, or a copy of a store's. */
@@ -52,8 +55,8 @@ export function accessRows(state?: StateStore, tables: readonly AccessTable[] = 
 export const replaces = ({ mode, isFromInit }: AccessRequest): boolean =>
   mode === undefined ? !isFromInit : mode === "replace";
 
-/** The tokens that outlast `replace`: the one that restores, and those with which agents work. By key. */
-export function tokensKeptOnReplace(state: StateStore, { owner, ownSecrets }: AccessRequest): Set<string> {
+/** The tokens that outlast `replace`: the one that restores, and those of agents and other datacenters. By key. */
+export function tokensKeptOnReplace(state: StateStore, { owner, ownSecrets, isFromInit }: AccessRequest): Set<string> {
   const keys = new Set(state.invitations().value.flatMap(({ UsedBy }) => UsedBy.flatMap(({ Tokens }) => Tokens)));
   for (const [key, row] of state.rowsOf("aclTokens")) {
     const { SecretID, NodeIdentities = [], TemplatedPolicies = [] } = row as AclToken;
@@ -62,6 +65,7 @@ export function tokensKeptOnReplace(state: StateStore, { owner, ownSecrets }: Ac
       TemplatedPolicies.some(({ TemplateName }) => TemplateName === "builtin/dns" || TemplateName === "builtin/node");
     if (isOfAgent || SecretID === owner || ownSecrets.includes(SecretID)) keys.add(key);
   }
+  if (isFromInit) for (const { AccessorID } of state.purposedTokens().filter(carriesLink)) keys.add(fold(AccessorID));
   keys.delete(ANONYMOUS_ACCESSOR_ID);
   return keys;
 }
@@ -82,7 +86,8 @@ export function accessAfterRestore(
   request: AccessRequest,
   passed: PassedTokens | null = null,
 ): { rows: AccessRows; report: AccessReport } {
-  const theirs = state.datacenterFacts === null ? snapshot : withoutMarks(snapshot);
+  const theirs = withoutOthersLinks(state, state.datacenterFacts === null ? snapshot : withoutMarks(snapshot));
+  const LinksLeftOff = outsideLinksOf(purposesIn(snapshot), request.datacenters);
   const tokens = [...theirs.aclTokens.values()].filter(isNamed);
   const passedKnown = passed?.known ?? 0;
   const passedUnknown = passed?.unknown ?? 0;
@@ -125,6 +130,7 @@ export function accessAfterRestore(
       Stayed,
       Anonymous: isSame ? "" : isTaken ? "snapshot" : "datacenter",
       Clashes: clashes.slice(0, CLASHES_MAX),
+      ...(LinksLeftOff.length > 0 && { LinksLeftOff }),
     },
   };
 }
@@ -188,6 +194,17 @@ function carryPurposes(state: StateStore, rows: AccessRows, theirs: AccessRows, 
   }
   // These belong to tokens that have passed already.
   if (hasPassed) for (const [key, row] of brought) if (!theirs.aclTokens.has(key)) rows.tokenPurposes.set(key, row);
+}
+
+/** Leaves out the tokens that would connect this cluster to a Worker that it has not invited, or has removed. */
+function withoutOthersLinks(state: StateStore, rows: AccessRows): AccessRows {
+  const kept = { ...rows, aclTokens: new Map(rows.aclTokens), tokenPurposes: new Map(rows.tokenPurposes) };
+  for (const [key, row] of rows.tokenPurposes) {
+    if (!opensLink(row) || state.aclToken(key).value !== null) continue;
+    kept.aclTokens.delete(key);
+    kept.tokenPurposes.delete(key);
+  }
+  return kept;
 }
 
 /** At level 4, the token that noted a saved recovery file is not missed. */

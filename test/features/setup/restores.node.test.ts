@@ -185,6 +185,15 @@ test("a token that is deleted during a restore stays deleted, at every moment of
   await cluster.untilEqual();
 });
 
+test("only a leader that has caught up judges what a restore does to access", async (t) => {
+  const { serverRole, server } = (await datacenter(t, "init")).agent.running.agent;
+  const restore = (isDryRun: boolean) =>
+    serverRole.restore(server.snapshot().chunks(), { asker: "", datacenter: "" }, { isDryRun });
+  const elected = t.mock.getter(server, "leading", () => false);
+  for (const isDryRun of [true, false]) await assert.rejects(restore(isDryRun), { code: "not-leader" });
+  elected.mock.restore();
+});
+
 for (const kind of ["init", "by hand"] as const)
   test(`the first token, once deleted, returns with the lead only from a configuration file (${kind})`, async (t) => {
     const dc = await datacenter(t, kind);

@@ -1,0 +1,18 @@
+// Says what a restored copy does not connect to, and how an operator turns each link on.
+import type { OutsideLink } from "../types/restore-access.ts";
+import { printableLine } from "./escape-control-characters.ts";
+
+const LINES: Readonly<Record<OutsideLink["Kind"], (link: OutsideLink) => string>> = {
+  worker: ({ Name, Address }) =>
+    `the Worker ${Name} at ${Address}. To take it over, invite it again with "proconsul invite create -worker".`,
+  datacenter: ({ Name }) => `the datacenter ${Name}. Nothing is replicated or forwarded until you link the two.`,
+  backup: ({ Address }) => `the backup archive ${Address}. To back this copy up, give it a backup block of its own.`,
+  agents: () => "the client agents in the catalog. Their services keep the last status that they had.",
+};
+
+/** No lines if there are no links. */
+export function linksLeftOff(links: readonly OutsideLink[]): string[] {
+  // A newer server may know further kinds.
+  const lines = links.map((link) => `  ${printableLine(LINES[link.Kind]?.(link) ?? `${link.Kind} ${link.Name}`)}`);
+  return lines.length === 0 ? [] : ["Restored data brings no links, so this cluster does not connect to:", ...lines];
+}

@@ -1,0 +1,27 @@
+// The rule for copies: a link to the outside world belongs to the cluster that made it, and not to its data. So a
+// restore neither brings a link nor removes one, and only a rebuild that replaces the original inherits them.
+// docs/operating/backup.md lists every link, with the way to turn it on.
+//
+// Backups, alerts, gateways and replication rules follow a server's configuration, checks are run by the agent that
+// registered them, and `StateStore.lasting` keeps the cluster's own records of backups, alerts and a migration. That
+// leaves the replication tokens, which this file covers.
+import type { OutsideLink } from "../types/restore-access.ts";
+import type { TokenPurpose } from "./tables/token-purposes.ts";
+
+const LISTED_MAX = 64;
+
+/** Another datacenter follows this cluster with that token, so it must outlast a restore. */
+export const carriesLink = ({ Purpose }: TokenPurpose): boolean => Purpose === "replication";
+
+/** Servers connect to a Worker as soon as their store has that token, so a copy must not get it. */
+export const opensLink = ({ WorkerAddress }: TokenPurpose): boolean => WorkerAddress !== "";
+
+/** The links of these tokens, except those to the datacenters in `known`. */
+export function outsideLinksOf(purposes: readonly TokenPurpose[], known: readonly string[]): OutsideLink[] {
+  const links = new Map<string, OutsideLink>();
+  for (const row of purposes.filter(carriesLink)) {
+    const { Datacenter: Name, WorkerAddress: Address } = row;
+    if (!known.includes(Name)) links.set(Name, { Kind: opensLink(row) ? "worker" : "datacenter", Name, Address });
+  }
+  return [...links.values()].slice(0, LISTED_MAX);
+}
