@@ -1,7 +1,7 @@
 // What `doctor` knows before it judges.
 import type { Exposure } from "../util/describe-exposure.ts";
 import type { BackupStatus } from "../types/backup.ts";
-import type { BrokenLink } from "../types/broken-link.ts";
+import type { BrokenLink, RefusedCluster } from "../types/broken-link.ts";
 import type { RouteHealth } from "../types/route-health.ts";
 import type { QuotaReport } from "../types/usage.ts";
 import type { XdsUnobeyedLists } from "../types/xds.ts";
@@ -93,6 +93,18 @@ export interface LostAddress {
   Present: string[];
 }
 
+/** What an invited Worker says of its link. */
+export interface WorkerFacts {
+  Name: string;
+  Address: string;
+  /** It has not copied the primary's tokens. */
+  LacksTokens?: boolean;
+  Broken?: BrokenLink;
+  Refused?: RefusedCluster;
+  /** Why it could not be asked. */
+  Error?: string;
+}
+
 /** Another datacenter, of which a server finds no live server. */
 export interface LostDatacenter {
   Name: string;
@@ -165,6 +177,8 @@ export interface AgentFacts {
   LostDatacenters?: LostDatacenter[];
   /** Absent if there is none. At most 16. A text says why the leader could not be asked. */
   BrokenLinks?: BrokenLink[] | string;
+  /** From a server: the invited Workers that it is connected to. A Worker lists itself if it refuses a cluster. */
+  Workers?: WorkerFacts[];
   /** The agent's address, if it is new and no leader has heard of it. Of client agents, only those from `init` know. */
   MovedTo?: string;
   /** False on a server that has not caught up since its start, and has no `initial_management`. */

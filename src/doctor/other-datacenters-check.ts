@@ -5,20 +5,22 @@ import { configFile, type Finding, forShell, type Verdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 import { isTokenRefused, linkProblem, linkRemedy } from "./link-words.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
+import { workerFindings } from "./worker-findings.ts";
 
 /** Null unless one fails. Also null on a server that is cut off or renamed, because that is then the cause. */
 export function otherDatacenters(facts: Facts): Verdict | null {
   const { agent } = facts;
   if (agent instanceof Unknown || isLeaderless(facts) || renamedDatacenter(agent) !== null) return null;
-  const { LostDatacenters: lost = [], BrokenLinks: broken = [] } = agent;
-  if (typeof broken === "string") return [...lost.map(findingOf), new Unknown(broken)];
+  const { LostDatacenters: lost = [], BrokenLinks: broken = [], Workers = [] } = agent;
+  const ofWorkers = Workers.flatMap(workerFindings);
+  if (typeof broken === "string") return [...lost.map(findingOf), ...ofWorkers, new Unknown(broken)];
   const findings = lost.map((each): Finding => {
     const finding = findingOf(each);
     const link = broken.find(({ Source }) => Source === each.Name);
     return link === undefined ? finding : { ...finding, Problem: `${finding.Problem} ${since(link)}` };
   });
   for (const link of broken) if (!lost.some(({ Name }) => Name === link.Source)) findings.push(ofLink(link, agent));
-  return findings.length === 0 ? null : findings;
+  return findings.length + ofWorkers.length === 0 ? null : [...findings, ...ofWorkers];
 }
 
 const since = ({ WorkedMs }: BrokenLink): string =>

@@ -1,4 +1,5 @@
 // What a server tells its endpoints about the primary datacenter and replication.
+import type { RefusedCluster } from "../types/broken-link.ts";
 import type { Primary } from "../types/records.ts";
 
 /** The status of one replication link from another datacenter. Times are epoch milliseconds, or null for never. */
@@ -37,6 +38,8 @@ export interface FederationStatus {
   links: LinkStatus[];
   /** Absent while ACLs are off. `hasAllTokens` is false until the first copy of the global tokens is complete. */
   acl?: { replicatesTokens: boolean; hasReplicationToken: boolean; hasAllTokens: boolean };
+  /** Only from an invited Worker. */
+  refused?: RefusedCluster;
 }
 
 /** The federation state that the leader exposes to endpoints. */

@@ -9,3 +9,12 @@ export interface BrokenLink {
   WorkedMs: number | null;
   Error: string;
 }
+
+/** A server that an invited Worker has refused, because it belongs to a second cluster. */
+export interface RefusedCluster {
+  Datacenter: string;
+  Node: string;
+  ID: string;
+  /** In epoch milliseconds. */
+  AtMs: number;
+}

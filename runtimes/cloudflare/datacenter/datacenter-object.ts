@@ -180,7 +180,7 @@ export class DatacenterObject {
       if (pathname === DNS_PATH && token !== "") return acl.dns.answer(request, token, from);
     }
     const refusal =
-      pathname === TUNNEL_PATH ? await answerTunnelRequest(request, this.#environment, acl !== null) : null;
+      pathname === TUNNEL_PATH ? await answerTunnelRequest(request, this.#environment, running.agent) : null;
     if (refusal !== null) return refusal;
     const opened = await this.#sockets.open(request, pathname, running);
     if (opened !== null) return opened;
@@ -240,11 +240,9 @@ export class DatacenterObject {
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
     const config = { ...settings, nodeId };
     const stopped = (): void => this.#quotas.abort();
-    const token = invitationOf(joined, settings.acl.enabled)?.token;
-    const own =
-      token === undefined
-        ? []
-        : [(await import("./tunnels.ts")).tunnelling({ sockets: this.#sockets, calls: platform.calls, token })];
+    const invitation = invitationOf(joined, settings.acl.enabled);
+    const means = { sockets: this.#sockets, calls: platform.calls, sql: storage.sql };
+    const own = invitation === null ? [] : [(await import("./tunnels.ts")).tunnelling({ ...means, invitation })];
     running = withTextHeaders(
       await startAgent({ config, platform, stopped }, { pools: null, features: [...features, ...own], isLean: true }),
     );

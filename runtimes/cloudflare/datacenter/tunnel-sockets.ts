@@ -1,5 +1,6 @@
 // Admits the sockets that servers on machines open to the Worker that they have invited. tunnels.ts uses them.
 import type { Agent } from "../../../src/agent/agent.ts";
+import type { Applicant } from "../../../src/features/setup/worker/accepted-clusters.ts";
 import { KEY_HEADER, TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { givenInvitation, invitationFault, invitedKey } from "../own-invitation.ts";
@@ -20,6 +21,8 @@ export interface TunnelEnd {
 
 /** Takes the events of those sockets. */
 export interface TunnelEvents {
+  /** Returns the reply to a request that has the key, or null if its server may connect. */
+  admit(url: URL): Promise<Response | null>;
   opened(socket: ObjectSocket): void;
   message(socket: ObjectSocket, data: string | ArrayBuffer): void;
   close(socket: ObjectSocket, why: string): void;
@@ -32,14 +35,24 @@ export const tunnelsOf: WeakMap<Agent, TunnelEvents> = new WeakMap();
 export async function answerTunnelRequest(
   request: Request,
   environment: Environment,
-  hasAcls: boolean,
+  agent: Agent,
 ): Promise<Response | null> {
-  const key = invitedKey(environment, hasAcls, new URL(request.url));
+  const url = new URL(request.url);
+  const hasAcls = agent.gate.isOn;
+  const key = invitedKey(environment, hasAcls, url);
   if (key === "" || !(await isSame(request.headers.get(KEY_HEADER) ?? "", key)))
     return new Response("Permission denied: this Worker does not have that invitation\n", { status: 403 });
   const fault = invitationFault(givenInvitation(environment)!, environment, hasAcls);
   if (fault !== null) return new Response(fault, { status: 409 });
-  return request.headers.has("upgrade") ? null : new Response(null, { status: 204 });
+  const reply = await tunnelsOf.get(agent)!.admit(url);
+  return reply ?? (request.headers.has("upgrade") ? null : new Response(null, { status: 204 }));
+}
+
+/** The server that asks for a socket. */
+export function applicantIn({ searchParams }: URL): Applicant {
+  const field = (name: string): string => (searchParams.get(name) ?? "").slice(0, NAME_CHARS_MAX);
+  const rebuiltMs = Number(field("rebuilt")) || 0;
+  return { datacenter: field("from"), id: field("id"), node: field("node"), cluster: field("cluster"), rebuiltMs };
 }
 
 /** Handles those sockets. */
@@ -47,16 +60,8 @@ export const tunnelSockets: SocketPurpose = {
   name: "tunnel",
   serves: (path) => path === TUNNEL_PATH,
   admit(request) {
-    const { searchParams } = new URL(request.url);
-    const field = (name: string): string => (searchParams.get(name) ?? "").slice(0, NAME_CHARS_MAX);
-    return {
-      attachment: {
-        datacenter: field("from"),
-        id: field("id"),
-        node: field("node"),
-        sinceMs: Date.now(),
-      } satisfies TunnelEnd,
-    };
+    const { datacenter, id, node } = applicantIn(new URL(request.url));
+    return { attachment: { datacenter, id, node, sinceMs: Date.now() } satisfies TunnelEnd };
   },
   opened: (socket, { running }) => tunnelsOf.get(running.agent)?.opened(socket),
   message: (socket, data, { running }) => tunnelsOf.get(running.agent)?.message(socket, data),

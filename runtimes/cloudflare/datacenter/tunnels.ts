@@ -1,6 +1,7 @@
 // How an invited Worker calls the servers on machines: over the sockets that they have opened. Each socket is one
 // server to the router, which then chooses among them as it does on machines.
 import type { Agent } from "../../../src/agent/agent.ts";
+import type { WorkerInvitation } from "../../../src/features/setup/worker/invitation.ts";
 import {
   decodeTunnelMessage,
   encodeTunnelMessage,
@@ -13,9 +14,10 @@ import type { Peers } from "../../../src/platform.ts";
 import type { KnownDatacenter } from "../../../src/rpc/datacenter-router.ts";
 import type { KnownServer } from "../../../src/rpc/datacenter-servers.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import type { ObjectSocket } from "../object-state.ts";
+import type { ObjectSocket, SqlStorage } from "../object-state.ts";
 import type { OutgoingCalls } from "../outgoing-calls.ts";
 import { attachmentOf, hangUp, type ObjectSockets } from "./sockets.ts";
+import { tunnelAdmission } from "./tunnel-admission.ts";
 import { type TunnelEnd, type TunnelEvents, tunnelsOf, tunnelSockets } from "./tunnel-sockets.ts";
 
 const OPEN = 1;
@@ -30,8 +32,8 @@ const ADVICE =
 export interface TunnelsOptions {
   readonly sockets: ObjectSockets;
   readonly calls: OutgoingCalls;
-  /** The invitation's replication token. */
-  readonly token: string;
+  readonly sql: SqlStorage;
+  readonly invitation: WorkerInvitation;
 }
 
 interface PendingCall {
@@ -55,6 +57,7 @@ export const tunnelling = (options: TunnelsOptions): Feature => ({
 });
 
 class Tunnels implements Peers, TunnelEvents {
+  readonly admit: TunnelEvents["admit"];
   readonly #agent: Agent;
   readonly #options: TunnelsOptions;
   readonly #pending = new Map<string, PendingCall>();
@@ -62,6 +65,10 @@ class Tunnels implements Peers, TunnelEvents {
   constructor(agent: Agent, options: TunnelsOptions) {
     this.#agent = agent;
     this.#options = options;
+    this.admit = tunnelAdmission(agent, options.invitation, options.sql, (datacenter) => {
+      for (const socket of this.#open)
+        if (endOf(socket).datacenter === datacenter) this.close(socket, "its cluster was replaced");
+    });
   }
 
   /** Those that have a socket, and always the primary. */
@@ -100,7 +107,7 @@ class Tunnels implements Peers, TunnelEvents {
 
   opened(socket: ObjectSocket): void {
     const { id, datacenter } = endOf(socket);
-    socket.send(encodeTunnelMessage({ type: "welcome", proof: proofOf("worker", this.#options.token) }));
+    socket.send(encodeTunnelMessage({ type: "welcome", proof: proofOf("worker", this.#options.invitation.token) }));
     for (const other of this.#open)
       if (other !== socket && (endOf(other).id === id || this.#isSilent(other)))
         this.close(other, "the connection was replaced");

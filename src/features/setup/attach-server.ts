@@ -50,7 +50,8 @@ export async function attachServer(agent: Agent): Promise<Part> {
   agent.gate.standInFor = (...asked) => dnsToken.standInFor(...asked);
   server.add(dnsToken);
   server.add(learningReplicationTokens(agent));
-  server.add(new InvitedWorkers(agent));
+  const rebuiltAt = await platform.blobs.read(FILES.rebuiltAt);
+  server.add(new InvitedWorkers(agent, rebuiltAt === null ? 0 : Number(text(rebuiltAt))));
   server.add(endingTokens(agent));
   const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
   if (isNew) server.add(await founding(agent));

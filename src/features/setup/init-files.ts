@@ -23,6 +23,8 @@ export const FILES = {
   backupKey: "backup.key",
   /** Makes a rebuilt server call the nodes of its catalog, at the gossip ports that it lists. */
   recall: "recall-members.json",
+  /** The time of a rebuild that replaces the original. It lets this server take over invited Workers. */
+  rebuiltAt: "rebuilt-at",
   /** The advertised address, if it was given and the machine has had it. So it is not one behind NAT. */
   ownAddress: "own-address",
   /** For the operator. The agent reads it only while it founds the datacenter. */

@@ -16,6 +16,7 @@ import type { Change } from "../../state/change.ts";
 import type { Command, CommandValue } from "../../state/command.ts";
 import { sameData } from "../../state/deep-equal.ts";
 import type { StateStore } from "../../state/store.ts";
+import type { RefusedCluster } from "../../types/broken-link.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, KVRuleInput, Primary } from "../../types/records.ts";
 import { aclLinkOptions, copyAcls } from "./acl-link.ts";
@@ -61,6 +62,8 @@ export interface FederationHost extends LinkHost {
 export class Federation implements FederationView {
   /** Set by a feature. Finds a replication token in the store, for a secondary that has none configured. */
   storedToken: (to: string) => string = () => "";
+  /** Set on an invited Worker. A second cluster that has tried to connect lately. */
+  refusedCluster: () => RefusedCluster | null = () => null;
   readonly joinGuard: JoinGuard;
   readonly #host: FederationHost;
   readonly #links = new Map<string, Link>();
@@ -145,8 +148,9 @@ export class Federation implements FederationView {
   /** Returns the status and makes resting links poll, so that the next status request is up to date. */
   wanted(): FederationStatus {
     const { status } = this;
+    const refused = this.refusedCluster();
     this.#hurryResting();
-    return status;
+    return refused === null ? status : { ...status, refused };
   }
 
   /** A token is unknown here. If the link to the primary rests, the token may be new there. */

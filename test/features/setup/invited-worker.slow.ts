@@ -106,6 +106,8 @@ test("a Worker that is in use", async (t) => {
 
   await t.test("it loses nothing until the operator has seen the list, and has a copy", async () => {
     await doctorSays(edge, /operator primary follow/);
+    await edge.worker.letSleep("edge");
+    await doctorSays(s1, /The Worker edge has not copied.*operator primary follow -http-addr=http:/s);
     const refused = await cli(edge, "operator primary follow");
     assert.equal(refused.code, 1);
     assert.match(refused.out, /records:\n {2}token \S+ the app\n {2}config entry service-defaults\/web\nLocal/);

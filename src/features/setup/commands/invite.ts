@@ -27,7 +27,8 @@ that datacenter's first server. With -worker too, that datacenter is a Worker.
 Its invitation grants everything, and lasts until you delete it:
 
     $ proconsul invite create -datacenter=edge -worker https://edge.example.com |
-        npx wrangler secret put PROCONSUL_INVITATION`,
+        npx wrangler secret put PROCONSUL_INVITATION
+    $ npx wrangler deploy`,
   http: true,
   flags: [
     { name: "server", type: "bool", usage: "Admits servers instead of client agents." },
@@ -78,6 +79,7 @@ async function inviteWorker(call: Invocation): Promise<number> {
   );
   call.print(Invitation);
   call.warn(`The servers connect once this is the Worker's secret PROCONSUL_INVITATION. Its ID is ${ID}.`);
+  call.warn('Then run "npx wrangler deploy".');
   return 0;
 }
 

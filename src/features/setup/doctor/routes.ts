@@ -19,6 +19,7 @@ import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
 import { addressFacts } from "./address-facts.ts";
 import { askBrokenLinks } from "./ask-broken-links.ts";
+import { askWorkers } from "./ask-workers.ts";
 import { lostDatacenters } from "./lost-datacenters.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
 import { reachOf } from "./probe-servers.ts";
@@ -121,7 +122,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks] = await Promise.all([
+    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks, Workers] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
       agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
@@ -131,6 +132,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       reachOf(agent),
       addressFacts(agent),
       askBrokenLinks(agent, asker),
+      askWorkers(agent),
     ]);
     const SetUpFor = await firstDatacenter(agent);
     const CrowdedFolders = await crowdedFolders(agent, asker);
@@ -170,6 +172,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       ...addresses,
       ...(LostDatacenters.length > 0 && { LostDatacenters }),
       ...(BrokenLinks && { BrokenLinks }),
+      ...(Workers.length > 0 && { Workers }),
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
       ...(config.server && agent.serverRole.forming.directory.hasLostLog && { LostLog: true }),
       KeepsTokens: config.acl.enableTokenPersistence,

@@ -12,6 +12,7 @@ import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/l
 import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
+import { invitationCreateForWorker, type WorkerRequest } from "../endpoints.ts";
 import { openTokens, workerTokens } from "../machine-tokens.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
 import {
@@ -94,6 +95,7 @@ class LockOut {
     // A compromised server would see a new token as long as it gets the log.
     const own = await exposedCredentialsOf(agent, nodes, "", ReplaceAuthority);
     const first = NewToken === "" ? own : withWorkers(agent, own);
+    const cutOff = NewToken === "" ? [] : workerTokens(agent.server.state);
     await revoke(agent, first, this.#asker);
     const rotation = resumed ?? (await this.#next(nodes, survey.generation + 1));
     log.warn("locking out", { nodes: nodes.join(","), datacenter, generation: rotation.generation });
@@ -103,7 +105,19 @@ class LockOut {
     const rest = await exposed();
     await revoke(agent, rest, this.#asker);
     for (const node of nodes) await removeNode(agent, node, this.#asker);
-    return this.#report(nodes, await this.#step({ ...rotation, phase: PHASE.done }), [first, rest], Services);
+    const tallies = await this.#step({ ...rotation, phase: PHASE.done });
+    for (const [Datacenter, Address] of new Map(cutOff.map((each) => [each.Datacenter, each.WorkerAddress])))
+      await this.#keepListed({ Datacenter, Address });
+    return this.#report(nodes, tallies, [first, rest], Services);
+  }
+
+  /** Makes an invitation that nobody is given. So `doctor` and alerts report the Worker until it is invited again. */
+  async #keepListed(worker: WorkerRequest): Promise<void> {
+    const { server, log } = this.#agent;
+    // The lock-out is done, and its report names the Worker too.
+    await this.#act(invitationCreateForWorker, worker, server.federation.primary.Datacenter).catch((error: unknown) =>
+      log.warn("failed to keep a Worker listed that was cut off", { datacenter: worker.Datacenter, error }),
+    );
   }
 
   #act<A, R>(endpoint: ActionEndpoint<A, R, Agent>, args: A, datacenter: string): Promise<R> {

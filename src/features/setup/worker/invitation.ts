@@ -19,6 +19,8 @@ export const WORKER_PREFIX = "pcw1_";
 export const TUNNEL_PATH = "/rpc/1/tunnel";
 /** Repeats the key for the object, which does not see `Authorization`. */
 export const KEY_HEADER = "x-proconsul-tunnel-key";
+/** In the reply to `?probe=DATACENTER`: whether a server of that datacenter answers the Worker. */
+export const ANSWERS_HEADER = "x-proconsul-datacenter-answers";
 
 /** One word, without characters that a shell reads. */
 export const formatWorkerInvitation = ({ datacenter, primary, address, token, key }: WorkerInvitation): string =>

@@ -2,6 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { concat, hex, utf8 } from "../../../util/bytes.ts";
+import { KEY_HEADER } from "./invitation.ts";
 
 /** A piece of a call, or of its reply. */
 export interface TunnelPart {
@@ -26,6 +27,12 @@ const BODY_BYTES_MAX = 32 * 1024 * 1024;
 /** What one side shows to prove that it has the Worker's replication token. */
 export const proofOf = (side: "server" | "worker", token: string): string =>
   hex(sha256(utf8(`tunnel ${side} ${token}`)));
+
+/** The headers of a server's request to the tunnel's path. */
+export function keyHeaders(token: string): Record<string, string> {
+  const key = proofOf("server", token);
+  return { Authorization: `Bearer ${key}`, [KEY_HEADER]: key };
+}
 
 /** The text of a frame. */
 export const encodeTunnelMessage = (message: TunnelMessage): string =>

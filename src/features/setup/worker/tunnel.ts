@@ -8,10 +8,11 @@ import { encodeError } from "../../../rpc/envelope.ts";
 import { GatewayPeers, wordsOf } from "../../../rpc/gateway-outgoing.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { backoffMs } from "../../../util/backoff.ts";
-import { KEY_HEADER, TUNNEL_PATH } from "./invitation.ts";
+import { TUNNEL_PATH } from "./invitation.ts";
 import {
   decodeTunnelMessage,
   encodeTunnelMessage,
+  keyHeaders,
   PartReader,
   proofOf,
   sendParts,
@@ -29,7 +30,8 @@ const CALLS_MAX = 4096;
 const REASON_CHARS_MAX = 200;
 const NO_CONTENT = 204;
 const FORBIDDEN = 403;
-const NOT_INVITED =
+/** The fault of a Worker that has another invitation, or none. */
+export const NOT_INVITED =
   "it lacks this invitation: it needs version 0.4.0, and the secrets PROCONSUL_TOKEN and PROCONSUL_INVITATION";
 
 /** An invited Worker. */
@@ -47,7 +49,7 @@ export class Tunnel implements Peers {
   fault: string | null = "it is not connected yet";
   readonly #agent: Agent;
   readonly #changed: () => void;
-  readonly #key: string;
+  readonly #rebuiltMs: number;
   readonly #gateway: GatewayPeers;
   #socket: PingedSocket<TunnelMessage> | null = null;
   #timer: Timer | null = null;
@@ -56,17 +58,18 @@ export class Tunnel implements Peers {
   #isStopped = false;
 
   /** @param changed called when `fault` has changed */
-  constructor(agent: Agent, worker: InvitedWorker, changed: () => void) {
+  constructor(agent: Agent, worker: InvitedWorker, rebuiltMs: number, changed: () => void) {
     const { platform, timers } = agent;
     this.worker = worker;
     this.#agent = agent;
     this.#changed = changed;
-    this.#key = proofOf("server", worker.token);
+    this.#rebuiltMs = rebuiltMs;
+    const key = proofOf("server", worker.token);
     this.#gateway = new GatewayPeers({
       others: platform.peers,
       fetch: (request) => platform.fetch(request),
       timers,
-      token: () => this.#key,
+      token: () => key,
     });
     void this.#connect();
   }
@@ -89,9 +92,16 @@ export class Tunnel implements Peers {
   }
 
   async #connect(): Promise<void> {
-    const { config, datacenter, platform, timers } = this.#agent;
-    const url = `${this.worker.address}${TUNNEL_PATH}?${new URLSearchParams({ from: datacenter, id: config.nodeId, node: config.nodeName })}`;
-    const headers = { Authorization: `Bearer ${this.#key}`, [KEY_HEADER]: this.#key };
+    const { config, datacenter, platform, timers, serverRole } = this.#agent;
+    const query = new URLSearchParams({
+      from: datacenter,
+      id: config.nodeId,
+      node: config.nodeName,
+      cluster: serverRole.forming.cluster.value,
+      rebuilt: String(this.#rebuiltMs),
+    });
+    const url = `${this.worker.address}${TUNNEL_PATH}?${query}`;
+    const headers = keyHeaders(this.worker.token);
     const over = new AbortController();
     try {
       // Runtimes do not say why a WebSocket was refused.

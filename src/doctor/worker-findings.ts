@@ -1,0 +1,35 @@
+// The findings on an invited Worker whose tunnel is open.
+import { FOLLOW_COMMAND } from "../types/join-preview.ts";
+import { Unknown, type WorkerFacts } from "./facts.ts";
+import { type Finding, forShell, type Verdict } from "./finding.ts";
+
+/** Empty if all is well. */
+export function workerFindings({ Name, Address, LacksTokens, Broken, Refused, Error }: WorkerFacts): Verdict {
+  if (Error !== undefined) return [new Unknown(`The Worker ${Name} could not be asked: ${Error}`)];
+  const atWorker = `-http-addr=${forShell(Address)} -token=<its PROCONSUL_TOKEN>`;
+  const findings: Finding[] = [];
+  if (LacksTokens)
+    findings.push({
+      Severity: "critical",
+      Problem: `The Worker ${Name} has not copied this datacenter's tokens, so they fail there, and its old ones still work.`,
+      Remedy: "It waits for you to confirm the loss of its own records. The command lists them, and saves a copy.",
+      Commands: [`${FOLLOW_COMMAND} ${atWorker}`],
+    });
+  if (Broken)
+    findings.push({
+      Severity: Broken.Kinds.includes("acl") ? "critical" : "warning",
+      Problem: `The Worker ${Name} fails to replicate from ${Broken.Source}.${Broken.Error && ` Its error: ${Broken.Error}`}`,
+      Remedy: "Run doctor there.",
+      Commands: [`proconsul doctor ${atWorker}`],
+    });
+  if (Refused)
+    findings.push({
+      Severity: "warning",
+      Problem: `The Worker ${Name} refuses a second cluster, whose server is ${Refused.Node} in ${Refused.Datacenter}.`,
+      Remedy:
+        'If that is a restored copy, stop it, or run "proconsul invite delete" there. This finding ends within ten minutes of that. ' +
+        "If the Worker should belong to that cluster, invite it again from there.",
+      Commands: [],
+    });
+  return findings;
+}
