@@ -1,14 +1,14 @@
 // A Worker for machines to invite. It keeps its address and its data through deployments.
 import type { TestContext } from "node:test";
-import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
+import { bundle, HARNESS, LocalWorker, type WorkerCode } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import type { Answer } from "./machines.ts";
 
-export async function startEdge(t: TestContext, first: Record<string, string> = {}) {
+export async function startEdge(t: TestContext, first: Record<string, string> = {}, released?: WorkerCode) {
   const { path: dir, remove } = temporaryDir();
   const [port] = await freePorts(1);
-  const code = await bundle(HARNESS);
+  let code = released ?? (await bundle(HARNESS));
   const bindings = {
     DATACENTERS: "edge",
     CONFIG: "acl { enabled = true }",
@@ -26,6 +26,10 @@ export async function startEdge(t: TestContext, first: Record<string, string> = 
       Reflect.deleteProperty(bindings, removed);
       await edge.worker.stop();
       edge.worker = await LocalWorker.start({ code, bindings: Object.assign(bindings, changed), dir, port });
+    },
+    async upgrade() {
+      code = await bundle(HARNESS);
+      await edge.deploy();
     },
     until: async (what: string, holds: () => unknown) =>
       void (await eventually(`the Worker: ${what}`, async () => Boolean(await holds()))),

@@ -98,9 +98,9 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     const { AGENT_FILE, checkUnused, initialize } = await import("../init/initialize.ts");
     // A replay may take long, so a used machine is refused first.
     if (flags.has("rebuild")) await checkUnused({ config, configDir }, host);
-    const rebuild = flags.has("rebuild")
-      ? await (await import("../rebuild/read-backup.ts")).readRebuild(call)
-      : undefined;
+    const { rebuild, notes = [] } = flags.has("rebuild")
+      ? await (await import("../rebuild/rehearsal.ts")).planRebuild(call, host)
+      : {};
     const request = { config, ports, advertise, configDir, invitation, rebuild, isReadReplica };
     const machine = await initialize(request, host, io);
     const { isServer, datacenter, caFile } = machine;
@@ -113,7 +113,8 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     const token = `${config.dataDir}/${FILES.managementToken}`;
     if (rebuild !== undefined) {
       call.print(`Rebuilt datacenter ${datacenter} on ${config.nodeName}. The old tokens work again.`);
-      call.print(`A new management token is in ${token}. Do not start an old server with its old data.`);
+      call.print(`A new management token is in ${token}.`);
+      for (const note of notes) call.print(note);
     } else if (invitation === null) {
       call.print(`Wrote ${configDir}/${AGENT_FILE} and the keys of datacenter ${datacenter}.`);
       call.print(`The management token is in ${token}. Keep a copy elsewhere.`);

@@ -20,6 +20,12 @@ export const rebuildFlags: readonly FlagSpec[] = [
   text("snapshot", "path", "With -rebuild: a snapshot file to use instead of the archive."),
   text("at", "moment", "With -rebuild: an index, an age or a time in the archive. The default is its newest state."),
   text("timeline", "id", 'With -rebuild: the timeline to read, if "backup list" shows several.'),
+  {
+    name: "rehearse",
+    type: "bool",
+    usage:
+      "With -rebuild: makes a copy that leaves the original alone. That is the default if the original is found running.",
+  },
   { name: "force", type: "bool", usage: "With -rebuild: proceeds even if a newer recovery file was saved." },
 ];
 

@@ -43,6 +43,7 @@ export function rebuiltFiles(rebuild: Rebuild, config: AgentConfig, host: Signin
     files: [
       [FILES.managementToken, `${management}\n`],
       [FILES.recall, JSON.stringify(recovery.gossipPorts)],
+      ...(rebuild.isRehearsal ? [] : [[FILES.rebuiltAt, String(Math.floor(host.wall()))] as const]),
       ...(keyFile ? [[FILES.backupKey, `${keys.join("\n")}\n`] as const] : []),
     ],
   };

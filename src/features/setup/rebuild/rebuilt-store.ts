@@ -12,7 +12,7 @@ import { uuid } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import { stateToRestore } from "../../backup/archive/state-for-restore.ts";
 import type { SigningHost } from "../agent-ca.ts";
-import { newToken } from "../machine-tokens.ts";
+import { newToken, workerTokens } from "../machine-tokens.ts";
 import type { Recovery } from "./recovery-file.ts";
 import { markSaved } from "./saved-mark.ts";
 
@@ -24,6 +24,8 @@ export interface Rebuild {
   readonly store: StateStore;
   /** New writes get indexes above this. */
   readonly index: number;
+  /** It makes a copy, which does not replace the original. */
+  readonly isRehearsal?: boolean;
 }
 
 /** The new server's data, and the secrets of its new tokens. */
@@ -35,7 +37,7 @@ export interface Rebuilt {
 
 /** It changes `store`. @throws OperationalError if the server's name belongs to another node. */
 export function rebuiltStore(
-  { recovery, fingerprint, store, index }: Rebuild,
+  { recovery, fingerprint, store, index, isRehearsal }: Rebuild,
   config: AgentConfig,
   host: SigningHost,
 ): Rebuilt {
@@ -56,6 +58,7 @@ export function rebuiltStore(
     );
   // They may have been spent or deleted since.
   for (const { ID: id } of store.invitations().value) apply({ type: "invitation.delete", id });
+  if (isRehearsal) for (const { AccessorID: id } of workerTokens(store)) apply({ type: "acl.token-delete", id });
 
   const holder = { node: config.nodeName, datacenter, origin: "init" };
   const agent = newToken("agent", holder, host);
