@@ -77,8 +77,9 @@ test("a Worker that is in use", async (t) => {
   });
   const app = await ask(edge, "PUT acl/token", { token: edge.secret, body: { Description: "the app" } });
   await ask(edge, "PUT config", { token: edge.secret, body: { Kind: "service-defaults", Name: "web" } });
+  const asS1 = `${TUNNEL_PATH}?from=dc1&id=${(await ask(s1, "GET agent/self")).Config.NodeID}`;
   const opens = async (key: string) =>
-    (await edge.worker.fetch(TUNNEL_PATH, { headers: { Authorization: `Bearer ${key}`, [KEY_HEADER]: key } })).ok;
+    (await edge.worker.fetch(asS1, { headers: { Authorization: `Bearer ${key}`, [KEY_HEADER]: key } })).ok;
 
   await t.test("a mistyped address gets no token, and its key opens nothing", async () => {
     const paths = new Set<string>();

@@ -7,7 +7,6 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { listenPeersOnSockets } from "../../../../runtimes/node/peers.ts";
 import { HUNG_MS } from "../../../support/eventually.ts";
-import { childEnvironment, runtimeCommand } from "../../../system/conformance/agent-process.ts";
 
 const CHILD = fileURLToPath(new URL("large-calls-child.ts", import.meta.url));
 
@@ -15,9 +14,9 @@ test("a large call on a new connection is read in order", { timeout: HUNG_MS }, 
   const body = Buffer.from(Uint32Array.from({ length: 300_000 }, (_, at) => at).buffer);
   const compare = async (_path: string, sent: Uint8Array) => Uint8Array.of(body.equals(sent) ? 1 : 0);
   const listener = await listenPeersOnSockets(compare, { address: "127.0.0.1", port: 0 });
-  const [program, ...words] = [...runtimeCommand("deno"), CHILD, `127.0.0.1:${listener.port}`];
+  const words = [...(process.versions.deno ? ["run", "-A"] : []), CHILD, `127.0.0.1:${listener.port}`];
   try {
-    assert.equal((await promisify(execFile)(program!, words, { env: childEnvironment() })).stdout, "1\n");
+    assert.equal((await promisify(execFile)(process.execPath, words)).stdout, "1\n");
   } finally {
     await listener.close();
   }

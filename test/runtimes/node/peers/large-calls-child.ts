@@ -1,4 +1,4 @@
-// Makes calls of the size of a snapshot's part, each on a new connection, and prints the distinct outcomes.
+// Makes calls of the size of a snapshot's part, and prints the distinct outcomes. On Deno, each opens a connection.
 import { httpPeers } from "../../../../runtimes/deno/peers.ts";
 
 const peers = httpPeers();
