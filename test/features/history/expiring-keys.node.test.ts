@@ -249,3 +249,14 @@ test("a row without a deadline has the bytes of earlier versions", () => {
     ["0405a26b76a1610d", "a37768790001c40178c00203c0"],
   );
 });
+
+test("an undo says that it brings back no expiring keys", async (t) => {
+  const agent = await start(t);
+  const at = await put(agent, "f/a", "1");
+  await lease(agent, "f/login");
+  await manage(agent, "DELETE", "kv/f/?recurse");
+  assert.match(await cli(agent, "undo kv f/"), /^0 f\/ will be .*except that keys with a TTL do not come back:/);
+  assert.deepEqual(await present(agent), ["f/a=1"]);
+  for (const line of [`undo -at=${at} kv f/`, "undo kv f/login"])
+    assert.match(await cli(agent, line), /Keys with a TTL have no history/);
+});

@@ -21,6 +21,8 @@ import { entryName, historyOf, type Subject, subjectOf } from "./subject-operand
 
 const LOST_ROWS_SHOWN = 20;
 const SKIPPED_SHOWN = 20;
+/** The journal cannot tell whether there were any. */
+const EXPIRING_NOTE = "Keys with a TTL have no history, so an undo does not bring them back.";
 
 interface Plan {
   readonly title: string;
@@ -38,6 +40,7 @@ export async function undoChange(call: Invocation): Promise<number> {
   const plan = await PLANNERS[subject.area]!(call, client, subject);
   if (plan.changes.length === 0) {
     call.print("Nothing to undo: it is the same now as it was then. Choose another moment with -at.");
+    if (subject.area === "kv") call.print(EXPIRING_NOTE);
     return 0;
   }
   call.print([plan.title, ...plan.changes].join("\n"));
@@ -56,13 +59,15 @@ export async function undoChange(call: Invocation): Promise<number> {
 async function targetOf(call: Invocation, client: Client, subject: Subject): Promise<{ at: string; title: string }> {
   const name = subject.name || "/";
   const at = call.moment("at");
-  if (at !== undefined) return { at, title: `${name} will be as it was at -at=${call.flags.string("at")}:` };
+  const end = subject.area === "kv" && subject.recurse ? ", except that keys with a TTL do not come back:" : ":";
+  if (at !== undefined) return { at, title: `${name} will be as it was at -at=${call.flags.string("at")}${end}` };
   const { Rows, Begins } = (await historyOf(client, subject, { limit: 1 })).value;
   const [last] = Rows;
   if (last === undefined) {
     const hint = subject.area === "kv" && !subject.recurse ? ` For the folder, use ${name}/.` : "";
+    const note = subject.area === "kv" ? `\n${EXPIRING_NOTE}` : "";
     throw new CliError(
-      `The journal has no change to ${name}. It begins at ${localTime(Date.parse(Begins.Time))}.${hint}`,
+      `The journal has no change to ${name}. It begins at ${localTime(Date.parse(Begins.Time))}.${hint}${note}`,
     );
   }
   // People who go back to "the previous version" do not expect a deletion.
@@ -70,7 +75,10 @@ async function targetOf(call: Invocation, client: Client, subject: Subject): Pro
     throw new CliError(
       `The last change created ${name}, so an undo would delete it. If you want that, add -at=${last.Index - 1}.`,
     );
-  return { at: String(last.Index - 1), title: `${name} will be as it was until ${localTime(Date.parse(last.Time))}:` };
+  return {
+    at: String(last.Index - 1),
+    title: `${name} will be as it was until ${localTime(Date.parse(last.Time))}${end}`,
+  };
 }
 
 /** The keys as they were. A folder may lack those in `skipped`. */
