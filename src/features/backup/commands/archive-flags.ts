@@ -71,8 +71,12 @@ export async function openArchive(
     flags.string("key-file") || (io.env.PROCONSUL_BACKUP_KEY_FILE ?? ""),
   );
   const loaded = await import("../archive/archive-and-encryption.ts");
+  const opened = { archive: new loaded.Archive(access, name), timeline: flags.string("timeline") };
+  // The agent's own backups say nothing about those of the named datacenter.
+  if (status !== null && status.Datacenter !== name && flags.string("datacenter") !== "")
+    return { ...opened, status: null, claim: undefined, unasked: `the agent is in ${status.Datacenter}` };
   const claim = status?.Datacenter === name ? claimOf(status, given || status.To, io.wall()) : undefined;
-  return { archive: new loaded.Archive(access, name), timeline: flags.string("timeline"), status, claim, unasked };
+  return { ...opened, status, claim, unasked };
 }
 
 function claimOf({ Timeline, StoredIndex, LagMs, To }: BackupStatus, url: string, nowMs: number): Claim {
@@ -82,6 +86,13 @@ function claimOf({ Timeline, StoredIndex, LagMs, To }: BackupStatus, url: string
 
 /** Returns the status, or why there is none. */
 async function askAgent(call: Invocation, limitMs: number | undefined): Promise<BackupStatus | string> {
-  const { operator } = await call.client();
-  return operator.backup(limitMs === undefined ? {} : { signal: AbortSignal.timeout(limitMs) }).catch(errorText);
+  const options = limitMs === undefined ? {} : { signal: AbortSignal.timeout(limitMs) };
+  let client = await call.client();
+  try {
+    if (call.flags.string("datacenter") !== "")
+      ({ client } = await (await import("./asked-datacenter.ts")).askedDatacenter(call, options));
+    return await client.operator.backup(options);
+  } catch (error) {
+    return errorText(error);
+  }
 }

@@ -62,6 +62,9 @@ for a leader, says what would change, and asks before it restores.
 
     $ proconsul backup restore -at="2026-12-24 03:13" s3://acme-backup/consul
 
+-datacenter says whose backup to read. If that datacenter is linked to the
+agent's, it is the one that is replaced. Otherwise the agent's own is.
+
 ${WHERE}`,
     flags: [
       ...archiveFlags,

@@ -13,6 +13,7 @@ import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
 import type { Claim } from "../archive/chain-runs.ts";
 import { indexAfterRestore, stateToRestore } from "../archive/state-for-restore.ts";
 import { openArchive } from "./archive-flags.ts";
+import { type AskedDatacenter, askedDatacenter } from "./asked-datacenter.ts";
 import { printChanges } from "./restore-preview.ts";
 import { confirmHash, replayAsked } from "./replay.ts";
 
@@ -22,12 +23,20 @@ const POLL_MS = 250;
 
 /** Runs the command. */
 export async function restoreBackup(call: Invocation): Promise<number> {
-  const client = await call.client();
-  await untilLeader(call, client);
-  const [own] = (await client.catalog.datacenters()).value;
+  const { client, name: target, own } = await untilLeader(call);
   const opened = await openArchive(call, call.args[0], own, true);
   const { archive } = opened;
-  const replayed = await replayAsked(call, { ...opened, claim: opened.claim ?? (await claimInState(call, client)) });
+  const isCopy = archive.datacenter !== target;
+  if (isCopy)
+    call.warn(
+      `This agent knows no datacenter ${archive.datacenter}, so that backup replaces the state of its own, ${target}.`,
+    );
+  else if (target !== own)
+    call.warn(`This replaces the state of the linked datacenter ${target}, and not that of this agent's own, ${own}.`);
+  // The target's timeline is not in another datacenter's archive.
+  const claim = isCopy ? undefined : (opened.claim ?? (await claimInState(call, client)));
+  const replayed = await replayAsked(call, { ...opened, claim });
+  const source = isCopy ? ` with the backup of ${archive.datacenter}` : "";
   const reached = `index ${replayed.store.lastIndex} of timeline ${replayed.timeline}, written ${localTime(replayed.atMs)}`;
   const view = replayed.store.snapshot();
   await confirmHash(call, replayed);
@@ -36,13 +45,13 @@ export async function restoreBackup(call: Invocation): Promise<number> {
     protection === "protected" ? await previewAccess(call, client, protection, await accessIn(view)) : null;
   await printChanges(call, client, view, access);
   const shared = await warnOfReplication(call, client);
-  if (!call.flags.bool("yes") && !(await call.io.confirm?.(`Replace the state of ${archive.datacenter}?`)))
+  if (!call.flags.bool("yes") && !(await call.io.confirm?.(`Replace the state of ${target}${source}?`)))
     throw new CliError("Nothing was restored. Pass -yes to restore without being asked.");
 
   const index = await indexAfterRestore(archive, replayed.survey, view.index);
   const file = await packSnapshotFile(stateToRestore(view, index), index, call.io.wall());
   await send(call, () => restoreFile(call, client, protection, file));
-  call.print(`Restored ${archive.datacenter} to ${reached}. New writes get indexes above ${index}.`);
+  call.print(`Restored ${target}${source} to ${reached}. New writes get indexes above ${index}.`);
   await adviseAfterRestore(call, client, shared);
   return 0;
 }
@@ -76,12 +85,13 @@ async function send(call: Invocation, restore: () => Promise<unknown>): Promise<
   }
 }
 
-async function untilLeader(call: Invocation, client: Client): Promise<void> {
+async function untilLeader(call: Invocation): Promise<AskedDatacenter> {
   const untilMs = call.io.now() + LEADER_WAIT_MS;
   for (let attempt = 0; ; attempt++) {
     let reason = "there is none yet";
     try {
-      if ((await client.status.leader()) !== "") return;
+      const asked = await askedDatacenter(call);
+      if ((await asked.client.status.leader()) !== "") return asked;
     } catch (error) {
       // The servers may still be starting.
       if (!(error instanceof ClientError) || (error.status > 0 && error.status < 500)) throw error;

@@ -1,0 +1,40 @@
+// `-datacenter` names the archive to read. It also chooses the servers to ask, but only if the agent knows that name.
+import { connectionOf } from "../../../cli/agent-address-and-token.ts";
+import type { Invocation } from "../../../cli/command.ts";
+import { type Client, createClient } from "../../../client/command-client.ts";
+import { ClientError, type RequestOptions } from "../../../client/transport.ts";
+
+/** The datacenter that a command talks to. */
+export interface AskedDatacenter {
+  readonly name: string;
+  readonly client: Client;
+  /** The agent's datacenter. */
+  readonly own: string;
+}
+
+/** A known datacenter is chosen even while it is down, so that an outage redirects no restore. @throws ClientError */
+export async function askedDatacenter(call: Invocation, options: RequestOptions = {}): Promise<AskedDatacenter> {
+  const named = call.flags.string("datacenter").toLowerCase();
+  const local = await clientOf(call, "");
+  const [own = "", ...others] = (await local.catalog.datacenters(options)).value;
+  const isLinked =
+    named !== "" && named !== own && (others.includes(named) || (await copiesFrom(local, named, options)));
+  return { name: isLinked ? named : own, own, client: isLinked ? await clientOf(call, named) : local };
+}
+
+/** A server that has just started may not list its primary, or the source of its keys, yet. */
+async function copiesFrom({ operator }: Client, name: string, options: RequestOptions): Promise<boolean> {
+  try {
+    const { PrimaryDatacenter, Links } = await operator.replication(options);
+    return PrimaryDatacenter === name || Links.some(({ SourceDatacenter }) => SourceDatacenter === name);
+  } catch (error) {
+    // A restore needs no right to read this.
+    if (error instanceof ClientError && error.status === 403) return false;
+    throw error;
+  }
+}
+
+async function clientOf(call: Invocation, datacenter: string): Promise<Client> {
+  if (datacenter === call.flags.string("datacenter")) return call.client();
+  return createClient({ ...(await connectionOf(call.io, call.flags)), datacenter: datacenter || undefined });
+}
