@@ -248,7 +248,7 @@ Value
   "kv delete -recurse without prefix": { line: "kv delete -recurse", code: 1, err: /Missing KEY/, asked: [] },
   "kv export": {
     line: "kv export app",
-    answer: { "GET /v1/kv/app?recurse=": [entry] },
+    answer: { "GET /v1/agent/self": "{}", "GET /v1/kv/app?recurse=": [entry] },
     out: '[\n\t{\n\t\t"key": "app/name",\n\t\t"flags": 42,\n\t\t"value": "aGVsbG8="\n\t}\n]\n',
   },
   "kv export of an empty tree": { line: "kv export x", answer: { "GET /v1/kv/x?recurse=": notFound }, out: "[]\n" },

@@ -44,7 +44,8 @@ async function run(line: string, pieces: (Uint8Array | Error)[]) {
       controller.close();
     }
   };
-  const fetch = async () => new Response(new ReadableStream({ pull }, { highWaterMark: 0 }));
+  const fetch = async (url: string) =>
+    url.endsWith("/agent/self") ? Response.json({}) : new Response(new ReadableStream({ pull }, { highWaterMark: 0 }));
   const code = await runCli(Object.defineProperty(io, "fetch", { value: fetch }));
   return { code, out: io.out, err: io.err, outBeforeEnd };
 }

@@ -46,3 +46,9 @@ export function releasedTool(version: Version = "0.1.0"): string {
 export async function loadRelease(version: Version = "0.1.0"): Promise<Release> {
   return (await import(pathToFileURL(join(dirname(releasedTool(version)), "module.mjs")).href)) as Release;
 }
+
+/** Starts a released version from this version's configuration. The copy has none of this version's classes. */
+export async function releasedMaker(version: Version): Promise<typeof createAgent> {
+  const release = await loadRelease(version);
+  return (options) => release.createAgent({ ...options, config: structuredClone(options.config) });
+}
