@@ -417,6 +417,8 @@ export interface PrimaryMovePlan {
   Datacenters: SeenDatacenter[];
   /** Reasons to refuse the move. `force` overrides them. */
   Refusals: string[];
+  /** Consequences that do not prevent the move. Absent if there is none. */
+  Warnings?: string[];
   /** The reason that even a forced move is impossible, or "". */
   Impossible: string;
 }

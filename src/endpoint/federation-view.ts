@@ -35,6 +35,8 @@ export interface FederationStatus {
   configured: string;
   /** The other known datacenters. */
   known: string[];
+  /** Those that are invited Workers. Absent if there is none, and up to version 0.4.0. */
+  workers?: string[];
   links: LinkStatus[];
   /** Absent while ACLs are off. `hasAllTokens` is false until the first copy of the global tokens is complete. */
   acl?: { replicatesTokens: boolean; hasReplicationToken: boolean; hasAllTokens: boolean };

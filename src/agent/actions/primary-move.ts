@@ -36,6 +36,8 @@ export interface PrimaryPlan {
   behind: number | null;
   /** Objections that a forced move overrides. */
   refusals: string[];
+  /** Consequences that do not prevent the move. */
+  warnings: string[];
   /** An objection that even a forced move does not override. */
   impossible: string;
 }
@@ -96,7 +98,7 @@ export async function planPrimaryMove(agent: PrimaryMoveAgent, to: string): Prom
   const { route } = agent;
   const seen = await seenDatacenters(agent);
   const primary = newestPrimary(seen);
-  const plan: PrimaryPlan = { to, primary, seen, behind: null, refusals: [], impossible: "" };
+  const plan: PrimaryPlan = { to, primary, seen, behind: null, refusals: [], warnings: [], impossible: "" };
   const target = seen.find(({ name }) => name === to);
   const source = seen.find(({ name }) => name === primary.Datacenter);
   if (target === undefined) plan.impossible = `no datacenter '${to}' is known here`;
@@ -107,6 +109,10 @@ export async function planPrimaryMove(agent: PrimaryMoveAgent, to: string): Prom
   else if (seen.some(({ status }) => status?.acl !== undefined && status.primary.Family === primary.Family))
     plan.impossible = missingTokens(target.status);
   if (plan.impossible !== "" || target?.status == null) return plan;
+  if (seen.some(({ status }) => status?.workers?.includes(to)))
+    plan.warnings.push(
+      `${to} is an invited Worker. Its changes reach the machines late, so they may refuse a new token or accept a deleted one. Other invited Workers cannot reach it. Keep the primary on machines`,
+    );
   if (primary.Datacenter === to) {
     plan.refusals.push(
       `the primary stepped down in favour of ${to} already, which has not taken over yet: it will take over once it reaches ${target.status.primary.Datacenter}`,

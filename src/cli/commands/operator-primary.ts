@@ -51,6 +51,7 @@ still running, it steps down as soon as it learns of the move.
       const plan = await operator.primaryPlan(to);
       call.print(planText(plan, isForced));
       if (plan.Impossible !== "") throw new CliError(`The primary cannot be moved: ${plan.Impossible}`);
+      for (const warning of plan.Warnings ?? []) call.warn(`Warning: ${warning}.`);
       if (call.flags.bool("dry-run")) {
         call.print("\nThis was a dry run: nothing was changed.");
         return 0;

@@ -73,13 +73,22 @@ async function putPrimary(c: Context): Promise<Reply> {
   return c.reply({ ...planShape(plan), PrimaryEpoch: epoch, TakenOver: isTaken });
 }
 
-const planShape = ({ to, primary, seen, behind, refusals, impossible }: PrimaryPlan): Record<string, unknown> => ({
+const planShape = ({
+  to,
+  primary,
+  seen,
+  behind,
+  refusals,
+  warnings,
+  impossible,
+}: PrimaryPlan): Record<string, unknown> => ({
   From: primary.Datacenter,
   To: to,
   PrimaryEpoch: primary.Epoch,
   Behind: behind,
   Datacenters: seen.map(seenShape),
   Refusals: refusals,
+  ...(warnings.length > 0 && { Warnings: warnings }),
   Impossible: impossible,
 });
 

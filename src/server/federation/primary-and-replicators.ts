@@ -15,6 +15,7 @@ import { newRequest } from "../../rpc/request.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command, CommandValue } from "../../state/command.ts";
 import { sameData } from "../../state/deep-equal.ts";
+import { opensLink } from "../../state/outside-links.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { RefusedCluster } from "../../types/broken-link.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -30,6 +31,7 @@ import {
 } from "./datacenter-link.ts";
 import { JoinGuard } from "./join-guard.ts";
 import { kvLink } from "./kv-link.ts";
+import { RECORDS_LEVEL } from "../../version.ts";
 
 /** How long the stamp of a deleted key is retained, and how often to check for expired stamps. */
 const REMEMBERED_MS = 7 * 24 * 3_600_000;
@@ -150,7 +152,11 @@ export class Federation implements FederationView {
     const { status } = this;
     const refused = this.refusedCluster();
     this.#hurryResting();
-    return refused === null ? status : { ...status, refused };
+    const { state } = this.#host.server;
+    // Below that level there are no Workers, and the list would scan all tokens.
+    const invited = state.level < RECORDS_LEVEL ? [] : state.purposedTokens().filter(opensLink);
+    const workers = invited.map(({ Datacenter }) => Datacenter);
+    return { ...status, ...(refused && { refused }), ...(workers.length > 0 && { workers }) };
   }
 
   /** A token is unknown here. If the link to the primary rests, the token may be new there. */
