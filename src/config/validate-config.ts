@@ -26,6 +26,7 @@ export function validateConfig(config: AgentConfig, reader: SettingReader, warni
   anchorRules(config, errors, warnings);
   tlsRules(config, errors, warnings);
   witnessRules(config, warnings);
+  formatVersion(config, errors, warnings);
   if (config.server && config.advertiseReconnectTimeoutMs !== 0) {
     errors.push("advertise_reconnect_timeout can only be used on a client");
   }
@@ -35,6 +36,22 @@ export function validateConfig(config: AgentConfig, reader: SettingReader, warni
         "use enable-local-script-checks instead: anyone who can reach the HTTP port can run programs here",
     );
   }
+}
+
+/** A server must not start with a protection that its own hold would keep switched off. */
+function formatVersion(config: AgentConfig, errors: string[], warnings: string[]): void {
+  const { maxFormatVersion: limit } = config;
+  if (limit < 0) errors.push("max_format_version cannot be negative");
+  if (limit <= 0) return;
+  if (!config.server)
+    return void warnings.push("max_format_version has no effect on a client agent: set it on the servers");
+  const needs = [
+    ["acl.enabled", config.acl.enabled, 2],
+    ["backup", config.backup !== null, 2],
+    ["alerts.receivers", (config.alerts?.receivers.length ?? 0) > 0, 3],
+  ] as const;
+  for (const [key, isSet, level] of needs)
+    if (isSet && limit < level) errors.push(`${key} needs format version ${level}, but max_format_version is ${limit}`);
 }
 
 /** Returns an error message if the name is empty or has invalid characters, otherwise null. */

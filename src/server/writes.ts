@@ -57,7 +57,7 @@ export class Writes {
   /** Refuses every write. */
   isReadOnly = false;
   /** Set by the agent, which knows the other servers' versions. @throws OperationalError if one prevents it. */
-  reachLevel: ((level: number, feature: string) => Promise<void>) | null = null;
+  reachLevel: ((level: number, feature: string, accessor: string) => Promise<void>) | null = null;
   readonly #host: WritesHost;
   readonly #context: PrepareContext;
   /** The wide commands whose results are within their limits. */
@@ -112,7 +112,7 @@ export class Writes {
       const { to, feature } = endpoint.raisesLevel!;
       // A malformed command must not end downgrades.
       checkCommand(prepared.command, to(args));
-      return this.reachLevel(to(args), feature).then(() => this.run(request, accessor));
+      return this.reachLevel(to(args), feature, accessor).then(() => this.run(request, accessor));
     }
     if (prepared.command.type === "coordinate.update" && this.#host.duties.coordinates.takes(prepared.command, source))
       return prepared.reply({ ok: true, value: true });

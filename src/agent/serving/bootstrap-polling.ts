@@ -64,6 +64,8 @@ export interface BootstrapDirectoryOptions {
   readonly cluster: ClusterId;
   readonly founders: Founders;
   readonly level: GroupLevel;
+  /** Called after `level` has handled a round of polling. */
+  levelsHeard?(): void;
   readonly client: PeerClient;
   readonly timers: Timers;
   /** This server, and the address on which it accepts calls. */
@@ -260,6 +262,7 @@ export class BootstrapDirectory {
     const { servers } = this.#options.server.raft.configuration;
     const isOfOne = (id: string): boolean => servers.some((each) => each.id === id);
     if (isOfOne(member.id) && isOfOne(this.#options.self().id)) this.#options.cluster.heard(hello.cluster);
+    this.#options.level.note(spokenLevels(hello.levels));
     this.#sayIfLost(hello);
     this.#sayIfOutdated(hello);
   }
@@ -360,6 +363,7 @@ export class BootstrapDirectory {
     this.#changing = true;
     try {
       await level.heard(levels);
+      this.#options.levelsHeard?.();
       if (!server.leading) return;
       const { raft, group } = server;
       const configured = new Map(raft.configuration.servers.map((each) => [each.id, each]));
@@ -369,7 +373,8 @@ export class BootstrapDirectory {
         const { id } = hello.member;
         const known = configured.get(id);
         if (group.recovery.isDropped(id) || group.recovery.isUnchecked(id)) continue;
-        if (known === undefined && spokenLevels(hello.levels).max < level.needed) this.#turnAway(hello);
+        const { max, unheld = max } = spokenLevels(hello.levels);
+        if (known === undefined && unheld < level.needed) this.#turnAway(hello);
         else if (known === undefined && isReadReplica(hello.member) && group.hasOutdatedVoter)
           this.#turnAway(hello, OUTDATED);
         else if (known === undefined && (hello.state === "empty" || this.#isOfThisGroup(hello))) {

@@ -1,4 +1,5 @@
 // Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its level and its witness.
+import type { AgentConfig } from "../../config/config-types.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import type { ServerPart } from "../../server/server-part.ts";
@@ -15,7 +16,7 @@ import { catalogMember } from "../pool/member-tags.ts";
 import { ServerSeeker } from "../pool/rejoin-without-server.ts";
 import { BootstrapDirectory } from "./bootstrap-polling.ts";
 import { Founders } from "./founding-servers.ts";
-import { GroupLevel, type LevelObstacle, wantedLevel } from "./group-level.ts";
+import { GroupLevel, type LevelHold, type LevelNeed, type LevelObstacle, wantedLevel } from "./group-level.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 
 const LEVEL_ROUND_MS = 200;
@@ -38,6 +39,8 @@ export class GroupForming implements ServerPart {
   readonly #founders: Founders;
   readonly #level: GroupLevel;
   readonly #seeker: ServerSeeker;
+  /** The warnings about holds that have been logged. */
+  readonly #warned = new Set<string>();
 
   constructor(options: GroupFormingOptions) {
     const { config, platform, timers, server, lan, log } = options;
@@ -49,10 +52,12 @@ export class GroupForming implements ServerPart {
     }));
     this.#founders = new Founders(platform.raftFiles ?? platform.blobs);
     this.#level = new GroupLevel(server, wantedLevel(config), uuid(platform.random(16)), log.bind(null, "info"));
+    this.#level.limit = config.maxFormatVersion;
     this.directory = new BootstrapDirectory({
       ...options,
       cluster,
       level: this.#level,
+      levelsHeard: () => this.#warnOfHolds(),
       founders: this.#founders,
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
@@ -72,6 +77,16 @@ export class GroupForming implements ServerPart {
   async load(): Promise<void> {
     await this.cluster.load();
     await this.#founders.load();
+  }
+
+  /** Applies `max_format_version`. */
+  reload({ maxFormatVersion }: AgentConfig): void {
+    if (maxFormatVersion === this.#level.limit) return;
+    this.#level.limit = maxFormatVersion;
+    this.#warned.clear();
+    this.#warnOfHolds();
+    // After a failure, the leader's next pass over the members tries again.
+    this.raiseLevelIfAlone().catch(() => {});
   }
 
   started(): void {
@@ -99,20 +114,34 @@ export class GroupForming implements ServerPart {
   }
 
   /** Lets the level rise as soon as all servers support it, and does not wait for that. */
-  wantLevel(level: number): Promise<void> {
-    this.#level.want(level);
+  wantLevel(level: number, feature: string = "a datacenter from init"): Promise<void> {
+    this.#level.want({ level, feature });
+    this.#warnOfHolds();
     return this.raiseLevelIfAlone();
   }
 
-  /** Raises the group's level, as the leader. @throws OperationalError if a server is too old or does not answer. */
-  async reachLevel(level: number, feature: string): Promise<void> {
+  /**
+   * Raises the group's level, as the leader.
+   * @param subject starts the refusal after which the level still rises as soon as it can.
+   * @throws OperationalError if a server is too old, does not answer, or holds the level.
+   */
+  async reachLevel(level: number, feature: string, subject: string = feature): Promise<void> {
     const { server } = this.#options;
-    await this.wantLevel(level);
+    const need = { level, feature };
+    const earlier = this.#level.othersHold;
+    this.#level.want(need);
+    await this.raiseLevelIfAlone();
     for (let round = 0; server.state.level < level; round++) {
+      const held = this.#whyHeld(need, earlier);
+      if (held !== null) {
+        // Otherwise the level would rise when the operator removes the setting, as they must before a downgrade.
+        this.#level.withdraw(need);
+        throw new OperationalError("refused", held);
+      }
       if (round === LEVEL_ROUNDS_MAX)
         throw new OperationalError(
           "refused",
-          `${feature} cannot start until all servers are up and support format version ${level}: see "proconsul members -detailed"`,
+          `${subject} cannot start until all servers are up and support format version ${level}: see "proconsul members -detailed"`,
         );
       this.directory.memberChanged();
       await server.untilChange(LEVEL_ROUND_MS);
@@ -123,15 +152,19 @@ export class GroupForming implements ServerPart {
    * Like `reachLevel`, for a client's write. Clients come in numbers, so it gives up after the first round of polling
    * that finds a server in the way. @throws OperationalError with status 503 and that server's name.
    */
-  async reachLevelForWrite(level: number, feature: string): Promise<void> {
+  async reachLevelForWrite(level: number, feature: string, accessor: string = ""): Promise<void> {
     const { server } = this.#options;
     const earlier = this.#level.obstacle;
-    const giveUp = this.#level.ask(level);
+    const earlierHold = this.#level.othersHold;
+    const need = { level, feature, ...(accessor !== "" && { accessor }) };
+    const giveUp = this.#level.ask(need);
     try {
       // Without a live server to ask, there is no round of polling.
       if (server.alone || this.#peers.length === 0) await this.#level.heard(new Map());
       for (let round = 0; server.state.level < level; round++) {
         if (!server.leading) throw notLeader();
+        const held = this.#whyHeld(need, earlierHold);
+        if (held !== null) throw new OperationalError("refused", held, { status: 503 });
         const { obstacle } = this.#level;
         if (round === LEVEL_ROUNDS_MAX || (obstacle !== null && obstacle !== earlier)) {
           const needs = `${feature} cannot be used until all servers are up and support format version ${level}`;
@@ -145,9 +178,41 @@ export class GroupForming implements ServerPart {
     }
   }
 
+  /** Null if no hold is in the way. @param stale was found before the request, and may have been lifted since. */
+  #whyHeld({ level, feature }: LevelNeed, stale: LevelHold | null): string | null {
+    const { ownHold, othersHold } = this.#level;
+    const hold = [ownHold, othersHold].find((each) => each !== null && each !== stale && each.level < level);
+    if (!hold) return null;
+    return (
+      `${feature}: format version ${level} is needed, but max_format_version on the server ${this.#nameOf(hold.id)} ` +
+      `allows only ${hold.level}. Raise or remove that setting once you no longer need to downgrade`
+    );
+  }
+
+  /** Logs what no request would report: a feature that waits in the background, and a limit that came too late. */
+  #warnOfHolds(): void {
+    const { server, log } = this.#options;
+    const { limit, waiting } = this.#level;
+    const warnings = server.leading ? waiting.map((need) => this.#whyHeld(need, null)) : [];
+    if (limit > 0 && limit < server.state.level)
+      warnings.push(
+        `max_format_version is ${limit}, but the servers already use format version ${server.state.level}, which never decreases`,
+      );
+    for (const warning of warnings) {
+      if (warning === null || this.#warned.has(warning)) continue;
+      this.#warned.add(warning);
+      log("warn", warning);
+    }
+  }
+
+  #nameOf(id: string): string {
+    const { config, lan } = this.#options;
+    return id === config.nodeId ? config.nodeName : (serverWithId(lan.serverMembers, id)?.name ?? id);
+  }
+
   #describe(obstacle: LevelObstacle | null): string {
     if (obstacle === null) return 'not all have confirmed that: see "proconsul members -detailed", and try again';
-    const name = serverWithId(this.#options.lan.serverMembers, obstacle.id)?.name ?? obstacle.id;
+    const name = this.#nameOf(obstacle.id);
     return `the server ${name} ${obstacle.isOlder ? "runs an older version: upgrade it" : "does not answer: start or remove it"}`;
   }
 

@@ -1,5 +1,6 @@
 // Raises the group's level (`LEVELS` in version.ts) to what the leader's configuration needs, once every server
 // supports it. The level rises through a log entry. After that, older servers can no longer take part.
+// Any server can prevent that with `max_format_version`.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Server } from "../../server/server.ts";
 import { type Levels, LEVELS } from "../../version.ts";
@@ -10,6 +11,8 @@ export interface SpokenLevels extends Levels {
   life: string;
   /** The current level of its group. */
   group: number;
+  /** Its build's highest level, if `max_format_version` has lowered `max`. Older leaders obey `max` too. */
+  unheld?: number;
 }
 
 const RELEASED: SpokenLevels = { min: 1, max: 1, life: "", group: 1 };
@@ -17,8 +20,8 @@ const RELEASED: SpokenLevels = { min: 1, max: 1, life: "", group: 1 };
 /** Reads a server's report. A missing or malformed one means version 0.1.0. */
 export function spokenLevels(said: unknown): SpokenLevels {
   if (typeof said !== "object" || said === null) return RELEASED;
-  const { min, max, life, group } = said as Partial<SpokenLevels>;
-  const isWhole = [min, max, group].every((level) => Number.isSafeInteger(level)) && typeof life === "string";
+  const { min, max, life, group, unheld = max } = said as Partial<SpokenLevels>;
+  const isWhole = [min, max, group, unheld].every((level) => Number.isSafeInteger(level)) && typeof life === "string";
   return isWhole ? (said as SpokenLevels) : RELEASED;
 }
 
@@ -32,10 +35,29 @@ export interface LevelObstacle {
   readonly isOlder: boolean;
 }
 
+/** A server whose `max_format_version` allows no more than this level. */
+export interface LevelHold {
+  readonly id: string;
+  readonly level: number;
+}
+
+/** What needs a level. The log shows it. */
+export interface LevelNeed {
+  readonly level: number;
+  readonly feature: string;
+  /** That of the token of a client's write. */
+  readonly accessor?: string;
+}
+
+const highest = (needs: readonly LevelNeed[]): number => needs.reduce((most, { level }) => Math.max(most, level), 1);
+
 /** Raises the level while this server leads. */
 export class GroupLevel {
+  /** This server's `max_format_version`, or 0. */
+  limit = 0;
   readonly #server: Server;
-  #wanted: number;
+  /** By feature. */
+  readonly #wanted = new Map<string, LevelNeed>();
   readonly #bootId: string;
   readonly #log: (message: string, fields: Record<string, unknown>) => void;
   /** The run id that each server reported in the last round of polling. */
@@ -44,8 +66,11 @@ export class GroupLevel {
   #proposed = 1;
   #announced = 0;
   #obstacle: LevelObstacle | null = null;
+  #othersHold: LevelHold | null = null;
+  /** The highest level that another server has reported for the group. */
+  #reported = 1;
   /** The writes that wait for a level. */
-  readonly #asking = new Set<{ readonly level: number }>();
+  readonly #asking = new Set<LevelNeed>();
 
   constructor(
     server: Server,
@@ -54,29 +79,57 @@ export class GroupLevel {
     log: (message: string, fields: Record<string, unknown>) => void,
   ) {
     this.#server = server;
-    this.#wanted = wanted;
+    this.want({ level: wanted, feature: "ACLs" });
     this.#bootId = bootId;
     this.#log = log;
   }
 
   /** Raises the target level. Called when a feature that needs this level is first used. */
-  want(level: number): void {
-    this.#wanted = Math.max(this.#wanted, level);
+  want(need: LevelNeed): void {
+    if (need.level > (this.#wanted.get(need.feature)?.level ?? 1)) this.#wanted.set(need.feature, need);
+  }
+
+  /** Takes back a `want`. */
+  withdraw({ feature }: LevelNeed): void {
+    this.#wanted.delete(feature);
+  }
+
+  /** The features that still wait for their levels. */
+  get waiting(): LevelNeed[] {
+    return [...this.#wanted.values()].filter(({ level }) => level > this.#server.state.level);
   }
 
   /**
    * Like `want`, but only until the returned function is called, and never for a part of the way. So a write that is
    * refused leaves the level as it was.
    */
-  ask(level: number): () => void {
-    const asked = { level };
+  ask(asked: LevelNeed): () => void {
     this.#asking.add(asked);
     return () => void this.#asking.delete(asked);
   }
 
   /** This server's own report. */
   get own(): SpokenLevels {
-    return { min: LEVELS.min, max: LEVELS.max, life: this.#bootId, group: this.#server.state.level };
+    const own = { min: LEVELS.min, max: LEVELS.max, life: this.#bootId, group: this.#server.state.level };
+    // An older leader would turn away a new server that reports less than the group has reached.
+    const max = Math.max(this.ownHold?.level ?? own.max, this.#reported);
+    return max < own.max ? { ...own, max, unheld: own.max } : own;
+  }
+
+  /** Notes another server's report, also on a server that has no log yet. */
+  note({ group }: SpokenLevels): void {
+    this.#reported = Math.max(this.#reported, group);
+  }
+
+  /** This server's hold. A limit below the group's level keeps the group where it is. */
+  get ownHold(): LevelHold | null {
+    const { raft, state } = this.#server;
+    return this.limit > 0 ? { id: raft.id, level: Math.max(this.limit, state.level) } : null;
+  }
+
+  /** The lowest hold that the last round of polling found. Each round makes a new object. */
+  get othersHold(): LevelHold | null {
+    return this.#othersHold;
   }
 
   /** The level that a server must support to join the group. */
@@ -91,7 +144,7 @@ export class GroupLevel {
 
   /** True if this server leads and needs a higher level. */
   get isDue(): boolean {
-    return this.#server.leading && this.#server.state.level < this.#wanted;
+    return this.#server.leading && this.waiting.length > 0;
   }
 
   /**
@@ -104,9 +157,14 @@ export class GroupLevel {
     const { raft, leading, state, group } = this.#server;
     // After a recovery the leader is alone until the survivors rejoin, and their versions are unknown.
     if (!leading || group.recovery.isReadmitting) return;
-    let asked = 1;
-    for (const each of this.#asking) asked = Math.max(asked, each.level);
-    let supported = Math.max(this.#wanted, asked);
+    this.#othersHold = this.#lowestHold(answers);
+    // A need beyond a hold moves the group no part of the way.
+    const allowed = Math.min(this.ownHold?.level ?? Infinity, this.#othersHold?.level ?? Infinity);
+    const wants = this.waiting.filter((need) => need.level <= allowed);
+    const asks = [...this.#asking].filter((need) => need.level <= allowed);
+    const wanted = highest(wants);
+    const asked = highest(asks);
+    let supported = Math.max(wanted, asked);
     let isProven = true;
     this.#obstacle = null;
     for (const { id, witness } of raft.configuration.servers) {
@@ -122,18 +180,27 @@ export class GroupLevel {
       }
       isProven &&= answer !== undefined && before.get(id) === answer.life;
     }
-    const level = Math.max(Math.min(this.#wanted, supported), asked <= supported ? asked : 1);
+    const level = Math.max(Math.min(wanted, supported), asked <= supported ? asked : 1);
     if (!isProven || level <= state.level) return;
     this.#proposed = level;
     await this.#server.write({ type: "level.set", level });
     // Rounds that overlap propose the same level.
     if (level <= this.#announced) return;
     this.#announced = level;
+    const needs = [...wants, ...asks];
+    const cause = needs.find((need) => need.level === level) ?? needs.find((need) => need.level > level);
     this.#log(
       "the group has moved to a higher format version: its servers can no longer be downgraded to a release that lacks it",
-      {
-        level,
-      },
+      { ...cause, level },
     );
+  }
+
+  #lowestHold(answers: ReadonlyMap<string, SpokenLevels>): LevelHold | null {
+    let lowest: LevelHold | null = null;
+    for (const { id } of this.#server.raft.configuration.servers) {
+      const answer = answers.get(id);
+      if (answer?.unheld !== undefined && answer.max < (lowest?.level ?? Infinity)) lowest = { id, level: answer.max };
+    }
+    return lowest;
   }
 }

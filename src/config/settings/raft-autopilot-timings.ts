@@ -1,5 +1,5 @@
 // The rows of servers: their role, Raft, autopilot, and the timings that no key sets.
-import { type Block, block, bool, duration, int, type Row, type RowContext, shown } from "./row.ts";
+import { type Block, block, bool, duration, int, type Row, type RowContext, reload, shown } from "./row.ts";
 
 const MULTIPLIER_MAX = 10;
 const ELECTION_TIMEOUT_MIN_MS = 500;
@@ -17,6 +17,11 @@ export class ServerRows {
   bootstrapExpect: Row<number> = int("bootstrap_expect", { default: 0, shown });
   /** Makes this server a [read replica](../operating/read-replicas.md), which answers reads and never votes. */
   readReplica: Row<boolean> = bool("read_replica", { default: false, shown });
+  /**
+   * [Holds the format version](../operating/upgrading.md#hold-the-format-version) at or below this number, so that you
+   * can still downgrade. 0 sets no limit.
+   */
+  maxFormatVersion: Row<number> = int("max_format_version", { default: 0, reload });
   /** Accepted for compatibility. It must be 2 or 3. */
   protocolVersion: Row<number> = int("protocol", { default: 2, shown: "RPCProtocol" });
   performance: Block<PerformanceRows> = block(new PerformanceRows());

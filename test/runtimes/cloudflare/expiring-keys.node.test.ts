@@ -106,3 +106,10 @@ test("the first TTL works on the data of 0.3.0, and real alarms sweep and wait t
   assert.deepEqual(await worker.json("/v1/kv/?keys"), ["far", "lasting"]);
   assert.equal(await worker.text("/v1/kv/lasting?raw"), "old");
 });
+
+test("max_format_version in CONFIG refuses a TTL", async (t) => {
+  const worker = await start(t, { bindings: { CONFIG: "max_format_version = 3" } });
+  const reply = await worker.put("/v1/kv/code?ttl=1h", "x");
+  assert.match(`${reply.status} ${await reply.text()}`, /^503 .*max_format_version/);
+  assert.equal(await (await worker.put("/v1/kv/code", "x")).text(), "true");
+});
