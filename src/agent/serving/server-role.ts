@@ -111,7 +111,7 @@ export class ServerRole implements Role {
       server,
       clusterIdChanged: () => this.#retag(),
     }));
-    server.writes.reachLevel = (level, feature) => forming.reachLevelForWrite(level, feature);
+    server.writes.reachLevel = (level, feature, accessor) => forming.reachLevelForWrite(level, feature, accessor);
     this.#reconciler = new MemberReconciler({
       ...shared,
       server,
@@ -166,6 +166,7 @@ export class ServerRole implements Role {
   }
 
   reload(config: AgentConfig): void {
+    this.forming.reload(config);
     this.wan.setRemoteDatacenters(config.remoteDatacenters);
     this.server.federation.setKVReplication(config.kvReplication);
   }

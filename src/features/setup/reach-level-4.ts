@@ -11,7 +11,11 @@ import { RECORDS_LEVEL } from "../../version.ts";
 /** Raises the level before an operator's command that would change a fact. Null if the command need not wait. */
 export function beforeEdit({ server, serverRole }: Agent, command: Command): Promise<void> | null {
   if (server.state.level >= RECORDS_LEVEL || !editsFact(server.state, command)) return null;
-  return serverRole.forming.reachLevel(RECORDS_LEVEL, "This edit raises the level as soon as it can. It");
+  return serverRole.forming.reachLevel(
+    RECORDS_LEVEL,
+    "editing a token's description",
+    "This edit raises the level as soon as it can. It",
+  );
 }
 
 function editsFact(state: StateStore, command: Command): boolean {
