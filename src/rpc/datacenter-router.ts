@@ -32,11 +32,20 @@ export interface RouterOptions {
   asked(datacenter: string, isAnswered: boolean): void;
   /** All other known datacenters. */
   others(): readonly KnownDatacenter[];
+  /** As in `Topology`. Calls on such a link are billed. */
+  sleeps?(datacenter: string): boolean;
 }
 
 /** If a server has not replied after this long, check that it is alive. The check is repeated. */
 const DOUBT_MS = 500;
 const DOUBT_AGAIN_MS = 3000;
+/**
+ * On a billed link, a blocking query causes a ping only after this much silence. The call for idle queries is answered
+ * more often than that (`idle-links.ts`). If the link has a socket, its loss ends the query sooner.
+ */
+const BILLED_SILENCE_MS = 50_000;
+/** The same for a Worker's calls over a socket. A reply costs a twentieth there, and another server can take over. */
+const SOCKET_SILENCE_MS = 10_000;
 const PING_TIMEOUT_MS = 1500;
 const NOTHING = new Uint8Array(0);
 
@@ -97,7 +106,7 @@ export class DatacenterRouter implements Topology {
         const servers = this.#of(datacenter);
         const peer = await servers.choose();
         asked = { datacenter, servers, peer, isWrite: delivery.isWrite, askedMs: now() };
-        const answer = await this.#whileAlive(asked, Promise.resolve(delivery.send(peer)));
+        const answer = await this.#whileAlive(asked, delivery.isBlocking, Promise.resolve(delivery.send(peer)));
         servers.answered(peer);
         this.#options.asked(datacenter, true);
         return answer;
@@ -149,15 +158,22 @@ export class DatacenterRouter implements Topology {
   }
 
   /** @throws OperationalError if the server fails first: `unreachable` for a read, `outcome-unknown` for a write. */
-  #whileAlive<T>({ servers, peer, isWrite, askedMs }: Asked, call: Promise<T>): Promise<T> {
-    const { timers } = this.#options;
+  #whileAlive<T>(
+    { datacenter, servers, peer, isWrite, askedMs }: Asked,
+    isBlocking: boolean,
+    call: Promise<T>,
+  ): Promise<T> {
+    const { timers, sleeps } = this.#options;
+    // A gateway has no server id.
+    const silenceMs = peer.id === "" ? BILLED_SILENCE_MS : SOCKET_SILENCE_MS;
+    const trustedMs = isBlocking && sleeps?.(datacenter) === true ? silenceMs : undefined;
     return unlessLost(call, (giveUp) => {
       const forget = servers.onChange(() => {
         const why = servers.lost(peer, askedMs);
         if (why !== null) giveUp(new OperationalError(isWrite ? "outcome-unknown" : "unreachable", why));
       });
       const doubt = (): void => {
-        timer = timers.after(servers.doubt(peer) ? DOUBT_AGAIN_MS : DOUBT_MS, doubt);
+        timer = timers.after(servers.doubt(peer, trustedMs) ? DOUBT_AGAIN_MS : DOUBT_MS, doubt);
       };
       let timer = timers.after(DOUBT_MS, doubt);
       return () => {

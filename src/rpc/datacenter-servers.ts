@@ -146,11 +146,11 @@ export class DatacenterServers {
 
   /**
    * Pings a slow server, and all others that are believed responsive. Returns false without pinging if the server has
-   * just replied.
+   * replied within `trustedMs`.
    */
-  doubt(peer: Peer): boolean {
+  doubt(peer: Peer, trustedMs: number = TRUSTED_MS): boolean {
     const entry = this.#entry(peer);
-    if (entry === null || this.#options.now() - entry.answeredMs < TRUSTED_MS) return false;
+    if (entry === null || this.#options.now() - entry.answeredMs < trustedMs) return false;
     for (const each of this.#entries) if (each === entry || each.silentSinceMs === null) void this.#ping(each);
     return true;
   }

@@ -7,6 +7,7 @@ import type { FetchLimit } from "../config/config-types.ts";
 import { keyOf } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
 import { type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
+import type { Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import type { Counter } from "../util/metric-instruments.ts";
@@ -20,6 +21,7 @@ import type { DatacenterRouter } from "./datacenter-router.ts";
 import type { Gate } from "./acl-gate.ts";
 import { isSilence, type Question } from "./answer-cache-entry.ts";
 import { isHungUp } from "./hang-up.ts";
+import { IdleLinks } from "./idle-links.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 import type { RequestLimits } from "./rate-limits.ts";
 import {
@@ -95,12 +97,14 @@ export class Route {
   /** Only a client agent has them. */
   readonly #lists: KnownLists | undefined;
   readonly #batcher: WriteBatcher;
+  readonly #idle: IdleLinks;
   readonly #turns: TurnScheduler;
 
   constructor(options: RouteOptions) {
     this.#options = options;
     this.#server = options.server;
     this.#batcher = new WriteBatcher(options);
+    this.#idle = new IdleLinks(options);
     const { timers, topology } = options;
     this.#turns = turnsOf(timers);
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
@@ -113,6 +117,10 @@ export class Route {
 
   get limits(): RequestLimits {
     return this.#options.limits;
+  }
+
+  get timers(): Timers {
+    return this.#options.timers;
   }
 
   get topology(): Topology {
@@ -146,6 +154,7 @@ export class Route {
 
   stop(): void {
     this.#cache.stop();
+    this.#idle.stop();
   }
 
   // ------------------------------------------------------------------------------------------------------- queries
@@ -253,7 +262,8 @@ export class Route {
         const leftMs = Math.max(0, until - now());
         const waitMs = this.#server?.leading === true && !this.#isRemote(request) ? leftMs : Math.min(leftMs, SLICE_MS);
         const sliceEndMs = now() + waitMs;
-        const answer = await this.#read({ ...request, read: { ...read, waitMs, fingerprint, asConsul } });
+        const slice = { ...request, read: { ...read, waitMs, fingerprint, asConsul } };
+        const answer = await this.#idle.read(slice, (sent) => this.#read(sent));
         ({ fingerprint } = answer.shared);
         // A query that has waited for a whole slice is no new arrival in the next.
         if (asConsul === "arriving" && now() >= sliceEndMs) asConsul = "held";

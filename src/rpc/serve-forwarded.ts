@@ -41,6 +41,7 @@ import {
   type Source,
 } from "./request.ts";
 import type { Route } from "./route.ts";
+import { answerIdleQueries, IDLE_QUERIES, type IdleQueryHost } from "./serve-idle-queries.ts";
 
 const PAGE_TIMEOUT_MS = 10_000;
 const PROBE_TIMEOUT_MS = 1000;
@@ -81,6 +82,7 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
     const call = readCall(body);
     if (call.name === PAGE) return answerPage(host, call, from.id);
     if (call.name === BATCH) return answerBatch(dispatcher, host, call);
+    if (call.name === IDLE_QUERIES) return answerIdleQueries(idleQueryHost(host, open), from.id, call);
     if (call.name === HANG_UP) {
       open.hangUp(from.id, call.args);
       return encode({ value: null });
@@ -95,6 +97,23 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
     dispatcher.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
 }
+
+const idleQueryHost = (host: CallServer, open: OpenQueries): IdleQueryHost => ({
+  timers: host.route.timers,
+  open,
+  async admit(bytes, onGone) {
+    const { name, args, token = "", options } = readCall(bytes);
+    if (options === undefined) throw malformedCall();
+    if (!host.endpoints.has(name)) await host.loadRest();
+    await host.ready?.(undefined);
+    const request = requestOf(host, { name, args, token, options }, onGone);
+    if (request.endpoint.kind !== "query") throw malformedCall();
+    host.drain.admit();
+    host.route.limits.admit(request);
+    return request as QueryRequest<unknown, unknown>;
+  },
+  query: (request) => host.route.query(request),
+});
 
 /** Reads a page here, or at the server that has its answer. */
 function answerPage(

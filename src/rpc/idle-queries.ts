@@ -1,0 +1,194 @@
+// Makes idle blocking queries cheap on a link to or from a Worker, where each call is billed. A query that has waited
+// for a whole slice in vain goes on waiting at this agent, and so do its renewals. One call waits for all of them, and
+// names those that may have news. They are then forwarded as usual. So are all of them if that call fails, so every
+// new answer and every error comes the usual way. `serve-idle-queries.ts` is the other end.
+import { decode, encode } from "../codec/value.ts";
+import { keyOf } from "../endpoint/endpoint.ts";
+import { valueForm } from "../endpoint/endpoint-list.ts";
+import type { Timer, Timers } from "../host/timers.ts";
+import { OperationalError } from "../types/error.ts";
+import { listIn } from "../util/list-in-answer.ts";
+import { type Answer, decidingIndex } from "./answer.ts";
+import type { RequestId } from "./deduplicate-commands.ts";
+import { FORWARD_PATH, type WireRequest } from "./forward-request.ts";
+import type { Peer, PeerClient } from "./peer-calls.ts";
+import { afterHold, type QueryRequest } from "./request.ts";
+import { IDLE_QUERIES, IDLE_QUERIES_MAX, type IdleQuery } from "./serve-idle-queries.ts";
+
+/** A shorter wait does not show that a query is idle. */
+const IDLE_AFTER_MS = 5000;
+/** A query waits here at least this long, so that it hears of a write that came just before it. */
+const WAIT_MS_MIN = 1000;
+/** Queries that become idle within this time share one new call. */
+const GATHER_MS = 100;
+/** How long an answer is kept for the renewal of its query. */
+const UNUSED_MS = 10_000;
+const TIMEOUT_MS = 10_000;
+/** How soon a server that lacks the call is asked again. It may have been upgraded. */
+const UNSUPPORTED_MS = 600_000;
+/** Limits the encoded queries and answers that are kept for one link. */
+const BYTES_MAX = 2 * 1024 * 1024;
+
+/** One link. */
+export interface IdleQueriesOptions {
+  readonly timers: Timers;
+  readonly client: PeerClient;
+  /** How long the shared call waits. */
+  readonly waitMs: number;
+  /** Picks the server for the shared call. */
+  deliver(send: (peer: Peer) => Promise<Uint8Array>): Promise<Uint8Array>;
+}
+
+interface Entry {
+  readonly key: string;
+  readonly query: IdleQuery;
+  readonly answer: Answer<unknown>;
+  /** The answer holds for queries up to this index. */
+  readonly index: number;
+  readonly bytes: number;
+  readonly waiters: Set<() => void>;
+  usedMs: number;
+}
+
+/** The idle queries of one agent at one datacenter. */
+export class IdleQueries {
+  readonly #options: IdleQueriesOptions;
+  readonly #entries = new Map<string, Entry>();
+  #bytes = 0;
+  #timer: Timer | null = null;
+  /** The shared call in flight. */
+  #callId: RequestId | null = null;
+  #offUntilMs = -Infinity;
+
+  constructor(options: IdleQueriesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Runs one slice of a blocking query.
+   * @param token the asker, as the other side knows it
+   * @throws as `forward`.
+   */
+  async read<A, R>(
+    request: QueryRequest<A, R>,
+    token: string,
+    forward: (request: QueryRequest<A, R>) => Promise<Answer<R>>,
+  ): Promise<Answer<R>> {
+    const { timers } = this.#options;
+    const { endpoint, args, read } = request;
+    if (read.consistency === "consistent" || read.at !== undefined || endpoint.search !== undefined)
+      return forward(request);
+    const asConsul = read.asConsul === "arriving" ? "held" : read.asConsul;
+    const question = endpoint.key(args) ?? JSON.stringify(args);
+    const key = keyOf(token, endpoint.name, `${read.consistency} ${asConsul} ${question}`);
+    const startedMs = timers.now;
+    const entry = this.#entries.get(key);
+    // The last slice of a client agent's long wait can be very short.
+    const isLong = read.waitMs >= (request.isReceived === true ? 1 : WAIT_MS_MIN);
+    if (entry !== undefined && isLong && read.index <= entry.index && isNoNews(entry.answer, request)) {
+      await this.#wait(entry, request);
+      if (this.#entries.get(key) === entry) return copyOf(entry.answer as Answer<R>);
+    }
+    const rest = afterHold(request, timers.now - startedMs);
+    const sentMs = timers.now;
+    const answer = await forward(rest);
+    const isIdle = timers.now - sentMs >= IDLE_AFTER_MS && isNoNews(answer, { read: { ...read, asConsul } });
+    if (isIdle) this.#keep(key, { ...request, asker: token, read: { ...read, asConsul } }, answer);
+    return answer;
+  }
+
+  stop(): void {
+    this.#offUntilMs = Infinity;
+    this.#options.timers.cancel(this.#timer);
+    for (const entry of this.#entries.values()) this.#drop(entry);
+  }
+
+  /** Resolves when the time is up, the caller has left or the entry is dropped. */
+  #wait<A, R>(entry: Entry, { read }: QueryRequest<A, R>): Promise<void> {
+    const { timers } = this.#options;
+    return new Promise((resolve) => {
+      const end = (): void => {
+        entry.waiters.delete(end);
+        entry.usedMs = timers.now;
+        timers.cancel(timer);
+        forget?.();
+        resolve();
+      };
+      const timer = timers.after(Math.max(WAIT_MS_MIN, read.waitMs), end);
+      const forget = read.onGone?.(end);
+      entry.waiters.add(end);
+    });
+  }
+
+  #keep<A, R>(key: string, { endpoint, args, asker, read }: QueryRequest<A, R>, answer: Answer<R>): void {
+    const { timers } = this.#options;
+    const { name, list } = endpoint;
+    const { fingerprint, read: result } = answer.shared;
+    if (timers.now < this.#offUntilMs || !answer.knownLeader || result.rest !== undefined) return;
+    // A key is absent from its deadline on, which is before its index rises.
+    if ((listIn(result.value, list) ?? [result.value]).some(expires)) return;
+    const index = Math.max(read.index, answer.index);
+    const before = this.#entries.get(key);
+    if (before !== undefined && before.index >= index) return;
+    if (before !== undefined) this.#drop(before);
+    const { consistency, asConsul } = read;
+    const options = {
+      consistency,
+      index,
+      waitMs: 0,
+      ...(asConsul !== undefined && { asConsul }),
+      ...(fingerprint !== undefined && { fingerprint }),
+    };
+    const call = encode({ name, args, token: asker, options } satisfies WireRequest);
+    const bytes = call.length + encode({ value: valueForm(name).pack(result.value) }).length;
+    if (this.#entries.size >= IDLE_QUERIES_MAX || this.#bytes + bytes > BYTES_MAX) return;
+    this.#bytes += bytes;
+    const query: IdleQuery = [call, decidingIndex(result, "quiet")];
+    const kept = copyOf(answer);
+    this.#entries.set(key, { key, query, answer: kept, index, bytes, waiters: new Set(), usedMs: timers.now });
+    if (this.#timer?.pending !== true) this.#timer = timers.after(GATHER_MS, () => void this.#call());
+  }
+
+  #drop(entry: Entry): void {
+    if (this.#entries.get(entry.key) !== entry) return;
+    this.#entries.delete(entry.key);
+    this.#bytes -= entry.bytes;
+    for (const end of entry.waiters) end();
+  }
+
+  /** Starts the shared call, in place of the one in flight. */
+  async #call(): Promise<void> {
+    const { timers, client, waitMs, deliver } = this.#options;
+    timers.cancel(this.#timer);
+    for (const entry of this.#entries.values())
+      if (entry.waiters.size === 0 && timers.now - entry.usedMs > UNUSED_MS) this.#drop(entry);
+    const entries = [...this.#entries.values()];
+    if (entries.length === 0) return;
+    const args = { queries: entries.map(({ query }) => query), waitMs, replaces: this.#callId };
+    const id = (this.#callId = client.requestIds.next());
+    const body = encode({ name: IDLE_QUERIES, args, id } satisfies WireRequest);
+    let ended = entries;
+    try {
+      const reply = await deliver((peer) => client.call(peer, FORWARD_PATH, body, waitMs + TIMEOUT_MS));
+      const positions = new Set(decode(reply) as number[]);
+      ended = entries.filter((_entry, at) => positions.has(at));
+    } catch (error) {
+      if (error instanceof OperationalError && error.code === "unsupported")
+        this.#offUntilMs = Math.max(this.#offUntilMs, timers.now + UNSUPPORTED_MS);
+    }
+    if (this.#callId !== id) return;
+    this.#callId = null;
+    for (const entry of ended) this.#drop(entry);
+    void this.#call();
+  }
+}
+
+const isNoNews = ({ shared }: Answer<unknown>, { read }: Pick<QueryRequest<never, never>, "read">): boolean =>
+  shared.replaced !== true &&
+  decidingIndex(shared.read, read.asConsul) <= read.index &&
+  (read.fingerprint === undefined || read.fingerprint === shared.fingerprint);
+
+const expires = (row: unknown): boolean => (row as { ExpiresAtMs?: number } | null)?.ExpiresAtMs !== undefined;
+
+/** Encodings would stay with a kept answer, and nothing would count them. */
+const copyOf = <R>(answer: Answer<R>): Answer<R> => ({ ...answer, shared: { ...answer.shared, encodings: new Map() } });
