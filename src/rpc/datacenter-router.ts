@@ -34,6 +34,8 @@ export interface RouterOptions {
   others(): readonly KnownDatacenter[];
   /** As in `Topology`. Calls on such a link are billed. */
   sleeps?(datacenter: string): boolean;
+  /** Waits briefly if the datacenter has no server now, but one is about to connect. */
+  untilConnected?(datacenter: string): Promise<void> | undefined;
 }
 
 /** If a server has not replied after this long, check that it is alive. The check is repeated. */
@@ -103,6 +105,8 @@ export class DatacenterRouter implements Topology {
       waitsForLeader: true,
       attempt: async () => {
         asked = null;
+        const connecting = delivery.hasClient === true ? this.#options.untilConnected?.(datacenter) : undefined;
+        if (connecting !== undefined) await connecting;
         const servers = this.#of(datacenter);
         const peer = await servers.choose();
         asked = { datacenter, servers, peer, isWrite: delivery.isWrite, askedMs: now() };

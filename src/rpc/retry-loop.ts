@@ -12,6 +12,8 @@ export interface Delivery<T> {
   readonly isBlocking: boolean;
   /** How long to keep trying after the first failure. */
   readonly holdMs: number;
+  /** A client waits for it. The agent's own work has its own retries. */
+  readonly hasClient?: boolean;
   send(peer: Peer): T | Promise<T>;
 }
 

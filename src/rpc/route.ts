@@ -447,7 +447,8 @@ export class Route {
     if (asker !== request.asker && ABOUT_ITS_TOKEN.test(request.endpoint.name)) throw aclNotFound();
     const send = (peer: Peer): Promise<T> =>
       call({ client, peer, leaderOnly: false, holdMs }, { ...request, asker, hops: hops + 1 });
-    return await router.deliver(datacenter, { isWrite, isBlocking: read.index > 0, holdMs, send });
+    const hasClient = request.source !== undefined;
+    return await router.deliver(datacenter, { isWrite, hasClient, isBlocking: read.index > 0, holdMs, send });
   }
 }
 

@@ -25,6 +25,7 @@ import type { PoolConstructors } from "../pool/pool-constructors.ts";
 import type { JoinResult } from "../pool/retry-join.ts";
 import type { Logs } from "../telemetry/logger.ts";
 import { Gateways } from "./gateways.ts";
+import { ReconnectWait } from "./reconnect-wait.ts";
 
 /** Dependencies of `Wan`. */
 export interface WanOptions extends AgentBasics {
@@ -68,6 +69,8 @@ export class Wan {
   /** Null if the WAN pool is disabled. */
   readonly #pool: GossipPool | null;
   readonly #gateways: Gateways;
+  /** Only a Worker has it. */
+  readonly #reconnect: ReconnectWait | null;
   #timer: Timer | null = null;
   readonly #asked = new Map<string, { answered: Counter; failed: Counter }>();
   #isFlooding = false;
@@ -87,6 +90,8 @@ export class Wan {
       now: () => platform.now(),
       changed: () => this.changed(),
     });
+    this.#reconnect =
+      platform.alarmAt === undefined ? null : new ReconnectWait(timers, platform.blobs, () => this.others());
     this.router = new DatacenterRouter({
       datacenter: config.datacenter,
       client,
@@ -96,12 +101,14 @@ export class Wan {
       asked: (datacenter, isAnswered) => this.#counters(datacenter)[isAnswered ? "answered" : "failed"].add(1),
       others: () => this.others(),
       sleeps: (datacenter) => this.sleeps(datacenter),
+      untilConnected: (datacenter) => this.#reconnect?.until(datacenter),
     });
   }
 
   /** Called when the known datacenters or their servers have changed. */
   changed(): void {
     this.router.changed();
+    this.#reconnect?.changed();
     this.#options.changed();
   }
 
