@@ -8,12 +8,12 @@ import { valueForm } from "../endpoint/endpoint-list.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
 import { listIn } from "../util/list-in-answer.ts";
-import { type Answer, decidingIndex } from "./answer.ts";
+import { type Answer, asReplaced, decidingIndex } from "./answer.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import { FORWARD_PATH, type WireRequest } from "./forward-request.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 import { afterHold, type QueryRequest } from "./request.ts";
-import { IDLE_QUERIES, IDLE_QUERIES_MAX, type IdleQuery } from "./serve-idle-queries.ts";
+import { type EndedQuery, IDLE_QUERIES, IDLE_QUERIES_MAX, type IdleQuery } from "./serve-idle-queries.ts";
 
 /** A shorter wait does not show that a query is idle. */
 const IDLE_AFTER_MS = 5000;
@@ -21,13 +21,22 @@ const IDLE_AFTER_MS = 5000;
 const WAIT_MS_MIN = 1000;
 /** Queries that become idle within this time share one new call. */
 const GATHER_MS = 100;
-/** How long an answer is kept for the renewal of its query. */
-const UNUSED_MS = 10_000;
+/** If no query is renewed within this time, the shared call pauses, so that the Worker can sleep. */
+const RENEWAL_MS = 10_000;
+/** How long an unused answer is kept. A client agent changes its server every few minutes, and comes back. */
+const KEPT_MS = 3_600_000;
 const TIMEOUT_MS = 10_000;
 /** How soon a server that lacks the call is asked again. It may have been upgraded. */
 const UNSUPPORTED_MS = 600_000;
 /** Limits the encoded queries and answers that are kept for one link. */
 const BYTES_MAX = 2 * 1024 * 1024;
+
+/** Whether a kept answer may end this blocking query. One from a client agent may be a long wait's short last slice. */
+export const mayIdle = <A, R>({ endpoint, read, isReceived }: QueryRequest<A, R>): boolean =>
+  read.waitMs >= (isReceived === true ? 1 : WAIT_MS_MIN) &&
+  read.consistency !== "consistent" &&
+  read.at === undefined &&
+  endpoint.search === undefined;
 
 /** One link. */
 export interface IdleQueriesOptions {
@@ -48,6 +57,8 @@ interface Entry {
   readonly bytes: number;
   readonly waiters: Set<() => void>;
   usedMs: number;
+  /** As `SharedRead.replaced`. */
+  isReplaced?: boolean;
 }
 
 /** The idle queries of one agent at one datacenter. */
@@ -58,6 +69,7 @@ export class IdleQueries {
   #timer: Timer | null = null;
   /** The shared call in flight. */
   #callId: RequestId | null = null;
+  #resumedMs = 0;
   #offUntilMs = -Infinity;
 
   constructor(options: IdleQueriesOptions) {
@@ -76,18 +88,22 @@ export class IdleQueries {
   ): Promise<Answer<R>> {
     const { timers } = this.#options;
     const { endpoint, args, read } = request;
-    if (read.consistency === "consistent" || read.at !== undefined || endpoint.search !== undefined)
-      return forward(request);
     const asConsul = read.asConsul === "arriving" ? "held" : read.asConsul;
     const question = endpoint.key(args) ?? JSON.stringify(args);
     const key = keyOf(token, endpoint.name, `${read.consistency} ${asConsul} ${question}`);
     const startedMs = timers.now;
     const entry = this.#entries.get(key);
-    // The last slice of a client agent's long wait can be very short.
-    const isLong = read.waitMs >= (request.isReceived === true ? 1 : WAIT_MS_MIN);
+    // If the shared call has paused, the answer may be old. The wait must then be long enough to find that out.
+    const isLong =
+      read.waitMs >= IDLE_AFTER_MS || (this.#callId !== null && startedMs - this.#resumedMs >= IDLE_AFTER_MS);
     if (entry !== undefined && isLong && read.index <= entry.index && isNoNews(entry.answer, request)) {
+      if (this.#callId === null) this.#callSoon();
       await this.#wait(entry, request);
       if (this.#entries.get(key) === entry) return copyOf(entry.answer as Answer<R>);
+      if (entry.isReplaced === true) {
+        const current = await forward({ ...request, read: { ...read, index: 0 } });
+        return { ...current, shared: asReplaced(current.shared) };
+      }
     }
     const rest = afterHold(request, timers.now - startedMs);
     const sentMs = timers.now;
@@ -141,11 +157,28 @@ export class IdleQueries {
     };
     const call = encode({ name, args, token: asker, options } satisfies WireRequest);
     const bytes = call.length + encode({ value: valueForm(name).pack(result.value) }).length;
-    if (this.#entries.size >= IDLE_QUERIES_MAX || this.#bytes + bytes > BYTES_MAX) return;
+    if (bytes > BYTES_MAX || !this.#makeRoom(bytes)) return;
     this.#bytes += bytes;
     const query: IdleQuery = [call, decidingIndex(result, "quiet")];
     const kept = copyOf(answer);
     this.#entries.set(key, { key, query, answer: kept, index, bytes, waiters: new Set(), usedMs: timers.now });
+    this.#callSoon();
+  }
+
+  /** Gives up unused answers if that is needed. Returns false if there is still no room. */
+  #makeRoom(bytes: number): boolean {
+    const fits = (): boolean => this.#entries.size < IDLE_QUERIES_MAX && this.#bytes + bytes <= BYTES_MAX;
+    for (const entry of this.#entries.values()) if (!fits() && this.#unusedMs(entry) > RENEWAL_MS) this.#drop(entry);
+    return fits();
+  }
+
+  #unusedMs({ waiters, usedMs }: Entry): number {
+    return waiters.size > 0 ? 0 : this.#options.timers.now - usedMs;
+  }
+
+  #callSoon(): void {
+    const { timers } = this.#options;
+    if (this.#callId === null) this.#resumedMs = timers.now;
     if (this.#timer?.pending !== true) this.#timer = timers.after(GATHER_MS, () => void this.#call());
   }
 
@@ -160,17 +193,17 @@ export class IdleQueries {
   async #call(): Promise<void> {
     const { timers, client, waitMs, deliver } = this.#options;
     timers.cancel(this.#timer);
-    for (const entry of this.#entries.values())
-      if (entry.waiters.size === 0 && timers.now - entry.usedMs > UNUSED_MS) this.#drop(entry);
+    for (const entry of this.#entries.values()) if (this.#unusedMs(entry) > KEPT_MS) this.#drop(entry);
     const entries = [...this.#entries.values()];
-    if (entries.length === 0) return;
+    if (entries.every((entry) => this.#unusedMs(entry) > RENEWAL_MS)) return;
     const args = { queries: entries.map(({ query }) => query), waitMs, replaces: this.#callId };
     const id = (this.#callId = client.requestIds.next());
     const body = encode({ name: IDLE_QUERIES, args, id } satisfies WireRequest);
     let ended = entries;
     try {
       const reply = await deliver((peer) => client.call(peer, FORWARD_PATH, body, waitMs + TIMEOUT_MS));
-      const positions = new Set(decode(reply) as number[]);
+      const positions = new Map(decode(reply) as EndedQuery[]);
+      for (const [at, entry] of entries.entries()) entry.isReplaced ||= positions.get(at) === true;
       ended = entries.filter((_entry, at) => positions.has(at));
     } catch (error) {
       if (error instanceof OperationalError && error.code === "unsupported")

@@ -22,6 +22,7 @@ import type { Gate } from "./acl-gate.ts";
 import { isSilence, type Question } from "./answer-cache-entry.ts";
 import { isHungUp } from "./hang-up.ts";
 import { IdleLinks } from "./idle-links.ts";
+import { mayIdle } from "./idle-queries.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 import type { RequestLimits } from "./rate-limits.ts";
 import {
@@ -263,7 +264,9 @@ export class Route {
         const waitMs = this.#server?.leading === true && !this.#isRemote(request) ? leftMs : Math.min(leftMs, SLICE_MS);
         const sliceEndMs = now() + waitMs;
         const slice = { ...request, read: { ...read, waitMs, fingerprint, asConsul } };
-        const answer = await this.#idle.read(slice, (sent) => this.#read(sent));
+        const answer = await (mayIdle(request)
+          ? this.#idle.read(slice, (sent) => this.#read(sent))
+          : this.#read(slice));
         ({ fingerprint } = answer.shared);
         // A query that has waited for a whole slice is no new arrival in the next.
         if (asConsul === "arriving" && now() >= sliceEndMs) asConsul = "held";

@@ -18,6 +18,9 @@ const WAIT_MS_MAX = 240_000;
 /** An encoded call, and the index of the data in the caller's answer to it. */
 export type IdleQuery = readonly [call: Uint8Array, index: number];
 
+/** A query's position in the call, and whether it ends whatever its index is, as after a restore. */
+export type EndedQuery = readonly [position: number, isReplaced: boolean];
+
 /** The server that waits. */
 export interface IdleQueryHost {
   readonly timers: Timers;
@@ -35,7 +38,7 @@ export function answerIdleQueries(host: IdleQueryHost, from: string, { id, args 
   if (!isRequestId(id) || !isList || typeof waitMs !== "number" || !(waitMs >= 0)) throw malformedCall();
   open.hangUp(from, [replaces]);
   return open.run(from, id, async (onReplaced) => {
-    const ended: number[] = [];
+    const ended: EndedQuery[] = [];
     const listeners = new Set<() => void>();
     let isOver = false;
     const onGone: OnGone = (gone) => {
@@ -48,8 +51,9 @@ export function answerIdleQueries(host: IdleQueryHost, from: string, { id, args 
       listeners.add(() => timers.cancel(timer)).add(onReplaced(resolve, true));
       for (const [at, query] of (queries as IdleQuery[]).entries()) {
         // One write may end several queries, so the reply waits for the next turn.
-        const end = (): void => void (!isOver && ended.push(at) === 1 && timers.after(0, resolve));
-        untilNews(host, query, onGone).then(end, end);
+        const end = (isReplaced: boolean): void =>
+          void (!isOver && ended.push([at, isReplaced]) === 1 && timers.after(0, resolve));
+        untilNews(host, query, onGone).then(end, () => end(false));
       }
     });
     isOver = true;
@@ -58,10 +62,13 @@ export function answerIdleQueries(host: IdleQueryHost, from: string, { id, args 
   });
 }
 
-async function untilNews(host: IdleQueryHost, [call, index]: IdleQuery, onGone: OnGone): Promise<void> {
+/** Resolves to true if the answer was replaced. */
+async function untilNews(host: IdleQueryHost, [call, index]: IdleQuery, onGone: OnGone): Promise<boolean> {
   const request = await host.admit(call, onGone);
   // A restore between two calls may have lowered the index, which would not end the wait.
   const { shared, knownLeader } = await host.query({ ...request, read: { ...request.read, index: 0 } });
-  if (!knownLeader || Math.max(1, decidingIndex(shared.read, "quiet")) !== Math.max(1, index)) return;
-  await host.query({ ...request, read: { ...request.read, waitMs: 2 * WAIT_MS_MAX } });
+  const rise = Math.max(1, decidingIndex(shared.read, "quiet")) - Math.max(1, index);
+  if (!knownLeader || rise !== 0) return rise < 0;
+  const answer = await host.query({ ...request, read: { ...request.read, waitMs: 2 * WAIT_MS_MAX } });
+  return answer.shared.replaced === true;
 }
