@@ -32,8 +32,8 @@ export interface RouterOptions {
   asked(datacenter: string, isAnswered: boolean): void;
   /** All other known datacenters. */
   others(): readonly KnownDatacenter[];
-  /** As in `Topology`. Calls on such a link are billed. */
-  sleeps?(datacenter: string): boolean;
+  /** True if either end of the link is a Worker, which pays for calls. */
+  isBilled?(datacenter: string): boolean;
   /** Waits briefly if the datacenter has no server now, but one is about to connect. */
   untilConnected?(datacenter: string): Promise<void> | undefined;
 }
@@ -73,6 +73,12 @@ export class DatacenterRouter implements Topology {
     const others = this.#options.others().map(({ name, servers }) => ({ name, distanceMs: median(servers) }));
     others.sort((a, b) => a.distanceMs - b.distanceMs || (a.name < b.name ? -1 : 1));
     return [this.datacenter, ...others.map(({ name }) => name)];
+  }
+
+  /** True if the datacenter is known, and either end of the link is a Worker. */
+  isBilled(datacenter: string): boolean {
+    const { isBilled, others } = this.#options;
+    return isBilled?.(datacenter) === true && others().some(({ name }) => name === datacenter);
   }
 
   /** True if none of its servers has replied recently. */
@@ -167,10 +173,10 @@ export class DatacenterRouter implements Topology {
     isBlocking: boolean,
     call: Promise<T>,
   ): Promise<T> {
-    const { timers, sleeps } = this.#options;
+    const { timers, isBilled } = this.#options;
     // A gateway has no server id.
     const silenceMs = peer.id === "" ? BILLED_SILENCE_MS : SOCKET_SILENCE_MS;
-    const trustedMs = isBlocking && sleeps?.(datacenter) === true ? silenceMs : undefined;
+    const trustedMs = isBlocking && isBilled?.(datacenter) === true ? silenceMs : undefined;
     return unlessLost(call, (giveUp) => {
       const forget = servers.onChange(() => {
         const why = servers.lost(peer, askedMs);

@@ -21,8 +21,10 @@ import type { Versions } from "./row-versions.ts";
 
 /** The path of all forwarded requests. */
 export const FORWARD_PATH = "/rpc/1/forward";
-/** A server replies to this path at once, with an empty body. */
+/** A server replies to this path at once, with an empty body or with `BILLED`. */
 export const PING_PATH = "/rpc/1/ping";
+/** The one byte with which a Worker replies to a ping. Version 0.4.0 neither sends nor reads it. */
+export const BILLED = 1;
 
 /** How long a query may take, in addition to its wait and to the time that a server may hold it. */
 const QUERY_TIMEOUT_MS = 10_000;

@@ -52,7 +52,7 @@ export class IdleLinks {
     const { topology, router, server, upstream } = this.#options;
     if (datacenter === topology.datacenter) return server === null && upstream.peer?.address.includes("://") === true;
     // Anybody can name a datacenter, so only known ones get a link.
-    return router !== null && topology.sleeps?.(datacenter) === true && router.datacenters().includes(datacenter);
+    return router?.isBilled(datacenter) === true;
   }
 
   #add(datacenter: string): IdleQueries {

@@ -14,6 +14,7 @@ import { type OpenAnswers, PAGE, PageReader } from "./forward-in-pages.ts";
 import {
   BATCH,
   type BatchOutcome,
+  BILLED,
   FORWARD_PATH,
   type Freshness,
   PAST_SUFFIX,
@@ -77,7 +78,10 @@ export interface CallServer {
 /** Serves forwarded requests and pings. */
 export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   const open = new OpenQueries();
-  dispatcher.serve(PING_PATH, () => new Uint8Array(0));
+  dispatcher.serve(PING_PATH, () => {
+    const { topology } = host.route;
+    return topology.sleeps?.(topology.datacenter) === true ? Uint8Array.of(BILLED) : new Uint8Array(0);
+  });
   dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
     if (call.name === PAGE) return answerPage(host, call, from.id);

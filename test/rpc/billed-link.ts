@@ -9,7 +9,14 @@ import { loadRelease } from "../system/upgrades/released.ts";
 
 const EDGE = "https://edge.example";
 const MACHINES = "https://machines.example";
-const LAN = testConfig({ flags: ["-dev"] }).gossipLan;
+const DEV = testConfig({ flags: ["-dev"] });
+/** What a URL in `retry_join` sets. */
+const LEAF = {
+  gossipWan: null,
+  anchor: EDGE,
+  disableCoordinates: true,
+  timings: { ...DEV.timings, antiEntropyIntervalMs: 900_000 },
+};
 const DAY_MS = 86_400_000;
 
 /** Admits a leaf, and answers its pings. */
@@ -41,10 +48,10 @@ export async function billedLink({
     // With the timings of -dev, a virtual hour takes minutes.
     raft: { heartbeatTimeoutMs: 5000, electionTimeoutMs: 5000, leaderLeaseTimeoutMs: 2500 },
     configOf: ({ kind, datacenter, host }) => {
-      if (kind === "leaf") return { gossipWan: null, anchor: EDGE, disableCoordinates: true };
+      if (kind === "leaf") return LEAF;
       const other =
         datacenter === "edge" ? { name: "dc1", address: MACHINES } : { name: "edge", address: EDGE, sleeps };
-      const gossipLan = { ...LAN, advertiseAddress: host, gossipIntervalMs: 1000, probeIntervalMs: 5000 };
+      const gossipLan = { ...DEV.gossipLan, advertiseAddress: host, gossipIntervalMs: 1000, probeIntervalMs: 5000 };
       return { gossipLan, gossipWan: null, remoteDatacenters: [{ ...other, token: "" }] };
     },
     platformOf: (node) => ({

@@ -32,6 +32,12 @@ for (const [name, way] of Object.entries(WAYS))
     await cluster.until(() => seen.text === "new", "the change", 200);
   });
 
+test("a server finds out that a gateway without sleeps is a Worker", async (t) => {
+  const { servers, callsADay } = await setUp(t, { sleeps: false });
+  const calls = await callsADay(servers, "edge", 8);
+  assert.ok(calls <= 10_000, `${calls} calls a day`);
+});
+
 test("an idle watch fails within a minute if the Worker goes silent", async (t) => {
   const { cluster, idleWatch } = await setUp(t);
   const seen = await idleWatch();

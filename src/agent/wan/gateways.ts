@@ -3,7 +3,7 @@
 // wrong name gets no requests. No pings are sent if either side hibernates. Requests then detect failures.
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { PING_PATH } from "../../rpc/forward-request.ts";
+import { BILLED, PING_PATH } from "../../rpc/forward-request.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import { backoffMs } from "../../util/backoff.ts";
@@ -38,6 +38,8 @@ interface Gateway {
   readonly peer: Peer;
   readonly token: string;
   readonly sleeps: boolean;
+  /** It has said that it is a Worker. */
+  isBilled: boolean;
   /** Removed or replaced by a reload. The result of its pending ping is ignored. */
   isGone: boolean;
   /** Null before the first answer or failure. */
@@ -118,14 +120,20 @@ export class Gateways {
     return this.#gateways.some(({ name, sleeps }) => name === datacenter && sleeps);
   }
 
+  /** True if a ping has shown that the datacenter is a Worker, although it is not configured with `sleeps`. */
+  isBilled(datacenter: string): boolean {
+    return this.#gateways.some(({ name, isBilled }) => name === datacenter && isBilled);
+  }
+
   async #ping(gateway: Gateway): Promise<void> {
     const { client, timers, random, now } = this.#options;
     const startedMs = now();
     let nextMs: number;
     try {
-      await client.call(gateway.peer, PING_PATH, NOTHING, TIMEOUT_MS);
+      const reply = await client.call(gateway.peer, PING_PATH, NOTHING, TIMEOUT_MS);
       if (this.#isStopped || gateway.isGone) return;
       this.#measured(gateway, now() - startedMs);
+      gateway.isBilled = reply[0] === BILLED;
       gateway.failures = 0;
       nextMs = INTERVAL_MS;
       this.#setAlive(gateway, true, null);
@@ -165,6 +173,7 @@ const fresh = ({ name, address, token, sleeps = false }: RemoteDatacenter): Gate
   peer: { id: "", address, datacenter: name },
   token,
   sleeps,
+  isBilled: false,
   isGone: false,
   isAlive: null,
   why: "",

@@ -100,7 +100,7 @@ export class Wan {
       now: () => platform.now(),
       asked: (datacenter, isAnswered) => this.#counters(datacenter)[isAnswered ? "answered" : "failed"].add(1),
       others: () => this.others(),
-      sleeps: (datacenter) => this.sleeps(datacenter),
+      isBilled: (datacenter) => this.sleeps(datacenter) || this.#gateways.isBilled(datacenter),
       untilConnected: (datacenter) => this.#reconnect?.until(datacenter),
     });
   }
