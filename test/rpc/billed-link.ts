@@ -37,11 +37,21 @@ export async function releasedIn(...datacenters: string[]): Promise<ClusterOptio
   return { makerOf: ({ datacenter }) => (datacenters.includes(datacenter) ? old : createAgent) };
 }
 
+interface BilledLink {
+  cluster: Cluster;
+  servers: Node[];
+  edge: Node;
+  watch(node: Node, path: string): { status: number; text: string; replies: number };
+  untilIdle(...watches: { replies: number }[]): Promise<void>;
+  callsADay(agents: readonly Node[], datacenter: string, minutes: number): Promise<number>;
+  calls(): number;
+}
+
 export async function billedLink({
   size = 1,
   sleeps = true,
   ...options
-}: ClusterOptions & { size?: number; sleeps?: boolean } = {}) {
+}: ClusterOptions & { size?: number; sleeps?: boolean } = {}): Promise<BilledLink> {
   let calls = 0;
   const cluster: Cluster = new Cluster({
     ...options,
@@ -114,7 +124,7 @@ export async function billedLink({
 }
 
 /** The agents that are asked, and the datacenter that they are asked about. */
-export const WAYS: Record<string, (link: Awaited<ReturnType<typeof billedLink>>) => Promise<[Node[], string]>> = {
+export const WAYS: Record<string, (link: BilledLink) => Promise<[Node[], string]>> = {
   "three servers": async ({ servers }) => [servers, "edge"],
   "a client agent of three servers": async ({ cluster }) => [[await cluster.join("client", "dc1")], "edge"],
   "a client agent of the Worker": async ({ cluster }) => [[await cluster.join("leaf", "edge")], "edge"],

@@ -5,7 +5,11 @@ import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import type { Answer } from "./machines.ts";
 
-export async function startEdge(t: TestContext, first: Record<string, string> = {}, released?: WorkerCode) {
+export async function startEdge(
+  t: TestContext,
+  first: Record<string, string> = {},
+  released?: WorkerCode,
+): Promise<Edge> {
   const { path: dir, remove } = temporaryDir();
   const [port] = await freePorts(1);
   let code = released ?? (await bundle(HARNESS));
@@ -47,4 +51,14 @@ export async function startEdge(t: TestContext, first: Record<string, string> = 
   return edge;
 }
 
-export type Edge = Awaited<ReturnType<typeof startEdge>>;
+export interface Edge {
+  port: number;
+  address: string;
+  worker: LocalWorker;
+  readonly secret: string;
+  /** Replaces a released version with this one. */
+  upgrade(): Promise<void>;
+  deploy(changed?: Record<string, string>, removed?: string): Promise<void>;
+  until(what: string, holds: () => unknown): Promise<void>;
+  api(method: string, path: string, token: string, body?: object): Promise<Answer>;
+}
