@@ -65,8 +65,8 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "a blocking query of another datacenter forgets its index when it is sent on, and is answered at once",
     edit(
       "rpc/route.ts",
-      "const answer = await this.#read({ ...request, read: { ...read, waitMs, fingerprint, asConsul } });",
-      "const isFar = this.#isRemote(request) && this.#server !== null;\nconst answer = await this.#read({ ...request, read: { ...read, index: isFar ? 0 : read.index, waitMs, asConsul } });\nif (isFar) return answer;",
+      "const slice = { ...request, read: { ...read, waitMs, fingerprint, asConsul } };",
+      "const isFar = this.#isRemote(request) && this.#server !== null;\nconst slice = { ...request, read: { ...read, index: isFar ? 0 : read.index, waitMs, asConsul } };\nif (isFar) return await this.#read(slice);",
     ),
   ),
   bug(
