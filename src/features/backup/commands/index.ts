@@ -63,13 +63,20 @@ for a leader, says what would change, and asks before it restores.
     $ proconsul backup restore -at="2026-12-24 03:13" s3://acme-backup/consul
 
 -datacenter says whose backup to read. If that datacenter is linked to the
-agent's, it is the one that is replaced. Otherwise the agent's own is.
+agent's, it is the one that is replaced. Otherwise the agent's own is, and -yes
+then needs -into.
 
 ${WHERE}`,
     flags: [
       ...archiveFlags,
       at,
       accessFlag,
+      {
+        name: "into",
+        type: "string",
+        placeholder: "datacenter",
+        usage: "Restores only if this is the datacenter to be replaced.",
+      },
       { name: "show", type: "bool", usage: "Lists what the restore changes, by name." },
       { name: "yes", type: "bool", usage: "Restores without asking." },
     ],

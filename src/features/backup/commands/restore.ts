@@ -27,6 +27,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const opened = await openArchive(call, call.args[0], own, true);
   const { archive } = opened;
   const isCopy = archive.datacenter !== target;
+  confirmTarget(call, target, isCopy);
   if (isCopy)
     call.warn(
       `This agent knows no datacenter ${archive.datacenter}, so that backup replaces the state of its own, ${target}.`,
@@ -54,6 +55,18 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   call.print(`Restored ${target}${source} to ${reached}. New writes get indexes above ${index}.`);
   await adviseAfterRestore(call, client, shared);
   return 0;
+}
+
+/** A linked datacenter may be unknown after a restart or a rebuild. So a script must name its target. */
+function confirmTarget({ flags }: Invocation, target: string, isCopy: boolean): void {
+  const into = flags.string("into").toLowerCase();
+  if (into !== "" && into !== target)
+    throw new CliError(`Nothing was restored, because this would replace ${target}, and not ${into}.`);
+  if (into === "" && isCopy && flags.bool("yes"))
+    throw new CliError(
+      `Nothing was restored. This agent knows no datacenter ${flags.string("datacenter")}. ` +
+        `To replace its own with that backup, add -into=${target}.`,
+    );
 }
 
 /** A file with only the tokens and other access, which is enough for a preview. */
