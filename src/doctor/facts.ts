@@ -108,6 +108,8 @@ export interface WorkerFacts {
 /** Another datacenter, of which a server finds no live server. */
 export interface LostDatacenter {
   Name: string;
+  /** The address of a Worker that answers, but lacks the invitation. */
+  UninvitedAt?: string;
   Primary: boolean;
   /** It is reached through `remote_datacenters`, and not by gossip. */
   ByGateway: boolean;

@@ -5,7 +5,7 @@ import { configFile, type Finding, forShell, type Verdict } from "./finding.ts";
 import { isLeaderless } from "./first-causes.ts";
 import { isTokenRefused, linkProblem, linkRemedy } from "./link-words.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
-import { workerFindings } from "./worker-findings.ts";
+import { uninvitedWorker, workerFindings } from "./worker-findings.ts";
 
 /** Null unless one fails. Also null on a server that is cut off or renamed, because that is then the cause. */
 export function otherDatacenters(facts: Facts): Verdict | null {
@@ -17,7 +17,9 @@ export function otherDatacenters(facts: Facts): Verdict | null {
   const findings = lost.map((each): Finding => {
     const finding = findingOf(each);
     const link = broken.find(({ Source }) => Source === each.Name);
-    return link === undefined ? finding : { ...finding, Problem: `${finding.Problem} ${since(link)}` };
+    return link === undefined || each.UninvitedAt !== undefined
+      ? finding
+      : { ...finding, Problem: `${finding.Problem} ${since(link)}` };
   });
   for (const link of broken) if (!lost.some(({ Name }) => Name === link.Source)) findings.push(ofLink(link, agent));
   return findings.length + ofWorkers.length === 0 ? null : [...findings, ...ofWorkers];
@@ -40,7 +42,8 @@ function ofLink(link: BrokenLink, agent: AgentFacts): Finding {
   };
 }
 
-function findingOf({ Name, Primary, ByGateway, Members, Advice }: LostDatacenter): Finding {
+function findingOf({ Name, Primary, ByGateway, Members, Advice, UninvitedAt }: LostDatacenter): Finding {
+  if (UninvitedAt !== undefined) return uninvitedWorker(Name, UninvitedAt);
   const finding: Finding = {
     Severity: Primary ? "critical" : "warning",
     Problem: Primary
@@ -48,7 +51,7 @@ function findingOf({ Name, Primary, ByGateway, Members, Advice }: LostDatacenter
       : `The datacenter ${Name} cannot be reached.`,
     Remedy: ByGateway
       ? "Run doctor there, and check its address and token in remote_datacenters."
-      : "Run doctor there. If it is healthy, as after a rebuild at new addresses, join it again. Use a token from before the loss, or join from its side.",
+      : "Run doctor there. If it is healthy, as after a rebuild at new addresses, join it again. Use a token from before the loss, or join from its side. Never join a test copy to production.",
     Commands: ByGateway ? [] : ["proconsul join -wan <address of its server>"],
   };
   if (Advice !== undefined) return { ...finding, Remedy: `${Advice}.`, Commands: [] };

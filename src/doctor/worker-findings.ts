@@ -1,9 +1,26 @@
-// The findings on an invited Worker whose tunnel is open.
+// The findings on an invited Worker.
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
 import { Unknown, type WorkerFacts } from "./facts.ts";
-import { type Finding, forShell, type Verdict } from "./finding.ts";
+import { type Finding, forShell, type Verdict, WRANGLER_ENV } from "./finding.ts";
 
-/** Empty if all is well. */
+/** For one that refuses this cluster's key. */
+export const uninvitedWorker = (name: string, address: string): Finding => ({
+  Severity: "critical",
+  Problem: `The Worker ${name} is cut off, because it lacks this invitation. Tokens that were deleted here may still work there.`,
+  Remedy:
+    "If a lock-out has cut it off, first replace its PROCONSUL_TOKEN, and delete its other local tokens and its auth methods. " +
+    `Then invite it from the primary. It needs version 0.4.0 or later, and a PROCONSUL_TOKEN. ${WRANGLER_ENV}`,
+  Commands: [
+    `proconsul invite create -datacenter=${forShell(name)} -worker ${forShell(address)} | npx wrangler secret put PROCONSUL_INVITATION`,
+    "npx wrangler deploy",
+  ],
+  Otherwise: {
+    Remedy: "If it is gone for good, or belongs to another cluster now, remove it in the primary.",
+    Commands: ["proconsul invite list", "proconsul invite delete <ID>"],
+  },
+});
+
+/** For one whose tunnel is open. Empty if all is well. */
 export function workerFindings({ Name, Address, LacksTokens, Broken, Refused, Error }: WorkerFacts): Verdict {
   if (Error !== undefined) return [new Unknown(`The Worker ${Name} could not be asked: ${Error}`)];
   const atWorker = `-http-addr=${forShell(Address)} -token=<its PROCONSUL_TOKEN>`;
@@ -27,7 +44,7 @@ export function workerFindings({ Name, Address, LacksTokens, Broken, Refused, Er
       Severity: "warning",
       Problem: `The Worker ${Name} refuses a second cluster, whose server is ${Refused.Node} in ${Refused.Datacenter}.`,
       Remedy:
-        'If that is a restored copy, stop it, or run "proconsul invite delete" there. This finding ends within ten minutes of that. ' +
+        'If that is a restored copy, stop it, or delete the Worker from its "proconsul invite list". This finding ends within ten minutes of that. ' +
         "If the Worker should belong to that cluster, invite it again from there.",
       Commands: [],
     });

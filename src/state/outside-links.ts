@@ -19,9 +19,12 @@ export const opensLink = ({ WorkerAddress }: TokenPurpose): boolean => WorkerAdd
 /** The links of these tokens, except those to the datacenters in `known`. */
 export function outsideLinksOf(purposes: readonly TokenPurpose[], known: readonly string[]): OutsideLink[] {
   const links = new Map<string, OutsideLink>();
+  // A secondary has a copy of its own token. The tokens of its machines tell its name.
+  const own = new Set(purposes.filter(({ Purpose }) => Purpose === "agent").map(({ Datacenter }) => Datacenter));
   for (const row of purposes.filter(carriesLink)) {
     const { Datacenter: Name, WorkerAddress: Address } = row;
-    if (!known.includes(Name)) links.set(Name, { Kind: opensLink(row) ? "worker" : "datacenter", Name, Address });
+    if (!known.includes(Name) && !own.has(Name))
+      links.set(Name, { Kind: opensLink(row) ? "worker" : "datacenter", Name, Address });
   }
   return [...links.values()].slice(0, LISTED_MAX);
 }

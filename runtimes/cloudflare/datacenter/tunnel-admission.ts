@@ -18,9 +18,9 @@ import { applicantIn, type TunnelEvents } from "./tunnel-sockets.ts";
 const NAME = "clusters";
 // Servers show 200 characters of these.
 const REFUSED =
-  'it belongs to another cluster. If this one is a copy, run "proconsul invite delete" here. If it replaces the original, invite the Worker again';
+  'it belongs to another cluster. If this one is a copy, remove the Worker here with "proconsul invite delete ID". If it replaces the original, invite the Worker again';
 const UNCONFIRMED =
-  "it does not know this server, and cannot ask the cluster that it belongs to. If that is gone for good, invite the Worker again";
+  "it waits for a server that it knows to connect and confirm this one. Only if all of those are gone for good, invite the Worker again";
 
 type Admission = TunnelEvents["admit"];
 

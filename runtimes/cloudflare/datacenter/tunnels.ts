@@ -26,7 +26,7 @@ const NORMAL = 1000;
 const SILENT_MS = 35_000;
 const SCHEME = "tunnel:";
 const ADVICE =
-  'Its servers connect to this Worker. Run doctor on one of them. If "proconsul invite list" in the primary lacks this Worker, invite it again';
+  'Its servers connect to this Worker. Run doctor on one of them. After a lock-out, or if "proconsul invite list" in the primary lacks this Worker, invite it again';
 
 /** What the object provides. */
 export interface TunnelsOptions {

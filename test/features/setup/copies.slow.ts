@@ -10,6 +10,9 @@ import { startEdge } from "./edge.ts";
 import { follows, inviteEdge, started, type } from "./linked.ts";
 import { Machine } from "./machines.ts";
 
+const findings = async (server: Machine): Promise<string> =>
+  (await server.run(["doctor", "-format=json"], { env: { CONSUL_HTTP_TOKEN: server.token } })).out;
+
 test("copies of a production", async (t) => {
   const outside = createServer((_request, reply) => reply.end());
   await once(outside.listen(0, "127.0.0.1"), "listening");
@@ -70,6 +73,7 @@ test("copies of a production", async (t) => {
     const links = await Promise.all(["catalog/datacenters", "operator/invitations", "agent/checks"].map(own));
     assert.deepEqual(links, [[datacenter], [], {}]);
     assert.equal((await copy.api("GET", "operator/backup", copy.token)).status, 404);
+    assert.doesNotMatch(await findings(copy), /Keep using that archive|recovery-file backup|join -wan/);
     const sent = await copy.run(["alerts", "test", "ops"], { env: { CONSUL_HTTP_TOKEN: copy.token } });
     assert.equal(sent.code, 1, sent.out);
   }
@@ -80,7 +84,7 @@ test("copies of a production", async (t) => {
       for (const line of [
         `snapshot restore ${dir}/dc1.snap`,
         `snapshot restore -access=replace ${dir}/dc1.snap`,
-        `backup restore -yes -access=merge -datacenter=dc1 ${backup.to}`,
+        `backup restore -yes -access=merge -datacenter=dc1 -into=${datacenter} ${backup.to}`,
       ])
         await standsAlone(copy, datacenter, await type(copy, line));
     });
@@ -103,10 +107,15 @@ test("copies of a production", async (t) => {
   });
 
   await t.test("a real rebuild gets the Worker back, and the old server is then refused", async (t) => {
-    await s1.kill();
+    await Promise.all([s1.kill(), b1.kill()]);
     const next = await started(t, "s2", { flags: [rebuild, `-snapshot=${dir}/dc1.snap`] });
     assert.match(next.initSaid, /replaces the original/);
     await follows(edge, next);
+    assert.match(await findings(next), /The datacenter dc2 cannot be reached/);
+    const env = { CONSUL_HTTP_TOKEN: token };
+    const restore = ["backup", "restore", "-yes", "-datacenter=dc2"];
+    assert.match((await next.run([...restore, backup.to], { env })).err, /Nothing was restored.* add -into=dc1/);
+    assert.match((await next.run([...restore, "-into=dc2", backup.to], { env })).err, /would replace dc1, and not dc2/);
     s1.start();
     await s1.until("it is refused", () => s1.log.includes("it belongs to another cluster"));
     await follows(edge, next);

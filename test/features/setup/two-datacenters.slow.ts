@@ -207,7 +207,7 @@ for (const isUpgraded of [false, true])
       assert.match(out, /edge: this Worker is cut off/);
       assert.equal((await edge.api("GET", "acl/token/self", admin.token)).status, 403);
       await a2.until("doctor names the Worker", async () =>
-        /edge cannot be reached.*invite create -datacenter=edge/s.test((await cli(a2, "doctor -format=json")).out),
+        /edge is cut off.*invite create -datacenter=edge/s.test((await cli(a2, "doctor -format=json")).out),
       );
       await inviteEdge();
       await replicates(a1, edge);

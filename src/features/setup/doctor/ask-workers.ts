@@ -5,18 +5,19 @@ import { federationStatus } from "../../../endpoint/federation.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { brokenLinks } from "../../../server/federation/broken-links.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { InvitedWorker } from "../worker/tunnel.ts";
+import type { InvitedWorker, Tunnel } from "../worker/tunnel.ts";
 
 const ASK_MS = 3000;
 
-/** By agent: the Workers that it is connected to. Only a server from `init` has an entry. */
-export const connectedWorkers: WeakMap<object, () => readonly InvitedWorker[]> = new WeakMap();
+/** By agent, and then by datacenter. Only a server from `init` has an entry. */
+export const tunnelsInUse: WeakMap<object, () => ReadonlyMap<string, Tunnel>> = new WeakMap();
 
 /** A Worker tells of itself. Those without a tunnel are left to `lostDatacenters`. */
 export async function askWorkers(agent: Agent): Promise<WorkerFacts[]> {
   const Refused = agent.role.server?.federation.refusedCluster();
   if (Refused) return [{ Name: agent.datacenter, Address: "", Refused }];
-  return Promise.all((connectedWorkers.get(agent)?.() ?? []).map((worker) => ask(agent, worker)));
+  const open = [...(tunnelsInUse.get(agent)?.().values() ?? [])].filter(({ fault }) => fault === null);
+  return Promise.all(open.map(({ worker }) => ask(agent, worker)));
 }
 
 async function ask(agent: Agent, { datacenter, address, token }: InvitedWorker): Promise<WorkerFacts> {

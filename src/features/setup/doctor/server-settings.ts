@@ -21,7 +21,8 @@ function digestOf({ format, severity, services, url }: ReceiverConfig): string {
 const ownSettings = (agent: Agent): SharedSettings => ({
   Receivers: (receiversInUse.get(agent) ?? []).map((each) => ({ Name: each.name, Digest: digestOf(each) })),
   HasBackup: agent.config.backup !== null,
-  HadBackup: agent.server.state.timeline !== null,
+  // A restored copy has the row too, but no ID of its own.
+  HadBackup: Boolean(agent.server.state.timeline?.ID),
 });
 
 /** One server's settings. */

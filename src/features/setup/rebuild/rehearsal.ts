@@ -7,7 +7,7 @@ import { outsideLinksOf } from "../../../state/outside-links.ts";
 import { findOriginal } from "./find-original.ts";
 import { readRebuild } from "./read-backup.ts";
 import type { Rebuild } from "./rebuilt-store.ts";
-import type { Recovery } from "./recovery-file.ts";
+import { fingerprintOf, type Recovery } from "./recovery-file.ts";
 
 /** A rebuild, and what to tell the operator once it is done. */
 export interface RebuildPlan {
@@ -28,8 +28,10 @@ export async function planRebuild(call: Invocation, host: Installer): Promise<Re
   if (primaryDatacenter !== datacenter) links.push({ Kind: "datacenter", Name: primaryDatacenter, Address: "" });
   if (backup !== null) links.push({ Kind: "backup", Name: "", Address: shownUrl(backup.settings.to) });
   links.push({ Kind: "agents", Name: "", Address: "" });
+  const own = withoutLinks(recovery);
   return {
-    rebuild: { ...rebuild, recovery: withoutLinks(recovery), isRehearsal: true },
+    // With the file's fingerprint, `doctor` would ask for the links to be put back.
+    rebuild: { ...rebuild, recovery: own, fingerprint: fingerprintOf(own), isRehearsal: true },
     notes: [
       `This is a rehearsal${sign === null ? "" : `, because the original still runs: ${sign}`}.`,
       ...linksLeftOff(links),

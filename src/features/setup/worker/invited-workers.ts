@@ -4,9 +4,9 @@ import type { Timer } from "../../../host/timers.ts";
 import type { KnownDatacenter } from "../../../rpc/datacenter-router.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
-import { connectedWorkers } from "../doctor/ask-workers.ts";
+import { tunnelsInUse } from "../doctor/ask-workers.ts";
 import { workerTokens } from "../machine-tokens.ts";
-import { NOT_INVITED, Tunnel } from "./tunnel.ts";
+import { Tunnel } from "./tunnel.ts";
 
 /** Each announcement wakes the Worker, so there is at most one in this time. */
 const ANNOUNCE_MS = 1000;
@@ -30,9 +30,7 @@ export class InvitedWorkers implements ServerPart {
   constructor(agent: Agent, rebuiltMs: number) {
     this.#agent = agent;
     this.#rebuiltMs = rebuiltMs;
-    connectedWorkers.set(agent, () =>
-      [...this.#inUse.values()].flatMap(({ worker, fault }) => (fault === null ? [worker] : [])),
-    );
+    tunnelsInUse.set(agent, () => this.#inUse);
     agent.serverRole.wan.more = () => [...this.#inUse.values()].map(asDatacenter);
     agent.network.transportTo = (address, datacenter) => {
       const tunnel = this.#tunnels.size === 0 ? undefined : this.#inUse.get(datacenter);
@@ -133,12 +131,5 @@ const asDatacenter = ({ worker: { datacenter, address }, fault }: Tunnel): Known
   servers: [
     { peer: { id: "", address, datacenter }, name: `worker.${datacenter}`, isAlive: fault === null, distanceMs: null },
   ],
-  advice:
-    `Check the Worker at ${address}${fault === null ? "" : ` (${fault})`}. ` +
-    (fault === NOT_INVITED ? inviteAgain(datacenter, address) : "") +
-    'If it is gone for good, remove it with "proconsul invite delete" in the primary',
+  advice: `Check the Worker at ${address}${fault === null ? "" : ` (${fault})`}. If it is gone for good, remove it with "proconsul invite delete ID" in the primary`,
 });
-
-const inviteAgain = (datacenter: string, address: string): string =>
-  `Tokens that you delete keep working there. To invite it again, run "proconsul invite create -datacenter=${datacenter} -worker ${address}". ` +
-  "After a lock-out, first replace its PROCONSUL_TOKEN, and delete its other local tokens and its auth methods. ";

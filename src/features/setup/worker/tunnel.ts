@@ -30,8 +30,7 @@ const CALLS_MAX = 4096;
 const REASON_CHARS_MAX = 200;
 const NO_CONTENT = 204;
 const FORBIDDEN = 403;
-/** The fault of a Worker that has another invitation, or none. */
-export const NOT_INVITED =
+const NOT_INVITED =
   "it lacks this invitation: it needs version 0.4.0, and the secrets PROCONSUL_TOKEN and PROCONSUL_INVITATION";
 
 /** An invited Worker. */
@@ -72,6 +71,11 @@ export class Tunnel implements Peers {
       token: () => key,
     });
     void this.#connect();
+  }
+
+  /** The Worker answers, but has another invitation or none. */
+  get isUninvited(): boolean {
+    return this.fault === NOT_INVITED;
   }
 
   /** Calls carry tokens, so none goes to an address that has not proved itself. */
