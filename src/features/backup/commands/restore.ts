@@ -61,11 +61,13 @@ export async function restoreBackup(call: Invocation): Promise<number> {
 function confirmTarget({ flags }: Invocation, target: string, isCopy: boolean): void {
   const into = flags.string("into").toLowerCase();
   if (into !== "" && into !== target)
-    throw new CliError(`Nothing was restored, because this would replace ${target}, and not ${into}.`);
+    throw new CliError(
+      `Nothing was restored, because this would replace ${target}, and not ${into}. Ask an agent of ${into}.`,
+    );
   if (into === "" && isCopy && flags.bool("yes"))
     throw new CliError(
       `Nothing was restored. This agent knows no datacenter ${flags.string("datacenter")}. ` +
-        `To replace its own with that backup, add -into=${target}.`,
+        `To recover that one, rebuild it or ask one of its agents. Only to overwrite ${target} with a copy of it, add -into=${target}.`,
     );
 }
 
