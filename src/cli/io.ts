@@ -6,7 +6,7 @@ import type { ClientStorage } from "../client/replica/storage.ts";
 import type { ClientFetch, Transport } from "../client/transport.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
-import type { Peers } from "../platform.ts";
+import type { Blobs, LoadedLog, Peers } from "../platform.ts";
 import type { StateStore } from "../state/store.ts";
 import type { ArchiveAccess } from "../types/object-storage.ts";
 
@@ -156,10 +156,19 @@ export interface Installer extends MachineInfo {
   remove(path: string): Promise<void>;
   /** Replaces the Raft data and the node ID in an unused data directory. Null only removes them. */
   seed(dataDir: string, seed: ServerSeed | null): Promise<void>;
+  /** Locks a data directory, and reads its log. Null if it has none. */
+  openStopped?(dataDir: string): Promise<StoppedServer | null>;
   /** Completes a TLS handshake and sends nothing. Returns the certificates that it saw, unverified, in DER. */
   chainAt(address: string): Promise<Uint8Array[]>;
   /** Calls agents as one with this configuration would. */
   peersOf(config: AgentConfig): Peers;
+}
+
+/** The data of a server that does not run. No agent can use it until `close`. */
+export interface StoppedServer {
+  readonly blobs: Blobs;
+  readonly log: LoadedLog;
+  close(): Promise<void>;
 }
 
 /** The data with which a rebuilt server starts. `name` and `term` are the snapshot's. */

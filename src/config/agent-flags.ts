@@ -63,7 +63,12 @@ const table: readonly AgentFlag[] = [
     key: "default_query_time",
     usage: "How long a blocking query waits by default.",
   },
-  { name: "dev", key: null, type: "bool", usage: "Runs a server for development: in memory, alone, on loopback." },
+  {
+    name: "dev",
+    key: null,
+    type: "bool",
+    usage: "Runs a server for development: alone, on loopback, and in memory unless -data-dir is set.",
+  },
   {
     name: "disable-host-node-id",
     key: "disable_host_node_id",

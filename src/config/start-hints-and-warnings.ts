@@ -50,7 +50,7 @@ export function cannotJoinAdvice(config: AgentConfig): string | null {
   if (dev || retryJoin.addresses.length > 0 || config.tls.isManaged) return null;
   const join = "-retry-join <address of a server>";
   if (!server)
-    return `This client knows no server, so it cannot answer requests. Start it with ${join}, or as a first server: -server -bootstrap-expect=1`;
+    return `This client knows no server, so it cannot answer requests. For a development agent that keeps its data, add -dev. Otherwise start it with ${join}, or as a first server: -server -bootstrap-expect=1`;
   if (config.readReplica)
     return `This read replica knows no server, so it cannot answer requests. Start it with ${join}`;
   if (bootstrap || bootstrapExpect > 0) return null;

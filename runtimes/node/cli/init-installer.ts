@@ -36,6 +36,8 @@ const installer = (): Installer => ({
   remove: (path) => naming(path, () => rm(path, { force: true })),
   seed: (dataDir, seed) =>
     naming(dataDir, async () => (await import("../storage/seed-server.ts")).seedServer(dataDir, seed)),
+  openStopped: (dataDir) =>
+    naming(dataDir, async () => (await import("../storage/stopped-server.ts")).openStoppedServer(dataDir)),
   async chainAt(address) {
     const anybody = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
     const socket = (await dial(address, { timeoutMs: HANDSHAKE_MS }, anybody)) as TLSSocket;
@@ -52,6 +54,7 @@ async function naming<T>(path: string, act: () => Promise<T>): Promise<T> {
   try {
     return await act();
   } catch (error) {
+    if (error instanceof OperationalError) throw error;
     const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
     const advice = isDenied ? ": run it as root, or set -config-dir and -data-dir" : "";
     throw new OperationalError("storage-failed", readableError(path, error).message + advice, { cause: error });

@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { mayBootstrap, NO_BOOTSTRAP } from "../../../src/config/tls-config.ts";
-import { CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../../src/features/setup/init-files.ts";
+import { ADOPTING, CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../../src/features/setup/init-files.ts";
 import { refused } from "../../../src/types/error.ts";
 import { print } from "../telemetry/log-output.ts";
 
@@ -28,7 +28,10 @@ export async function invitedConfigDir(config: AgentConfig, given: string | unde
       `${VARIABLE} is set, but a development agent cannot join, and would be unprotected. ` +
         "Use -data-dir instead of -dev, or unset the variable",
     );
-  if (config.dev) return null;
+  if (config.dev) {
+    refuseWithoutSettings(config);
+    return null;
+  }
   const dataDir = resolve(config.dataDir);
   const configDir = `${dataDir}/${FOLDER}`;
   const isSetUp = holds(config, FILES.settings) && !holds(config, FILES.unfinished);
@@ -74,10 +77,12 @@ function refuseWithoutSettings(config: AgentConfig): void {
   const dataDir = resolve(config.dataDir);
   if (holds(config, FILES.unfinished))
     throw refused(`"proconsul init" has not finished in ${dataDir}: repeat it, or set ${VARIABLE} again`);
+  if (holds(config, ADOPTING) && !holds(config, FILES.machineKey))
+    throw refused(`"proconsul init -adopt" has not finished in ${dataDir}: repeat it`);
   if (holds(config, FILES.settings))
     throw refused(
       `"proconsul init" has set up ${dataDir}, and the agent would be unprotected without its init.hcl. Pass that ` +
-        `file's folder as -config-dir. To manage the keys yourself, move ${FILES.settings} into your configuration`,
+        `file's folder as -config-dir${config.dev ? ", in place of -dev" : ""}. To manage the keys yourself, move ${FILES.settings} into your configuration`,
     );
 }
 

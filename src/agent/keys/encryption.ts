@@ -20,7 +20,7 @@ import { equal, text, utf8 } from "../../util/bytes.ts";
 import type { Logger } from "../telemetry/logger.ts";
 
 /** The keyring file, in Serf's format: a JSON array of base64 keys, primary key first. */
-const KEYRING_BLOB = "serf/local.keyring";
+export const KEYRING_BLOB = "serf/local.keyring";
 const KEY_BYTES: readonly number[] = [16, 24, 32];
 
 /** Returns a key in canonical base64. @throws OperationalError `invalid-request` if it is not a valid key. */

@@ -84,7 +84,7 @@ class TokenRows {
 class JournalRows {
   /** How long a server keeps its [history](../history.md). "0" turns it off. */
   keepMs: Row<number> = string("journal.keep", { default: "90d", map: keepMs });
-  /** The disk space for the history: 256MB by default, or 16MB of memory with `-dev`. */
+  /** The disk space for the history: 256MB by default, or 16MB with `-dev`. */
   bytesMax: Row<number> = string("journal.max_size", { map: bytesMax });
   /** Prefixes of keys that have no history. */
   exclude: Row<string[]> = strings("journal.exclude", { map: plainPrefixes });
@@ -104,7 +104,7 @@ function keepMs(keep: string, { reader }: RowContext): number {
   return ms;
 }
 
-/** A development agent's journal is in memory, so it is smaller. */
+/** A development agent's journal is usually in memory, so it is smaller. */
 function bytesMax(given: string, { reader, dev }: RowContext): number {
   const size = given || (dev ? "16MB" : "256MB");
   const [, count = "0", unit = "M"] = /^(\d{1,6}) ?([MG])i?B$/i.exec(size) ?? [];

@@ -5,7 +5,8 @@ import type { Agent } from "../../agent/agent.ts";
 import { serverAddress } from "../../agent/pool/member-address.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { text } from "../../util/bytes.ts";
-import { FILES } from "./init-files.ts";
+import { registrationAccess } from "./adopt/registration-token.ts";
+import { FILES, readOwn } from "./init-files.ts";
 import { newToken } from "./machine-tokens.ts";
 
 const RETRY_MS = 1000;
@@ -17,6 +18,12 @@ export async function founding(agent: Agent): Promise<ServerPart> {
   const { tokens } = config.acl;
   const holder = { node: config.nodeName, datacenter, origin: "init" };
   aclDuties.firstTokens = (["agent", "dns"] as const).map((kind) => newToken(kind, holder, platform, tokens[kind]));
+  const registrationToken = await readOwn(platform.blobs, FILES.mayFound);
+  if (registrationToken !== "") {
+    const { policy, token } = registrationAccess(config, registrationToken, platform);
+    aclDuties.firstPolicies = [policy];
+    aclDuties.firstTokens = [...aclDuties.firstTokens, token];
+  }
   const file = await platform.blobs.read(FILES.managementToken);
   // A secret from the operator's own configuration is treated as in Consul.
   aclDuties.createsManagementOnce = file !== null && text(file).trim() === tokens.initialManagement;

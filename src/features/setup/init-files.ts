@@ -17,7 +17,7 @@ export const FILES = {
   machineKey: "machine-key.pem",
   /** The latest `Rotation`. It exists after the first lock-out. */
   rotation: "rotation.json",
-  /** Lets this server start a new group, once. */
+  /** Lets this server start a new group, once. On an adopted server, it holds the token of its registrations. */
   mayFound: "may-found",
   /** On a rebuilt server: the keys of the archive. */
   backupKey: "backup.key",
@@ -32,6 +32,12 @@ export const FILES = {
   /** Exists while `init` has not finished. It holds the machine's key, so that a repeat spends no second use. */
   unfinished: "init-unfinished",
 } as const;
+
+/**
+ * Exists while `init -adopt` has not finished, and names the configuration directory. It is not `unfinished`, because
+ * that lets a repeated `init` remove the log.
+ */
+export const ADOPTING = "adoption-unfinished";
 
 /** The folder of the CA's certificate, because an agent warns about other files among its settings. */
 export const CA_DIR = "tls";

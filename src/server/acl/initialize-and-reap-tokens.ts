@@ -1,5 +1,5 @@
 // The leader's ACL work: it creates the built-in records and the initial management token, and deletes expired tokens.
-import type { AclToken } from "../../types/acl.ts";
+import type { AclPolicy, AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anonymousToken, builtinPolicies } from "../../acl/builtin-records.ts";
 import { ANONYMOUS_SECRET_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
@@ -33,6 +33,8 @@ interface AclDutiesHost extends Pick<ServerOptions, "acl" | "platform" | "timers
 export class AclDuties implements ServerPart {
   /** More tokens that must exist before a new leader answers requests. */
   firstTokens: readonly Unindexed<AclToken>[] = [];
+  /** The policies of those tokens. */
+  firstPolicies: readonly Unindexed<AclPolicy>[] = [];
   /** The initial management token is created only with the built-in records, so that a deletion is for good. */
   createsManagementOnce = false;
   readonly #host: AclDutiesHost;
@@ -115,7 +117,8 @@ export class AclDuties implements ServerPart {
   /** The built-in records come last, so a missing first token has been deleted. A secondary copies them at any time. */
   get #isFounded(): boolean {
     const { state, federation } = this.#host.server;
-    return federation.isPrimary && state.aclTokenBySecret(ANONYMOUS_SECRET_ID).value !== null;
+    if (!federation.isPrimary || state.aclPolicy(GLOBAL_MANAGEMENT_ID).value === null) return false;
+    return state.aclTokenBySecret(ANONYMOUS_SECRET_ID).value !== null;
   }
 
   get #managementSecret(): string {
@@ -166,8 +169,10 @@ export class AclDuties implements ServerPart {
   }
 
   #initialize(CreateTime: number): Command {
-    const { platform } = this.#host;
+    const { platform, server } = this.#host;
     const token = this.#missingToken;
+    const policy = token && this.firstPolicies.find(({ ID }) => server.state.aclPolicy(ID).value === null);
+    if (policy !== undefined) return { type: "acl.policy-set", policy, isNew: true };
     if (token !== undefined) return { type: "acl.token-set", token, isNew: true };
     const SecretID = this.#managementSecret;
     const fields = {

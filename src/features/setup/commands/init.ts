@@ -10,6 +10,8 @@ import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
 import { checkRebuildFlags, rebuildFlags } from "../rebuild/flags.ts";
 import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
+import type { InitRequest } from "../init/initialize.ts";
+import type { Machine } from "../init/write-init-hcl.ts";
 import { isPasteOver, parseInvitation } from "../invitation-text.ts";
 import { hasWindowsShell, hint } from "../../../cli/shell-hints.ts";
 
@@ -34,12 +36,17 @@ Every other machine joins with an invitation from "proconsul invite create":
 
     $ proconsul init -join=-
 
+It secures a stopped single server, also one from -dev, and keeps its data:
+
+    $ proconsul init -adopt -data-dir ./data
+
 After the loss of every server, it brings the datacenter back from its backup
 and the file from "proconsul recovery-file save":
 
     $ proconsul init -rebuild dc1.recovery
 
-It starts no agent, and changes nothing on a machine that has data or keys.`,
+It starts no agent. Without -adopt, it changes nothing on a machine that has
+data or keys.`,
   flags: [
     ...agentFlagSpecs.filter(({ name }) => AGENT_FLAGS.includes(name)),
     {
@@ -60,6 +67,7 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
       placeholder: "invitation",
       usage: 'Joins with an invitation: "-" reads it from standard input, and "@FILE" from a file.',
     },
+    { name: "adopt", type: "bool", usage: "Secures the stopped single server in -data-dir, and keeps its data." },
     { name: "read-replica", type: "bool", usage: "Joins as a read replica. It needs an invitation for a server." },
     {
       name: "sidecars",
@@ -71,20 +79,7 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
   async run(call) {
     const { flags, io } = call;
     if (io.installer === undefined) throw new CliError("init needs Node, Bun or Deno");
-    if (flags.has("join") && flags.has("datacenter"))
-      throw new UsageError("-datacenter cannot be used with -join: the invitation names it");
-    checkRebuildFlags(call);
-    const isReadReplica = flags.bool("read-replica");
-    if (isReadReplica && !flags.has("join"))
-      throw new UsageError("-read-replica needs -join: a read replica cannot be a datacenter's first server");
-    if (!flags.has("join") && io.env[INVITATION_VARIABLE] !== undefined)
-      throw new CliError(
-        `${INVITATION_VARIABLE} is set, but without -join, init creates a new datacenter. To join, run ` +
-          (hasWindowsShell(io.env)
-            ? '"proconsul init -join=-" and paste its value'
-            : `"printenv ${INVITATION_VARIABLE} | proconsul init -join=-"`) +
-          ". Otherwise unset the variable.",
-      );
+    checkFlags(call);
     const invitation = flags.has("join") ? parseInvitation(await invitationText(call)) : null;
     const host = await io.installer();
     const configDir = host.absolute(flags.string("config-dir") || CONFIG_DIR);
@@ -95,47 +90,96 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     };
     const isFound = flags.string("advertise") === "" && config.bindAddress === "0.0.0.0";
     const advertise = isFound ? findingTemplate(config.advertiseAddress, host.interfaces ?? []) : undefined;
-    const { AGENT_FILE, checkUnused, initialize } = await import("../init/initialize.ts");
-    // A replay may take long, so a used machine is refused first.
-    if (flags.has("rebuild")) await checkUnused({ config, configDir }, host);
-    const { rebuild, notes = [] } = flags.has("rebuild")
-      ? await (await import("../rebuild/rehearsal.ts")).planRebuild(call, host)
-      : {};
-    const request = { config, ports, advertise, configDir, invitation, rebuild, isReadReplica };
-    const machine = await initialize(request, host, io);
-    const { isServer, datacenter, caFile } = machine;
-    const role = machine.isReadReplica === true ? "read replica" : isServer ? "server" : "client agent";
-    if (isReadReplica && machine.isReadReplica !== true)
-      call.warn("-read-replica had no effect: the invitation is not for a further server of this datacenter.");
-    if (flags.bool("sidecars") && machine.hasMesh !== true)
-      call.warn("Sidecars also need connect { enabled = true } on the servers, which do not have it.");
-
-    const token = `${config.dataDir}/${FILES.managementToken}`;
-    if (rebuild !== undefined) {
-      call.print(`Rebuilt datacenter ${datacenter} on ${config.nodeName}. The old tokens work again.`);
-      call.print(`A new management token is in ${token}.`);
-      for (const note of notes) call.print(note);
-    } else if (invitation === null) {
-      call.print(`Wrote ${configDir}/${AGENT_FILE} and the keys of datacenter ${datacenter}.`);
-      call.print(`The management token is in ${token}. Keep a copy elsewhere.`);
-    } else call.print(`Joined ${datacenter} as ${role} ${config.nodeName}.`);
-    const isPackaged = configDir === CONFIG_DIR && config.dataDir === DATA_DIR;
-    const start = hint(io.env, `proconsul agent -config-dir=${forShell(configDir)}`);
-    call.print(`Start the agent:\n${isPackaged ? "  systemctl enable --now proconsul" : start}`);
-    // An agent that root starts leaves files that the service's user cannot read.
-    if (isPackaged) call.print(`Without systemd, run this as the user who owns ${DATA_DIR}:\n${start}`);
-    if (invitation !== null) return 0;
-    const { http } = config.ports;
-    const address = http === HTTP_PORT || http <= 0 ? "" : ` CONSUL_HTTP_ADDR=127.0.0.1:${http}`;
-    const variables = `export CONSUL_HTTP_TOKEN_FILE=${forShell(token)} CONSUL_CACERT=${forShell(caFile)}${address}`;
-    call.print(`Then let the command line reach it:\n${hint(io.env, variables)}`);
-    if (rebuild === undefined)
-      call.print(
-        "Then save the file that a rebuild needs, and move it elsewhere:\n  proconsul recovery-file save proconsul.recovery",
-      );
+    const request = { config, ports, advertise, configDir, invitation, isReadReplica: flags.bool("read-replica") };
+    const setUp = flags.bool("adopt") ? adopting : flags.has("rebuild") ? rebuilding : invitation ? joining : founding;
+    printNextSteps(call, request, await setUp(call, request, host));
     return 0;
   },
 };
+
+/** @throws UsageError, CliError */
+function checkFlags(call: Invocation): void {
+  const { flags, io } = call;
+  if (flags.has("join") && flags.has("datacenter"))
+    throw new UsageError("-datacenter cannot be used with -join: the invitation names it");
+  checkRebuildFlags(call);
+  if (flags.bool("adopt") && (flags.has("join") || flags.has("rebuild")))
+    throw new UsageError("-adopt cannot be used with -join or -rebuild: it makes this server the first");
+  if (flags.bool("read-replica") && !flags.has("join"))
+    throw new UsageError("-read-replica needs -join: a read replica cannot be a datacenter's first server");
+  if (!flags.has("join") && io.env[INVITATION_VARIABLE] !== undefined)
+    throw new CliError(
+      `${INVITATION_VARIABLE} is set, but without -join, init creates a new datacenter. To join, run ` +
+        (hasWindowsShell(io.env)
+          ? '"proconsul init -join=-" and paste its value'
+          : `"printenv ${INVITATION_VARIABLE} | proconsul init -join=-"`) +
+        ". Otherwise unset the variable.",
+    );
+}
+
+/** One way to set the machine up. It prints what it has done. */
+type SetUp = (call: Invocation, request: InitRequest, host: Installer) => Promise<Machine>;
+
+const tokenFile = ({ dataDir }: AgentConfig): string => `${dataDir}/${FILES.managementToken}`;
+
+const founding: SetUp = async (call, request, host) => {
+  const { AGENT_FILE, initialize } = await import("../init/initialize.ts");
+  const machine = await initialize(request, host, call.io);
+  call.print(`Wrote ${request.configDir}/${AGENT_FILE} and the keys of datacenter ${machine.datacenter}.`);
+  call.print(`The management token is in ${tokenFile(machine.config)}. Keep a copy elsewhere.`);
+  return machine;
+};
+
+const joining: SetUp = async (call, request, host) => {
+  const machine = await (await import("../init/initialize.ts")).initialize(request, host, call.io);
+  const role = machine.isReadReplica === true ? "read replica" : machine.isServer ? "server" : "client agent";
+  if (request.isReadReplica === true && machine.isReadReplica !== true)
+    call.warn("-read-replica had no effect: the invitation is not for a further server of this datacenter.");
+  call.print(`Joined ${machine.datacenter} as ${role} ${machine.config.nodeName}.`);
+  return machine;
+};
+
+const rebuilding: SetUp = async (call, request, host) => {
+  const { checkUnused, initialize } = await import("../init/initialize.ts");
+  // A replay may take long, so a used machine is refused first.
+  await checkUnused(request, host);
+  const { rebuild, notes } = await (await import("../rebuild/rehearsal.ts")).planRebuild(call, host);
+  const machine = await initialize({ ...request, rebuild }, host, call.io);
+  call.print(`Rebuilt datacenter ${machine.datacenter} on ${machine.config.nodeName}. The old tokens work again.`);
+  call.print(`A new management token is in ${tokenFile(machine.config)}.`);
+  for (const note of notes) call.print(note);
+  return machine;
+};
+
+const adopting: SetUp = async (call, request, host) => {
+  const given = { node: call.flags.string("node"), datacenter: call.flags.string("datacenter") };
+  const { machine, notes } = await (await import("../adopt/adopt.ts")).adopt(request, given, host, call.io);
+  call.print(`Adopted ${machine.config.nodeName} as the first server of ${machine.datacenter}, with all its data.`);
+  call.print(`The management token is in ${tokenFile(machine.config)}. Keep a copy elsewhere.`);
+  for (const note of notes) call.print(note);
+  return machine;
+};
+
+function printNextSteps(call: Invocation, { configDir, invitation }: InitRequest, machine: Machine): void {
+  const { flags, io } = call;
+  const { config, caFile } = machine;
+  if (flags.bool("sidecars") && machine.hasMesh !== true)
+    call.warn("Sidecars also need connect { enabled = true } on the servers, which do not have it.");
+  const isPackaged = configDir === CONFIG_DIR && config.dataDir === DATA_DIR;
+  const start = hint(io.env, `proconsul agent -config-dir=${forShell(configDir)}`);
+  call.print(`Start the agent:\n${isPackaged ? "  systemctl enable --now proconsul" : start}`);
+  // An agent that root starts leaves files that the service's user cannot read.
+  if (isPackaged) call.print(`Without systemd, run this as the user who owns ${DATA_DIR}:\n${start}`);
+  if (invitation !== null) return;
+  const { http } = config.ports;
+  const address = http === HTTP_PORT || http <= 0 ? "" : ` CONSUL_HTTP_ADDR=127.0.0.1:${http}`;
+  const variables = `export CONSUL_HTTP_TOKEN_FILE=${forShell(tokenFile(config))} CONSUL_CACERT=${forShell(caFile)}${address}`;
+  call.print(`Then let the command line reach it:\n${hint(io.env, variables)}`);
+  if (!flags.has("rebuild"))
+    call.print(
+      "Then save the file that a rebuild needs, and move it elsewhere:\n  proconsul recovery-file save proconsul.recovery",
+    );
+}
 
 async function invitationText(call: Invocation): Promise<string> {
   const given = call.flags.string("join");

@@ -10,7 +10,7 @@ import { loadPki } from "../../ca/pki/index.ts";
 import { checkHolder } from "../../ca/signing-request.ts";
 import { AgentAuthority, newAuthority, type SigningHost } from "../agent-ca.ts";
 import { requestFor, type Welcome } from "../join-and-renew-calls.ts";
-import { CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../init-files.ts";
+import { ADOPTING, CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../init-files.ts";
 import type { InvitationText } from "../invitation-text.ts";
 import type { Rebuild } from "../rebuild/rebuilt-store.ts";
 import { agentFile, type Machine } from "./write-init-hcl.ts";
@@ -18,7 +18,8 @@ import { type JoinClock, pinnedAuthority, welcomeFor } from "./join-by-invitatio
 
 /** The settings, in the configuration directory. */
 export const AGENT_FILE = "init.hcl";
-const SECRET = 0o600;
+/** The mode of the files in the data directory. */
+export const SECRET = 0o600;
 const PUBLIC = 0o644;
 const KEY_BYTES = 32;
 
@@ -43,12 +44,8 @@ export async function initialize(
 ): Promise<Machine> {
   const { config, configDir, invitation } = request;
   const inData = (name: string): string => `${config.dataDir}/${name}`;
-  checkHolder({ kind: "node", name: config.nodeName });
   const isRepeat = await checkUnused(request, host);
-  const base = { ...request, caFile: `${configDir}/${CA_FILE}`, join: [], joinWan: [] };
-  const { datacenter, domain } = invitation ?? request.rebuild?.recovery ?? config;
-  const first: Machine = { ...base, isServer: invitation === null, datacenter, primaryDatacenter: datacenter, domain };
-  const asCaller = checked(first, host);
+  const { machine: first, asCaller } = firstMachine(request, host);
   const rebuilt =
     request.rebuild && (await import("../rebuild/rebuilt-files.ts")).rebuiltFiles(request.rebuild, asCaller, clock);
   const pinned = invitation && (await pinnedAuthority(invitation, host, clock));
@@ -68,36 +65,93 @@ export async function initialize(
     await host.write(first.caFile, (await AgentAuthority.open(rebuilt.authority, clock)).certificate, PUBLIC);
     for (const [name, text] of rebuilt.files) await host.write(inData(name), text, SECRET);
   } else if (invitation === null || pinned === null) {
-    const authority = await AgentAuthority.open(await newAuthority(clock), clock);
-    await host.write(first.caFile, authority.certificate, PUBLIC);
-    await host.write(inData(FILES.managementToken), `${uuid(clock.random(16))}\n`, SECRET);
-    const [gossipKey = "", caSecret = ""] = [1, 2].map(() => encodeBase64(clock.random(KEY_BYTES)));
-    const server = { authority: authority.pem, caSecrets: [caSecret] };
-    welcome = {
-      datacenter,
-      primaryDatacenter: datacenter,
-      members: [],
-      gossipKey,
-      tokens: {},
-      server,
-      certificate: null,
-      hasMesh: true,
-    };
+    welcome = await newKeys(first, host, clock);
   } else {
     await host.write(first.caFile, pinned, PUBLIC);
     const join = { node: config.nodeName, csr: await requestFor(key, config.advertiseAddress) };
     welcome = await welcomeFor(invitation, host.peersOf(asCaller), join, clock);
   }
 
-  const isFounder = invitation === null || welcome.datacenter !== invitation.datacenter;
-  const { server, certificate, members, primaryDatacenter } = welcome;
+  if (welcome.certificate !== null) {
+    const kept: KeptCertificate = { ...welcome.certificate, key, servers: invitation?.servers ?? [] };
+    await host.write(inData(FILES.certificate), JSON.stringify(kept), SECRET);
+  }
+  if (founds(first, welcome) && !rebuilt) await host.write(inData(FILES.mayFound), "", SECRET);
+  const machine = await writeSettings(first, welcome, { settings: rebuilt?.settings }, host, clock);
+  await host.remove(inData(FILES.unfinished));
+  return machine;
+}
+
+/** A machine as far as the request tells. */
+type FirstMachine = InitRequest & Machine;
+
+/** It writes nothing. `asCaller` is the configuration of its agent. @throws OperationalError if that is invalid. */
+export function firstMachine(request: InitRequest, host: Installer): { machine: FirstMachine; asCaller: AgentConfig } {
+  const { config, configDir, invitation } = request;
+  checkHolder({ kind: "node", name: config.nodeName });
+  const base = { ...request, caFile: `${configDir}/${CA_FILE}`, join: [], joinWan: [] };
+  const { datacenter, domain } = invitation ?? request.rebuild?.recovery ?? config;
+  const machine = { ...base, isServer: invitation === null, datacenter, primaryDatacenter: datacenter, domain };
+  return { machine, asCaller: checked(machine, host) };
+}
+
+/** Writes the files of an adopted server. It creates the token for its registrations once it leads. */
+export async function writeAdopted(
+  first: FirstMachine,
+  registrationToken: string,
+  host: Installer,
+  clock: SigningHost,
+): Promise<Machine> {
+  const welcome = await newKeys(first, host, clock);
+  await host.write(`${first.config.dataDir}/${FILES.mayFound}`, registrationToken, SECRET);
+  return writeSettings(
+    first,
+    welcome,
+    { tokens: { config_file_service_registration: registrationToken } },
+    host,
+    clock,
+  );
+}
+
+const founds = ({ invitation }: InitRequest, { datacenter }: Welcome): boolean => datacenter !== invitation?.datacenter;
+
+/** Makes the keys of a new datacenter, and writes those that a `Welcome` does not hold. */
+async function newKeys({ config, caFile, datacenter }: Machine, host: Installer, clock: SigningHost): Promise<Welcome> {
+  const authority = await AgentAuthority.open(await newAuthority(clock), clock);
+  await host.write(caFile, authority.certificate, PUBLIC);
+  await host.write(`${config.dataDir}/${FILES.managementToken}`, `${uuid(clock.random(16))}\n`, SECRET);
+  const [gossipKey = "", caSecret = ""] = [1, 2].map(() => encodeBase64(clock.random(KEY_BYTES)));
+  const server = { authority: authority.pem, caSecrets: [caSecret] };
+  return {
+    datacenter,
+    primaryDatacenter: datacenter,
+    members: [],
+    gossipKey,
+    tokens: {},
+    server,
+    certificate: null,
+    hasMesh: true,
+  };
+}
+
+/** Writes the secrets, and then init.hcl. */
+async function writeSettings(
+  first: FirstMachine,
+  welcome: Welcome,
+  more: { readonly settings?: object | undefined; readonly tokens?: object },
+  host: Installer,
+  clock: SigningHost,
+): Promise<Machine> {
+  const inData = (name: string): string => `${first.config.dataDir}/${name}`;
+  const isFounder = founds(first, welcome);
+  const { server, members, primaryDatacenter } = welcome;
   const machine: Machine = {
     ...first,
     isServer: server !== null,
     // Only the answer tells what the invitation was for.
-    isReadReplica: request.isReadReplica === true && server !== null && !isFounder,
+    isReadReplica: first.isReadReplica === true && server !== null && !isFounder,
     hasMesh: welcome.hasMesh === true,
-    ports: { ...(welcome.grpcPort !== undefined && { grpc: welcome.grpcPort }), ...request.ports },
+    ports: { ...(welcome.grpcPort !== undefined && { grpc: welcome.grpcPort }), ...first.ports },
     datacenter: welcome.datacenter,
     primaryDatacenter,
     ...(isFounder ? { joinWan: members } : { join: members }),
@@ -107,6 +161,7 @@ export async function initialize(
   const tokens = {
     ...(isFounder && { agent: uuid(clock.random(16)), dns: uuid(clock.random(16)) }),
     ...welcome.tokens,
+    ...more.tokens,
   };
   const secrets = {
     // init.hcl overrides it. It lets `doctor` notice a changed name.
@@ -114,19 +169,22 @@ export async function initialize(
     encrypt: welcome.gossipKey,
     acl: { tokens },
     ...(server && { connect: { ca_secrets: server.caSecrets } }),
-    ...rebuilt?.settings,
+    ...more.settings,
   };
   await host.write(inData(FILES.settings), `${JSON.stringify(secrets, null, 2)}\n`, SECRET);
   if (server !== null) await host.write(inData(FILES.authority), server.authority, SECRET);
   if (welcome.rotation) await host.write(inData(FILES.rotation), JSON.stringify(welcome.rotation), SECRET);
-  if (certificate !== null) {
-    const kept: KeptCertificate = { ...certificate, key, servers: invitation?.servers ?? [] };
-    await host.write(inData(FILES.certificate), JSON.stringify(kept), SECRET);
-  }
-  if (isFounder && !rebuilt) await host.write(inData(FILES.mayFound), "", SECRET);
-  await host.write(`${configDir}/${AGENT_FILE}`, agentFile(machine), PUBLIC);
-  await host.remove(inData(FILES.unfinished));
+  await host.write(`${first.configDir}/${AGENT_FILE}`, agentFile(machine), PUBLIC);
   return machine;
+}
+
+/** The files of `init` that the configuration directory has. */
+export async function configuredFiles(configDir: string, host: Installer): Promise<string[]> {
+  const present = [
+    ...(await host.list(configDir)),
+    ...(await host.list(`${configDir}/${CA_DIR}`)).map((name) => `${CA_DIR}/${name}`),
+  ];
+  return [AGENT_FILE, CA_FILE].filter((name) => present.includes(name));
 }
 
 /** Returns true if an earlier `init` was interrupted. @throws OperationalError if there are data or keys. */
@@ -148,20 +206,18 @@ export async function checkUnused(
     // The data directory is often the home of the service's user.
     name === ".cache" ||
     `${dataDir}/${name}` === configDir;
-  const present = [
-    ...(await host.list(configDir)),
-    ...(await host.list(`${configDir}/${CA_DIR}`)).map((name) => `${CA_DIR}/${name}`),
-  ];
-  const configured = isRepeat ? [] : [AGENT_FILE, CA_FILE].filter((name) => present.includes(name));
+  const configured = isRepeat ? [] : await configuredFiles(configDir, host);
   const found = [
     ...configured.map((name) => `${configDir}/${name}`),
     ...stored.filter((name) => !isLeftOver(name)).map((name) => `${dataDir}/${name}`),
   ];
   if (found.length === 0) return isRepeat;
+  const mayAdopt = stored.includes(ADOPTING) || (stored.includes("raft") && !stored.includes(FILES.settings));
   throw new OperationalError(
     "conflict",
     `${found[0]} exists, so this machine has been set up before. Nothing was changed. ` +
       (stored.every(isLeftOver) ? `If its data is lost, remove ${found.join(" and ")}, and try again. ` : "") +
+      (mayAdopt ? 'To secure a single server with its data, stop it and run "proconsul init -adopt". ' : "") +
       "To set up another agent, use -config-dir and -data-dir.",
   );
 }

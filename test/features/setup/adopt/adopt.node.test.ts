@@ -1,0 +1,111 @@
+// The data of a development agent outlasts a power cut, and an adoption that fails at any step.
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { test, type TestContext } from "node:test";
+import { nodeInstaller } from "../../../../runtimes/node/cli/init-installer.ts";
+import { openBlobs } from "../../../../runtimes/node/storage/blobs.ts";
+import { openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
+import { anonymousToken } from "../../../../src/acl/builtin-records.ts";
+import { adopt } from "../../../../src/features/setup/adopt/adopt.ts";
+import { checkUnused } from "../../../../src/features/setup/init/initialize.ts";
+import { MemoryLogStore } from "../../../../src/host/memory-store.ts";
+import { utf8 } from "../../../../src/util/bytes.ts";
+import { FaultDisk } from "../../../runtimes/node/storage/fault-disk.ts";
+import { startTestAgent, testConfig } from "../../../support/agent.ts";
+import { temporaryDir } from "../../../support/eventually.ts";
+import { datacenter } from "../secured.ts";
+
+const clock = { wall: Date.now, random: (length: number) => crypto.getRandomValues(new Uint8Array(length)) };
+
+async function agentOn(fileSystem: FaultDisk, settings = {}) {
+  const [log, blobs] = await Promise.all([
+    openLogStore("/data/raft", { fileSystem }),
+    openBlobs("/data", { fileSystem }),
+  ]);
+  await blobs.write("node-id", utf8(testConfig({}).nodeId));
+  return startTestAgent({ flags: ["-dev", "-data-dir=/data"], settings, log, blobs });
+}
+
+/** The disk of a development agent that lost its power just after its last reply. Its log has a restore. */
+async function afterPowerCut(settings = {}): Promise<FaultDisk> {
+  const disk = new FaultDisk();
+  const agent = await agentOn(disk, settings);
+  await agent.fetch("PUT", "/v1/snapshot", (await agent.fetch("GET", "/v1/snapshot")).bytes);
+  await agent.fetch("PUT", "/v1/agent/service/register", { Name: "web", Check: { TTL: "1h" } });
+  for (const colour of ["red", "green"]) await agent.fetch("PUT", "/v1/kv/colour", colour);
+  const left = disk.powerCut([]);
+  await agent.stop();
+  return left;
+}
+
+async function stored(t: TestContext, disk: FaultDisk) {
+  const { path, remove } = temporaryDir();
+  t.after(remove);
+  mkdirSync(`${path}/data/raft`, { recursive: true });
+  for (const name of disk.paths()) writeFileSync(path + name, disk.file(name)!);
+  const config = { ...testConfig({}), nodeName: "host-name", dataDir: `${path}/data` };
+  const request = { config, configDir: `${path}/etc`, ports: {}, invitation: null };
+  return {
+    request,
+    read: (name: string): Buffer => readFileSync(path + name),
+    adopt: (host = nodeInstaller(), given = {}) => adopt(request, { node: "", datacenter: "", ...given }, host, clock),
+  };
+}
+
+test("-dev with -data-dir keeps keys, their history and services through a power cut", async (t) => {
+  const agent = await agentOn(await afterPowerCut());
+  t.after(() => agent.stop());
+  const [{ CreateIndex, Value }] = (await agent.fetch("GET", "/v1/kv/colour")).json();
+  assert.deepEqual(
+    [atob(Value), (await agent.fetch("GET", `/v1/kv/colour?raw&at=${CreateIndex}`)).text],
+    ["green", "red"],
+  );
+  assert.deepEqual(Object.keys((await agent.fetch("GET", "/v1/agent/checks")).json()), ["service:web"]);
+});
+
+test("an adoption that fails at any write leaves the data, and a repeat finishes it", async (t) => {
+  const disk = await afterPowerCut();
+  let failures = 0;
+  for (; ; failures++) {
+    const server = await stored(t, disk);
+    const real = nodeInstaller();
+    let left = failures;
+    const failing =
+      (act) =>
+      (...args) =>
+        left-- <= 0 ? Promise.reject(new Error("the disk is full")) : act(...args);
+    const host = { ...real, write: failing(real.write), remove: failing(real.remove), makeDir: failing(real.makeDir) };
+    const error = await server.adopt(host).then(() => null, String);
+    if (error === null) break;
+    assert.match(error, /the disk is full/);
+    await assert.rejects(checkUnused(server.request, real), /init -adopt/);
+    assert.equal((await server.adopt()).machine.config.nodeName, "n1");
+    const token = server.read("/data/may-found").toString();
+    assert.ok(server.read("/data/init-settings.json").includes(token));
+    for (const name of disk.paths()) {
+      if (/(?:services|checks)%2F\w+$/.test(name)) assert.ok(server.read(name).includes(`"Token":"${token}"`), name);
+      else assert.ok(server.read(name).equals(disk.file(name)!), name);
+    }
+  }
+  assert.ok(failures > 10, `${failures} steps`);
+});
+
+test("an adoption refuses other names, and data with ACLs", async (t) => {
+  const open = await stored(t, await afterPowerCut());
+  await assert.rejects(open.adopt(undefined, { node: "other" }), /Its node is named n1/);
+  await assert.rejects(open.adopt(undefined, { datacenter: "other" }), /Its datacenter is named dc1/);
+  assert.throws(() => open.read("/data/adoption-unfinished"), /ENOENT/);
+  const closed = await stored(t, await afterPowerCut({ acl: { enabled: true } }));
+  await assert.rejects(closed.adopt(), /It has ACL records/);
+});
+
+test("a first server makes its tokens although an open Consul's data has the anonymous one", async (t) => {
+  const log = new MemoryLogStore();
+  const open = await startTestAgent({ log });
+  const { server, serverRole } = open.running.agent;
+  await serverRole.forming.wantLevel(2);
+  await server.write({ type: "acl.initialize", policies: [], anonymous: anonymousToken(1), management: null });
+  await open.stop();
+  const dc = await datacenter(t, "init", { log });
+  assert.deepEqual(await dc.valid(dc.owner, dc.agentToken), [true, true]);
+});
