@@ -1,24 +1,25 @@
 // Polls the other servers in the LAN pool for their state. A new group builds its first configuration from the replies
 // (`bootstrap_expect`), and a leader uses them to add servers that join later.
 //
-// A group bootstraps when exactly the expected number of empty servers all know each other. The first to notice
+// A group bootstraps when enough empty servers have made the same pledge (founding-rule.ts). The first to notice
 // bootstraps, and the others adopt its configuration. An empty server that a running group lists as a voter has lost
 // its disk, unless it saw all the others empty (founding-servers.ts). It gets no configuration and waits for an
 // operator.
 // A read replica founds nothing, and joins once every voter knows what it is.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { isConfiguration, isVoter, makeConfiguration } from "../../raft/configuration.ts";
+import { isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
-import { isUuid } from "../../util/bytes.ts";
 import { BUILD, LEVELS } from "../../version.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
+import { agreedFounders, nextPledge, type Prospect, whyWaiting } from "./founding-rule.ts";
 import type { Founders } from "./founding-servers.ts";
 import { type GroupLevel, spokenLevels, type SpokenLevels } from "./group-level.ts";
+import { type Hello, isHello, isReadReplica, unwrapped, type WireHello } from "./server-hello.ts";
 
 /** The path by which servers introduce themselves. */
 const HELLO_PATH = "/rpc/1/hello";
@@ -29,34 +30,10 @@ const FORMING_MS = 250;
 const FORMED_MS = 5000;
 /** A new leader that needs a higher level polls this many times at the faster rate, because requests wait for it. */
 const QUICK_ROUNDS = 8;
+/** How often an empty server checks whether it has a new reason to wait. An ordinary start is over sooner. */
+const WAITING_MS = 5000;
 
 const OUTDATED = "a read replica cannot join while a voter runs version 0.2.0 or older: upgrade all servers";
-
-/** A server's description of itself. */
-interface Hello {
-  member: Member;
-  /** The `host:port` on which it accepts calls. */
-  address: string;
-  expect: number;
-  /** "empty": no Raft state. "begun": only the first configuration, with no election yet. "working": anything more. */
-  state: "empty" | "begun" | "working";
-  configuration: Configuration;
-  /** Sorted ids of the empty servers that it knows, including itself. */
-  knows: readonly string[];
-  /** Its cluster id; "" if unknown. */
-  cluster: string;
-  /** `SpokenLevels`. Version 0.1.0 does not send it. */
-  levels?: unknown;
-}
-
-/**
- * A read replica without a vote wraps its description. Versions up to 0.2.0 then find it malformed, so they never add a
- * server that they would promote.
- */
-type WireHello = Hello | { readReplica: Hello };
-
-const unwrapped = (said: unknown): Hello => ((said as { readReplica?: Hello } | null)?.readReplica ?? said) as Hello;
-const isReadReplica = ({ server }: Member): boolean => server?.meta["read_replica"] === "true";
 
 /** Dependencies of `BootstrapDirectory`. */
 export interface BootstrapDirectoryOptions {
@@ -71,7 +48,7 @@ export interface BootstrapDirectoryOptions {
   /** This server, and the address on which it accepts calls. */
   self(): Member;
   readonly address: string;
-  /** The number of servers in the first configuration. 0 or 1 disables bootstrapping here. */
+  /** The least number of servers in the first configuration. With 0, the other servers' values count. */
   readonly expect: number;
   /** The other servers of the pool. */
   peers(): readonly Peer[];
@@ -80,38 +57,6 @@ export interface BootstrapDirectoryOptions {
 
 /** Limit on tracked servers, far above any real group size. */
 const KNOWN_MAX = 256;
-
-/** Validates a received `Hello`. */
-function isHello(hello: unknown): hello is Hello {
-  if (typeof hello !== "object" || hello === null) return false;
-  const { member, address, state, configuration, knows, cluster } = hello as Record<string, unknown>;
-  const isKnown = state === "empty" || state === "begun" || state === "working";
-  // An empty server sends an empty configuration, which `isConfiguration` rejects.
-  const { servers } = (configuration ?? {}) as { servers?: unknown };
-  const isEmpty = Array.isArray(servers) && servers.length === 0;
-  return (
-    isKnown &&
-    isMember(member) &&
-    typeof address === "string" &&
-    typeof cluster === "string" &&
-    (isEmpty || isConfiguration(configuration)) &&
-    Array.isArray(knows) &&
-    knows.every((id) => typeof id === "string")
-  );
-}
-
-function isMember(member: unknown): member is Member {
-  if (typeof member !== "object" || member === null) return false;
-  const { name, id, address, datacenter, status, server } = member as Record<string, unknown>;
-  if (![name, id, address, datacenter].every((text) => typeof text === "string" && text !== "")) return false;
-  // A server always reports itself as alive.
-  if (status !== "alive" || !isUuid(id as string)) return false;
-  if (server === null) return true;
-  if (typeof server !== "object") return false;
-  const { port, meta } = server as Record<string, unknown>;
-  if (!Number.isInteger(port) || typeof meta !== "object" || meta === null || Array.isArray(meta)) return false;
-  return Object.values(meta).every((text) => typeof text === "string");
-}
 
 /** Tracks the other servers, bootstraps the group and adds new servers to it. */
 export class BootstrapDirectory {
@@ -124,7 +69,10 @@ export class BootstrapDirectory {
   #stopped = true;
   #isAsking = false;
   #changing = false;
-  #warned = false;
+  /** The servers that did not answer in the last round. */
+  #silent: readonly Peer[] = [];
+  #waitingTimer: Timer | null = null;
+  #saidWaiting = "";
   #saidLost = false;
   #saidOutdated = false;
 
@@ -141,6 +89,7 @@ export class BootstrapDirectory {
 
   start(): void {
     this.#stopped = false;
+    this.#explainLater();
     if (this.#options.peers().length > 0) void this.#round();
     else this.led();
   }
@@ -148,6 +97,7 @@ export class BootstrapDirectory {
   stop(): void {
     this.#stopped = true;
     this.#options.timers.cancel(this.#timer);
+    this.#options.timers.cancel(this.#waitingTimer);
   }
 
   /** Returns the address that a server last reported, or null if there is none. */
@@ -190,56 +140,100 @@ export class BootstrapDirectory {
     };
     this.#isAsking = true;
     await Promise.all(asked.map(ask));
-    await this.#keepFounders();
+    this.#silent = asked.filter(({ id }) => !levels.has(id));
+    await this.#found();
     this.#isAsking = false;
     // A lone server needs no timer: `memberChanged` restarts polling.
     if (this.#stopped || peers().length === 0) return;
-    this.#bootstrap();
     void this.#change(levels);
     const isUrgent = server.isVirgin || (this.#options.level.isDue && this.#quickRounds-- > 0);
     this.#timer = timers.after(isUrgent ? FORMING_MS : FORMED_MS, () => void this.#round());
   }
 
   #hello(): WireHello {
-    const { server, expect, address } = this.#options;
-    const { raft } = server;
-    const state = server.isVirgin ? "empty" : raft.lastIndex === 1 && raft.term <= 1 ? "begun" : "working";
-    const hello: Hello = {
-      member: this.#options.self(),
-      address,
-      expect,
-      state,
-      configuration: raft.configuration,
-      knows: this.#empty(),
-      cluster: this.#options.cluster.value,
-      levels: this.#options.level.own,
-    };
-    return isReadReplica(hello.member) && !isVoter(raft.configuration, hello.member.id)
+    const hello = this.#description();
+    return isReadReplica(hello.member) && !isVoter(hello.configuration, hello.member.id)
       ? { readReplica: hello }
       : hello;
   }
 
-  async #keepFounders(): Promise<void> {
+  #description(): Hello {
+    const { server, expect, address, founders } = this.#options;
+    const { raft } = server;
+    const state = server.isVirgin ? "empty" : raft.lastIndex === 1 && raft.term <= 1 ? "begun" : "working";
+    return {
+      member: this.#options.self(),
+      address,
+      expect: expect === 0 && server.isVirgin ? this.#othersExpect : expect,
+      ownExpect: expect,
+      state,
+      configuration: raft.configuration,
+      first: raft.configurationIndex === 1 ? raft.configuration : founders.first,
+      knows: founders.pledge.map(({ id }) => id).sort(),
+      cluster: this.#options.cluster.value,
+      levels: this.#options.level.own,
+    };
+  }
+
+  get #hellos(): Hello[] {
+    return [...this.#known.values()].map(({ hello }) => hello);
+  }
+
+  /** The `bootstrap_expect` of a server that counts only those with the same value; 0 if there is none. */
+  get #othersExpect(): number {
+    return this.#hellos.find(({ ownExpect, expect }) => ownExpect === undefined && expect > 1)?.expect ?? 0;
+  }
+
+  #prospect(): Prospect {
+    const own = this.#description();
+    const all = [own, ...this.#hellos];
+    const empty = all.filter(({ state, member }) => state === "empty" && !isReadReplica(member));
+    const isOutdated = ({ ownExpect, expect }: Hello): boolean => ownExpect === undefined && expect < 2;
+    return {
+      ownId: own.member.id,
+      pledge: this.#options.founders.pledge,
+      candidates: empty
+        .filter((hello) => !isOutdated(hello))
+        .map(({ member: { id, name }, address, expect, ownExpect, knows }) => ({
+          id,
+          name,
+          address,
+          expect: ownExpect ?? expect,
+          pledged: knows,
+        })),
+      started: all.filter(({ state }) => state !== "empty").map(({ member }) => member.name),
+      silent: this.#silent.filter((peer) => peer.isReadReplica !== true).map(({ address }) => address),
+      outdated: empty.filter(isOutdated).map(({ member }) => member.name),
+    };
+  }
+
+  /** Takes the next step towards a first configuration. Rounds never overlap, so the pledge changes only here. */
+  async #found(): Promise<void> {
     const { server, founders, log } = this.#options;
-    const empty = [...this.#known.values()].filter(
-      ({ hello }) => hello.state === "empty" && !isReadReplica(hello.member),
-    );
     try {
       if (server.raft.stableIndex > 0) await founders.forget();
-      else if (server.isVirgin) await founders.add(empty.map(({ hello }) => hello.member.id));
+      if (!server.isVirgin || this.#stopped) return;
+      const prospect = this.#prospect();
+      await founders.add(prospect.candidates.map(({ id }) => id).filter((id) => id !== prospect.ownId));
+      const pledge = nextPledge(prospect);
+      if (pledge !== null) await founders.keep({ pledge });
+      await this.#bootstrap();
     } catch (error) {
       log("error", "failed to save the list of founding servers", { error });
     }
   }
 
-  /** Returns the sorted ids of the empty servers with the same `expect`, including this one. */
-  #empty(): string[] {
-    const { server, self, expect, founders } = this.#options;
-    const own = server.isVirgin ? [self().id] : [];
-    const others = [...this.#known.values()].filter(
-      ({ hello }) => hello.state === "empty" && hello.expect === expect && founders.has(hello.member.id),
-    );
-    return [...own, ...others.map(({ hello }) => hello.member.id)].sort();
+  /** Logs what an empty server waits for, whenever that has changed. */
+  #explainLater(): void {
+    const { server, timers, log } = this.#options;
+    if (!server.isVirgin) return;
+    this.#waitingTimer = timers.after(WAITING_MS, () => {
+      if (!server.isVirgin || this.#saidLost) return;
+      const why = whyWaiting(this.#prospect());
+      if (why !== this.#saidWaiting) log("info", why);
+      this.#saidWaiting = why;
+      this.#explainLater();
+    });
   }
 
   /** Logs a refusal once per server, since it will repeat until an operator intervenes. */
@@ -285,11 +279,13 @@ export class BootstrapDirectory {
   }
 
   /** Logs an error if this server lost its data. A server is never promoted to voter with an empty log. */
-  #sayIfLost({ state, configuration, address }: Hello): void {
+  #sayIfLost(hello: Hello): void {
+    const { state, configuration, address } = hello;
     const { server, self, log } = this.#options;
     const { id } = self();
     if (this.#saidLost || state !== "working" || !server.isVirgin) return;
-    if (!isVoter(configuration, id) || this.#isYounger(configuration)) return;
+    const first = this.#firstOf(hello);
+    if (!isVoter(configuration, id) || first === null || this.#isYounger(first)) return;
     this.#saidLost = true;
     log(
       "error",
@@ -304,53 +300,48 @@ export class BootstrapDirectory {
    * Reports whether this server is a founder that merely missed the bootstrap, because it was partitioned, paused or
    * restarting. Such a server is empty but has lost no data.
    */
-  #isYounger(configuration: Configuration): boolean {
+  #isYounger(first: Configuration): boolean {
     const { self, founders } = this.#options;
     const { id: own } = self();
-    const { servers } = this.#founded(configuration);
-    const wasThere = servers.every(({ id, voter }) => voter && (id === own || founders.has(id)));
-    return wasThere && servers.some(({ id }) => id === own);
+    // If no other founder had held an election when this disk met it, there was no vote or entry to forget.
+    const wasEarly = (id: string): boolean => founders.has(id) || this.#known.get(id)?.hello.state === "begun";
+    return isVoter(first, own) && first.servers.every(({ id, voter }) => voter && (id === own || wasEarly(id)));
   }
 
-  /** A configuration without the read replicas, which joined after the bootstrap. */
-  #founded({ servers }: Configuration): Configuration {
+  /** The first configuration of a server's group. Null if it joined later, so that a founder must tell. */
+  #firstOf({ first, configuration: { servers } }: Hello): Configuration | null {
     const { server, founders } = this.#options;
+    if (first || (first === null && founders.pledge.length > 0)) return first;
+    // Versions up to 0.4.0 keep none. Read replicas joined after the bootstrap.
     return { servers: servers.filter(({ id, voter }) => voter || founders.has(id) || !server.group.isReadReplica(id)) };
   }
 
-  #bootstrap(): void {
-    const { server, expect, self, address, log } = this.#options;
-    if (!server.isVirgin || expect < 2) return;
-    const { id } = self();
-    for (const { hello } of this.#known.values()) {
-      if (hello.state === "working" && !this.#isYounger(hello.configuration)) return;
-      if (hello.state === "empty" || !hello.configuration.servers.some((each) => each.id === id)) continue;
-      log("info", "taking over the first configuration of the group", { from: hello.member.name });
-      server.bootstrap(this.#founded(hello.configuration));
-      return;
+  async #bootstrap(): Promise<void> {
+    const {
+      self,
+      founders: { pledge },
+    } = this.#options;
+    for (const hello of this.#hellos) {
+      const { member, configuration } = hello;
+      // A server that was replaced in the pledge may have begun a group that the others have given up.
+      if (pledge.length > 0 && !pledge.some(({ id }) => id === member.id)) continue;
+      const first = isVoter(configuration, self().id) ? this.#firstOf(hello) : null;
+      if (first !== null && this.#isYounger(first))
+        return this.#begin(first, "taking over the first configuration of the group", { from: member.name });
     }
-    const ids = this.#empty();
-    if (ids.length > expect && !this.#warned) {
-      this.#warned = true;
-      log(
-        "error",
-        "more servers than bootstrap_expect are waiting to form a group: stop the others, or set it to their number",
-        { expect, found: ids.length },
-      );
-    }
-    if (ids.length !== expect) return;
-    const same = ids.join();
-    const others = ids.filter((other) => other !== id).map((other) => this.#known.get(other)?.hello as Hello);
-    if (!others.every(({ knows }) => knows.join() === same)) return;
-    log("info", "found expected number of peers, attempting bootstrap", {
-      peers: others.map((other) => other.address).join(),
-    });
-    server.bootstrap(
-      makeConfiguration([
-        { id, address, voter: true },
-        ...others.map((other) => ({ id: other.member.id, address: other.address, voter: true })),
-      ]),
-    );
+    const agreed = agreedFounders(this.#prospect());
+    if (agreed === null) return;
+    const first = makeConfiguration(agreed.map(({ id, address }) => ({ id, address, voter: true })));
+    const peers = agreed.flatMap(({ id, address }) => (id === self().id ? [] : [address])).join();
+    return this.#begin(first, "found expected number of peers, attempting bootstrap", { peers });
+  }
+
+  async #begin(first: Configuration, message: string, fields: Record<string, unknown>): Promise<void> {
+    const { server, founders, log } = this.#options;
+    await founders.keep({ first });
+    if (this.#stopped) return;
+    log("info", message, fields);
+    server.bootstrap(first);
   }
 
   /**

@@ -1,15 +1,37 @@
 // Records which other servers had an empty log while this server's log was empty too. The record is written next to the
 // log before it is reported to other servers, and deleted once the log has entries. A server that restarts during
 // bootstrap can therefore tell that it lost no data. A server that lost its disk has no such record.
+//
+// A second file holds this server's pledge (founding-rule.ts), and later the group's first configuration.
 import type { Blobs } from "../../platform.ts";
+import { isConfiguration } from "../../raft/configuration.ts";
+import type { Configuration } from "../../raft/types.ts";
+import { OperationalError } from "../../types/error.ts";
 import { text, utf8 } from "../../util/bytes.ts";
+import type { Founder } from "./founding-rule.ts";
 
 const FILE = "founders";
+const FOUNDING_FILE = "founding";
+
+interface Founding {
+  readonly pledge: readonly Founder[];
+  readonly first: Configuration | null;
+}
+
+function parseFounding(bytes: Uint8Array): Founding {
+  try {
+    const { pledge, first } = JSON.parse(text(bytes)) as Founding;
+    return { pledge: pledge.map(({ id, name }) => ({ id, name })), first: isConfiguration(first) ? first : null };
+  } catch {
+    throw new OperationalError("refused", `raft/${FOUNDING_FILE} in the data directory is damaged: delete it`);
+  }
+}
 
 /** The persisted ids of the other founding servers. */
 export class Founders {
   readonly #files: Pick<Blobs, "read" | "write" | "delete">;
   #ids: ReadonlySet<string> = new Set();
+  #founding: Founding = { pledge: [], first: null };
 
   constructor(files: Pick<Blobs, "read" | "write" | "delete">) {
     this.#files = files;
@@ -19,7 +41,26 @@ export class Founders {
     return this.#ids.has(id);
   }
 
+  /** The servers without which this one founds no group, itself included. Empty until it has seen enough. */
+  get pledge(): readonly Founder[] {
+    return this.#founding.pledge;
+  }
+
+  /** The configuration that this server bootstrapped with. A late founder needs it even after the log is compacted. */
+  get first(): Configuration | null {
+    return this.#founding.first;
+  }
+
+  /** The getters show a change only once it is durable. */
+  async keep(change: Partial<Founding>): Promise<void> {
+    const next = { ...this.#founding, ...change };
+    await this.#files.write(FOUNDING_FILE, utf8(JSON.stringify(next)));
+    this.#founding = next;
+  }
+
   async load(): Promise<void> {
+    const founding = await this.#files.read(FOUNDING_FILE);
+    if (founding !== null) this.#founding = parseFounding(founding);
     const kept = await this.#files.read(FILE);
     if (kept !== null) this.#ids = new Set(text(kept).split("\n"));
   }
@@ -34,8 +75,8 @@ export class Founders {
 
   /** Deletes the record once the log has entries. From then on, an empty log means data loss. */
   async forget(): Promise<void> {
-    if (this.#ids.size === 0) return;
-    await this.#files.delete(FILE);
+    if (this.#ids.size > 0) await this.#files.delete(FILE);
     this.#ids = new Set();
+    if (this.pledge.length > 0) await this.keep({ pledge: [] });
   }
 }
