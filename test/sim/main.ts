@@ -30,6 +30,7 @@ const USAGE = `npm run sim -- [options]
   --backup            the servers back up to a faulty storage, and are rebuilt from it
   --alerts            services fail, and the servers send alerts to faulty receivers
   --apps              copies of an application register, lead and count, with the real client
+  --forming           servers with mixed values of bootstrap_expect form the cluster under faults
   --expiring          clients use expiring keys, counters and one-time codes
   --wide              long lists are read during writes, in tiny turns and pages
   --read-replicas     one to three more servers are read replicas, and servers change their roles
@@ -75,6 +76,7 @@ const { values: flags } = parseArgs({
     backup: { type: "boolean" },
     alerts: { type: "boolean" },
     apps: { type: "boolean" },
+    forming: { type: "boolean" },
     expiring: { type: "boolean" },
     wide: { type: "boolean" },
     "read-replicas": { type: "boolean" },
@@ -218,6 +220,7 @@ function wishesOf(): ScenarioWishes {
   if (flags.backup === true) wishes.backup = true;
   if (flags.alerts === true) wishes.alerts = true;
   if (flags.apps === true) wishes.apps = true;
+  if (flags.forming === true) wishes.forming = true;
   if (flags.expiring === true) wishes.expiring = true;
   if (flags.wide === true) wishes.wide = true;
   if (flags["read-replicas"] === true) wishes.readReplicas = true;

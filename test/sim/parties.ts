@@ -5,6 +5,7 @@ import { createAppsSuite } from "./apps/suite.ts";
 import { Disasters } from "./backup/disasters.ts";
 import { createExpiringSuite } from "./expiring/suite.ts";
 import { createFederationSuite } from "./federation/suite.ts";
+import { createFormingSuite } from "./forming/suite.ts";
 import type { Scenario } from "./scenario.ts";
 import { createSetupSuite } from "./setup/suite.ts";
 import type { Parties } from "./simulate.ts";
@@ -25,7 +26,7 @@ export function parties(scenario: Scenario, worlds: readonly World[]): Parties {
 }
 
 function usualParties(
-  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, expiring, backup, turnRows }: Scenario,
+  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, expiring, expects, backup, turnRows }: Scenario,
   worlds: readonly World[],
 ): Parties {
   const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
@@ -35,6 +36,7 @@ function usualParties(
   if (alerts !== undefined) return createAlertsSuite(first, alerts, options);
   if (apps === true) return createAppsSuite(first, options);
   if (expiring === true) return createExpiringSuite(first, options);
+  if (expects !== undefined) return createFormingSuite(first, options);
   const suite = createSuite(options);
   if (backup !== undefined) {
     const { difference, rebuild } = new Disasters(first, suite.reference);

@@ -4,6 +4,7 @@ import type { BackupConfig } from "../../src/config/backup.ts";
 import { Random } from "../../src/util/random.ts";
 import { type AlertTimes, makeAlertTimes } from "./alerts/receivers.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
+import { FORMING_SERVERS, isFormingFault, makeExpects } from "./forming/mixes.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
@@ -70,6 +71,8 @@ export interface Scenario {
   apps?: true;
   /** Clients use expiring keys and counters. */
   expiring?: true;
+  /** Each server's `bootstrap_expect`. The servers then start at different times, under faults. */
+  expects?: readonly number[];
   /** Absent: no backups. */
   backup?: BackupConfig;
   /** How many rows the agents handle in one turn. Absent: the usual number, which no answer of a run reaches. */
@@ -104,6 +107,8 @@ export interface ScenarioWishes {
   apps?: true;
   /** Clients use expiring keys and counters. */
   expiring?: true;
+  /** Servers with mixed values of `bootstrap_expect` form the cluster under faults. */
+  forming?: true;
   /** Turns are tiny, and clients read long lists. */
   wide?: true;
   /** `init` and invitations set the machines up. */
@@ -153,6 +158,8 @@ const RATES = [10, 10, 10, 10, 20, 20, 50, 100];
 const FAR_RATES = [20, 20, 20, 20, 20, 40, 40, 80];
 /** Runs with `--setup` spend their time on joins and renewals, so they are short and quiet, and gossip is slow. */
 const SETUP = { chaosMs: 120_000, rates: [10], gossipStretch: 10, electionTimeouts: [1000, 2000, 3000] };
+/** Runs with `--forming` are about their first moments. */
+const FORMING = { chaosMs: 45_000, opsPerSecond: 10, clients: 0 };
 const SERVERS = [3, 3, 3, 5];
 /** The possible numbers of client agents. */
 const CLIENTS = [0, 0, 1, 2];
@@ -180,6 +187,8 @@ const PACES = [0.5, 1, 1, 2];
 
 /** Generates the scenario for a seed. */
 export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: ScenarioWishes = {}): Scenario {
+  const { forming, ...others } = wishes;
+  if (forming === true) return makeFormingScenario(seed, rhythms, others);
   const streams = new Streams(seed);
   const random = streams.of("scenario");
   const servers = pick(random, SERVERS);
@@ -265,6 +274,22 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     settings: federation === null ? settings : { ...settings, ...federation.settings },
     faults,
   };
+}
+
+function makeFormingScenario(seed: number, rhythms: readonly Rhythm[], wishes: ScenarioWishes): Scenario {
+  const hasOtherSetUp = Object.entries(wishes).some(([name, wish]) => wish === true && name !== "readReplicas");
+  if (hasOtherSetUp || (wishes.datacenters ?? 1) > 1)
+    throw new Error("--forming can be combined only with --read-replicas");
+  const random = new Streams(seed).of("expects");
+  const servers = wishes.servers ?? pick(random, FORMING_SERVERS);
+  if (servers < 2) throw new Error("--forming needs at least two servers");
+  const usual = makeScenario(
+    seed,
+    rhythms.filter(({ name }) => isFormingFault(name)),
+    { ...FORMING, ...wishes, servers },
+  );
+  for (const fault of usual.faults) fault.atMs -= QUIET_MS;
+  return { ...usual, expects: makeExpects(random, servers), settings: { ...usual.settings, joining: true } };
 }
 
 /** The probability that a kind of fault is enabled, and the multiplier for its rate. */

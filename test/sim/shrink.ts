@@ -50,7 +50,8 @@ export async function shrink(
   for (const opsPerSecond of [50, 20, 10, 5])
     if (opsPerSecond < best.scenario.opsPerSecond)
       await attempt({ opsPerSecond }, `${opsPerSecond} operations a second`);
-  if (best.scenario.servers > 3) await attempt({ servers: 3 }, "three servers");
+  // Fewer servers might be fewer than they expect.
+  if (best.scenario.servers > 3 && best.scenario.expects === undefined) await attempt({ servers: 3 }, "three servers");
   for (const share of [2, 4]) {
     const chaosMs = Math.ceil(best.scenario.chaosMs / share / SECOND_MS) * SECOND_MS;
     await attempt({ chaosMs, faults: best.scenario.faults.filter(({ atMs }) => atMs < chaosMs) }, "less time");

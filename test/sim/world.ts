@@ -359,7 +359,8 @@ export class World implements Sim {
     const group = makeConfiguration(this.nodes.map(({ id, address }) => ({ id, address, voter: true })));
     const start = (node: SimAgent, given: Configuration | null): void =>
       this.setup === null ? node.start(given) : this.start(node);
-    for (const node of this.nodes) start(node, joining ? null : group);
+    // With mixed values, forming/suite.ts starts them.
+    if (this.scenario.expects === undefined) for (const node of this.nodes) start(node, joining ? null : group);
     for (let i = 0; i < (this.scenario.readReplicas ?? 0); i += 1) start(this.addServer(true), null);
     this.witness?.start(null);
     for (let i = 0; i < this.scenario.clients; i += 1) start(this.add("client"), null);
@@ -436,7 +437,9 @@ export class World implements Sim {
       },
       autopilot: { ...this.#base.autopilot, serverStabilizationTimeMs: STABILIZATION_MS },
       readReplica: agent.isReadReplica,
-      bootstrapExpect: settings.joining && (this.#founders.has(agent) || agent.isReadReplica) ? servers : 0,
+      bootstrapExpect:
+        this.scenario.expects?.[[...this.#founders].indexOf(agent)] ??
+        (settings.joining && (this.#founders.has(agent) || agent.isReadReplica) ? servers : 0),
       witness: this.witness === null ? null : { address: this.witness.address, token: "" },
       gossipLan: stretched({ ...gossipLan, advertiseAddress: agent.host }, gossipStretch),
       retryJoin: {

@@ -29,6 +29,8 @@ export interface Bug {
   readonly apps?: true;
   /** It shows only with expiring keys and counters. */
   readonly expiring?: true;
+  /** It shows only while servers form a cluster under faults. */
+  readonly forming?: true;
   /** It shows only with backups on. */
   readonly backup?: true;
   /** It shows only on machines that `init` set up. */

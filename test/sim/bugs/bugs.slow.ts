@@ -30,6 +30,7 @@ const QUICK: readonly [string, RegExp][] = [
   ["cache-outlives-deadline", /an overdue key is absent/],
   ["read-replica-promoted", /a read replica never votes or leads/],
   ["renewal-without-token", /a deleted token renews nothing/],
+  ["founded-without-agreement", /one cluster/],
   ["vote-not-durable", /before it is durable/],
   ["level-rises-without-asking", /no server stops by itself|no bug reported/],
 ];

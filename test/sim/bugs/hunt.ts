@@ -73,7 +73,8 @@ for (let round = 1; found === null && hasTime(); round += 1) {
   if (
     round <= SCRIPT_SEEDS &&
     flags.scripts !== "none" &&
-    (bug?.alerts ?? bug?.apps ?? bug?.expiring ?? bug?.backup ?? bug?.setup ?? bug?.readReplicas) !== true
+    (bug?.alerts ?? bug?.apps ?? bug?.expiring ?? bug?.forming ?? bug?.backup ?? bug?.setup ?? bug?.readReplicas) !==
+      true
   )
     await runScripts(round);
   for (let i = 0; i < RUNS_A_ROUND && found === null && hasTime(); i += 1, seed += 1) {
@@ -86,6 +87,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.alerts === true ? { alerts: true, opsPerSecond: 10 } : {}),
       ...(bug?.apps === true ? { apps: true, opsPerSecond: 10 } : {}),
       ...(bug?.expiring === true ? { expiring: true } : {}),
+      ...(bug?.forming === true ? { forming: true, opsPerSecond: 10 } : {}),
       ...(bug?.restores === true ? { restores: true } : {}),
       ...(bug?.backup === true ? { backup: true } : {}),
       ...(bug?.setup === true ? { setup: true, opsPerSecond: 10 } : {}),

@@ -7,6 +7,7 @@ import type { Bug } from "./bug.ts";
 import { CLIENT_BUGS } from "./client-bugs.ts";
 import { EXPIRY_BUGS } from "./expiry-bugs.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
+import { FORMING_BUGS } from "./forming-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
 import { READ_REPLICA_BUGS } from "./read-replica-bugs.ts";
@@ -28,6 +29,7 @@ export const BUGS: readonly Bug[] = [
   ...ALERT_BUGS,
   ...CLIENT_BUGS,
   ...EXPIRY_BUGS,
+  ...FORMING_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {

@@ -1,0 +1,31 @@
+// Bugs with which empty servers form two clusters.
+import type { Bug } from "./bug.ts";
+
+const RULE = "src/agent/serving/founding-rule.ts";
+
+export const FORMING_BUGS: readonly Bug[] = [
+  {
+    name: "pledge-shrinks",
+    what: "a server that loses sight of the other founders founds a group with new ones, as version 0.4.0 did",
+    forming: true,
+    edits: [{ file: RULE, find: "[...absent, ...chosen", replace: "[...chosen" }],
+  },
+  {
+    name: "pledge-not-durable",
+    what: "a server forgets its pledge in a restart",
+    forming: true,
+    edits: [
+      {
+        file: "src/agent/serving/founding-servers.ts",
+        find: "JSON.stringify(next)",
+        replace: "JSON.stringify({ ...next, pledge: [] })",
+      },
+    ],
+  },
+  {
+    name: "founded-without-agreement",
+    what: "a server bootstraps as soon as it sees enough others",
+    forming: true,
+    edits: [{ file: RULE, find: " && list(pledged) === same", replace: "" }],
+  },
+];

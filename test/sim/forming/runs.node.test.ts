@@ -1,0 +1,21 @@
+// Mixed values of `bootstrap_expect` in the simulator, as with `npm run sim -- --forming`.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { faultKinds } from "../faults/table.ts";
+import { passes } from "../passes.ts";
+import { makeScenario } from "../scenario.ts";
+
+for (const expects of [
+  [3, 0, 0],
+  [3, 3, 3, 3, 3],
+  [0, 0, 3, 0, 0],
+  [3, 5, 0, 3],
+])
+  test(`simulator: servers that expect ${expects.join()} form one cluster under partitions`, async () => {
+    let cuts = 0;
+    for (const seed of [1, 2]) {
+      const scenario = makeScenario(seed, faultKinds, { forming: true, servers: expects.length });
+      cuts += (await passes({ ...scenario, expects })).fired.get("forming-cut") ?? 0;
+    }
+    assert.ok(cuts > 0, "no run had a partition");
+  });
