@@ -191,7 +191,7 @@ test("peers.json: a single server recovers at start-up, and deletes the file aft
     assert.equal(await get(cluster, node, "a"), "1");
     assert.deepEqual(votersOf(node), [node.id]);
     await cluster.advance(3000);
-    assert.deepEqual(await node.raftFiles.list(""), ["peers.info"]);
+    assert.deepEqual(await node.raftFiles.list(""), ["founding", "peers.info"]);
   });
 });
 
@@ -219,7 +219,7 @@ test("peers.json: the listed servers wait for each other, and elect the server w
       await cluster.untilLeader([ahead]);
       assert.equal(await get(cluster, behind, "a"), "1");
       await cluster.until(() => votersOf(ahead).length === 2, "both have a vote", 60_000);
-      for (const node of two) assert.deepEqual(await node.raftFiles.list(""), ["peers.info"]);
+      for (const node of two) assert.deepEqual(await node.raftFiles.list(""), ["founding", "peers.info"]);
     });
   }
 });
