@@ -6,6 +6,7 @@ import type { ClientStorage } from "../client/replica/storage.ts";
 import type { ClientFetch, Transport } from "../client/transport.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
+import type { ConfigSource } from "../config/merge.ts";
 import type { Blobs, LoadedLog, Peers } from "../platform.ts";
 import type { StateStore } from "../state/store.ts";
 import type { ArchiveAccess } from "../types/object-storage.ts";
@@ -156,6 +157,8 @@ export interface Installer extends MachineInfo {
   remove(path: string): Promise<void>;
   /** Replaces the Raft data and the node ID in an unused data directory. Null only removes them. */
   seed(dataDir: string, seed: ServerSeed | null): Promise<void>;
+  /** The files of a configuration directory, as an agent reads them. */
+  settingsIn?(dir: string): Promise<readonly ConfigSource[]>;
   /** Locks a data directory, and reads its log. Null if it has none. */
   openStopped?(dataDir: string): Promise<StoppedServer | null>;
   /** Completes a TLS handshake and sends nothing. Returns the certificates that it saw, unverified, in DER. */

@@ -6,7 +6,7 @@ import type { TLSSocket } from "node:tls";
 import type { Installer } from "../../../src/cli/io.ts";
 import type { Peers } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { machineInfo } from "../config/files.ts";
+import { configFiles, machineInfo } from "../config/files.ts";
 import { dial } from "../peers/dialler.ts";
 import { readableError } from "../file-error.ts";
 import { refuseOnOldBun } from "../old-bun.ts";
@@ -36,6 +36,8 @@ const installer = (): Installer => ({
   remove: (path) => naming(path, () => rm(path, { force: true })),
   seed: (dataDir, seed) =>
     naming(dataDir, async () => (await import("../storage/seed-server.ts")).seedServer(dataDir, seed)),
+  settingsIn: (dir) =>
+    naming(dir, async () => (existsSync(dir) ? configFiles({ configPaths: [dir], configFormat: null }).sources : [])),
   openStopped: (dataDir) =>
     naming(dataDir, async () => (await import("../storage/stopped-server.ts")).openStoppedServer(dataDir)),
   async chainAt(address) {

@@ -32,7 +32,8 @@ export function readConfig(flags: AgentFlags, fromServers: readonly ConfigSource
   return "errors" in result ? result : { config: result.config, warnings: [...warnings, ...result.warnings] };
 }
 
-function configFiles(flags: AgentFlags): ConfigFiles {
+/** @throws Error if one cannot be read. */
+export function configFiles(flags: Pick<AgentFlags, "configPaths" | "configFormat">): ConfigFiles {
   const reading = readConfigPaths(flags.configPaths, flags.configFormat);
   let step = reading.next();
   while (step.done !== true) {

@@ -82,7 +82,7 @@ function refuseWithoutSettings(config: AgentConfig): void {
   if (holds(config, FILES.settings))
     throw refused(
       `"proconsul init" has set up ${dataDir}, and the agent would be unprotected without its init.hcl. Pass that ` +
-        `file's folder as -config-dir${config.dev ? ", in place of -dev" : ""}. To manage the keys yourself, move ${FILES.settings} into your configuration`,
+        `file's folder as -config-dir${config.dev ? ", in place of -dev" : ""}. To manage the keys yourself, move ${FILES.settings} into your configuration, and turn on ACLs and TLS there`,
     );
 }
 

@@ -15,13 +15,20 @@ export async function openStoppedServer(dataDir: string): Promise<StoppedServer 
   );
   // Loading would create a log.
   if (names.every((name) => segmentSequence(name) === null)) return null;
-  const lock = await acquireDataDir(dataDir);
+  const lock = await readableByAll(() => acquireDataDir(dataDir));
+  const close = (): Promise<void> => readableByAll(() => lock.release());
   try {
     const store = await openLogStore(raftDir);
     const log = await store.load().finally(() => store.close());
-    return { log, blobs: await openBlobs(dataDir), close: () => lock.release() };
+    return { log, blobs: await openBlobs(dataDir), close };
   } catch (error) {
-    await lock.release();
+    await close();
     throw error;
   }
+}
+
+/** The lock file stays behind, and the agent's user must be able to read one that root has written. */
+async function readableByAll<T>(write: () => Promise<T>): Promise<T> {
+  const umask = process.umask(0o022);
+  return write().finally(() => process.umask(umask));
 }

@@ -157,8 +157,10 @@ test("an open cluster shrinks to one server, is adopted, and invites the others"
   s1.start();
   await untilVoters(s1, s1.token, 1);
   for (const machine of [s2, s3, c1]) {
+    const invitation = await s1.invite(s1.token, ...(machine === c1 ? [] : ["-server"]));
+    if (machine === s2) assert.match((await machine.init(invitation)).err, /move the old one aside/);
     rmSync(machine.dataDir, { recursive: true });
-    await machine.setUp(await s1.invite(s1.token, ...(machine === c1 ? [] : ["-server"])));
+    await machine.setUp(invitation);
   }
   await c1.untilNodes(s1.token, names);
   await untilVoters(s1, s1.token, 3);

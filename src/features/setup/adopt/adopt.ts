@@ -20,6 +20,7 @@ import {
 } from "../init/initialize.ts";
 import type { Machine } from "../init/write-init-hcl.ts";
 import { adoptionNotes } from "./notes.ts";
+import { faultOfOwnFiles } from "./own-files.ts";
 import { replayStored } from "./replay-stored.ts";
 
 /** The names that flags have given, or "". */
@@ -49,7 +50,9 @@ export async function adopt(
     await checkNotSetUp(request, host);
     const { store, nodeName, datacenter } = await readOpenServer(data, given);
     const first = firstMachine({ ...request, config: { ...request.config, nodeName, datacenter } }, host).machine;
-    const notes = await adoptionNotes(store, nodeName, data.blobs, configDir, await host.list(configDir));
+    const fault = await faultOfOwnFiles(first, configDir, host);
+    if (fault !== null) throw refusal(fault);
+    const notes = await adoptionNotes(store, first.config, data.blobs, configDir);
 
     await host.makeDir(configDir, 0o755);
     await host.makeDir(`${configDir}/${CA_DIR}`, 0o755);
@@ -75,7 +78,9 @@ async function checkNotSetUp({ config: { dataDir }, configDir }: InitRequest, ho
   const stored = await host.list(dataDir);
   const isRepeat = stored.includes(ADOPTING) && !stored.includes(FILES.machineKey);
   if (!isRepeat && [FILES.settings, FILES.unfinished].some((name) => stored.includes(name)))
-    throw refusal(`"proconsul init" has set up ${dataDir} already. Start its agent with -config-dir.`);
+    throw refusal(
+      `"proconsul init" has set up ${dataDir} already. Start its agent with -config-dir, and change its settings there.`,
+    );
   if (isRepeat && (await host.read(`${dataDir}/${ADOPTING}`)) === configDir) return;
   if ((await configuredFiles(configDir, host)).length > 0)
     throw refusal(`${configDir} has the ${AGENT_FILE} or ${CA_FILE} of another agent. Choose another -config-dir.`);

@@ -1,23 +1,25 @@
 // Tells the operator of an adopted server what stops working without their help.
 import { blobName } from "../../../agent/local/persistence.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
 import { some } from "../../../doctor/finding.ts";
 import type { Blobs } from "../../../platform.ts";
+import { poolNodes } from "../../../server/leader/member-to-catalog.ts";
 import type { StateStore } from "../../../state/store.ts";
-import { AGENT_FILE } from "../init/initialize.ts";
 
-/** @param configFiles the names in the configuration directory */
+/** @param config has the server's names and its new address */
 export async function adoptionNotes(
   store: StateStore,
-  node: string,
+  { nodeName: node, datacenter, advertiseAddress }: AgentConfig,
   blobs: Blobs,
   configDir: string,
-  configFiles: readonly string[],
 ): Promise<string[]> {
   const stored = new Set(await blobs.list("services/"));
   const services = (store.nodeServices(node).value?.Services ?? []).filter(({ ID }) => ID !== "consul");
   const fromFiles = services.filter(({ ID }) => !stored.has(blobName("services/", ID)));
-  const agents = store.nodes().value.filter(({ Node }) => Node !== node && store.check(Node, "serfHealth") !== null);
+  const hasMoved = store.nodeNamed(node)?.Address !== advertiseAddress;
+  const moved = services.filter(({ Address }) => hasMoved && Address === "");
+  const agents = poolNodes(datacenter, store, [node]);
   return [
     "Every app that uses the HTTP API now needs a token, also to renew a lock or a TTL check. DNS needs none.",
     ...listing(
@@ -32,13 +34,13 @@ export async function adoptionNotes(
     ),
     ...listing(
       "These agents are cut off until they join by invitation",
-      agents.map(({ Node }) => Node),
+      agents.map(({ name }) => name),
     ),
-    ...(store.federation().value === null ? [] : ["Other datacenters are cut off, because they lack the new keys."]),
     ...listing(
-      "Remove bootstrap, bootstrap_expect, encrypt and old addresses from your own files",
-      configFiles.filter((name) => name !== AGENT_FILE && /\.(?:hcl|json)$/.test(name)),
+      `These services are now announced at ${advertiseAddress}, so they must listen there`,
+      moved.map(({ ID }) => ID),
     ),
+    'A service mesh now denies every connection that no intention allows: see "proconsul intention create".',
   ];
 }
 

@@ -189,7 +189,7 @@ export async function configuredFiles(configDir: string, host: Installer): Promi
 
 /** Returns true if an earlier `init` was interrupted. @throws OperationalError if there are data or keys. */
 export async function checkUnused(
-  { config: { dataDir }, configDir }: Pick<InitRequest, "config" | "configDir">,
+  { config: { dataDir }, configDir, invitation }: Pick<InitRequest, "config" | "configDir" | "invitation">,
   host: Installer,
 ): Promise<boolean> {
   const stored = await host.list(dataDir);
@@ -212,12 +212,15 @@ export async function checkUnused(
     ...stored.filter((name) => !isLeftOver(name)).map((name) => `${dataDir}/${name}`),
   ];
   if (found.length === 0) return isRepeat;
-  const mayAdopt = stored.includes(ADOPTING) || (stored.includes("raft") && !stored.includes(FILES.settings));
+  const ofOpenData = invitation
+    ? "A machine joins with an empty data directory, so move the old one aside. "
+    : 'To secure a single server with its data, stop it and run "proconsul init -adopt". ';
+  const isOpenData = stored.includes(ADOPTING) || (stored.includes("raft") && !stored.includes(FILES.settings));
   throw new OperationalError(
     "conflict",
     `${found[0]} exists, so this machine has been set up before. Nothing was changed. ` +
       (stored.every(isLeftOver) ? `If its data is lost, remove ${found.join(" and ")}, and try again. ` : "") +
-      (mayAdopt ? 'To secure a single server with its data, stop it and run "proconsul init -adopt". ' : "") +
+      (isOpenData ? ofOpenData : "") +
       "To set up another agent, use -config-dir and -data-dir.",
   );
 }

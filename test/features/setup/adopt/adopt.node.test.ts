@@ -1,6 +1,6 @@
 // The data of a development agent outlasts a power cut, and an adoption that fails at any step.
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 import { nodeInstaller } from "../../../../runtimes/node/cli/init-installer.ts";
 import { openBlobs } from "../../../../runtimes/node/storage/blobs.ts";
@@ -32,6 +32,7 @@ async function afterPowerCut(settings = {}): Promise<FaultDisk> {
   const agent = await agentOn(disk, settings);
   await agent.fetch("PUT", "/v1/snapshot", (await agent.fetch("GET", "/v1/snapshot")).bytes);
   await agent.fetch("PUT", "/v1/agent/service/register", { Name: "web", Check: { TTL: "1h" } });
+  await agent.fetch("PUT", "/v1/catalog/register", { Node: "external", Address: "10.0.0.9" });
   for (const colour of ["red", "green"]) await agent.fetch("PUT", "/v1/kv/colour", colour);
   const left = disk.powerCut([]);
   await agent.stop();
@@ -97,6 +98,33 @@ test("an adoption refuses other names, and data with ACLs", async (t) => {
   assert.throws(() => open.read("/data/adoption-unfinished"), /ENOENT/);
   const closed = await stored(t, await afterPowerCut({ acl: { enabled: true } }));
   await assert.rejects(closed.adopt(), /It has ACL records/);
+});
+
+test("an adoption names old settings that conflict, and then what changes for apps", async (t) => {
+  const server = await stored(t, await afterPowerCut());
+  const { configDir, config } = server.request;
+  config.bindAddress = config.advertiseAddress = "127.0.0.2";
+  mkdirSync(configDir);
+  for (const [old, refusal] of [
+    ["bootstrap_expect = 1", /server.hcl.*would not start: bootstrap/],
+    ['data_dir = "/old", bind_addr = "127.0.0.1"', /Remove data_dir, bind_addr from .*server.hcl/],
+    ['acl { default_policy = "allow" }', /Remove acl.default_policy/],
+    [`encrypt = "${btoa("sixteen byte key")}"`, /Remove encrypt/],
+  ] as const) {
+    writeFileSync(`${configDir}/server.hcl`, old);
+    await assert.rejects(server.adopt(), refusal);
+  }
+  writeFileSync(`${configDir}/server.hcl`, '\ufeffservice { name = "db" }');
+  const notes = (await server.adopt()).notes.join("\n");
+  assert.match(notes, /announced at 127.0.0.2.*: web\.\n.*no intention allows/);
+  assert.doesNotMatch(notes, /cut off/);
+});
+
+test("under a strict umask, the agent's user can read the lock file of an adoption", async (t) => {
+  const server = await stored(t, await afterPowerCut());
+  const umask = process.umask(0o077);
+  await server.adopt().finally(() => process.umask(umask));
+  assert.equal(statSync(`${server.request.config.dataDir}/agent.lock.1`).mode & 0o044, 0o044);
 });
 
 test("a first server makes its tokens although an open Consul's data has the anonymous one", async (t) => {

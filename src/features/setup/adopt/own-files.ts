@@ -1,0 +1,36 @@
+// Finds the settings of the old agent that would override init.hcl, or keep the new one from starting.
+import type { Installer } from "../../../cli/io.ts";
+import { buildConfig, type ConfigResult } from "../../../config/agent-config.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
+import type { ConfigSource } from "../../../config/merge.ts";
+import { some } from "../../../doctor/finding.ts";
+import { AGENT_FILE } from "../init/initialize.ts";
+import { agentFile, type Machine } from "../init/write-init-hcl.ts";
+
+const DECIDED_BY_INIT: Readonly<Record<string, (config: AgentConfig) => unknown>> = {
+  data_dir: ({ dataDir }) => dataDir,
+  node_name: ({ nodeName }) => nodeName,
+  datacenter: ({ datacenter }) => datacenter,
+  bind_addr: ({ bindAddress }) => bindAddress,
+  advertise_addr: ({ advertiseAddress }) => advertiseAddress,
+  encrypt: ({ encrypt }) => encrypt,
+  "acl.default_policy": ({ acl }) => acl.defaultPolicy,
+};
+
+/** Says what is wrong with the operator's files in the configuration directory, or returns null. */
+export async function faultOfOwnFiles(machine: Machine, configDir: string, host: Installer): Promise<string | null> {
+  const { hostname, interfaces } = host;
+  const build = (sources: ConfigSource[]): ConfigResult => buildConfig({ sources, flags: null, hostname, interfaces });
+  const ofInit = { name: `${configDir}/${AGENT_FILE}`, format: "hcl", text: agentFile(machine) } as const;
+  const own = ((await host.settingsIn?.(configDir)) ?? []).filter(({ name }) => name !== ofInit.name);
+  const wanted = build([ofInit]);
+  const merged = build([ofInit, ...own].sort((a, b) => (a.name < b.name ? -1 : 1)));
+  const where = `your files (${some(own.map(({ name }) => name))})`;
+  if ("errors" in merged) return `With ${where}, the secured agent would not start: ${merged.errors.join("; ")}.`;
+  const valueIn = (name: string, config: AgentConfig): unknown =>
+    DECIDED_BY_INIT[name]!({ ...config, dataDir: host.absolute(config.dataDir) });
+  const overridden = Object.keys(DECIDED_BY_INIT).filter(
+    (name) => "config" in wanted && valueIn(name, wanted.config) !== valueIn(name, merged.config),
+  );
+  return overridden.length === 0 ? null : `Remove ${overridden.join(", ")} from ${where}, because init sets them.`;
+}
