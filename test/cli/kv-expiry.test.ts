@@ -80,3 +80,19 @@ test("`kv export` and `kv import` leave expiring keys out, and count them", asyn
   assert.match((await cli(agent, ["kv", "import", "-prefix=copy", listing])).err, /^Left out 2 expiring keys/);
   assert.deepEqual((await agent.client.kv.keys("copy/")).value, ["copy/t/b"]);
 });
+
+test("`kv import` warns once of each field that it ignores, but not of the API's indexes", async () => {
+  await using agent = await startTestAgent();
+  const entries = [
+    { key: "a", value: "", ttl: "1h", namespace: "" },
+    { key: "b", value: "", ttl: 60, flag: 3 },
+  ];
+  const { code, err } = await cli(agent, ["kv", "import", JSON.stringify(entries)]);
+  assert.deepEqual([code, (await agent.client.kv.keys("")).value], [0, ["a", "b"]]);
+  assert.match(
+    err,
+    /^Ignored the field "ttl" of "a" and 1 more: .*kv put -ttl.*\nIgnored the field "flag" of "b": .*\n$/,
+  );
+  const listing = await (await agent.fetch("http://agent/v1/kv/?recurse")).text();
+  assert.equal((await cli(agent, ["kv", "import", listing])).err, "");
+});
