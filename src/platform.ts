@@ -289,6 +289,8 @@ export interface Blobs {
   readFolder?(folder: string): Iterable<readonly [name: string, bytes: Uint8Array<ArrayBuffer>]>;
   /** How many more bytes fit on the storage. Null or absent if that is not known. */
   freeBytes?(): Promise<number | null>;
+  /** The blob's file, which may be named differently. Absent if blobs are not files. */
+  pathOf?(name: string): string;
 }
 
 export interface BlobWriter {

@@ -4,6 +4,7 @@
 // `/` in a name becomes `%2F`, so `a` and `a/b` can coexist and only one directory needs syncing. Names are
 // case-insensitive if the file system is.
 import { statfs } from "node:fs/promises";
+import { resolve } from "node:path";
 import type { BlobWriter, Blobs } from "../../../src/platform.ts";
 import { assertBlobName } from "../../../src/host/memory-store.ts";
 import { assert } from "../../../src/util/assert.ts";
@@ -140,6 +141,11 @@ class FileBlobs implements Blobs {
     const { bsize, blocks, bavail } = await statfs(this.#dir);
     // Some file systems have no fixed size, and report zeros.
     return blocks > 0 ? bsize * bavail : null;
+  }
+
+  /** Absolute, because the reader of a log is seldom in the agent's working directory. */
+  pathOf(name: string): string {
+    return resolve(this.#path(name));
   }
 
   #path(name: string): string {

@@ -18,6 +18,7 @@ import { assert } from "../../util/assert.ts";
 import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { equal, text, utf8 } from "../../util/bytes.ts";
 import type { Logger } from "../telemetry/logger.ts";
+import { blobPath } from "../../host/blob-path.ts";
 
 /** The keyring file, in Serf's format: a JSON array of base64 keys, primary key first. */
 export const KEYRING_BLOB = "serf/local.keyring";
@@ -195,10 +196,12 @@ export class Encryption {
     if (platform.cipher === undefined && given !== null) return [given];
     const file = await platform.blobs.read(KEYRING_BLOB);
     if (file !== null) {
-      const keys = readKeyring(file);
+      const path = blobPath(platform.blobs, KEYRING_BLOB);
+      const keys = readKeyring(file, path);
       if (given !== null && !keys.some((key) => equal(key, given)))
         logger.warn("encrypt is not in the keyring of the data directory, whose keys are used instead", {
-          file: KEYRING_BLOB,
+          file: path,
+          advice: "if encrypt is the key that the other agents use now, delete this file and restart the agent",
         });
       return keys;
     }
@@ -209,7 +212,7 @@ export class Encryption {
 }
 
 /** Parses the keyring file. @throws OperationalError if it is invalid. */
-function readKeyring(file: Uint8Array): Uint8Array[] {
+function readKeyring(file: Uint8Array, path: string): Uint8Array[] {
   try {
     const names: unknown = JSON.parse(text(file));
     if (!Array.isArray(names) || names.length === 0) throw new Error("expected a non-empty list of keys");
@@ -222,7 +225,7 @@ function readKeyring(file: Uint8Array): Uint8Array[] {
   } catch (error) {
     throw new OperationalError(
       "invalid-request",
-      `the keyring ${KEYRING_BLOB} in the data directory is invalid: ${(error as Error).message}; fix it, or remove it to start over with the encrypt key`,
+      `the keyring ${path} in the data directory is invalid: ${(error as Error).message}; fix it, or remove it to start over with the encrypt key`,
       { cause: error },
     );
   }

@@ -25,6 +25,7 @@ import {
   persistedState,
 } from "./persisted-record.ts";
 import { blobsIn } from "./read-folder.ts";
+import { blobPath } from "../../host/blob-path.ts";
 
 /** Dependencies of `LocalPersistence`. */
 export interface LocalPersistenceOptions {
@@ -122,7 +123,7 @@ export class LocalPersistence {
   #restoreService(local: LocalState, name: string, persisted: PersistedService, overrides: boolean): void {
     const { ID } = persisted.Service;
     if (local.services.has(ID) && !overrides) {
-      this.#logger.debug("service exists, not restoring from file", { service: ID, file: name });
+      this.#logger.debug("service exists, not restoring from file", { service: ID, file: this.#path(name) });
       this.#put(name, null);
       return;
     }
@@ -138,13 +139,13 @@ export class LocalPersistence {
       },
       false,
     );
-    this.#logger.debug("restored service definition from file", { service: ID, file: name });
+    this.#logger.debug("restored service definition from file", { service: ID, file: this.#path(name) });
   }
 
   #restoreCheck(local: LocalState, name: string, { Check, Spec, Token }: PersistedCheck): void {
     const { CheckID: id, Name, Notes, ServiceID: serviceId, Interval: interval, Timeout: timeout } = Check;
     if (local.checks.has(id)) {
-      this.#logger.debug("check exists, not restoring from file", { check: id, file: name });
+      this.#logger.debug("check exists, not restoring from file", { check: id, file: this.#path(name) });
       this.#put(name, null);
       return;
     }
@@ -165,7 +166,7 @@ export class LocalPersistence {
         } as const;
         local.addCheck(registration, Token, "remote", false);
       }
-      this.#logger.debug("restored health check from file", { check: id, file: name });
+      this.#logger.debug("restored health check from file", { check: id, file: this.#path(name) });
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
       this.#logger.warn("Failed to restore check", { check: id, error });
@@ -220,6 +221,10 @@ export class LocalPersistence {
     this.#put(blobName("checks/state/", CheckID), encodeState(state));
   }
 
+  #path(name: string): string {
+    return blobPath(this.#blobs, name);
+  }
+
   #forget(prefix: string, id: string): void {
     const name = blobName(prefix, id);
     if (this.#names.has(name)) this.#put(name, null);
@@ -253,9 +258,9 @@ export class LocalPersistence {
           if (bytes === null) await this.#blobs.delete(name);
           else await this.#blobs.write(name, bytes);
         } catch (error) {
-          this.#logger.error("failed to persist", { file: name, error });
+          this.#logger.error("failed to persist", { file: this.#path(name), error });
           if (!this.#queue.has(name)) this.#failed.set(name, bytes);
-          if (queue.has(name)) failure ??= failureOf(name, error);
+          if (queue.has(name)) failure ??= failureOf(this.#path(name), error);
         }
       }
     };
@@ -275,7 +280,7 @@ export class LocalPersistence {
           throw new Error(`the file name does not match the record ID ${JSON.stringify(idOf(record))}`);
         records.set(name, record);
       } catch (error) {
-        this.#logger.error("Failed decoding a persisted file, skipping it", { file: name, error });
+        this.#logger.error("Failed decoding a persisted file, skipping it", { file: this.#path(name), error });
       }
     }
     return records;
@@ -287,8 +292,8 @@ export function blobName(prefix: string, id: string): string {
   return prefix + hex(sha256(utf8(id)));
 }
 
-function failureOf(name: string, error: unknown): OperationalError {
+function failureOf(path: string, error: unknown): OperationalError {
   if (isOverQuota(error)) return error;
   const code = error instanceof OperationalError && error.code === "disk-full" ? "disk-full" : "storage-failed";
-  return new OperationalError(code, `failed to persist ${name}: ${messageOf(error)}`, { cause: error });
+  return new OperationalError(code, `failed to persist ${path}: ${messageOf(error)}`, { cause: error });
 }

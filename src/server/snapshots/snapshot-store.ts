@@ -17,6 +17,7 @@ import { OperationalError } from "../../types/error.ts";
 import { reusedRoom, type Room } from "../../util/byte-pool.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-file-names.ts";
+import { blobPath } from "../../host/blob-path.ts";
 
 /** A snapshot that was read back. */
 export interface LoadedSnapshot {
@@ -82,7 +83,7 @@ export async function loadSnapshot(
     } catch (error) {
       // A newer version wrote this snapshot and the log after it, so falling back to an older snapshot would not help.
       if ((error as OperationalError).code === "unsupported") throw error;
-      damaged(name, error);
+      damaged(blobPath(blobs, name), error);
     }
   }
   return null;

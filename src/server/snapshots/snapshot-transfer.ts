@@ -11,6 +11,7 @@ import { OperationalError } from "../../types/error.ts";
 import { type Parts, partsOf } from "../../util/chunks.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import { newestSnapshot, placeOf } from "./snapshot-file-names.ts";
+import { blobPath } from "../../host/blob-path.ts";
 
 /** The path for snapshot parts. */
 export const SNAPSHOT_PATH = "/raft/1/snapshot";
@@ -156,7 +157,7 @@ export class SnapshotSender {
 /** The bytes of a blob from `offset` on, in parts. */
 export async function* readParts(blobs: Blobs, name: string, offset: number): Parts {
   const chunks = await blobs.open(name);
-  if (chunks === null) throw new OperationalError("not-found", `snapshot ${name} is gone`);
+  if (chunks === null) throw new OperationalError("not-found", `snapshot ${blobPath(blobs, name)} is gone`);
   yield* partsOf(chunks, PART_BYTES, offset);
 }
 

@@ -9,6 +9,7 @@ import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { bulkSha256 } from "../../util/bulk-sha256.ts";
 import { reusedRoom, type Room } from "../../util/byte-pool.ts";
 import { snapshotTarEnds } from "../../util/snapshot-tar.ts";
+import { blobPath } from "../../host/blob-path.ts";
 
 /** Blobs that one request needs. They are deleted at each start. */
 export const STAGED_PREFIX = "backups/";
@@ -67,7 +68,8 @@ async function stage({ blobs, id, wallMs, point, chunks }: StagingOptions): Prom
     async *tar() {
       yield* head;
       const state = blobs === null ? chunks() : await blobs.open(name);
-      if (state === null) throw new OperationalError("storage-failed", `the staged backup ${name} is gone`);
+      if (state === null)
+        throw new OperationalError("storage-failed", `the staged backup ${blobPath(blobs, name)} is gone`);
       yield* state;
       yield* tail;
     },

@@ -1,0 +1,5 @@
+// How messages name a blob.
+import type { Blobs } from "../platform.ts";
+
+/** The path at which an operator finds the blob, or its name if it is not a file. */
+export const blobPath = (blobs: Blobs, name: string): string => blobs.pathOf?.(name) ?? name;
