@@ -113,6 +113,8 @@ export class AgentInstance {
   /** The PID file's path; "" until it has been written. */
   #pidFile = "";
   #running: RunningAgent | null = null;
+  /** A server that has failed may have a wrong store, so it gives no last answers. */
+  #hasFailed = false;
   #log: LogStore | null = null;
   #platform: NodePlatform | null = null;
   #stopWatching: (() => void) | undefined;
@@ -197,7 +199,10 @@ export class AgentInstance {
     const running = await createAgent({
       config,
       platform,
-      stopped: this.#options.stopped,
+      stopped: (exitCode) => {
+        this.#hasFailed ||= exitCode !== 0;
+        this.#options.stopped(exitCode);
+      },
       introToken: () => readIntroToken(config),
       migration: async (agent) => (await import("./consul-transport.ts")).loadMigration(agent),
       backupStore,
@@ -235,9 +240,10 @@ export class AgentInstance {
     }
   }
 
-  /** Stops the agent at once and frees what it holds. */
+  /** Answers blocking queries, stops the agent and frees what it holds. */
   async close(): Promise<void> {
     this.#stopWatching?.();
+    if (!this.#hasFailed && this.#http.length > 0) await this.#running?.agent.answerWaiting();
     await Promise.all([...this.#listeners, ...this.#http].map((listener) => listener.close()));
     // A running agent closes its own log.
     await (this.#running?.stop() ?? this.#log?.close());

@@ -247,6 +247,17 @@ export class Agent implements Topology {
     await this.leave().then(stop(0), stop(1));
   }
 
+  /** Answers a server's blocking queries, as Consul does. Call it just before the listeners close. */
+  async answerWaiting(): Promise<void> {
+    const { server } = this.role;
+    if (server === null || server.blocked === 0) return;
+    this.route.isEnding = true;
+    server.releaseQueries();
+    // Encoding many replies takes long, and must not use up the time for sending them.
+    await this.timers.sleep(0);
+    await this.timers.sleep(LAST_ANSWERS_MS);
+  }
+
   /** Called when the platform's timer fires. */
   wake(): void {
     const due = this.timers.next;

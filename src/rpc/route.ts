@@ -92,6 +92,8 @@ interface Handling<Q, T> {
 export class Route {
   /** Set by a feature. */
   detour: Detour | null = null;
+  /** Set when the agent is about to stop. A blocking query then ends with its current slice. */
+  isEnding = false;
   readonly #options: RouteOptions;
   readonly #server: LocalServer | null;
   readonly #cache: AnswerCache;
@@ -272,6 +274,7 @@ export class Route {
         if (asConsul === "arriving" && now() >= sliceEndMs) asConsul = "held";
         const index =
           answer.shared.read.waits === undefined ? answer.index : decidingIndex(answer.shared.read, asConsul);
+        if (this.isEnding) return answer;
         if (isGone || index > read.index || answer.shared.replaced === true || now() >= until) return answer;
         answer.shared.read.rest?.close();
       }

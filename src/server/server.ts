@@ -178,6 +178,11 @@ export class Server implements LocalServer {
     return this.#answers.blocking.waiting;
   }
 
+  /** Answers the blocking queries now. */
+  releaseQueries(): void {
+    this.#answers.blocking.release();
+  }
+
   /** Null if the server is unknown, or was dropped by a quorum recovery. */
   addressOf(id: string): string | null {
     if (this.group.recovery.isDropped(id)) return null;
