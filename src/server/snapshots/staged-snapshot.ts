@@ -69,7 +69,7 @@ async function stage({ blobs, id, wallMs, point, chunks }: StagingOptions): Prom
       yield* head;
       const state = blobs === null ? chunks() : await blobs.open(name);
       if (state === null)
-        throw new OperationalError("storage-failed", `the staged backup ${blobPath(blobs, name)} is gone`);
+        throw new OperationalError("storage-failed", `the staged backup ${blobPath(blobs!, name)} is gone`);
       yield* state;
       yield* tail;
     },
