@@ -100,6 +100,12 @@ hand_over() {
   $as_user test -w "$1" || chown "$uid:$gid" "$1" 2>/dev/null || true
 }
 
+# Gives a development agent a folder in $1 for its registrations. The volume keeps its owner, who may need it later.
+lend_folder() {
+  if holds_own_data "$1" || holds_consuls_data "$1" || $as_user test -w "$1"; then return 0; fi
+  { mkdir "$1/.cache" && chown --no-dereference "$uid:$gid" "$1/.cache"; } 2>/dev/null || true
+}
+
 # Replaces this shell with the program. Root first becomes the agent's user.
 run() {
   if [ "$(id -u)" != 0 ] || [ -n "${CONSUL_DISABLE_PERM_MGMT+set}" ]; then
@@ -117,7 +123,9 @@ run() {
     "such as --user=$OWN_USER, or leave it the capabilities SETUID, SETGID, CHOWN and DAC_OVERRIDE."
   if [ "$1" = agent ] || [ "$1" = init ]; then
     # A folder of the system, such as /tmp, is nobody's to take.
-    if [ "$data_dir" = "$default_dir" ] || is_mounted "$data_dir"; then is_dev "$@" || hand_over "$data_dir"; fi
+    if [ "$data_dir" = "$default_dir" ] || is_mounted "$data_dir"; then
+      if is_dev "$@"; then lend_folder "$default_dir"; else hand_over "$data_dir"; fi
+    fi
     [ "$1" = agent ] || ! is_mounted $OWN_DATA || hand_over $OWN_DATA
   fi
   [ -z "$is_entry" ] || hand_over "$config_dir"
@@ -137,6 +145,8 @@ run_agent() {
   client=$(address_flag client CLIENT "${CONSUL_CLIENT:-}" "${CONSUL_CLIENT_INTERFACE:-}")
   set -- $bind $client "$@"
   if is_dev "$@"; then
+    # It keeps only its registrations there.
+    export PROCONSUL_IMAGE_DATA_DIR="$default_dir"
     unset CONSUL_DATA_DIR
   elif [ -n "$named$(values_of hcl "$@")" ]; then
     # These files may name a data_dir that is in use. Only the agent can read them, so it decides.

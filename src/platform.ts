@@ -72,6 +72,8 @@ export interface Platform {
   barrier?(): void;
   /** What this agent has used. Absent if the platform does not bill for that. */
   usage?(): QuotaReport;
+  /** Keeps the services and checks of an agent that has no data directory. */
+  readonly registrations?: Blobs;
   /** Files that an operator puts next to the log, such as `peers.json`. Absent if there is no such directory. */
   readonly raftFiles?: Pick<Blobs, "read" | "write" | "delete">;
   /** Records a log line or a metric. Never throws. */

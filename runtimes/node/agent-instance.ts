@@ -144,8 +144,11 @@ export class AgentInstance {
     return this.#config;
   }
 
-  /** @throws OperationalError that explains the problem and the fix */
-  async start(): Promise<RunningAgent> {
+  /**
+   * @param registrations keeps services and checks, if there is no data directory
+   * @throws OperationalError that explains the problem and the fix
+   */
+  async start(registrations?: Blobs): Promise<RunningAgent> {
     const { sink } = this;
     const { backupStore, tool } = this.#options;
     refuseTlsOnOldBun(this.#config, this.#options.isAlone);
@@ -170,6 +173,7 @@ export class AgentInstance {
     const config = await withNodeId(this.#config, stores.blobs);
     const platform = new NodePlatform({
       ...stores,
+      registrations,
       ...(raftFiles === undefined ? {} : { raftFiles }),
       report: sink.report,
       wake: () => this.#running?.wake(),

@@ -59,6 +59,7 @@ import { lookUp } from "./lookup/look-up.ts";
 export interface NodePlatformOptions {
   log: LogStore;
   blobs: Blobs;
+  registrations?: Blobs | undefined;
   raftFiles?: Platform["raftFiles"];
   report(event: ReportEvent): void;
   /** Called when the platform's timer fires. */
@@ -78,6 +79,7 @@ export interface NodePlatformOptions {
 export class NodePlatform implements Platform {
   readonly log: LogStore;
   readonly blobs: Blobs;
+  readonly registrations?: Blobs;
   readonly raftFiles?: NonNullable<Platform["raftFiles"]>;
   readonly report: (event: ReportEvent) => void;
   readonly peers: Peers;
@@ -135,6 +137,7 @@ export class NodePlatform implements Platform {
     nativeHash.sha256 = sha256;
     this.log = options.log;
     this.blobs = options.blobs;
+    if (options.registrations !== undefined) this.registrations = options.registrations;
     if (options.raftFiles !== undefined) this.raftFiles = options.raftFiles;
     this.report = options.report;
     this.#wake = options.wake;

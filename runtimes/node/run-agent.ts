@@ -14,7 +14,7 @@ import { interfaceAddresses, readConfig } from "./config/files.ts";
 import { collectBuffersEarly } from "./host/collect-buffers.ts";
 import { heapWatch, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
-import { consulsDataFault, imageDataDir } from "./config/image-data-dir.ts";
+import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
 import { print } from "./telemetry/log-output.ts";
@@ -74,7 +74,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
     else if (read.config.server) collectBuffersEarly();
     setInterval(residentWatch(warn), HEAP_CHECK_MS).unref();
-    const running = await instance.start();
+    const running = await instance.start(isAlone ? undefined : await devRegistrations(read.config, process.env, warn));
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
     if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, HEAP_CHECK_MS, read.config.server).unref();
     stopHandling = handleSignals(instance, running, end);

@@ -1,14 +1,18 @@
 // The data directory in the container image, as far as packaging/docker-entrypoint.sh cannot decide it.
 import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { ConfigResult } from "../../../src/config/agent-config.ts";
+import type { AgentConfig, ConfigResult } from "../../../src/config/agent-config.ts";
 import type { AgentFlags } from "../../../src/config/agent-flags.ts";
 import type { ConfigSource } from "../../../src/config/merge.ts";
 import { FILES } from "../../../src/features/setup/init-files.ts";
+import type { Blobs } from "../../../src/platform.ts";
+import { openBlobs } from "../storage/blobs.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const CONSULS_FILES = ["serf/local.snapshot", "raft/raft.db"];
+/** Real agents ignore `.cache`, and `init` takes a directory with nothing else in it for unused. */
+const DEV_FOLDER = ".cache/dev-agent";
 
 /**
  * Chooses between the image's folder and a `data_dir` in files that the command names. Consul's image overrides that
@@ -30,10 +34,28 @@ export function imageDataDir(
   return !isImagesInUse && canCreate(resolve(dataDir)) ? dataDir : ofImage;
 }
 
+/**
+ * Opens the folder in which the image's `-dev` agent keeps its services and checks, as Consul's does. The rest stays in
+ * memory, so nothing ties the volume to a node's name or address. Returns undefined if there is no such folder.
+ */
+export async function devRegistrations(
+  { dev, dataDir }: AgentConfig,
+  env: Environment,
+  warn: (message: string) => void,
+): Promise<Blobs | undefined> {
+  const dir = env.PROCONSUL_IMAGE_DATA_DIR;
+  if (!dir || !dev || dataDir !== "") return undefined;
+  const without = (why: string): undefined => void warn(`a restart will lose registered services and checks: ${why}`);
+  if (holdsOwnData(dir) || holdsConsulsData(dir)) return without(`${dir} holds the data of another agent`);
+  const folder = resolve(dir, DEV_FOLDER);
+  if (!canCreate(folder)) return without(`${folder} is not writable`);
+  return await openBlobs(folder).catch((error: Error) => without(error.message));
+}
+
 /** In the image, a changed `image:` must not look like lost data. Returns why the agent may not start, or null. */
 export function consulsDataFault(dataDir: string, env: Environment): string | null {
   if (!env.PROCONSUL_IMAGE_CONFIG_DIR || dataDir === "") return null;
-  if (!CONSULS_FILES.some((name) => existsSync(`${dataDir}/${name}`)) || holdsOwnData(dataDir)) return null;
+  if (!holdsConsulsData(dataDir) || holdsOwnData(dataDir)) return null;
   const lines = [
     `${dataDir} holds the data of a Consul agent, which has another format. Nothing in it was changed.`,
     "To keep that agent's services, checks and tokens, mount a new volume at /var/lib/proconsul as well,",
@@ -55,6 +77,8 @@ export function namesIn(dir: string): string[] {
     return [];
   }
 }
+
+const holdsConsulsData = (dir: string): boolean => CONSULS_FILES.some((name) => existsSync(`${dir}/${name}`));
 
 /** The entry point has the same rule. People delete lock files, so the log counts too. */
 function holdsOwnData(dir: string): boolean {

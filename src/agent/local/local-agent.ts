@@ -97,7 +97,8 @@ export class LocalAgent {
       },
       warn: (message, check) => logger.warn(message, { check }),
     });
-    this.#persistence = config.dataDir === "" ? null : new LocalPersistence({ platform, logger });
+    const isKept = config.dataDir !== "" || platform.registrations !== undefined;
+    this.#persistence = isKept ? new LocalPersistence({ platform, logger }) : null;
   }
 
   /** The sync with the catalog that is in progress, or null. */

@@ -29,7 +29,7 @@ import { blobPath } from "../../host/blob-path.ts";
 
 /** Dependencies of `LocalPersistence`. */
 export interface LocalPersistenceOptions {
-  platform: Pick<Platform, "wall" | "tables"> & { readonly blobs: Blobs };
+  platform: Pick<Platform, "wall" | "tables" | "registrations"> & { readonly blobs: Blobs };
   logger: Logger;
 }
 
@@ -52,7 +52,7 @@ export class LocalPersistence {
   #unsubscribe: (() => void) | null = null;
 
   constructor(options: LocalPersistenceOptions) {
-    this.#blobs = options.platform.blobs;
+    this.#blobs = options.platform.registrations ?? options.platform.blobs;
     this.#platform = options.platform;
     this.#logger = options.logger;
   }

@@ -17,6 +17,8 @@ const NODE_ID = "11111111-2222-3333-4444-555555555555";
 
 const self = async ({ address }: Container) => (await fetch(`http://${address}:8500/v1/agent/self`)).json();
 const hasData = (dir: string): boolean => fs.existsSync(join(dir, "raft/0000000001.log"));
+const listingOf = (dir: string): string =>
+  execFileSync("find", [dir, "-printf", "%p %U %G %m %s %T@\n"], { encoding: "utf8" });
 
 /** The released command, in a folder that user 8500 can read. */
 function released(engine: Engine): string {
@@ -118,7 +120,50 @@ test("the first word is a flag, a command, the program's name or another program
   }
   const plain = await engine.run({}).started();
   assert.equal((await self(plain)).DebugConfig.DevMode, true);
-  assert.equal(await plain.exec("ls -A /consul/data"), "");
+  assert.equal(await plain.exec("find /consul/data -type f"), "");
+});
+
+test("the default agent keeps its services, and shares no data with a real agent on its volume", OPTIONS, async (t) => {
+  const engine = new Engine(t, ["box", "other"]);
+  const data = engine.volume();
+  const volumes = { "/consul/data": data };
+  /** Returns the services that an agent starts with, and registers one more. */
+  const visit = async (options: Options, Name: string, warning?: RegExp): Promise<string[]> => {
+    const agent = await engine.run(options).started();
+    const api = `http://${agent.address}:8500/v1`;
+    const found = Object.keys(await (await fetch(`${api}/agent/services`)).json());
+    const body = JSON.stringify({ Name, Check: { TTL: "1h" } });
+    assert.equal((await fetch(`${api}/agent/service/register`, { method: "PUT", body })).status, 200);
+    await fetch(`${api}/agent/check/pass/service:${Name}`, { method: "PUT" });
+    for (const name of found)
+      await eventually(name, async () => /"passing"/.test(await (await fetch(`${api}/health/checks/${name}`)).text()));
+    await agent.stop();
+    if (warning) assert.match(agent.log, warning);
+    return found;
+  };
+  assert.deepEqual(await visit({ volumes }, "web"), []);
+  assert.equal(fs.statSync(data).uid, 0);
+  assert.deepEqual(await visit({ volumes, hostname: "other", place: 1 }, "db"), ["web"]);
+  assert.deepEqual(await visit({ volumes: { "/consul/data:ro": data } }, "lost", /is not writable/), []);
+  const real = { volumes, command: `${SERVER} -client=0.0.0.0` };
+  assert.deepEqual(await visit(real, "real"), []);
+  const before = listingOf(data);
+  assert.deepEqual(await visit({ volumes, env: { CONSUL_UID: "1234" } }, "lost", /data of another agent/), []);
+  assert.equal(listingOf(data), before);
+  assert.deepEqual(await visit(real, "more"), ["real"]);
+});
+
+test("init takes a volume of the default agent, which then leaves it alone", OPTIONS, async (t) => {
+  const engine = new Engine(t, ["box"]);
+  const data = engine.volume();
+  const volumes = { "/consul/data": data };
+  await (await engine.run({ volumes }).started()).stop();
+  const init = engine.run({ volumes, command: "init -data-dir=/consul/data -config-dir=/consul/config" });
+  assert.equal(await init.ended, 0, init.log);
+  const before = listingOf(data);
+  const agent = await engine.run({ volumes }).started();
+  await agent.untilWorks("consul services register -name=web");
+  assert.equal(listingOf(data), before);
 });
 
 test("the agent runs as the user that can read its volumes, or as the one that is named", OPTIONS, async (t) => {
@@ -192,9 +237,7 @@ test("a volume with Consul's data is left as it is, and the advice works", OPTIO
   const engine = new Engine(t, ["box"]);
   const files = { "node-id": NODE_ID, "serf/local.snapshot": "clock: 1\n", "raft/raft.db": "Consul's log" };
   const consuls = engine.volume(files, "100:1000");
-  const listing = (): string =>
-    execFileSync("find", [consuls, "-printf", "%p %U %G %m %s %T@\n"], { encoding: "utf8" });
-  const before = listing();
+  const before = listingOf(consuls);
   let advice = "";
   for (const command of [["sh", "-c", `consul ${SERVER} -data-dir=/consul/data`], SERVER]) {
     const refused = engine.run({ command, volumes: { "/consul/data": consuls } });
@@ -205,5 +248,5 @@ test("a volume with Consul's data is left as it is, and the advice works", OPTIO
   const volumes = { "/consul/data": consuls, "/var/lib/proconsul": engine.volume({}, "8500:8500") };
   const agent = await engine.run({ command: `${SERVER} -client=0.0.0.0 ${advice}`, volumes }).started();
   assert.equal((await self(agent)).Config.NodeID, NODE_ID);
-  assert.equal(listing(), before);
+  assert.equal(listingOf(consuls), before);
 });
