@@ -21,13 +21,14 @@ groups:
         annotations:
           summary: "The leader keeps changing. Check the servers' load and network."
       - alert: ProconsulServerUnhealthy
-        expr: consul_autopilot_healthy == 0
+        # Every server reports this. One alert is enough, and a lost quorum has its own.
+        expr: consul_autopilot_healthy == 0 and consul_server_isLeader == 1
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "A server is unhealthy. Run `proconsul operator autopilot state`."
       - alert: ProconsulNoFailureTolerance
-        expr: consul_autopilot_failure_tolerance == 0 and consul_autopilot_healthy == 0
+        expr: consul_autopilot_failure_tolerance == 0 and consul_autopilot_healthy == 0 and consul_server_isLeader == 1
         for: 2m
         labels: { severity: critical }
         annotations:

@@ -9,6 +9,7 @@ import { quote } from "../util/quote.ts";
 import { toUserMap } from "../util/user-map.ts";
 import { type CommandEndpoint, everything, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { GroupHealth, ServerHealth } from "./server-group.ts";
+import { CONNECT_KINDS } from "../types/connect-kinds.ts";
 
 /** Identifies a server by `id` or `address`. Exactly one is set. */
 export interface RaftPeer {
@@ -222,16 +223,6 @@ export const operatorUsage: QueryEndpoint<null, Usage> = {
   run: (state) => state.usage(),
   key: () => "operator.usage",
 };
-
-/** The kinds that are listed even when their count is zero. */
-const CONNECT_KINDS: readonly string[] = [
-  "api-gateway",
-  "connect-native",
-  "connect-proxy",
-  "ingress-gateway",
-  "mesh-gateway",
-  "terminating-gateway",
-];
 
 /** The counts of one datacenter, as /v1/operator/usage shows them. */
 export function usageShape(usage: Usage): Record<string, unknown> {

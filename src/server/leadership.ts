@@ -48,7 +48,7 @@ export class ServerLeadership {
     const host = this.#host;
     if (role !== this.#role || term !== this.#term) host.log("info", `entering ${role} state`, { term, leader });
     const hasChanged = role !== this.#role || leader !== this.#leader || term !== this.#term;
-    if (role !== this.#role) host.instruments.entered(role);
+    if (role !== this.#role) host.instruments.entered(role, this.#role);
     this.#role = role;
     this.#term = term;
     this.#leader = leader;

@@ -121,8 +121,10 @@ export class ServerInstruments {
   }
 
   /** This server has a new role. */
-  entered(role: Role): void {
-    this.#roles.get(role)?.add(1);
+  entered(role: Role, before: Role): void {
+    // As in Consul, a candidacy starts with the pre-vote. Without a quorum it gets no further.
+    if (role === "pre-candidate") this.#roles.get("candidate")?.add(1);
+    else if (role !== "candidate" || before !== "pre-candidate") this.#roles.get(role)?.add(1);
     if (role === "leader") this.#electedMs = this.#now();
   }
 }

@@ -1,9 +1,12 @@
 // The agent's gauges, computed on demand.
 // https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { AgentConfig } from "../../config/config-types.ts";
+import type { GroupHealth } from "../../endpoint/server-group.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { HostFacts } from "../../platform.ts";
 import type { Server } from "../../server/server.ts";
+import { CONFIG_ENTRY_KINDS } from "../../types/config-entry-kinds.ts";
+import { CONNECT_KINDS } from "../../types/connect-kinds.ts";
 import type { GaugeSource, Labels } from "../../util/metric-instruments.ts";
 import { CONSUL_VERSION } from "../../version.ts";
 
@@ -35,7 +38,7 @@ export function agentGauges(agent: GaugedAgent): GaugeSource {
     const servers = serverMembers.filter(({ status }) => status === "alive").length;
     gauge("members.servers", servers, "Measures the current number of server agents", datacenter);
     gauge("members.clients", aliveCount - servers, "Measures the current number of client agents", datacenter);
-    if (config.server) serverGauges(agent.server, datacenter, gauge);
+    if (config.server) serverGauges(agent, datacenter, gauge);
   };
 }
 
@@ -53,7 +56,24 @@ function replicationGauges(server: Server, gauge: Parameters<GaugeSource>[0]): v
   }
 }
 
-function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<GaugeSource>[0]): void {
+/** Estimates the group's health from gossip, because only the leader knows each server's progress. */
+function healthByGossip({ group }: Server, members: readonly MemberView[]): Omit<GroupHealth, "servers"> {
+  const alive = new Set(members.filter(({ status }) => status === "alive").map(({ tags }) => tags["id"]));
+  if (group.leader === null || !alive.has(group.leader)) return { healthy: false, failureTolerance: 0 };
+  // A witness does not gossip.
+  const up = group.servers.filter(({ id, witness }) => witness === true || alive.has(id));
+  const quorum = Math.floor(group.servers.filter(({ voter }) => voter).length / 2) + 1;
+  return {
+    healthy: up.length === group.servers.length,
+    failureTolerance: Math.max(0, up.filter(({ voter }) => voter).length - quorum),
+  };
+}
+
+/** A series that vanished instead of falling to 0 would set off no alert. */
+const withZeros = (kinds: readonly string[], counts: ReadonlyMap<string, number>): Map<string, number> =>
+  new Map([...kinds.map((kind) => [kind, 0] as const), ...counts]);
+
+function serverGauges({ server, lan }: GaugedAgent, datacenter: Labels, gauge: Parameters<GaugeSource>[0]): void {
   const { raft, leading } = server;
   gauge("server.isLeader", leading ? 1 : 0, "Tracks if the server is a leader");
   gauge("raft.applied_index", server.appliedIndex, "Represents the raft applied index");
@@ -66,16 +86,13 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
   );
   gauge("rpc.queries_blocking", server.blocked, "Shows the current number of in-flight blocking queries");
   gauge("session_ttl.active", server.duties.sessions.active, "Tracks the active number of sessions being tracked");
-  // Only the leader knows the health of the other servers.
+  if (leading) gauge("raft.peers", server.group.servers.length, "Number of servers in the Raft configuration");
   const health = leading ? server.group.health : null;
-  gauge(
-    "autopilot.healthy",
-    health === null ? Number.NaN : health.healthy ? 1 : 0,
-    "Tracks the overall health of the local server cluster",
-  );
+  const { healthy, failureTolerance } = health ?? healthByGossip(server, lan.serverMembers);
+  gauge("autopilot.healthy", healthy ? 1 : 0, "Tracks the overall health of the local server cluster");
   gauge(
     "autopilot.failure_tolerance",
-    health === null ? Number.NaN : health.failureTolerance,
+    failureTolerance,
     "Tracks the number of voting servers that the cluster can lose while continuing to function",
   );
   gauge(
@@ -103,11 +120,11 @@ function serverGauges(server: Server, datacenter: Labels, gauge: Parameters<Gaug
   );
   gauge("state.kv_entries", usage.kvEntries, "Measures the current number of entries in the KV store", datacenter);
   gauge("kvs.expiring", server.state.kvExpiringCount, "Measures the current number of keys with a TTL", datacenter);
-  for (const [kind, count] of usage.connectServiceInstances) {
+  for (const [kind, count] of withZeros(CONNECT_KINDS, usage.connectServiceInstances)) {
     const labels: Labels = [...datacenter, ["kind", kind]];
     gauge("state.connect_instances", count, "Measures the current number of mesh instances by kind", labels);
   }
-  for (const [kind, count] of usage.configEntries) {
+  for (const [kind, count] of withZeros(CONFIG_ENTRY_KINDS, usage.configEntries)) {
     const labels: Labels = [...datacenter, ["kind", kind]];
     gauge("state.config_entries", count, "Measures the current number of configuration entries by kind", labels);
   }

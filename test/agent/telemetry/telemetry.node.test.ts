@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { prometheusText } from "../../../src/agent/telemetry/metrics-format.ts";
 import type { AgentTls } from "../../../src/platform.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig } from "../../support/agent.ts";
@@ -216,4 +217,27 @@ test("metrics count a forwarded query once per agent, and a member's failure and
   assert.deepEqual([total(server, "memberlist.msg.suspect"), total(server, "serf.member.flap")], [1, 0]);
   await client.restart();
   await cluster.until(() => total(server, "serf.member.flap") === 1, "the flap is counted");
+});
+
+test("every server reports autopilot's gauges, which are 0 without a quorum", async (t) => {
+  const cluster = await Cluster.start(3);
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  const [follower, third] = cluster.servers.filter((node) => node !== leader) as [Node, Node];
+  const untilBoth = (healthy: number, tolerance: number) => {
+    const lines = [`\nconsul_autopilot_healthy ${healthy}\n`, `\nconsul_autopilot_failure_tolerance ${tolerance}\n`];
+    const reports = (node: Node) => lines.every((line) => prometheusText(node.running!.agent.metrics).includes(line));
+    return cluster.until(() => reports(leader) && reports(follower), lines.join(""));
+  };
+  await untilBoth(1, 1);
+  await third.crash();
+  await untilBoth(0, 0);
+  await third.restart();
+  await untilBoth(1, 1);
+  const candidacies = total(follower, "raft.state.candidate");
+  cluster.cut([leader]);
+  await third.crash();
+  await cluster.until(() => !leader.server.leading, "the leader steps down");
+  await untilBoth(0, 0);
+  await cluster.until(() => total(follower, "raft.state.candidate") > candidacies, "a candidacy is counted");
 });

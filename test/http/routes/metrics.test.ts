@@ -21,6 +21,7 @@ const GAUGES: readonly string[] = [
   "raft.last_index",
   "raft.leader.dispatchNumLogs",
   "raft.leader.oldestLogAge",
+  "raft.peers",
   "raft.state_diverged",
   "rpc.queries_blocking",
   "runtime.alloc_bytes",
@@ -29,6 +30,8 @@ const GAUGES: readonly string[] = [
   "server.isLeader",
   "session_ttl.active",
   "state.billable_service_instances",
+  "state.config_entries",
+  "state.connect_instances",
   "state.kv_entries",
   "state.nodes",
   "state.service_instances",
@@ -281,4 +284,14 @@ test("the metric for the age of the oldest log entry grows until the log is comp
   assert.equal(await prometheus("consul_raft_leader_oldestLogAge"), 3000);
   for (const name of ["raft_compactLogs", "fsm_persist", "raft_fsm_snapshot"])
     assert.equal(await prometheus(`consul_${name}_count`), 1, name);
+});
+
+test("unused kinds count as 0, and the service CA's expiry has Consul's label", async (t) => {
+  const own = await startTestAgent();
+  t.after(() => own.stop());
+  await own.fetch("GET", "/v1/connect/ca/roots");
+  const { text } = await own.fetch("GET", "/v1/agent/metrics?format=prometheus");
+  assert.match(text, /^consul_state_connect_instances\{datacenter="dc1",kind="mesh-gateway"\} 0$/m);
+  assert.match(text, /^consul_state_config_entries\{datacenter="dc1",kind="mesh"\} 0$/m);
+  assert.equal(text.match(/^consul_mesh_active_(root|signing)_ca_expiry\{datacenter="dc1"\} \d/gm)?.length, 2);
 });
