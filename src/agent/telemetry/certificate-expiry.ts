@@ -51,13 +51,11 @@ export class ExpiryMonitor {
     const root = config.server ? this.#agent.server.state.ca().value?.Active : undefined;
     if (root === undefined) return;
     const seconds = secondsUntil(root.NotAfterMs);
-    const labels = [["datacenter", config.datacenter]] as const;
-    gauge("mesh.active-root-ca.expiry", seconds, "Seconds until the service CA's root certificate expires", labels);
+    gauge("mesh.active-root-ca.expiry", seconds, "Seconds until the service CA's root certificate expires");
     gauge(
       "mesh.active-signing-ca.expiry",
       seconds,
       "Seconds until the signing certificate, which is the root, expires",
-      labels,
     );
   }
 

@@ -286,12 +286,12 @@ test("the metric for the age of the oldest log entry grows until the log is comp
     assert.equal(await prometheus(`consul_${name}_count`), 1, name);
 });
 
-test("unused kinds count as 0, and the service CA's expiry has Consul's label", async (t) => {
+test("unused kinds count as 0, and the service CA's expiry keeps its released name", async (t) => {
   const own = await startTestAgent();
   t.after(() => own.stop());
   await own.fetch("GET", "/v1/connect/ca/roots");
   const { text } = await own.fetch("GET", "/v1/agent/metrics?format=prometheus");
   assert.match(text, /^consul_state_connect_instances\{datacenter="dc1",kind="mesh-gateway"\} 0$/m);
   assert.match(text, /^consul_state_config_entries\{datacenter="dc1",kind="mesh"\} 0$/m);
-  assert.equal(text.match(/^consul_mesh_active_(root|signing)_ca_expiry\{datacenter="dc1"\} \d/gm)?.length, 2);
+  assert.equal(text.match(/^consul_mesh_active_(root|signing)_ca_expiry \d/gm)?.length, 2);
 });
