@@ -31,6 +31,7 @@ import { Wan } from "../wan/wan.ts";
 import type { Failover } from "./failover-call.ts";
 import { writeFirstAutopilot } from "./initial-autopilot-settings.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
+import { devFounding, looksForGroup } from "./dev-founding.ts";
 import { GroupForming } from "./group-forming.ts";
 import { failoverOf } from "./prepared-query-failover.ts";
 import { serverSettings } from "./server-settings.ts";
@@ -130,6 +131,8 @@ export class ServerRole implements Role {
     });
     const parts = [forming, this.#reconciler, this.#leaderNews(), forming.witness, forming.directory, this.downloads];
     for (const part of parts) server.add(part);
+    if (bootstrap === undefined && looksForGroup(config))
+      server.add(devFounding({ ...shared, server, members: () => lan.serverMembers }));
   }
 
   /** The leader, to which this server forwards writes. */

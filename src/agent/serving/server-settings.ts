@@ -4,13 +4,14 @@ import type { Configuration } from "../../raft/types.ts";
 import { raftTimings } from "../../server/consensus/election-timeout.ts";
 import type { ServerSettings } from "../../server/server-options.ts";
 import { serverAddress } from "../pool/member-address.ts";
+import { groupOfOne, looksForGroup } from "./dev-founding.ts";
 
 /** @param bootstrap see `CoreOptions.bootstrap` */
 export function serverSettings(config: AgentConfig, bootstrap: Configuration | undefined): ServerSettings {
   const { nodeId: id, nodeName, datacenter, primaryDatacenter, kvReplication, sessionTtlMinMs, acl } = config;
   const { raft, autopilot } = config;
   const ownAddress = serverAddress(config);
-  const isAlone = config.dev || config.bootstrap || config.bootstrapExpect === 1;
+  const isAlone = (config.dev && !looksForGroup(config)) || config.bootstrap || config.bootstrapExpect === 1;
   return {
     id,
     nodeName,
@@ -20,7 +21,7 @@ export function serverSettings(config: AgentConfig, bootstrap: Configuration | u
     kvReplication,
     sessionTtlMinMs,
     acl,
-    bootstrap: bootstrap ?? (isAlone ? { servers: [{ id, address: ownAddress, voter: true }] } : null),
+    bootstrap: bootstrap ?? (isAlone ? groupOfOne(config) : null),
     timings: raftTimings(raft),
     snapshotThreshold: raft.snapshotThreshold,
     snapshotIntervalMs: raft.snapshotIntervalMs,

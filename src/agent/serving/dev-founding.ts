@@ -1,0 +1,57 @@
+// A `-dev` server that is told to join others stays empty at first, so that their group can add it. Two groups never
+// merge. If it finds none, it founds its own, as `-dev` does without addresses.
+import type { AgentConfig } from "../../config/config-types.ts";
+import type { MemberView } from "../../gossip/types.ts";
+import type { Timer, Timers } from "../../host/timers.ts";
+import type { Configuration } from "../../raft/types.ts";
+import type { ServerOptions } from "../../server/server-options.ts";
+import type { ServerPart } from "../../server/server-part.ts";
+import type { Server } from "../../server/server.ts";
+import { CLUSTER_TAG } from "../pool/cluster-id.ts";
+import { serverAddress } from "../pool/member-address.ts";
+
+/** Long enough for a second attempt to join, and shorter than a request waits for a leader by default. */
+const SEARCH_MS = 5000;
+
+/** Reports whether this is a `-dev` server that looks for a group before it founds one. */
+export function looksForGroup({ dev, bootstrap, retryJoin }: AgentConfig): boolean {
+  return dev && !bootstrap && retryJoin.addresses.length > 0;
+}
+
+/** The first configuration of a group that consists of this server. */
+export function groupOfOne(config: AgentConfig): Configuration {
+  return { servers: [{ id: config.nodeId, address: serverAddress(config), voter: true }] };
+}
+
+/** The dependencies of `devFounding`. */
+export interface DevFoundingOptions extends Pick<ServerOptions, "log"> {
+  readonly config: AgentConfig;
+  readonly timers: Timers;
+  readonly server: Server;
+  /** The servers of the LAN pool. */
+  members(): readonly MemberView[];
+}
+
+/** Founds a group if the search finds none. Of several servers that search together, the smallest id does. */
+export function devFounding({ config, timers, server, members, log }: DevFoundingOptions): ServerPart {
+  let timer: Timer | null = null;
+  const goesFirst = ({ status, tags }: MemberView): boolean => {
+    const { id = "", bootstrap, [CLUSTER_TAG]: cluster = "" } = tags;
+    return status === "alive" && id !== config.nodeId && (cluster !== "" || (bootstrap === "1" && id < config.nodeId));
+  };
+  const wait = (): void => void (timer = timers.after(SEARCH_MS, decide));
+  const decide = (): void => {
+    if (!server.isVirgin) return;
+    if (members().some(goesFirst)) return wait();
+    log("warn", "found no cluster to join, so this -dev server starts its own");
+    server.bootstrap(groupOfOne(config));
+  };
+  return {
+    started() {
+      if (!server.isVirgin) return;
+      log("info", "this -dev server looks for a cluster at the addresses of retry_join");
+      wait();
+    },
+    stop: () => timers.cancel(timer),
+  };
+}
