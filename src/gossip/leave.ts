@@ -24,9 +24,10 @@ export function settleLeave(core: GossipCore, leaving: Leaving): void {
   if (leaving.phase === "left" || (!isDone && core.now < leaving.deadlineMs)) return;
   if (leaving.phase === "intent") {
     leaving.phase = "leave";
-    leaving.deadlineMs = core.now + core.timings.leaveTimeoutMs;
     const { incarnation } = core.self;
     leaving.waitsFor = broadcast(core, { type: "dead", name: core.name, incarnation, from: core.name });
+    // Both share one timeout. Otherwise a member whose peers have stopped would be killed by `docker stop`.
+    settleLeave(core, leaving);
   } else if (leaving.phase === "leave") {
     leaving.phase = "propagate";
     leaving.deadlineMs = core.now + core.timings.leavePropagateMs;

@@ -293,7 +293,7 @@ export interface GossipTimings {
   reapIntervalMs: number;
   /** How long intents of unknown members are buffered. */
   recentIntentMs: number;
-  /** How long a leaving member waits for each of its broadcasts to be acknowledged. */
+  /** How long a leaving member waits in all for its two broadcasts to be acknowledged. */
   leaveTimeoutMs: number;
   /** How long a leaving member keeps replying after those broadcasts, while the leave propagates. */
   leavePropagateMs: number;

@@ -84,7 +84,7 @@ test("leaving the gossip pool completes after a timeout if no member responds", 
   const [m0, m1] = network.hosts as [Host, Host];
   network.cut("m0", "m1");
   network.step(m1, { type: "leave" });
-  network.run(12_900);
+  network.run(7900);
   assert.equal(m1.gossip.hasLeft, false);
   network.run(200);
   assert.equal(m1.gossip.hasLeft, true);
