@@ -66,7 +66,7 @@ export async function readOwn(blobs: Blobs, name: string): Promise<string> {
   if (bytes !== null) return text(bytes);
   throw new OperationalError(
     "refused",
-    `tls.managed: the data directory has no ${name}. If it was wiped, delete init.hcl and tls/agent-ca.pem, empty the ` +
+    `tls.managed: the data directory has no ${name}. Check that data_dir is the one of init. If it was wiped, delete init.hcl and tls/agent-ca.pem, empty the ` +
       'directory, and join again with "proconsul init -join"',
   );
 }

@@ -6,6 +6,7 @@ import { some } from "../../../doctor/finding.ts";
 import type { Blobs } from "../../../platform.ts";
 import { poolNodes } from "../../../server/leader/member-to-catalog.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { text } from "../../../util/bytes.ts";
 
 /** @param config has the server's names and its new address */
 export async function adoptionNotes(
@@ -20,6 +21,8 @@ export async function adoptionNotes(
   const hasMoved = store.nodeNamed(node)?.Address !== advertiseAddress;
   const moved = services.filter(({ Address }) => hasMoved && Address === "");
   const agents = poolNodes(datacenter, store, [node]);
+  const wanMembers = text((await blobs.read("serf/remote.snapshot")) ?? new Uint8Array());
+  const others = Array.from(wanMembers.matchAll(/^alive: \S+\.(\S+) /gm), ([, name = ""]) => name);
   return [
     "Every app that uses the HTTP API now needs a token, also to renew a lock or a TTL check. DNS needs none.",
     ...listing(
@@ -39,6 +42,10 @@ export async function adoptionNotes(
     ...listing(
       `These services are now announced at ${advertiseAddress}, so they must listen there`,
       moved.map(({ ID }) => ID),
+    ),
+    ...listing(
+      "These datacenters are cut off, because they lack the new keys",
+      others.filter((name) => name !== datacenter),
     ),
     'A service mesh now denies every connection that no intention allows: see "proconsul intention create".',
   ];

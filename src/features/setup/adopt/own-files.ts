@@ -1,4 +1,4 @@
-// Finds the settings of the old agent that would override init.hcl, or keep the new one from starting.
+// Finds the settings of the old agent that conflict with init.hcl, or would keep the new one from starting.
 import type { Installer } from "../../../cli/io.ts";
 import { buildConfig, type ConfigResult } from "../../../config/agent-config.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
@@ -25,12 +25,18 @@ export async function faultOfOwnFiles(machine: Machine, configDir: string, host:
   const own = ((await host.settingsIn?.(configDir)) ?? []).filter(({ name }) => name !== ofInit.name);
   const wanted = build([ofInit]);
   const merged = build([ofInit, ...own].sort((a, b) => (a.name < b.name ? -1 : 1)));
-  const where = `your files (${some(own.map(({ name }) => name))})`;
-  if ("errors" in merged) return `With ${where}, the secured agent would not start: ${merged.errors.join("; ")}.`;
-  const valueIn = (name: string, config: AgentConfig): unknown =>
-    DECIDED_BY_INIT[name]!({ ...config, dataDir: host.absolute(config.dataDir) });
-  const overridden = Object.keys(DECIDED_BY_INIT).filter(
-    (name) => "config" in wanted && valueIn(name, wanted.config) !== valueIn(name, merged.config),
-  );
-  return overridden.length === 0 ? null : `Remove ${overridden.join(", ")} from ${where}, because init sets them.`;
+  if ("errors" in merged)
+    return `With ${some(own.map(({ name }) => name))}, the secured agent would not start: ${merged.errors.join("; ")}.`;
+  // Each file is put last, because a setting that init.hcl would override is a conflict too.
+  for (const file of own) {
+    const changed = differing(wanted, build([ofInit, file]));
+    if (changed.length > 0)
+      return `Remove ${changed.join(", ")} from ${file.name}. To choose an address, pass -bind or -advertise to init.`;
+  }
+  return null;
+}
+
+function differing(a: ConfigResult, b: ConfigResult): string[] {
+  if ("errors" in a || "errors" in b) return [];
+  return Object.entries(DECIDED_BY_INIT).flatMap(([name, of]) => (of(a.config) === of(b.config) ? [] : name));
 }

@@ -1,6 +1,7 @@
 // The data of a development agent outlasts a power cut, and an adoption that fails at any step.
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { relative } from "node:path";
 import { test, type TestContext } from "node:test";
 import { nodeInstaller } from "../../../../runtimes/node/cli/init-installer.ts";
 import { openBlobs } from "../../../../runtimes/node/storage/blobs.ts";
@@ -106,18 +107,23 @@ test("an adoption names old settings that conflict, and then what changes for ap
   config.bindAddress = config.advertiseAddress = "127.0.0.2";
   mkdirSync(configDir);
   for (const [old, refusal] of [
-    ["bootstrap_expect = 1", /server.hcl.*would not start: bootstrap/],
-    ['data_dir = "/old", bind_addr = "127.0.0.1"', /Remove data_dir, bind_addr from .*server.hcl/],
+    ["bootstrap_expect = 1", /consul.hcl.*would not start: bootstrap/],
+    ['data_dir = "/old", bind_addr = "127.0.0.1"', /Remove data_dir, bind_addr from .*consul.hcl/],
+    [`data_dir = "${relative(".", config.dataDir)}"`, /Remove data_dir/],
     ['acl { default_policy = "allow" }', /Remove acl.default_policy/],
     [`encrypt = "${btoa("sixteen byte key")}"`, /Remove encrypt/],
   ] as const) {
-    writeFileSync(`${configDir}/server.hcl`, old);
+    writeFileSync(`${configDir}/consul.hcl`, old);
     await assert.rejects(server.adopt(), refusal);
   }
-  writeFileSync(`${configDir}/server.hcl`, '\ufeffservice { name = "db" }');
+  writeFileSync(`${configDir}/consul.hcl`, '\ufeffservice { name = "db" }');
+  writeFileSync(
+    `${config.dataDir}/serf%2Fremote.snapshot`,
+    "alive: n2.dc1 10.0.0.2:8302\nalive: m.dc2 10.0.1.1:8302\n",
+  );
   const notes = (await server.adopt()).notes.join("\n");
-  assert.match(notes, /announced at 127.0.0.2.*: web\.\n.*no intention allows/);
-  assert.doesNotMatch(notes, /cut off/);
+  assert.match(notes, /announced at 127.0.0.2.*: web\.\n.*new keys: dc2\.\n.*no intention allows/);
+  assert.doesNotMatch(notes, /agents are cut off/);
 });
 
 test("under a strict umask, the agent's user can read the lock file of an adoption", async (t) => {
