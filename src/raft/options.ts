@@ -17,6 +17,7 @@ export const RAFT_DEFAULTS: { readonly limits: RaftLimits } = {
     maxEntriesPerCommit: 256,
     trailingEntries: 10_240,
     trailingBytes: 64 * 1024 * 1024,
+    sparedBytes: 256 * 1024 * 1024,
   },
 };
 

@@ -7,7 +7,7 @@ import type { Progress } from "./progress.ts";
 import { becomeFollower } from "./role.ts";
 import type { SnapshotPoint } from "./types.ts";
 
-/** How much log may be retained for a follower that is receiving an older snapshot, in units of the trailing log. */
+/** How much log may be retained for a follower that is receiving an older snapshot, in units of `trailingEntries`. */
 const PATIENCE = 4;
 /** For how many election timeouts it may be silent. Its replies wait behind the snapshot, on the link and the disk. */
 const SILENCE = 20;
@@ -23,7 +23,7 @@ export function onSnapshotTaken(core: RaftCore, snapshot: SnapshotPoint): void {
   if (index <= log.baseIndex) return;
   index = log.trailing(index, limits.trailingEntries, limits.trailingBytes);
   // The log since the previous snapshot has just been in memory, however large. So only older bytes are counted.
-  index = spareFollowers(core, index, log.trailing(previous, Infinity, PATIENCE * limits.trailingBytes));
+  index = spareFollowers(core, index, log.trailing(previous, Infinity, limits.sparedBytes));
   if (index <= log.baseIndex) return;
   const term = log.termAt(index)!;
   log.compact(index);

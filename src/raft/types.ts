@@ -90,6 +90,8 @@ export interface RaftLimits {
   trailingEntries: number;
   /** Bytes kept below a new snapshot. The stricter of the two limits applies. */
   trailingBytes: number;
+  /** How much log before the previous snapshot may wait for a follower that catches up. */
+  sparedBytes: number;
 }
 
 export interface RaftOptions {

@@ -41,7 +41,7 @@ test("the log does not wait for a follower that stays silent", () => {
 });
 
 test("the log that waits for a follower is limited in bytes too", () => {
-  const { compact } = sending("trailing=100 bytes=2");
+  const { compact } = sending("trailing=100 bytes=2 spared=8");
   assert.deepEqual([compact(), compact(), compact(), compact(), compact()], [8, 8, 8, 12, 16]);
 });
 

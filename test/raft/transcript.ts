@@ -277,12 +277,15 @@ function timingsOf(
 
 function limitsOf(
   named: Map<string, string>,
-): ReturnType<typeof numbers<"maxEntriesPerMessage" | "maxInflight" | "trailingEntries" | "trailingBytes">> {
+): ReturnType<
+  typeof numbers<"maxEntriesPerMessage" | "maxInflight" | "trailingEntries" | "trailingBytes" | "sparedBytes">
+> {
   return numbers(named, {
     entries: "maxEntriesPerMessage",
     inflight: "maxInflight",
     trailing: "trailingEntries",
     bytes: "trailingBytes",
+    spared: "sparedBytes",
   });
 }
 
