@@ -6,7 +6,7 @@ import { accessAfterRestore, accessRows } from "../../src/state/acl/access-after
 import { Log } from "./fixtures.ts";
 import { tokenNumbered } from "./invitation-fixtures.ts";
 
-const FROM_INIT = { owner: "", ownSecrets: [], isPrimary: true, isFromInit: true };
+const FROM_INIT = { owner: "", ownSecrets: [], isPrimary: true, isFromInit: true, datacenters: [] };
 
 /** All have the same anonymous token, like the datacenters of one primary. */
 function bootstrapped(): Log {

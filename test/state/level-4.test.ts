@@ -88,7 +88,7 @@ test("a restore brings the purposes of the tokens that it adds, and keeps the da
   const expected = accessRows(at(4).store).tokenPurposes;
   for (const theirs of [at(3), relabel(at(4))])
     for (const mode of ["keep", "merge", "replace"] as const) {
-      const request = { owner: "", ownSecrets: [], isPrimary: true, isFromInit: true, mode };
+      const request = { owner: "", ownSecrets: [], isPrimary: true, isFromInit: true, datacenters: [], mode };
       const { rows } = accessAfterRestore(ours.store, accessRows(theirs.store), request);
       assert.deepEqual(rows.tokenPurposes, mode === "keep" ? new Map() : expected);
       assert.deepEqual(rows.datacenterFacts.get(""), { ID: "ours", HasImported: mode !== "keep", RecoveryFile: null });
@@ -99,7 +99,14 @@ test("a replication token that a stolen server knew is marked, also if it return
   const old = TOKENS[2]!;
   const lockOut = TOKENS[3]!;
   const ours = at(4, [lockOut]);
-  const request = { owner: "", ownSecrets: [], isPrimary: true, isFromInit: true, mode: "merge" } as const;
+  const request = {
+    owner: "",
+    ownSecrets: [],
+    isPrimary: true,
+    isFromInit: true,
+    datacenters: [],
+    mode: "merge",
+  } as const;
   const { rows } = accessAfterRestore(ours.store, accessRows(at(4, [old]).store), request);
   assert.equal(rows.tokenPurposes.get(old.AccessorID)?.IsCompromised, true);
   ours.value({ type: "acl.replicate", epoch: 0, changes: { table: "aclTokens", rows: [old], deleted: [] } });

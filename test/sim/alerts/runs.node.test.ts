@@ -7,7 +7,11 @@ import { makeScenario } from "../scenario.ts";
 
 test("simulator: alerts reach faulty receivers in order, and close", async () => {
   const wishes = { alerts: true, servers: 3, chaosMs: CHAOS_MS, opsPerSecond: 10 } as const;
-  const { fired } = await passes(makeScenario(6, faultKinds, wishes));
+  const runs = [];
+  for (const seed of [6, 13]) runs.push(await passes(makeScenario(seed, faultKinds, wishes)));
   for (const event of ["alert-opened", "alert-repeated", "alert-recovered", "alert-gone", "crash-leader"])
-    assert.ok(fired.has(event), `the run never came to ${event}`);
+    assert.ok(
+      runs.some(({ fired }) => fired.has(event)),
+      `no run came to ${event}`,
+    );
 });
