@@ -1,5 +1,5 @@
 // The client must run on Node 20 and browsers of the same age. This repeats its tests with newer features removed.
-// Runner: 0.5 cores, own process
+// Runner: 0.25 cores, own process
 
 export {};
 

@@ -20,14 +20,20 @@ export interface Job {
 export const PHASES = ["first", "together", "alone"] as const;
 
 /** These share a process only with each other, so that no job takes most of the time. */
-const APART = /^test\/(?:agent|features|runtimes|sim)(?=\/)/;
+const APART = /^test\/(?:agent|client|features|runtimes|sim)(?=\/)/;
+/** The cores of the shared processes that mostly wait for sockets and real timers. Others can run beside them. */
+const WAITING = new Map([
+  ["test/client, portable", 0.25],
+  ["test/runtimes, portable", 0.5],
+]);
 
 export const needsBuild = (file: string): boolean => file.endsWith(".slow.ts") || startsPrograms(file);
 
 export function jobsOn(runtime: string, files: readonly string[]): Job[] {
   const groups = Map.groupBy(files, (file) => (runtime === "node" ? processOf(file) : file));
   return [...groups].flatMap(([name, group]): Job[] => {
-    if (group.length > 1) return [{ runtime, title: `${runtime} ${name}`, files: group, cores: 1, phase: "together" }];
+    const cores = WAITING.get(name) ?? 1;
+    if (group.length > 1) return [{ runtime, title: `${runtime} ${name}`, files: group, cores, phase: "together" }];
     const file = group[0]!;
     const { titlesIn } = needsOf(file);
     if (titlesIn === null) return [jobFor(runtime, file)];
