@@ -1,10 +1,10 @@
 // The released versions, as modules and as the `proconsul` command, for tests that run several versions together.
-// scripts/keep-release.ts created the files, from the commits 6d2ec94, 95ee2ee1, fbef0ca0, 8f859b5b and 5cc28ea6.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { brotliDecompressSync } from "node:zlib";
+import type { Version } from "../../../scripts/releases.ts";
 import type { decode, encode } from "../../../src/codec/value.ts";
 import type { createAgent, OperationalError } from "../../../src/index.ts";
 import type { StateStore } from "../../../src/state/store.ts";
@@ -19,12 +19,20 @@ export interface Release {
   readonly decode: typeof decode;
 }
 
-/** The third is a commit. It has level 3, but calls itself 0.2.0. */
-export type Version = "0.1.0" | "0.2.0" | "fbef0ca0" | "0.3.0" | "0.4.0";
+export type { Version };
+
+/** The releases whose builds are in this folder. No more are added: a test calls `buildRelease` for a later one. */
+export const COMMITTED: readonly string[] = ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0"];
+
+/** The path of a release's compressed build. */
+export const releasedFile = (version: string, ending: string): string =>
+  COMMITTED.includes(version)
+    ? fileURLToPath(new URL(`${version}.${ending}.br`, import.meta.url))
+    : join(sharedFolder(), `proconsul-${version}.${ending}.br`);
 
 /** The file that runs the released command, on any runtime. */
 export function releasedTool(version: Version = "0.1.0"): string {
-  const compressed = readFileSync(new URL(`${version}.mjs.br`, import.meta.url));
+  const compressed = readFileSync(releasedFile(version, "mjs"));
   const name = createHash("sha256").update(compressed).digest("hex").slice(0, 16);
   const dir = join(sharedFolder(), `proconsul-${version}-${name}`);
   const tool = join(dir, "cli.mjs");

@@ -1,0 +1,17 @@
+// Every commit that counts as released, oldest first. Tags do not travel with every copy of the repository, so this
+// list is the record: tag-releases.ts makes the tags from it, and the upgrade tests build from it.
+
+/** By version. A commit that had no version of its own is named by its short hash, and gets no tag. */
+export const RELEASES = {
+  "0.1.0": "6d2ec944b5ccadd5ddb154d998c8663f3deec4e2",
+  "0.2.0": "95ee2ee1f6f1d7e5f5135b955f9bc718564439d2",
+  // It has format version 3, but calls itself 0.2.0.
+  fbef0ca0: "fbef0ca0154034a1a7420be6e190b1b552449a75",
+  "0.3.0": "8f859b5b71ba96de718060b420a25d8fb012ac11",
+  "0.4.0": "5cc28ea628257a521c287b030e33a7ae9f7685e4",
+  // It is 0.4.0, but calls itself 0.5.0-dev.
+  cfb0989c: "cfb0989c1c37bf819f823b8651cfbefeaf7b896d",
+} as const;
+
+/** The name of a release. */
+export type Version = keyof typeof RELEASES;

@@ -1,0 +1,70 @@
+// Builds a release from its commit, with today's packages, into the files that released.ts reads. The committed files
+// of 0.1.0 to 0.4.0 were made in the same way.
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { brotliCompressSync, constants } from "node:zlib";
+import { build } from "esbuild";
+import { RELEASES, type Version } from "../../../scripts/releases.ts";
+import { temporaryDir } from "../../support/eventually.ts";
+import { root } from "../../support/suites.ts";
+import { COMMITTED, releasedFile } from "./released.ts";
+
+const SOURCES = ["page", "src", "runtimes", "scripts", "package.json", "tsconfig.json"];
+/** The command, the library, and a few internals that tests compare. */
+const ENTRY = `
+export { main } from "./runtimes/main.ts";
+export * from "./src/index.ts";
+export { decode, encode } from "./src/codec/value.ts";
+export { StateStore } from "./src/state/store.ts";
+`;
+
+/** It needs the history, so a shallow clone must first run `git fetch --unshallow`. */
+export async function buildRelease(version: Version): Promise<void> {
+  if (COMMITTED.includes(version)) return;
+  const { path: dir, remove } = temporaryDir();
+  const commit = RELEASES[version];
+  const save = (ending: string, content: Uint8Array | string): void => {
+    const file = releasedFile(version, ending);
+    const draft = `${file}.${process.pid}`;
+    writeFileSync(draft, brotliCompressSync(content, { params: { [constants.BROTLI_PARAM_QUALITY]: 1 } }));
+    renameSync(draft, file);
+  };
+  try {
+    const sources = execFileSync("git", ["archive", commit, ...SOURCES], { cwd: root, maxBuffer: 1 << 30 });
+    execFileSync("tar", ["-x", "-C", dir], { input: sources });
+    symlinkSync(join(root, "node_modules"), join(dir, "node_modules"));
+    save("mjs", await moduleOf(dir, commit));
+    save("worker.json", await workerOf(dir));
+  } finally {
+    remove();
+  }
+}
+
+async function moduleOf(dir: string, commit: string): Promise<Uint8Array> {
+  const { outputFiles } = await build({
+    stdin: { contents: ENTRY, resolveDir: dir },
+    write: false,
+    bundle: true,
+    minify: true,
+    // Errors are identified by their class names.
+    keepNames: true,
+    define: { PROCONSUL_COMMIT: JSON.stringify(commit.slice(0, 8)) },
+    platform: "node",
+    format: "esm",
+    logLevel: "warning",
+  });
+  return outputFiles[0]!.contents;
+}
+
+/** The modules by name, from that version's own build script. */
+async function workerOf(dir: string): Promise<string> {
+  const out = join(dir, "out");
+  mkdirSync(out);
+  const { buildWorker } = await import(pathToFileURL(join(dir, "scripts/worker.ts")).href);
+  await buildWorker("runtimes/cloudflare/index.ts", out);
+  const read = (name: string) => readFileSync(join(out, name), "utf8").replace(/\n\/\/# sourceMappingURL=.*/, "");
+  const names = readdirSync(out).filter((name) => name.endsWith(".js"));
+  return JSON.stringify(Object.fromEntries(names.map((name) => [name, read(name)])));
+}
