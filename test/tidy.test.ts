@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { commandEntry, commonJsEntries, libraryEntries } from "../tsup.config.ts";
-import { filesOfTests, importsOf as loadedBy, suiteOf, SUITES } from "./support/suites.ts";
+import { filesOfTests, importsOf as loadedBy, reaches, suiteOf, SUITES } from "./support/suites.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
@@ -560,6 +560,26 @@ test("each platform-neutral folder is type-checked without platform types", () =
   ];
   assert.deepEqual(
     folders.filter((name) => !pure.includes(name)),
+    [],
+  );
+});
+
+test("no further build of a release is committed", () => {
+  const builds = readdirSync(join(root, "test/system/upgrades")).filter((name) =>
+    /\.(?:mjs|worker\.json)\.br$/.test(name),
+  );
+  assert.equal(builds.length, 10, "add the release to scripts/releases.ts instead");
+});
+
+test("npm run test:logic loads none of the packages that npm ci --ignore-scripts leaves out", () => {
+  const folders = JSON.parse(read("package.json")).scripts["test:logic"].match(/test\/\w+\//g);
+  const tools = new RegExp(
+    `^(?:${Object.keys(JSON.parse(read("tools/package.json")).devDependencies).join("|")})(?:/|$)`,
+  );
+  const heavy = filesOfTests().filter((file) => suiteOf(file) === "quick" && reaches(file, tools));
+  assert.ok(heavy.length > 0);
+  assert.deepEqual(
+    heavy.filter((file) => folders.some((folder) => file.startsWith(folder))),
     [],
   );
 });

@@ -50,7 +50,7 @@ export function dependsOnRuntime(file: string): boolean {
 export const startsPrograms = (file: string): boolean => reaches(file, STARTS_PROGRAMS);
 
 /** True if the file, or a helper in test/ that it uses, imports such a module. */
-function reaches(file: string, wanted: RegExp): boolean {
+export function reaches(file: string, wanted: RegExp): boolean {
   const found = new Set([file]);
   for (const each of found) if (each.startsWith("test/")) for (const name of importsOf(each)) found.add(name);
   return [...found].some((name) => wanted.test(name));
