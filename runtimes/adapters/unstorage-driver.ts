@@ -7,11 +7,14 @@ import { text } from "../../src/client/kv/codec.ts";
 import { warnOfIgnoredTtl } from "../../src/client/kv/ignored-ttl.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import type { KeyValue } from "../../src/client/types.ts";
+import type { KeyFields } from "../../src/types/key-fields.ts";
 import { checkConnection, connect, type DriverConnection } from "./driver-client.ts";
 import { readMany, writeMany } from "./item-batches.ts";
 import { folderOf, nameOf, pathOf } from "./item-names.ts";
 import { type ItemListener, watchItems } from "./item-watch.ts";
 import { ttlMsOf } from "./seconds.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an item's meta has it as ttl" }>;
 
 /** Options for the driver. */
 export interface DriverOptions extends DriverConnection {

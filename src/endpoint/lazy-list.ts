@@ -4,11 +4,14 @@ import { prefixEnd } from "../state/row-key.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/storage/ordered-map.ts";
 import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
+import type { KeyFields } from "../types/key-fields.ts";
 import type { KVEntry } from "../types/records.ts";
 import { withList } from "../util/list-in-answer.ts";
 import { filtered, type Work } from "../util/interruptible-work.ts";
 import { seesKey, seesTree } from "./acl-filter.ts";
 import type { Shown } from "./wide-reads.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an overdue key is left out" }>;
 
 /** An answer whose rows have not been read yet. */
 export interface LazyList<R> {

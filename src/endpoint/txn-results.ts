@@ -6,11 +6,14 @@ import { NarrowedMap } from "../state/storage/narrowed-map.ts";
 import { valuesOf } from "../state/storage/ordered-map.ts";
 import type { TxnOutcome, TxnResult } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
+import type { KeyFields } from "../types/key-fields.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { reachOf } from "./reach.ts";
 import { seesResult, type TreeLimits } from "./txn-permissions-and-limits.ts";
 import { seesKey, seesTree } from "./acl-filter.ts";
 import type { Shown } from "./wide-reads.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an overdue key is left out of a tree" }>;
 
 /** True if the outcome has a tree that is still to be read. */
 export const hasTrees = ({ Results }: TxnOutcome): boolean => Results?.some((result) => "Tree" in result) === true;

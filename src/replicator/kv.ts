@@ -9,10 +9,13 @@ import { linkKey } from "../state/commands/federation.ts";
 import type { Feed } from "../state/reads/kv-replication-feed.ts";
 import type { KVReplicate, KVVersion } from "../state/commands/kv-replication-apply.ts";
 import type { StateStore } from "../state/store.ts";
+import type { KeyFields } from "../types/key-fields.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
 import type { Kind, ReplicationPlan, ReplicationProblem } from "./replicated-kind.ts";
 import type { Question, QuestionAnswer } from "./remote-queries.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key never equals the other datacenter's" }>;
 
 /** Limits of one answer and one log entry. Larger values catch up faster but delay other writes. */
 const LIMITS = { versionsMax: 512, bytesMax: 512 * 1024 };

@@ -7,6 +7,7 @@ import { keyOf } from "../endpoint/endpoint.ts";
 import { valueForm } from "../endpoint/endpoint-list.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
+import type { KeyFields } from "../types/key-fields.ts";
 import { listIn } from "../util/list-in-answer.ts";
 import { type Answer, asReplaced, decidingIndex } from "./answer.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
@@ -14,6 +15,8 @@ import { FORWARD_PATH, type WireRequest } from "./forward-request.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 import { afterHold, type QueryRequest } from "./request.ts";
 import { type EndedQuery, IDLE_QUERIES, IDLE_QUERIES_MAX, type IdleQuery } from "./serve-idle-queries.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer with such a key is not kept" }>;
 
 /** A shorter wait does not show that a query is idle. */
 const IDLE_AFTER_MS = 5000;

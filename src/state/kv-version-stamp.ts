@@ -5,12 +5,15 @@
 // A key with no stored stamp has not been written since its rule began. Its ModifyIndex serves as its time, which is
 // lower than any real clock reading.
 
+import type { KeyFields } from "../types/key-fields.ts";
 import type { KVEntry, KVStamp, UserMap } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
 import { toUserMap } from "../util/user-map.ts";
 import { ifLasting } from "./kv-deadlines.ts";
 import type { Tables } from "./tables.ts";
 import type { Transaction } from "./commands/in-progress.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key counts as absent" }>;
 
 /** The fields that order two versions and show whether one has seen the other. */
 export type Version = Pick<KVStamp, "Ms" | "Origin" | "Seen">;

@@ -1,12 +1,15 @@
 // Converts a store to a sequence of plain records for the snapshot file, and loads it from one.
 
 import { OperationalError } from "../types/error.ts";
+import type { KeyFields } from "../types/key-fields.ts";
 import type { KVEntry } from "../types/records.ts";
 import { EXPIRY_LEVEL, fromNewerVersion, readableLevel } from "../version.ts";
 import type { AppliedWrites, SenderRecord } from "./applied-writes.ts";
 import type { IndexTable } from "./index-table.ts";
 import { type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "./schema.ts";
 import type { Tables } from "./tables.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "kept, and refused below its format version" }>;
 
 /** First `header`, then the tables' records in order, then `end`. Plain encodable data. */
 export type SnapshotRecord =

@@ -3,9 +3,12 @@ import { WAIT_INDEX_HEADER } from "../../../src/http/blocking-and-consistency.ts
 import { decodeTail } from "../../../src/http/canonical-path.ts";
 import type { Reply } from "../../../src/index.ts";
 import type { StateStore } from "../../../src/state/store.ts";
+import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { deadlineOf } from "../answer-deadline.ts";
 import type { Lease } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer's first deadline is sent with its lease" }>;
 
 /** Maximum size of a frame. */
 const FRAME_BYTES = 512 * 1024;

@@ -2,6 +2,7 @@
 // changes (replica-sockets.ts). When disconnected, it keeps serving its cache and reports each answer's age, like a
 // Consul server without a leader. A replica cannot evaluate ACL rules, so it follows a query separately for each token.
 import type { Timers } from "../../../src/host/timers.ts";
+import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { backoffMs } from "../../../src/util/backoff.ts";
 import type { Link, LinkListener } from "./replica-link.ts";
 import { SILENT_MS } from "./replica-link.ts";
@@ -16,6 +17,8 @@ import {
 } from "./replica-protocol.ts";
 import type { StaleQuestion } from "../worker/stale-reads.ts";
 import { SharedBodies } from "./shared-bodies.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer ends at its first deadline" }>;
 
 /** An answer that has not been requested for this long is evicted. */
 export const IDLE_MS = 60_000;

@@ -2,6 +2,7 @@
 // WebSocket to the object that stays open during sleep (sockets.ts). Cloudflare answers its pings.
 import type { FeedEvent } from "../../../src/http/watch/feed.ts";
 import { EVENT_STREAM, eventText } from "../../../src/http/watch/sse.ts";
+import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import {
   LINES_HEADER,
@@ -18,6 +19,8 @@ import {
 } from "../object-protocol.ts";
 import type { ObjectStub, WorkerSocket } from "../object-state.ts";
 import { boundedWait, durationMs } from "../wait-limit.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "a lease ends at its answer's first deadline" }>;
 
 /** Keep-alive interval. Proxies and clients drop a stream that stays silent for longer. */
 const ALIVE_MS = 25_000;

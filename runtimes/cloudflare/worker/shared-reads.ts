@@ -1,5 +1,6 @@
 // Equal stale reads in one isolate share an answer for a second, so that a crowd costs one call to an object.
 // Requests share only data, never a promise or a stream: workerd drops those with the request that made them.
+import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { TOKEN_HEADER } from "../acl-mismatch.ts";
 import { deadlineOf } from "../answer-deadline.ts";
@@ -7,6 +8,8 @@ import { DATACENTER_HEADER } from "../object-protocol.ts";
 import { IS_SECRET_HEADER } from "../replaced-secret.ts";
 import type { Environment } from "../worker-variables.ts";
 import { staleQuestionOf } from "./stale-reads.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer is shared until its first deadline" }>;
 
 /** How long an answer is shared, from the moment that it was asked for. A revoked token is served no longer. */
 const SHARED_MS = 1000;

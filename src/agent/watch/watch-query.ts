@@ -14,10 +14,13 @@ import type { QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, onAbort, type Origin, READ_NOW, READ_STALE } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry } from "../../types/records.ts";
 import { eventList } from "../actions/events.ts";
 import { localServiceGet } from "../actions/services.ts";
 import type { AgentTokens } from "../agent-tokens.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "given to the handler as ExpiresAt" }>;
 
 /** The data sources for watches. */
 export interface WatchSource {

@@ -1,11 +1,14 @@
 // `kv export`: a tree as JSON, for `kv import`.
 import type { KeyValue } from "../../client/types.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import type { Command, Invocation } from "../command.ts";
 import { HiddenExpiry } from "../hidden-expiry.ts";
 import { readTree } from "../kv-tree.ts";
 import { printable } from "../escape-control-characters.ts";
 import { withoutSlash } from "./kv-get.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
 export const kvExport: Command = {
   name: "kv export",

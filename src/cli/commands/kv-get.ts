@@ -1,11 +1,14 @@
 // `kv get`: one value, a tree, or only keys.
 import type { KeyValue } from "../../client/types.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { CliError, type Command, type Invocation } from "../command.ts";
 import { readTree } from "../kv-tree.ts";
 import { printableLine } from "../escape-control-characters.ts";
 import { wideColumns } from "../table.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "printed with the details" }>;
 
 export const kvGet: Command = {
   name: "kv get",

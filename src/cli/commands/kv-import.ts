@@ -1,9 +1,12 @@
 // `kv import`: writes the output of `kv export` back into the store.
+import type { KeyFields } from "../../types/key-fields.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts";
 import { warnOfExpiring } from "./kv-export.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
 /** An entry in the format of either `kv export` or the API. */
 interface Exported {

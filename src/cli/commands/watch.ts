@@ -4,12 +4,15 @@ import type { Client } from "../../client/command-client.ts";
 import type { CheckStatus, KeyValue } from "../../client/types.ts";
 import { watch as watchChanges, type Watched } from "../../client/watch/blocking-watch.ts";
 import { type FlagValues, parseBool } from "../../config/flag-parser.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { childEnv, commandLine } from "../child-process.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "given to the handler as ExpiresAt" }>;
 
 export const watch: Command = {
   name: "watch",

@@ -1,8 +1,11 @@
 // Decodes the answers of a followed tree. A value is decoded again only when it has changed.
+import type { KeyFields } from "../../types/key-fields.ts";
 import { decodeBase64 } from "../json.ts";
 import type { Decode } from "../replica/decoder.ts";
 import type { Codec } from "./codec.ts";
 import type { WireKeyValue } from "./wire.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key's value is no fallback for a later one" }>;
 
 interface Row<T> {
   readonly name: string;

@@ -1,7 +1,10 @@
 // An entry as the agent sends it.
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { Indexed } from "../../types/records.ts";
 import { decodeBase64, serializable } from "../json.ts";
 import type { KeyValue } from "../types.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "KeyValue has it as ExpiresAt, and decoded values as expiresAt" }>;
 
 /** An entry in its JSON form. */
 export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {

@@ -4,6 +4,7 @@
 // On runtimes where nothing runs between requests, such as Workers, lookups trigger the refresh. A value younger than
 // `freshMs` is served as is. Up to `youngMs`, it is served while a refresh runs. After that, the caller waits for the
 // refresh, and gets the old value only if the refresh fails. `shared-read.ts` says how requests share a refresh.
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { patient } from "../budget/budget.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, type Sleep, within } from "../clock.ts";
@@ -31,6 +32,8 @@ import type { Read, ReplicaReadOptions, Via } from "../transport.ts";
 import { ClientError } from "../transport.ts";
 import { wakeup } from "../wakeup.ts";
 import type { Target } from "../watch/target.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "a key is dropped at its deadline, by the client's clock" }>;
 
 /** An answer. If ACLs have withheld all of it, `value` is the one before. */
 type Vetted<W> = Read<W> & { isWithheld?: boolean };

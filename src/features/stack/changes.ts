@@ -1,4 +1,5 @@
 // Compares a rehearsal's records before and after the folder's writes.
+import type { KeyFields } from "../../types/key-fields.ts";
 import { quote } from "../../util/quote.ts";
 import { ABSENT, hashOf, UNKNOWN } from "./bodies.ts";
 import { linksOf } from "./guards.ts";
@@ -13,6 +14,8 @@ import { bodyWith, hasSecretField, isSecretRecord } from "./secrets.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
 import { type Body, type Change, idOf, KINDS, type Named, type StackPlan, type Stack, type Wanted } from "./types.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "compared" }>;
 
 /** The changes, without their stops. */
 export interface Compared {

@@ -3,6 +3,7 @@ import { toRead } from "../../acl/rights.ts";
 import { count } from "../../causes/words.ts";
 import { HiddenExpiry } from "../../cli/hidden-expiry.ts";
 import type { Transport } from "../../client/transport.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import { quote } from "../../util/quote.ts";
 import { listIn } from "./bodies.ts";
 import { isExpiring } from "./kinds/keys.ts";
@@ -15,6 +16,8 @@ import { pathIn, secretPaths } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
 import { identifyDatacenter } from "./survey.ts";
 import { idOf, type Secret, type StackRecord } from "./types.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out, and counted in a warning" }>;
 
 const NAMED_MAX = 10;
 

@@ -1,6 +1,7 @@
 // Carries out steps, in a datacenter and in a rehearsal alike.
 import { CliError } from "../../cli/cli-error.ts";
 import { ClientError, segments, type Transport } from "../../client/transport.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import { utf8 } from "../../util/bytes.ts";
@@ -11,6 +12,8 @@ import { isExpiring } from "./kinds/keys.ts";
 import type { Present, Step } from "./kinds/kind.ts";
 import { KIND_APIS, type State } from "./state.ts";
 import { type Body, idOf } from "./types.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "a write removes it" }>;
 
 /** One of a transaction's 128 operations checks the lock. */
 const OPERATIONS_MAX = 127;

@@ -3,6 +3,7 @@ import { expiresAt, expiresAtField } from "../../endpoint/api-format.ts";
 import { kvPutExpiring } from "../../endpoint/kv-expiring.ts";
 import { kvDelete, type KvDeleteArgs, kvGet, kvKeys, kvList, kvPut, type KvPutArgs } from "../../endpoint/kv.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry } from "../../types/records.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { stringifyJson } from "../../util/json.ts";
@@ -13,6 +14,8 @@ import { type Encoding, jsonEncoding } from "../json-encoding.ts";
 import { parseUint64 } from "../query-values.ts";
 import { boolReply, jsonReply, reply, type Reply, textReply } from "../reply.ts";
 import { READ_PARAMS, type RouteRow } from "../route-table.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "sent as ExpiresAt, or as a header with a raw value" }>;
 
 export const kvRoutes: readonly RouteRow[] = [
   {

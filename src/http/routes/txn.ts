@@ -12,6 +12,7 @@ import type {
   TxnResult,
 } from "../../state/commands/txn.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import { isAddedVerb } from "../../types/txn-verbs.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { bytes, type Decoded, isAbsent, list, nullable, raw, string, uint64 } from "../../util/decode-json.ts";
@@ -23,6 +24,8 @@ import { kvKeyProblem, ttlOf } from "./kv.ts";
 import { listReply } from "../long-list.ts";
 import { jsonReply, reply, type Reply } from "../reply.ts";
 import type { RouteRow } from "../route-table.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "sent as ExpiresAt" }>;
 
 export const txnRoutes: readonly RouteRow[] = [
   {

@@ -12,11 +12,14 @@ import type { Read } from "../../state/reads/results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { wholeOf } from "../../state/topic.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
+import type { KeyFields } from "../../types/key-fields.ts";
 import { type CacheLimits, cacheShare } from "../../util/memory-budget.ts";
 import { RecentKeys } from "../../util/recent-keys.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { SharedWork, type Work } from "../../util/interruptible-work.ts";
 import { inPages } from "./lazy-list-pages.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an answer is fresh until its first deadline" }>;
 
 /**
  * Key characters per unit of weight. Keys count toward the cache's size, because even an asker without rights can make

@@ -1,11 +1,14 @@
 // Counters: keys whose value is an integer in decimal text, so that every client can read them.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry, Uint64 } from "../../types/records.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { type Refusal, refuse } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
 import { deadlineAfter } from "./kv-expiry.ts";
 import { kvSet, liveEntry } from "./kv.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "a counter keeps its first deadline" }>;
 
 /** A longer value is not decoded. The longest counter has 17 characters, without white space. */
 const COUNTER_BYTES_MAX = 256;

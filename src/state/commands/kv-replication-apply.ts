@@ -1,6 +1,7 @@
 // Applies versions of keys from another datacenter. A one-way rule copies them, and a two-way rule resolves them by
 // their stamps. Locks are not replicated: a key that a local session holds stays locked.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { Federation, KVRule, ReplicationLink, Uint64, UserMap } from "../../types/records.ts";
 import { equal } from "../../util/bytes.ts";
 import { bytes, integer, list, map, nullable, number, record, text, uint64 } from "../../util/shape-check.ts";
@@ -9,6 +10,8 @@ import { linkKey } from "./federation.ts";
 import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "../kv-version-stamp.ts";
 import { kvDelete, kvSet } from "./kv.ts";
 import type { Transaction } from "./in-progress.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "never comes from another datacenter" }>;
 
 /** The maximum number of conflicting keys listed in a result. */
 const CONFLICT_KEYS_MAX = 16;

@@ -1,6 +1,7 @@
 // The KV operations of commands and transactions (https://developer.hashicorp.com/consul/api-docs/kv). A write that
 // matches the stored entry is a no-op and keeps its ModifyIndex.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry, Uint64 } from "../../types/records.ts";
 import { equal } from "../../util/bytes.ts";
 import { bytes, type Fields, type Form, integer, optional, record, text, uint64 } from "../../util/shape-check.ts";
@@ -8,6 +9,8 @@ import { type CommandDescriptor, isRefusal, type Refusal, refuse } from "./descr
 import { isOverdue } from "../kv-deadlines.ts";
 import { fold, prefixEnd } from "../row-key.ts";
 import type { Transaction } from "./in-progress.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "kept by a check-and-set, and replaced or removed by other writes" }>;
 
 const unlessOverdue = (tx: Transaction, entry: KVEntry | undefined): KVEntry | null =>
   entry === undefined || isOverdue(entry, tx.atMs) ? null : entry;

@@ -1,6 +1,7 @@
 // The commands of the `migration` table, and the write freeze that its record puts on the store. Every server obeys
 // them, whichever features it has.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { Migration } from "../../types/migration.ts";
 import type { HealthCheck, NodeService } from "../../types/records.ts";
 import { flag, type Form, integer, list } from "../../util/shape-check.ts";
@@ -12,6 +13,8 @@ import { type ListedTable, TABLE_BY_NAME, type TableName } from "../schema.ts";
 import { migration as migrationTable } from "../tables/migration.ts";
 import type { Transaction } from "./in-progress.ts";
 import { assignVirtualIps } from "./virtual-ip.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "a row from Consul that has one is refused" }>;
 
 /** The tables that are copied from Consul. A row refers only to rows of earlier tables. */
 export const COPIED_TABLES: readonly TableName[] = [

@@ -2,6 +2,7 @@
 // (https://developer.hashicorp.com/consul/api-docs/txn). After a failure the remaining operations still run, so that
 // every error is reported. Then everything is rolled back.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import { type AddedKVVerb, isAddedVerb, type TxnCatalogVerb, type TxnKVVerb } from "../../types/txn-verbs.ts";
 import type { HealthCheck, Indexed, KVEntry, Node, NodeService, Uint64, Unindexed } from "../../types/records.ts";
 import { integer, list, oneOf, optional, text, uint64 } from "../../util/shape-check.ts";
@@ -32,6 +33,8 @@ import { checkForm } from "../tables/checks.ts";
 import { nodeForm } from "../tables/nodes.ts";
 import { serviceForm } from "../tables/services.ts";
 import type { Transaction } from "./in-progress.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "returned with the entry" }>;
 
 export type { TxnCatalogVerb, TxnKVVerb };
 

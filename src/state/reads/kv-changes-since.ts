@@ -2,9 +2,12 @@
 // order. Like kv-replication-feed.ts, it reads the entries' indexes and the tombstones. Each key is reported once, in
 // its current state, however often it changed.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry } from "../../types/records.ts";
 import type { Expiry } from "../kv-deadlines.ts";
 import type { Tables } from "../tables.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an overdue write counts as a deletion" }>;
 
 /** Asks for the changes after `index`, or for all entries if it is 0. */
 export interface SinceArgs {

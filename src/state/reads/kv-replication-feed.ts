@@ -2,12 +2,15 @@
 // writes and deletions since an index in index order. It reads the entries' indexes and the tombstones, so it needs no
 // log. An answer reports when tombstones that the reader has not seen were reaped.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import { linkKey } from "../commands/federation.ts";
 import { prefixEnd } from "../row-key.ts";
 import { ifLasting } from "../kv-deadlines.ts";
 import type { KVVersion } from "../commands/kv-replication-apply.ts";
 import { isStamped, versionOf } from "../kv-version-stamp.ts";
 import type { Tables } from "../tables.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key counts as absent" }>;
 
 /** The size limits of one answer. The first version is always included, however large. */
 export interface FeedLimits {

@@ -1,5 +1,6 @@
 // The store's reads of keys and values, including the feeds for watches and for other datacenters.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry } from "../../types/records.ts";
 import { Expiry } from "../kv-deadlines.ts";
 import type { KeySpan } from "../storage/narrowed-map.ts";
@@ -11,6 +12,8 @@ import type { Read } from "./results.ts";
 import { StoredMap } from "../storage/stored-map.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 import { BaseReads } from "./base.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an overdue key is left out" }>;
 
 /** A key and the ID of the session that holds it. */
 export type Lock = Required<Pick<KVEntry, "Key" | "Session">>;

@@ -1,5 +1,6 @@
 // The table of KV entries and their tombstones. On storage it is read row by row and is never loaded as a whole.
 
+import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry } from "../../types/records.ts";
 import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts";
 import type { BPlusTree } from "../storage/bplus-tree.ts";
@@ -16,6 +17,8 @@ import type { StateStorage } from "../storage/stored-tables.ts";
 import { INDEX_FIELDS, type Table, type TableDescriptor, type TableSnapshot } from "../table-descriptor.ts";
 import { type Floor, type Queue, ReapQueue } from "../tombstone.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "checked, indexed, and hashed if present" }>;
 
 /** The result of a scan is worth a write once it has read this many rows. */
 const LONG_SCAN_ROWS = 128;

@@ -1,11 +1,14 @@
 // Looks in the journal for the change just before a service failed, as the page does. It reads names and never values.
 import type { Agent } from "../../../agent/agent.ts";
 import { type Change, changeBefore, changeOf, HINT_MS, type JournalRow, leadOf } from "../../../causes/changes.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { Journal } from "../../history/journal/journal.ts";
 import type { JournalEntry } from "../../history/journal/rows.ts";
 import { plain, rankOf } from "../logic/finding.ts";
 import type { Decision } from "../logic/machine.ts";
 import { beganMs } from "../logic/record.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "copied to the row that gave a key its TTL" }>;
 
 /** An alert does not wait longer than this for the journal. */
 const SEARCH_MS = 2000;

@@ -7,9 +7,12 @@ import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file
 import { isOverdue } from "../../../state/kv-deadlines.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
 import { StateHash } from "../../../state/state-hash.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { AccessReport } from "../../../types/restore-access.ts";
 import { quote } from "../../../util/quote.ts";
 import { counted } from "./replay.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such keys are counted apart" }>;
 
 type Named = readonly [kind: string, name: string];
 

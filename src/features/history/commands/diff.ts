@@ -5,11 +5,14 @@ import type { Client } from "../../../client/command-client.ts";
 import type { Read, ReadOptions } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";
 import { sameData } from "../../../state/deep-equal.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { ConfigEntry, HealthCheck, Node, NodeService } from "../../../types/records.ts";
 import { SECRET_NAME } from "../endpoints/journal-rows.ts";
 import { without } from "../journal/kept-records.ts";
 import { entryName, type Subject, subjectOf } from "./subject-operands.ts";
 import { changedLines, recordLines, valueLines } from "./text-diff.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
 /** A record as lines of text. `hidden` is what else it holds: that is compared, but not shown. */
 interface Item {

@@ -12,12 +12,15 @@ import { segments } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import type { UndoPreview } from "../../../types/journal.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { Uint64 } from "../../../types/records.ts";
 import { hasNewHolder } from "../endpoints/search-undo-forget.ts";
 import { skipTest } from "../endpoints/keys-for-undo.ts";
 import { differences, entryItems, keyItems, readKeyValues } from "./diff.ts";
 import { rowsTable } from "./print-rows.ts";
 import { entryName, historyOf, type Subject, subjectOf } from "./subject-operands.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key counts as absent, and may be replaced" }>;
 
 const LOST_ROWS_SHOWN = 20;
 const SKIPPED_SHOWN = 20;

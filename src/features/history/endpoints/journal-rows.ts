@@ -6,11 +6,14 @@ import type { Author } from "../../../state/command.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { JournalAuthor, JournalKind, JournalRow } from "../../../types/journal.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../../../types/records.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { equal } from "../../../util/bytes.ts";
 import { isForgotten, without } from "../journal/kept-records.ts";
 import type { JournalEntry, JournalHead } from "../journal/rows.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "shown on the row that gave a key its TTL" }>;
 
 /** Lists of changes end up on screens and in logs, so they leave out values that look like secrets. */
 export const SECRET_NAME: RegExp = /secret|password|token|credential/i;

@@ -10,6 +10,7 @@ import type { StateStore } from "../../../state/store.ts";
 import type { TxnKVVerb, TxnOperation, TxnOutcome } from "../../../state/commands/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HistorySubject, JournalRow } from "../../../types/journal.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { Uint64 } from "../../../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../../../util/shape-check.ts";
 import { EXPIRY_LEVEL } from "../../../version.ts";
@@ -26,6 +27,8 @@ import {
 } from "./journal-rows.ts";
 import { keyRange } from "./past-queries.ts";
 import { checkForm, onlySearches, type SearchEndpoint } from "./journal-query.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an undo that writes the key removes it" }>;
 
 /** Larger values are withheld from a history. */
 export const HISTORY_VALUE_BYTES_MAX: number = 64 * 1024;

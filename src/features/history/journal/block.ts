@@ -2,9 +2,12 @@
 // which it decodes only those that it wants. Blocks are joined by concatenating their columns.
 import { type DecodeOptions, Decoder, Encoder } from "../../../codec/value.ts";
 import type { Author } from "../../../state/command.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { LARGE_BYTES, type Pieces } from "../../../util/pieces.ts";
 import type { JournalEntry, JournalHead, KeptChange } from "./rows.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "stored after a row's two sides, which never have one" }>;
 
 /** Encoded rows, oldest first. */
 export type Block = readonly [heads: Uint8Array, bodies: Pieces];

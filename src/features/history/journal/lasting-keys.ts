@@ -1,7 +1,10 @@
 // The journal knows only lasting keys, so to it an expiring key is absent. See "Expiring keys" in DESIGN.md.
 import { ifLasting } from "../../../state/kv-deadlines.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import type { KeptChange } from "./rows.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key counts as absent" }>;
 
 const expires = (side: object | null): boolean => (side as KVEntry | null)?.ExpiresAtMs !== undefined;
 

@@ -9,9 +9,12 @@ import type { Read } from "../../../state/reads/results.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { HealthCheck, KVEntry } from "../../../types/records.ts";
 import { isForgotten, keptRecord } from "./kept-records.ts";
 import { ARCHIVE_HINT, inRange, type JournalView, notKept } from "./rows.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
 const CHANGES_MAX = 200_000;
 /** A scan passes over newer and expiring keys without a pause. Above this many slices of them, keys are copied. */

@@ -16,6 +16,7 @@ import { READ_NOW } from "../../../rpc/request.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { History, HistorySubject, UndoPreview } from "../../../types/journal.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
 import { equal } from "../../../util/bytes.ts";
@@ -34,6 +35,8 @@ import { timeOf } from "../endpoints/journal-rows.ts";
 import { keptKeys, type KeptKeys, skipTest } from "../endpoints/keys-for-undo.ts";
 import { restoreUndo } from "../undo-restore.ts";
 import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an undo takes such a key for absent" }>;
 
 const LIMIT_DEFAULT = 100;
 

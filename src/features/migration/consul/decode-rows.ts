@@ -3,6 +3,7 @@ import { lenientProxy, proxyRecord } from "../../../config/definitions/proxy-def
 import { checkDefinition } from "../../../endpoint/check-definition.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { defaultPort } from "../../../types/default-port.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type {
   AutopilotConfig,
   HealthCheck,
@@ -31,6 +32,8 @@ import {
 } from "../../../util/decode-json.ts";
 import { toUserMap } from "../../../util/user-map.ts";
 import { binary, indexes } from "./go-types.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "Consul's keys have none" }>;
 
 const texts = nullable(list(string));
 const textMap = nullable(map(string));

@@ -4,6 +4,7 @@ import { loadPatterns } from "../../../filter/regex.ts";
 import { fold } from "../../../state/row-key.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import { parseDuration } from "../../../util/duration.ts";
 import type { Pause } from "../../../util/interruptible-work.ts";
 import { ACL_TO_CONSUL } from "./acl-rows.ts";
@@ -17,6 +18,8 @@ import { SLICE_RECORDS, TYPE } from "./state-bin-layout.ts";
 import { makeRestorable } from "./values-that-crash-consul.ts";
 import { dropOrphans } from "./cross-check-rows.ts";
 import { RowSet } from "./row-set.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out, and reported as a loss" }>;
 
 /** The rows to write, such as a `StateSnapshot`. Their order does not matter. */
 export interface RowSource {

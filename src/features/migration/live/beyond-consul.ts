@@ -1,9 +1,12 @@
 // Recognises the writes that Consul must never get. It would answer `true` to `?ttl=`, and keep the key for ever.
+import type { KeyFields } from "../../../types/key-fields.ts";
 import { isAddedVerb } from "../../../types/txn-verbs.ts";
 import { text } from "../../../util/bytes.ts";
 import { isObject } from "../../../util/is-object.ts";
 import type { ConsulCall } from "../agent-migration.ts";
 import { Target } from "./request-url.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "a write that sets it must not reach Consul" }>;
 
 /** True for a write with a TTL, and for a transaction with a verb that Consul lacks. */
 export function isBeyondConsul({ method, target, body }: ConsulCall): boolean {

@@ -6,9 +6,12 @@ import { fold } from "../../../state/row-key.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import type { StateStore } from "../../../state/store.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { HealthCheck, KVEntry, Node, Session } from "../../../types/records.ts";
 import { equal } from "../../../util/bytes.ts";
 import type { RowSet } from "../consul/row-set.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "compared" }>;
 
 /** Replaces `serfHealth` in Consul, whose leader removes a node that has that check but is not in its pool. */
 export const MOVED_CHECK = "proconsul";

@@ -4,6 +4,7 @@ import { callAction } from "../../../rpc/forward-request.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { MigrationCheck, MigrationPhase, MigrationStep } from "../../../types/migration.ts";
 import { leftOutLines } from "../../../util/print-left-out.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
@@ -39,6 +40,8 @@ import {
   type Survey,
 } from "./preflight.ts";
 import { NO_MIGRATION, type Task } from "./leader-task.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out of what Consul should have" }>;
 
 /** What a step needs from its server. */
 export interface StepHost {

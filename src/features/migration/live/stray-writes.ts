@@ -2,11 +2,14 @@
 import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { fold, keyOf } from "../../../state/row-key.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { ConfigEntry, Indexed, KVEntry, Node, Session, UserMap } from "../../../types/records.ts";
 import { equal } from "../../../util/bytes.ts";
 import type { ConsulState } from "../consul/snapshot-to-rows.ts";
 import { liveAgents, MOVED_CHECK, nodeNames, on, type Rows, rowsOf, SERVER_SERVICE } from "./compare-rows.ts";
 import type { Task } from "./leader-task.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
 /** The two sides, and the index up to which the store has Consul's writes. */
 interface Sides {

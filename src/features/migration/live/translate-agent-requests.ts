@@ -12,6 +12,7 @@ import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../../state/commands/catalog.ts";
 import type { InstanceHealth } from "../../../state/reads/results.ts";
 import { OperationalError } from "../../../types/error.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import type { HealthCheck, KVEntry, Node, NodeService, PreparedQuery, UserMap } from "../../../types/records.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { healthIngress } from "../../mesh/endpoints/gateways.ts";
@@ -22,6 +23,8 @@ import { serveEither } from "./agent-front.ts";
 import { MOVED_CHECK } from "./compare-rows.ts";
 import { Target } from "./request-url.ts";
 import * as catalog from "../../../endpoint/catalog.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "Consul's keys have none" }>;
 
 interface Translation<A, R, J> {
   /** The part after `/v1/`. */

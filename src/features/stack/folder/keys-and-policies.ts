@@ -1,6 +1,7 @@
 // Keys and policies. A file holds the value or the rules, and a labelled block holds what a file cannot say.
 import { parsePolicy } from "../../../acl/policy.ts";
 import { kvKeyProblem } from "../../../http/routes/kv.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { utf8, wellFormed } from "../../../util/bytes.ts";
 import { bool, list, object, raw, string, uint64 } from "../../../util/decode-json.ts";
@@ -17,6 +18,8 @@ import { warnOfIgnored } from "./policy-warnings.ts";
 import { expectedNames } from "./problems.ts";
 import { FromEnv, isData, lineIn, marked, type Spot, textOf, variableAt } from "./source.ts";
 import type { FoundFile } from "./walk.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "a folder cannot set it" }>;
 
 const keyBlock = object({ value: string, base64: string, from_env: raw, flags: uint64, seed: bool, ttl: raw });
 const KEY_REFUSALS: Refusals = new Map([

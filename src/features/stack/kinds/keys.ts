@@ -3,9 +3,12 @@ import type { WireKeyValue } from "../../../client/kv/requests.ts";
 import { lockFlags } from "../../../client/locks/lock.ts";
 import { semaphoreFlags } from "../../../client/locks/semaphore.ts";
 import { ClientError, segments, type Transport } from "../../../client/transport.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import { quote } from "../../../util/quote.ts";
 import { RESERVED_PREFIX } from "../types.ts";
 import { hidden, type KindApi, mapReads, type Present, readWhole } from "./kind.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "copied to the body, and raised as an objection" }>;
 
 /** With more top folders than this, all keys are read at once. */
 const PREFIXES_MAX = 200;

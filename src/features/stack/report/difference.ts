@@ -1,6 +1,7 @@
 // What differs within one record: by fields in JSON, by lines in texts, and by size in anything else.
 import { count } from "../../../causes/words.ts";
 import { sameData } from "../../../state/deep-equal.ts";
+import type { KeyFields } from "../../../types/key-fields.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { isUtf8, text } from "../../../util/bytes.ts";
 import { isObject } from "../../../util/is-object.ts";
@@ -8,6 +9,8 @@ import { JsonError, parseJson } from "../../../util/json.ts";
 import { alignedLines } from "../../history/commands/text-diff.ts";
 import type { Body, Change } from "../types.ts";
 import { cut } from "./safe-text.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "shown as removed" }>;
 
 /** `brief` stands beside the record's name. Each of `lines` starts with "-", "+", "~" or a space, and then a space. */
 export interface Difference {
