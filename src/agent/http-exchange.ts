@@ -5,6 +5,7 @@ import { inTime, unlessAborted } from "../host/unless-aborted.ts";
 import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
+import { readUpTo } from "../util/chunks.ts";
 
 /** An HTTP request without its abort signal. */
 export type Asked = Omit<HttpProbeRequest, "signal">;
@@ -79,18 +80,10 @@ async function readHead(
 ): Promise<Uint8Array> {
   if (body === null) return new Uint8Array(0);
   const reader = body.getReader();
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  try {
-    while (length < maxBytes) {
-      const { done, value } = await unlessAborted(reader.read(), signal);
-      if (done) break;
-      chunks.push(value);
-      length += value.length;
-    }
-  } catch {
-    // The headers arrived, so the status is still valid.
-  }
+  // An error only ends the body: the headers arrived, so the status is still valid.
+  const read = () => unlessAborted(reader.read(), signal).catch(() => ({}));
+  // One less, so that a full head does not wait for another chunk.
+  const { chunks } = await readUpTo(read, maxBytes - 1);
   // Do not wait for the connection to close.
   void reader.cancel().catch(() => {});
   return concat(chunks).subarray(0, maxBytes);

@@ -18,6 +18,36 @@ export async function gathered(chunks: AsyncIterable<Uint8Array>): Promise<Uint8
   return concat(all);
 }
 
+/** Like `gathered`, but ends the stream and returns null as soon as it exceeds `bytesMax`. */
+export async function gatheredUpTo(
+  stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  bytesMax: number,
+): Promise<Uint8Array | null> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of stream) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) return null;
+    chunks.push(chunk);
+  }
+  return concat(chunks);
+}
+
+/** Calls `read` until it gives no value, or the chunks exceed `bytesMax`. The rest of the stream is the caller's. */
+export async function readUpTo(
+  read: () => Promise<{ value?: Uint8Array }> | undefined,
+  bytesMax: number,
+): Promise<{ chunks: Uint8Array[]; isWhole: boolean }> {
+  const chunks: Uint8Array[] = [];
+  for (let bytes = 0; bytes <= bytesMax;) {
+    const chunk = (await read())?.value;
+    if (chunk === undefined) return { chunks, isWhole: true };
+    chunks.push(chunk);
+    bytes += chunk.length;
+  }
+  return { chunks, isWhole: false };
+}
+
 /** Parts of equal length, and then the last one, which is empty only if there are no bytes. */
 export type Parts = AsyncGenerator<{ data: Uint8Array; isLast: boolean }>;
 

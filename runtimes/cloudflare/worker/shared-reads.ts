@@ -2,6 +2,7 @@
 // Requests share only data, never a promise or a stream: workerd drops those with the request that made them.
 import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { concat } from "../../../src/util/bytes.ts";
+import { readUpTo } from "../../../src/util/chunks.ts";
 import { TOKEN_HEADER } from "../acl-mismatch.ts";
 import { deadlineOf } from "../answer-deadline.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
@@ -138,13 +139,8 @@ function drop(key: string): void {
 /** The whole body. If it is too large to share, a stream of it, which reads on as its client does. */
 async function gathered({ body }: Response): Promise<Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array>> {
   const reader = body?.getReader();
-  const chunks: Uint8Array[] = [];
-  for (let length = 0; length <= ANSWER_BYTES_MAX;) {
-    const { value } = (await reader?.read()) ?? {};
-    if (value === undefined) return concat(chunks);
-    chunks.push(value);
-    length += value.length;
-  }
+  const { chunks, isWhole } = await readUpTo(() => reader?.read(), ANSWER_BYTES_MAX);
+  if (isWhole) return concat(chunks);
   return new ReadableStream({
     async pull(controller) {
       const chunk = chunks.shift() ?? (await reader?.read())?.value;

@@ -2,7 +2,8 @@
 // and errors are those of a single read. The reads are not one snapshot: a transaction gives that.
 import { OperationalError } from "../../types/error.ts";
 import type { BatchAnswer } from "../../types/read-batch.ts";
-import { concat, text, utf8 } from "../../util/bytes.ts";
+import { text, utf8 } from "../../util/bytes.ts";
+import { gatheredUpTo } from "../../util/chunks.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import type { Reply, ReplyBody } from "../reply.ts";
 
@@ -74,17 +75,7 @@ async function bytesOf(body: ReplyBody): Promise<Uint8Array | null> {
     if ((body?.length ?? 0) > BATCH_BYTES_MAX) return null;
     return body instanceof Uint8Array ? body : utf8(body ?? "");
   }
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const chunk of body) {
-      if ((bytes += chunk.length) > BATCH_BYTES_MAX) return null;
-      chunks.push(chunk);
-    }
-  } catch {
-    return null;
-  }
-  return concat(chunks);
+  return gatheredUpTo(body, BATCH_BYTES_MAX).catch(() => null);
 }
 
 function consulHeaders(headers: readonly string[]): Record<string, string> {

@@ -3,6 +3,7 @@ import { inTime, unlessAborted } from "../../../host/unless-aborted.ts";
 import type { HttpProbeAnswer } from "../../../platform.ts";
 import { refused } from "../../../types/error.ts";
 import { concat, text } from "../../../util/bytes.ts";
+import { readUpTo } from "../../../util/chunks.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
 import { statusWithCause } from "../../../util/unsent-status.ts";
 import { isHttpUrl, type Remote } from "../config-and-algorithms.ts";
@@ -91,13 +92,8 @@ async function readJson({ status, body }: Reply, signal: AbortSignal): Promise<u
     if (status >= 300 && status < 400) throw new Error("the reply is a redirect: configure the final URL instead");
     if (status < 200 || status >= 400 || reader === undefined)
       throw new Error(`the reply has status ${statusWithCause(status)}`);
-    const chunks: Uint8Array[] = [];
-    for (let length = 0; length <= BODY_BYTES_MAX;) {
-      const { done, value } = await unlessAborted(reader.read(), signal);
-      if (done) return JSON.parse(text(concat(chunks)));
-      chunks.push(value);
-      length += value.length;
-    }
+    const { chunks, isWhole } = await readUpTo(() => unlessAborted(reader.read(), signal), BODY_BYTES_MAX);
+    if (isWhole) return JSON.parse(text(concat(chunks)));
     throw new Error(`the reply is larger than ${BODY_BYTES_MAX} bytes`);
   } finally {
     void reader?.cancel().catch(() => {});
