@@ -1,4 +1,5 @@
 // Compresses replies for clients that accept gzip. A shared reply is compressed only once.
+import { gzipWhole } from "../host/gzip-whole.ts";
 import type { Platform } from "../platform.ts";
 import { AgedReply, type Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
@@ -27,7 +28,7 @@ export function acceptsGzip(request: HttpRequest): boolean {
 const compressed = new WeakMap<Reply, Reply | Promise<Reply>>();
 
 /** The reply with its body compressed. */
-export function gzipped(reply: Reply, gzip: Platform["gzip"] = gzipByStream): Reply | Promise<Reply> {
+export function gzipped(reply: Reply, gzip: Platform["gzip"] = gzipWhole): Reply | Promise<Reply> {
   if (reply instanceof AgedReply) {
     const origin = gzipped(reply.origin, gzip);
     return origin instanceof Promise ? origin.then((done) => reply.on(done)) : reply.on(origin);
@@ -42,11 +43,4 @@ export function gzipped(reply: Reply, gzip: Platform["gzip"] = gzipByStream): Re
     compressed.set(reply, result);
   }
   return result;
-}
-
-async function gzipByStream(body: string | Uint8Array): Promise<Uint8Array<ArrayBuffer>> {
-  const stream = new Blob([body as string | Uint8Array<ArrayBuffer>])
-    .stream()
-    .pipeThrough(new CompressionStream("gzip"));
-  return new Uint8Array(await new Response(stream).arrayBuffer());
 }

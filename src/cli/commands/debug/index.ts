@@ -1,5 +1,6 @@
 // `debug`: records an agent for a while and writes an archive. https://developer.hashicorp.com/consul/commands/debug
 import { createClient } from "../../../client/command-client.ts";
+import { gzipWhole } from "../../../host/gzip-whole.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
@@ -117,9 +118,8 @@ async function writeArchive(call: Invocation, output: string, files: Capture["fi
     .replace(/^$|^\.|[^\w.-]/g, "_")
     .slice(0, FOLDER_CHARS_MAX);
   const entries = [...files].map(([name, bytes]) => ({ name: `${folder}/${name}`, bytes }));
-  const tar = new Blob(packTar(entries, { mtime: Math.floor(call.io.wall() / 1000) }) as BlobPart[]);
-  const gzipped = await new Response(tar.stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer();
-  await call.writeFile(`${output}.tar.gz`, new Uint8Array(gzipped), PRIVATE);
+  const tar = packTar(entries, { mtime: Math.floor(call.io.wall() / 1000) });
+  await call.writeFile(`${output}.tar.gz`, await gzipWhole(tar), PRIVATE);
 }
 
 async function writeFolder(call: Invocation, output: string, files: Capture["files"]): Promise<void> {
