@@ -7,6 +7,7 @@ import type { Peers } from "../../src/platform.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
+import { joinHostPort } from "../../src/util/ip-address.ts";
 import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import { readBody } from "./peers/call-body.ts";
@@ -92,7 +93,7 @@ export function connectionPool(options: AgentOptions, dial?: Dial): Agent {
   if (dial === undefined) return agent;
   agent.createConnection = ({ host, port }, callback) => {
     const done = callback as (error: Error | null, socket?: Socket) => void;
-    dial(host?.includes(":") ? `[${host}]:${port}` : `${host}:${port}`, { timeoutMs: DIAL_MS }).then(
+    dial(joinHostPort(String(host), Number(port)), { timeoutMs: DIAL_MS }).then(
       (socket) => done(null, socket),
       (error: Error) => done(new OperationalError("unreachable", error.message, { cause: error })),
     );

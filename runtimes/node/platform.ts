@@ -23,6 +23,7 @@ import type {
   RotatedFileOptions,
   TcpProbe,
 } from "../../src/platform.ts";
+import { joinHostPort } from "../../src/util/ip-address.ts";
 import { readableError } from "./file-error.ts";
 import { hostFacts, ownAddresses, runtimeFacts } from "./host/facts.ts";
 import { dialCheck } from "./checks/check-dial.ts";
@@ -223,7 +224,7 @@ export class NodePlatform implements Platform {
 }
 
 async function connectTcp(host: string, port: number, timeoutMs: number, tls?: ConnectionOptions): Promise<void> {
-  const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+  const address = joinHostPort(host, port);
   const late = new AbortController();
   const timer = setTimeout(() => late.abort(), timeoutMs);
   try {

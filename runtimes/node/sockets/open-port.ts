@@ -2,7 +2,7 @@
 // TLS: it is given each connection after the handshake.
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { OperationalError } from "../../../src/types/error.ts";
-import { plainAddress } from "../../../src/util/ip-address.ts";
+import { plainAddress, joinHostPort } from "../../../src/util/ip-address.ts";
 import { bindUnix, type UnixSocket } from "./unix-socket.ts";
 import { keepAlive } from "./keep-alive.ts";
 import { REPORTS_MISSING_ADDRESS_AS_EINVAL } from "../workarounds.ts";
@@ -108,7 +108,7 @@ export const withoutHandshake: TlsAcceptor = (socket, ready) => ready(socket);
 
 /** Builds an error that names the address that could not be bound, and how to fix it. */
 export function listenError(error: NodeJS.ErrnoException, address: string, port: number): OperationalError {
-  const where = `${address.includes(":") ? `[${address}]` : address}:${port}`;
+  const where = joinHostPort(address, port);
   const why =
     error.code === "EADDRINUSE"
       ? "the port is in use; stop the other process or choose another port"

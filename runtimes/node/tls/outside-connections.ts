@@ -1,6 +1,7 @@
 // Opens verified TLS connections to anything but another agent, directly or through the environment's proxy.
 import { Agent, type AgentOptions } from "node:https";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
+import { joinHostPort } from "../../../src/util/ip-address.ts";
 import { checkTlsOptions } from "../checks/check-tls.ts";
 import { tunnel } from "../checks/http-proxy.ts";
 import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
@@ -62,7 +63,7 @@ export const trustedPool = (tls: ConnectionOptions, options: AgentOptions, signa
 /** Like `trustedPool`, but through the proxy that the environment names. */
 export const proxiedPool = (tls: ConnectionOptions, options: AgentOptions, environment: Environment): Agent =>
   poolOf(options, ({ host = "", port }) => {
-    const url = new URL(`https://${host.includes(":") ? `[${host}]` : host}:${port}`);
+    const url = new URL(`https://${joinHostPort(host, Number(port))}`);
     return inTime((late) => connectToUrl(url, tls, environment, late));
   });
 

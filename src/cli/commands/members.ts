@@ -1,5 +1,6 @@
 // `members`: the gossip pool as the agent sees it.
 import type { AgentMember } from "../../client/types.ts";
+import { joinHostPort } from "../../util/ip-address.ts";
 import { compileRegexp } from "../cli-error.ts";
 import type { Command } from "../command.ts";
 import { columns } from "../table.ts";
@@ -47,7 +48,7 @@ function usual(shown: AgentMember[]): string[][] {
     const build = (Tags.build ?? "").split(":")[0] ?? "";
     return [
       member.Name,
-      hostPort(member),
+      joinHostPort(member.Addr, member.Port),
       statusName(member),
       typeName(member),
       build,
@@ -65,7 +66,7 @@ function detailed(shown: AgentMember[]): string[][] {
     const tags = Object.entries(member.Tags)
       .map(([key, value]) => `${key}=${value}`)
       .sort();
-    return [member.Name, hostPort(member), statusName(member), tags.join(",")];
+    return [member.Name, joinHostPort(member.Addr, member.Port), statusName(member), tags.join(",")];
   });
   return [["Node", "Address", "Status", "Tags"], ...rows];
 }
@@ -80,10 +81,6 @@ function typeName({ Tags }: AgentMember): string {
 
 function segmentName(member: AgentMember): string {
   return member.Tags.segment || (typeName(member) === "server" ? "<all>" : "<default>");
-}
-
-function hostPort({ Addr, Port }: AgentMember): string {
-  return Addr.includes(":") ? `[${Addr}]:${Port}` : `${Addr}:${Port}`;
 }
 
 /** Sorts servers first, then by partition, segment and name. */

@@ -1,4 +1,5 @@
 // Replays the moment that a `backup` command asks for, and describes the result.
+import { count } from "../../../causes/words.ts";
 import { CliError, type Invocation } from "../../../cli/command.ts";
 import { localTime, parseLocalMoment } from "../../../cli/moment.ts";
 import { isFrozen } from "../../../state/commands/source-of-truth-fence.ts";
@@ -38,7 +39,7 @@ export async function replayAsked(call: Invocation, opened: OpenArchive): Promis
     call.warn(
       "This state is only a copy of Consul, from before a migration's switch. It may be outdated or incomplete.",
     );
-  const counts = `${counted(kvEntries, "key")}, ${counted(serviceInstances, "instance")}`;
+  const counts = `${count(kvEntries, "key")}, ${count(serviceInstances, "instance")}`;
   call.print(`Restored in memory: index ${store.lastIndex}, written ${localTime(atMs)}, ${counts}.`);
   if (replayed.isNewest) printEnd(call, opened, survey, replayed.timeline, store.lastIndex);
   return replayed;
@@ -48,11 +49,6 @@ export async function replayAsked(call: Invocation, opened: OpenArchive): Promis
 export async function confirmHash(call: Invocation, replayed: Replayed): Promise<void> {
   if (await replayed.confirm().catch(withAdvice)) call.print("The state hash is the one the servers had.");
   else call.warn("The checksums are right, but the archive has no state hash for its last entries.");
-}
-
-/** Formats "1 key" or "51,204 keys". */
-export function counted(count: number, one: string, many: string = `${one}s`): string {
-  return `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
 }
 
 function withAdvice(error: unknown): never {

@@ -1,4 +1,5 @@
 // Says what a restore would change, by comparing the backup with a snapshot of the datacenter.
+import { count } from "../../../causes/words.ts";
 import type { Invocation } from "../../../cli/command.ts";
 import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
 import type { Client } from "../../../client/command-client.ts";
@@ -10,7 +11,6 @@ import { StateHash } from "../../../state/state-hash.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { AccessReport } from "../../../types/restore-access.ts";
 import { quote } from "../../../util/quote.ts";
-import { counted } from "./replay.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such keys are counted apart" }>;
 
@@ -58,7 +58,7 @@ export async function printChanges(
 function summaryOf(records: readonly Named[]): string {
   const counts = new Map<string, number>();
   for (const [kind] of records) counts.set(kind, (counts.get(kind) ?? 0) + 1);
-  return Array.from(counts, ([kind, count]) => counted(count, kind, `${kind.replace(/(?<!e)y$/, "ie")}s`)).join(", ");
+  return Array.from(counts, ([kind, amount]) => count(amount, kind, `${kind.replace(/(?<!e)y$/, "ie")}s`)).join(", ");
 }
 
 function hashOf(record: SnapshotRecord): string {

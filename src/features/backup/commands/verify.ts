@@ -1,4 +1,5 @@
 // `backup verify`: restores one moment, the new snapshots or the whole archive in memory.
+import { count } from "../../../causes/words.ts";
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { type Archive, wrongKey } from "../archive/archive-and-encryption.ts";
@@ -8,7 +9,7 @@ import { chainOf, type Run, type Survey, survey } from "../archive/list-contents
 import { selectRuns } from "../archive/timelines.ts";
 import { openArchive } from "./archive-flags.ts";
 import { checkEnds } from "./proof-report.ts";
-import { confirmHash, counted, replayAsked } from "./replay.ts";
+import { confirmHash, replayAsked } from "./replay.ts";
 
 /** Runs the command. */
 export async function verifyBackups(call: Invocation): Promise<number> {
@@ -33,7 +34,7 @@ async function verifyNew(call: Invocation, archive: Archive, found: Survey, runs
   const [newest] = chainOf(runs.at(-1) as Run);
   if (!canReplay(archive, newest)) return keyErrors(archive, [newest]);
   const proofs = await proveNew(archive, runs, call.io.wall());
-  call.print(`Proved ${counted(proofs.filter(({ damage }) => damage === "").length, "new snapshot")}.`);
+  call.print(`Proved ${count(proofs.filter(({ damage }) => damage === "").length, "new snapshot")}.`);
   const { timeline, number } = newest.record;
   const later = found.problems.find((each) => each.run > number && (each.timeline || timeline) === timeline);
   const lost = later?.error ?? (await holeInNewest(archive, found, timeline));
@@ -44,7 +45,7 @@ async function verifyAll(call: Invocation, archive: Archive, found: Survey, runs
   const { damage, proofs, locked } = await verify(archive, found, runs, call.io.wall());
   if (damage.length === 0 && proofs.size > 0)
     call.print(
-      `Restored ${counted(proofs.size, "snapshot")} and the log in memory. Every state hash is the one the servers had.`,
+      `Restored ${count(proofs.size, "snapshot")} and the log in memory. Every state hash is the one the servers had.`,
     );
   try {
     for (const [run, proof] of proofs) await recordProof(archive, run, proof);
