@@ -13,7 +13,7 @@ export const TOKEN_HEADER = "x-proconsul-token";
 export const givenToken = (request: Request): string => decodeURIComponent(request.headers.get(TOKEN_HEADER) ?? "");
 
 /** Returns a stub that marks its requests if ACLs are on. */
-export function marking(stub: ObjectStub, hasAcls: boolean): ObjectStub {
+export function withAclMark(stub: ObjectStub, hasAcls: boolean): ObjectStub {
   if (!hasAcls) return stub;
   return {
     fetch(request) {

@@ -6,7 +6,7 @@ import type { SAME_WORKER } from "../../../src/rpc/gateway-incoming.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
 import type { ObjectNamespace } from "../object-state.ts";
-import { marking } from "../acl-mismatch.ts";
+import { withAclMark } from "../acl-mismatch.ts";
 import { limitedBody } from "../limited-body.ts";
 
 /** Maximum size of a call. An object has 128 MB of memory. */
@@ -51,7 +51,7 @@ export function toObject(objects: ObjectNamespace, request: Request, hasAcls: bo
   const datacenter = hostname.slice(0, -OBJECT_HOST.length);
   const inner = new Request(request);
   inner.headers.set(DATACENTER_HEADER, datacenter);
-  return marking(objects.get(objects.idFromName(datacenter)), hasAcls).fetch(inner);
+  return withAclMark(objects.get(objects.idFromName(datacenter)), hasAcls).fetch(inner);
 }
 
 /** An object is the only server of its datacenter. It calls only gateways, and uses `fetch` for that. */

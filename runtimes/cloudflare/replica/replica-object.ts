@@ -3,7 +3,7 @@
 import { Timers } from "../../../src/host/timers.ts";
 import { answerDns, DNS_SERVICES_MAX, packetRequest } from "../dns-over-https.ts";
 import { secretRefusal } from "../replaced-secret.ts";
-import { held } from "../worker/held-watches.ts";
+import { heldWatch } from "../worker/held-watches.ts";
 import { DATACENTER_HEADER, DNS_PATH, REPLICA_HEADER } from "../object-protocol.ts";
 import type { ObjectState, ObjectStub } from "../object-state.ts";
 import { RegionReplica, type StaleAnswer } from "./replica.ts";
@@ -15,7 +15,7 @@ import { isStaleBatch, staleQuestionOf } from "../worker/stale-reads.ts";
 import { BATCH_READS_MAX, batchAnswers } from "../../../src/http/routes/batch-answers.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
-import { givenToken, marking, TOKEN_HEADER, unmarked } from "../acl-mismatch.ts";
+import { givenToken, TOKEN_HEADER, unmarked, withAclMark } from "../acl-mismatch.ts";
 import { configOf } from "../datacenter/agent-settings.ts";
 
 /** The class to bind as `REPLICA`. */
@@ -67,11 +67,11 @@ export class ReplicaObject {
     const object = (): ObjectStub => this.#object(config);
     const question = staleQuestionOf(new URL(request.url), config.datacenter);
     const answer = question === null ? null : await this.#of(config).ask(question, givenToken(request));
-    return answer === null ? (held(request, request, object) ?? object().fetch(request)) : this.#response(answer);
+    return answer === null ? (heldWatch(request, request, object) ?? object().fetch(request)) : this.#response(answer);
   }
 
   #object({ datacenter, acl }: AgentConfig): ObjectStub {
-    return marking(objectOf(this.#environment, datacenter), acl.enabled);
+    return withAclMark(objectOf(this.#environment, datacenter), acl.enabled);
   }
 
   #of(config: AgentConfig): RegionReplica {

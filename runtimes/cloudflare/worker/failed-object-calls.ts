@@ -17,7 +17,7 @@ const PAUSES_MS = [50, 200, 800];
  * Returns a stub that repeats reads after a reset, and turns other failures into replies.
  * @param reach returns a fresh stub, since one that has failed stays unusable
  */
-export const surviving = (reach: () => ObjectStub): ObjectStub => ({
+export const survivingResets = (reach: () => ObjectStub): ObjectStub => ({
   async fetch(request) {
     const isRead = request.method === "GET" || request.method === "HEAD";
     for (let tries = 0; ; tries++) {

@@ -35,7 +35,7 @@ const BLOCKING = /^\/v1\/(?:kv|catalog|health|session|coordinate|query|config|ev
 type Reach = () => ObjectStub;
 
 /** Serves a watch or a blocking query. Returns null for other requests. `inner` is the request for the object. */
-export function held(request: Request, inner: Request, object: Reach): Promise<Response> | null {
+export function heldWatch(request: Request, inner: Request, object: Reach): Promise<Response> | null {
   if (request.method !== "GET" || request.headers.has("upgrade")) return null;
   const { pathname, search, searchParams } = new URL(inner.url);
   if (searchParams.has("at")) return null;

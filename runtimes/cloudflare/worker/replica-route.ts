@@ -1,5 +1,5 @@
 // Routes stale reads and DNS queries to the nearest replica. It is loaded only if REPLICA_REGIONS is set.
-import { marking } from "../acl-mismatch.ts";
+import { withAclMark } from "../acl-mismatch.ts";
 import { DNS_PATH, replicaName } from "../object-protocol.ts";
 import type { AskerPlace } from "../regions.ts";
 import { type Environment, replicaRegionOf } from "../worker-variables.ts";
@@ -29,7 +29,7 @@ export async function askReplica(
   if (replicas === undefined || region === null) return null;
   try {
     const replica = replicas.get(replicas.idFromName(replicaName(datacenter, region)), { locationHint: region });
-    return await marking(replica, hasAcls).fetch(inner.clone());
+    return await withAclMark(replica, hasAcls).fetch(inner.clone());
   } catch (error) {
     // Its readers would overload the datacenter too, which also holds the locks and takes the heartbeats.
     return (error as CallError | null)?.overloaded === true ? failure(error, true, true) : null;

@@ -1,7 +1,7 @@
 // Routes `/witness/<datacenter>/…` to the witness of a datacenter listed in WITNESS_FOR.
 import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
 import type { Environment } from "../worker-variables.ts";
-import { surviving } from "./failed-object-calls.ts";
+import { survivingResets } from "./failed-object-calls.ts";
 
 /** Splits a witness path into the datacenter and the call's path. Returns null for other paths. */
 export function witnessPathOf(path: string): { datacenter: string; path: string } | null {
@@ -24,5 +24,5 @@ export function answerWitness(request: Request, path: string, environment: Envir
     return Promise.resolve(new Response(why, { status: 404 }));
   }
   const place = locationHint === "" ? {} : { locationHint };
-  return surviving(() => objects.get(objects.idFromName(datacenter), place)).fetch(request);
+  return survivingResets(() => objects.get(objects.idFromName(datacenter), place)).fetch(request);
 }

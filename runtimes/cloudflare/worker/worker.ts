@@ -3,14 +3,14 @@
 import { jurisdictionFault } from "../jurisdiction.ts";
 import { IS_SECRET_HEADER, isSecret } from "../replaced-secret.ts";
 import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRefusal } from "./secret-guard.ts";
-import { held } from "./held-watches.ts";
+import { heldWatch } from "./held-watches.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
 import type { AskerPlace } from "../regions.ts";
 import { type Bindings, datacentersOf, type Environment, environmentOf, objectOf } from "../worker-variables.ts";
-import { surviving } from "./failed-object-calls.ts";
+import { survivingResets } from "./failed-object-calls.ts";
 import { answerWitness } from "./witness-route.ts";
-import { marking, TOKEN_HEADER } from "../acl-mismatch.ts";
+import { TOKEN_HEADER, withAclMark } from "../acl-mismatch.ts";
 import { workerConfig } from "./worker-config.ts";
 
 const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-Token";
@@ -35,7 +35,7 @@ export async function answer(request: Request, bindings: Bindings, isOwn: boolea
   if (origin !== "" && isPreflight(request)) return preflight(origin);
   const response = await guarded(request, url, environment, hasAcls, isOwn);
   if (response.status === 101) return response;
-  return allowing(origin, hasAcls || environment.PROCONSUL_TOKEN ? asPrivate(response, url.pathname) : response);
+  return allowingOrigin(origin, hasAcls || environment.PROCONSUL_TOKEN ? asPrivate(response, url.pathname) : response);
 }
 
 /** Answers a request that needs the secret or a token. */
@@ -63,22 +63,23 @@ async function guarded(
     inner.headers.set(TOKEN_HEADER, encodeURIComponent(token));
     inner.headers.set(IS_SECRET_HEADER, String(isSecret(token, environment)));
   }
-  const object = (): ObjectStub => surviving(() => marking(objectOf(environment, datacenter), hasAcls));
+  const freshStub = (): ObjectStub => withAclMark(objectOf(environment, datacenter), hasAcls);
+  const object = (): ObjectStub => survivingResets(freshStub);
   // Blocking queries for an external datacenter must be held by the object, which forwards them.
   const isElsewhere = !datacentersOf(environment).includes(url.searchParams.get("dc") ?? datacenter);
   const replicas = isElsewhere || !environment.REPLICA_REGIONS ? null : await import("./replica-route.ts");
   const ask = async (): Promise<Response> =>
     (await replicas?.askReplica(inner, datacenter, environment, placeOf(request), hasAcls)) ??
-    (isElsewhere ? null : held(request, inner, object)) ??
+    (isElsewhere ? null : heldWatch(request, inner, object)) ??
     object().fetch(inner);
-  return sharing(inner, url, environment, ask);
+  return sharingStaleReads(inner, url, environment, ask);
 }
 
 /** Loaded with the first stale read. Until then, a write has nothing to drop. */
 let shared: typeof import("./shared-reads.ts") | undefined;
 
 /** Lets stale reads share their answers, until a request passes that may have changed them. */
-async function sharing(
+async function sharingStaleReads(
   inner: Request,
   url: URL,
   environment: Environment,
@@ -91,7 +92,7 @@ async function sharing(
 }
 
 /** Lets pages of `origin` read a reply that the agent has not made, and so has not marked. */
-function allowing(origin: string, response: Response): Response {
+function allowingOrigin(origin: string, response: Response): Response {
   if (origin === "" || response.headers.has("access-control-allow-origin")) return response;
   const copy = new Response(response.body, response);
   copy.headers.set("Access-Control-Allow-Origin", origin);
