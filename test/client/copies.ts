@@ -18,7 +18,7 @@ export interface Copies {
   readonly agent: TestAgent;
   readonly clock: FakeClock;
   copy(): Copy;
-  pass(ms: number): Promise<void>;
+  advance(ms: number): Promise<void>;
   /** Lets time pass until the condition holds, and returns how long that took. */
   until(condition: () => unknown, mostMs: number): Promise<number>;
   /** Lets time pass until the promise settles. */
@@ -30,7 +30,7 @@ export async function copies(t: TestContext, options: TestAgentOptions & { asCon
   const agent = await startTestAgent(options);
   t.after(() => agent.stop());
   const clock = new FakeClock();
-  const pass = async (ms: number): Promise<void> => {
+  const advance = async (ms: number): Promise<void> => {
     for (let left = ms; left > 0; left -= STEP_MS) {
       await agent.advance(Math.min(left, STEP_MS));
       await clock.advance(Math.min(left, STEP_MS));
@@ -39,7 +39,7 @@ export async function copies(t: TestContext, options: TestAgentOptions & { asCon
   };
   const until: Copies["until"] = async (condition, mostMs) => {
     const since = clock.now();
-    for (await pass(0); !(await condition()); await pass(STEP_MS))
+    for (await advance(0); !(await condition()); await advance(STEP_MS))
       if (clock.now() - since > mostMs) throw new Error(`not within ${mostMs} ms: ${String(condition)}`);
     return clock.now() - since;
   };
@@ -86,7 +86,7 @@ export async function copies(t: TestContext, options: TestAgentOptions & { asCon
     agent,
     clock,
     copy,
-    pass,
+    advance,
     until,
     async whilst(promise, mostMs = 60_000) {
       let isSettled = false;

@@ -16,9 +16,9 @@ for (const fault of FAULTS) {
     const lock = await copy.client.lock("k", quiet);
     for (let round = 0; round < 12; round++) {
       copy.link(fault);
-      await it.pass(1_000);
+      await it.advance(1_000);
       copy.link("up");
-      await it.pass(6_250);
+      await it.advance(6_250);
     }
     assert.equal(lock.lost.aborted, false);
     assert.equal((await copy.client.kv.get("k")).value?.Session, lock.session);
@@ -44,9 +44,9 @@ for (const fault of FAULTS) {
     const copy = it.copy();
     const errors: unknown[] = [];
     const waiting = copy.client.lock("k", { onError: (error) => errors.push(error) });
-    await it.pass(500);
+    await it.advance(500);
     copy.link(fault);
-    await it.pass(40_000);
+    await it.advance(40_000);
     await first.release();
     copy.link("up");
     assert.ok((await it.whilst(waiting, 11_000)).fence > first.fence);
@@ -110,7 +110,7 @@ test("a release during a short outage frees the lock without a lock delay", asyn
   const lock = await copy.client.lock("k");
   copy.link("refuse");
   const releasing = lock.release();
-  await it.pass(1_000);
+  await it.advance(1_000);
   copy.link("up");
   await it.whilst(releasing, 500);
   await it.whilst(it.copy().client.lock("k"), 0);
@@ -124,7 +124,7 @@ for (const [sessionTtlMs, fault] of [40_000, 120_000].flatMap((ms) => [
     const it = await copies(t);
     const copy = it.copy();
     const first = await copy.client.lock("k", { sessionTtlMs });
-    await it.pass(250);
+    await it.advance(250);
     copy.link(fault);
     // The servers do this when the session's node fails.
     await it.agent.fetch("PUT", `/v1/session/destroy/${first.session}`);
@@ -194,11 +194,11 @@ for (const fault of FAULTS)
       [60_000, 22_000],
     ]) {
       for (const copy of group.all) copy.link(fault);
-      await it.pass(outageMs);
+      await it.advance(outageMs);
       assert.equal(group.leading.size, outageMs < 15_000 ? 1 : 0);
       for (const copy of group.all) copy.link("up");
       await it.until(group.leader, mostMs);
-      await it.pass(8_000);
+      await it.advance(8_000);
     }
     assert.deepEqual([group.most(), group.fences.length], [1, 3]);
   });
@@ -317,7 +317,7 @@ test("a lead that is lost in silence is reported with its reason, and a closed c
   void client.lead("k", work, { onError: (error) => errors.push(error) });
   await it.until(() => terms === 1, 0);
   link("silent");
-  await it.pass(15_000);
+  await it.advance(15_000);
   assert.deepEqual(errors.map(String), ["AbortError: the session could not be renewed within its TTL"]);
   link("up");
   await it.until(() => terms === 2, 10_000);

@@ -45,13 +45,14 @@ function redirected(
   status: number,
   trustsDomain: boolean,
 ): HttpProbeRequest {
-  const [from, base] = parsed(asked.url);
-  const [to, written] = parsed(location, from);
-  const place = written ?? (ORIGIN.test(location) ? undefined : base);
+  // A raw host is set only if `URL` cannot parse it. A relative location inherits it.
+  const [from, rawFromHost] = parsed(asked.url);
+  const [to, rawLocationHost] = parsed(location, from);
+  const rawToHost = rawLocationHost ?? (ORIGIN.test(location) ? undefined : rawFromHost);
   const keeps = status === 307 || status === 308 || /^(get|head)$/i.test(asked.method);
-  const isSameHost = to.host === from.host && place === base;
-  const [origin, firstPlace] = parsed(first.url);
-  const isInDomain = place === firstPlace && `.${to.hostname}`.endsWith(`.${origin.hostname}`);
+  const isSameHost = to.host === from.host && rawToHost === rawFromHost;
+  const [origin, rawFirstHost] = parsed(first.url);
+  const isInDomain = rawToHost === rawFirstHost && `.${to.hostname}`.endsWith(`.${origin.hostname}`);
   const isReferer = (name: string): boolean => /^referer$/i.test(name);
   const hasOwnReferer = first.headers.some(([name]) => isReferer(name));
   const headers = asked.headers.filter(([name]) => {
@@ -61,18 +62,18 @@ function redirected(
   });
   // A watch handler's URL may itself be a secret.
   if (first.isCheck && !hasOwnReferer && (from.protocol === "http:" || to.protocol === "https:"))
-    headers.push(["Referer", `${from.protocol}//${base ?? from.host}${from.pathname}${from.search}`]);
-  const url = place === undefined ? to.href : to.href.replace(ORIGIN, (_all, start: string) => start + place);
+    headers.push(["Referer", `${from.protocol}//${rawFromHost ?? from.host}${from.pathname}${from.search}`]);
+  const url = rawToHost === undefined ? to.href : to.href.replace(ORIGIN, (_all, start: string) => start + rawToHost);
   return { ...asked, url, method: keeps ? asked.method : "GET", body: keeps ? asked.body : "", headers };
 }
 
 /** Parses a URL. A host that only Go takes, such as ":8080", is returned beside a URL with a stand-in. */
-function parsed(url: string, base?: URL): [url: URL, place?: string] {
-  const place = ORIGIN.exec(url)?.[2];
+function parsed(url: string, base?: URL): [url: URL, rawHost?: string] {
+  const rawHost = ORIGIN.exec(url)?.[2];
   try {
     return [new URL(url, base)];
   } catch (error) {
-    if (!place) throw error;
-    return [new URL(url.replace(ORIGIN, "$1host.invalid"), base), place];
+    if (!rawHost) throw error;
+    return [new URL(url.replace(ORIGIN, "$1host.invalid"), base), rawHost];
   }
 }

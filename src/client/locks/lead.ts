@@ -57,7 +57,12 @@ export async function lead(
     } finally {
       ended.abort();
       // A datacenter that restarts gives the old session a whole new TTL. Nobody would lead for that long.
-      while ((await held.release().catch(isOutage)) && !stop.aborted) await sleep(RENEW_RETRY_MS, stop);
+      for (;;) {
+        const failedInOutage = await held.release().catch(isOutage);
+        const mustRetry = failedInOutage && !stop.aborted;
+        if (!mustRetry) break;
+        await sleep(RENEW_RETRY_MS, stop);
+      }
     }
     await sleep(pauseMs, stop);
   }

@@ -42,7 +42,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
     "leader-keeps-lock-at-close",
     "a leader that shuts down leaves its lock to the TTL",
     "locks/lead.ts",
-    "while ((await held.release()",
-    "while (!stop.aborted && (await held.release()",
+    "failedInOutage = await held.release()",
+    "failedInOutage = !stop.aborted && await held.release()",
   ),
 ];

@@ -48,6 +48,8 @@ export interface Gateway {
 const KINDS = ["ingress-gateway", "terminating-gateway"] as const;
 /** The names of a link's fields in a reply. */
 const LINK_CHARS = 100;
+/** How many links are made between two chances to pause. */
+const LINKS_PER_STEP = 8;
 
 const gateways = new WeakMap<ConfigEntry, Gateway>();
 
@@ -140,7 +142,8 @@ export class GatewayLinks {
           throw refused(
             `The services of gateway ${quote(gateway)} take more than ${ANSWER_MIB_MAX} MiB: give fewer listeners the service "*"`,
           );
-        if (links.push({ ...link, service }) % 8 === 0) yield 8;
+        links.push({ ...link, service });
+        if (links.length % LINKS_PER_STEP === 0) yield LINKS_PER_STEP;
       }
     }
     return links;
