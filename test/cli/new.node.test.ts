@@ -186,3 +186,15 @@ test("a CLI copied into another project does not mistake that project for Procon
   write({ "other/package.json": '{ "name": "other" }', "other/dist/cloudflare.js": "" });
   assert.equal(await ownPackage(at("other/dist/cli.js")), null);
 });
+
+test("git leaves a new project's backup key and other secrets out of a commit", async () => {
+  assert.equal((await newWorker([at("secrets")])).code, 0);
+  const secrets = ["backup.key", ".dev.vars", ".env"];
+  write(Object.fromEntries(secrets.map((name) => [`secrets/${name}`, "secret"])));
+  const git = (...args: string[]): string => execFileSync("git", args, { cwd: at("secrets"), encoding: "utf8" });
+  git("init", "--quiet");
+  // Only the project's own rules count, not those of whoever runs the test.
+  const offered = git("ls-files", "--others", "--exclude-per-directory=.gitignore").split("\n");
+  assert.ok(offered.includes("wrangler.jsonc"));
+  for (const name of secrets) assert.ok(!offered.includes(name), name);
+});
