@@ -19,12 +19,14 @@ import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoin
 import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./filter-and-sort.ts";
 import { nodeServiceShape, serviceNodeShape } from "./api-format.ts";
 import { seesInstance, seesNode, seesService, visibleAmong, withFields } from "./acl-filter.ts";
+import { itself } from "./gateway-checks.ts";
 import { type Shown, wideQuery, type WideRead } from "./wide-reads.ts";
 
 /** Registers a node with a service and checks. */
 export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   kind: "command",
   name: "catalog.register",
+  gateway: { route: "/v1/catalog/register", isWrite: true, values: null },
   isBatchable: true,
   needs: registerNeeds,
   prepare(context, request): Prepared<true> {
@@ -70,6 +72,7 @@ export function checkService(id: string, name: string, address: string): void {
 export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
   kind: "command",
   name: "catalog.deregister",
+  gateway: { route: "/v1/catalog/deregister", isWrite: true, values: null },
   isBatchable: true,
   needs: deregisterNeeds,
   denied: refuseDeregister,
@@ -88,6 +91,7 @@ export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
 export const catalogNodes: QueryEndpoint<Narrowing, readonly Node[]> = {
   kind: "query",
   name: "catalog.nodes",
+  gateway: { route: "/v1/catalog/nodes" },
   needs: anyToken,
   ...wideQuery<Narrowing, readonly Node[]>({
     rows: (state) => state.catalogRows("nodes"),
@@ -110,6 +114,7 @@ const ALL_NODES: Need = { ...toRead("node"), scope: "prefix" };
 export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, readonly string[]>> = {
   kind: "query",
   name: "catalog.services",
+  gateway: { route: "/v1/catalog/services" },
   needs: anyToken,
   sourceFor: (rights) => (rights.meets(ALL_NODES) ? catalogServices : servicesByInstance),
   visible(services, rights, narrowing, state) {
@@ -243,6 +248,10 @@ export function serviceNodesWith(merge: Merge): QueryEndpoint<ServiceArgs, reado
   return {
     kind: "query",
     name: "catalog.service",
+    gateway: {
+      route: ({ connect }) => (connect ? "/v1/catalog/connect/*" : "/v1/catalog/service/*"),
+      subject: "service",
+    },
     needs: connectNeeds,
     denied: () => [],
     visible: visibleOfService,
@@ -259,6 +268,7 @@ export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceIns
 export const catalogNode: QueryEndpoint<string, Node | null> = {
   kind: "query",
   name: "catalog.node-record",
+  gateway: { route: "/v1/catalog/node/*", subject: itself },
   needs: anyToken,
   visible: (node, rights) => (node !== null && seesNode(rights, node.Node) ? node : null),
   run: (state, node) => state.node(node),
@@ -269,6 +279,7 @@ export const catalogNode: QueryEndpoint<string, Node | null> = {
 export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
   kind: "query",
   name: "catalog.node-by-address",
+  gateway: { route: "/v1/catalog/node/*", subject: itself },
   needs: anyToken,
   visible(first, rights, address, state) {
     const isVisible = ({ Node: name }: Node): boolean => seesNode(rights, name);
@@ -282,6 +293,7 @@ export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
 export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> = {
   kind: "query",
   name: "catalog.service-by-address",
+  gateway: { route: "/v1/catalog/service/*", subject: itself },
   ignoresFence: true,
   needs: anyToken,
   visible(first, rights, address, state) {
@@ -311,6 +323,7 @@ function mergedNodeServices(state: StateStore, node: string, merge: Merge): Read
 export const nodeServicesWith = (merge: Merge): QueryEndpoint<NodeServicesArgs, NodeServices | null> => ({
   kind: "query",
   name: "catalog.node",
+  gateway: { route: "/v1/catalog/node/*", subject: "node" },
   needs: anyToken,
   visible(found, rights, { node, filter, byId }, state) {
     if (found === null || !seesNode(rights, found.Node.Node)) return null;

@@ -35,6 +35,7 @@ export interface ConfigEntriesArgs {
 export const configEntryList: QueryEndpoint<ConfigEntriesArgs, readonly ConfigEntry[]> = {
   kind: "query",
   name: "config-entry.list",
+  gateway: { route: "/v1/config/*", subject: (args) => Object(args).kind || null },
   needs: anyToken,
   visible: (entries, rights, { kind, filter }, state) =>
     visibleAmong(entries, filter === "" ? null : state.configEntries(kind).value, ({ Kind, Name }) =>

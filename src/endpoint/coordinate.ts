@@ -5,6 +5,7 @@ import type { NodeCoordinate } from "../types/records.ts";
 import { nodeNeeds, nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { visibleByNode } from "./acl-filter.ts";
+import { itself } from "./gateway-checks.ts";
 
 const DIMENSIONS = 8;
 
@@ -12,6 +13,7 @@ const DIMENSIONS = 8;
 export const coordinateNodes: QueryEndpoint<string, readonly NodeCoordinate[]> = {
   kind: "query",
   name: "coordinate.nodes",
+  gateway: { route: "/v1/coordinate/nodes" },
   needs: anyToken,
   visible: visibleByNode,
   run(state, segment) {
@@ -25,6 +27,7 @@ export const coordinateNodes: QueryEndpoint<string, readonly NodeCoordinate[]> =
 export const coordinateNode: QueryEndpoint<string, readonly NodeCoordinate[]> = {
   kind: "query",
   name: "coordinate.node",
+  gateway: { route: "/v1/coordinate/node/*", subject: itself },
   needs: (node, state) => nodeSpellings(state, node).map((name) => toRead("node", name)),
   visible: everything,
   run(state, node) {
@@ -38,6 +41,7 @@ export const coordinateNode: QueryEndpoint<string, readonly NodeCoordinate[]> = 
 export const coordinateUpdate: CommandEndpoint<NodeCoordinate[], true> = {
   kind: "command",
   name: "coordinate.update",
+  gateway: { route: "/v1/coordinate/update", isWrite: true, values: null },
   isBatchable: true,
   needs: (updates, state) => updates.flatMap((update) => nodeNeeds(state, { Node: update.Node, ID: "" })),
   prepare(_context, updates): Prepared<true> {

@@ -8,6 +8,7 @@ import type { Session } from "../types/records.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import type { AclPlacement, AclView } from "./acl/server-view.ts";
 import type { FederationView } from "./federation-view.ts";
+import type { CommandChecks, GatewayRoute } from "./gateway-checks.ts";
 import type { LazyList } from "./lazy-list.ts";
 import type { ServerGroup } from "./server-group.ts";
 import type { WideRead } from "./wide-reads.ts";
@@ -51,6 +52,8 @@ export const everything = <R>(value: R): R => value;
 /** Reads the replicated store. It is pure: the same store and arguments give the same answer. */
 export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly kind: "query";
+  /** What a datacenter gateway checks before it accepts a call. */
+  readonly gateway: GatewayRoute;
   /** Marks an endpoint that exists only while ACLs are on. */
   readonly acl?: AclPlacement<A>;
   visible(value: R, rights: Rights, args: A, state: StateStore): R;
@@ -80,6 +83,8 @@ export interface QueryEndpoint<A, R> extends Guarded<A, R, StateStore> {
 /** Changes the replicated store through the log. Runs on the leader. */
 export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly kind: "command";
+  /** What a datacenter gateway checks before it accepts a call. */
+  readonly gateway: CommandChecks;
   /** Marks an endpoint that exists only while ACLs are on. */
   readonly acl?: AclPlacement<A>;
   /** Only the primary datacenter runs it. `A` then has the fields of `ForPrimary`. */

@@ -29,6 +29,7 @@ export interface ForPrimary {
 export const federationGet: QueryEndpoint<null, Federation | null> = {
   kind: "query",
   name: "federation.get",
+  gateway: { route: null },
   ignoresFence: true,
   needs: noToken,
   visible: everything,
@@ -44,6 +45,7 @@ export const federationGet: QueryEndpoint<null, Federation | null> = {
 export const federationStatus: CommandEndpoint<null, FederationStatus> = {
   kind: "command",
   name: "federation.status",
+  gateway: { route: null, isWrite: false },
   ignoresFence: true,
   needs: () => [toRead("operator")],
   prepare: ({ federation }) => ({ answer: federation.wanted() }),
@@ -53,6 +55,7 @@ export const federationStatus: CommandEndpoint<null, FederationStatus> = {
 export const federationIdentify: CommandEndpoint<null, string> = {
   kind: "command",
   name: "federation.identify",
+  gateway: { route: null, isWrite: false },
   ignoresFence: true,
   needs: anyToken,
   prepare(context): Prepared<string> {
@@ -77,6 +80,7 @@ export interface MoveArgs {
 export const primaryStepDown: CommandEndpoint<MoveArgs, Primary> = {
   kind: "command",
   name: "federation.step-down",
+  gateway: { route: "/v1/operator/primary", isWrite: true, values: null },
   ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ federation, datacenter }, { to, epoch }): Prepared<Primary> {
@@ -95,6 +99,7 @@ export interface ForcePromoteArgs extends MoveArgs {
 export const primaryForcePromote: CommandEndpoint<ForcePromoteArgs, Primary> = {
   kind: "command",
   name: "federation.seize",
+  gateway: { route: "/v1/operator/primary", isWrite: true, values: null },
   ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ federation, datacenter }, { to, epoch, above }): Prepared<Primary> {

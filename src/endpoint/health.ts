@@ -18,6 +18,7 @@ import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./filter-and-sort.ts";
 import { nodeServiceShape } from "./api-format.ts";
 import { seesCheck, visibleAmong } from "./acl-filter.ts";
+import type { GatewayRoute } from "./gateway-checks.ts";
 
 export interface HealthServiceArgs extends ServiceArgs {
   /** Return only instances whose checks all pass. */
@@ -35,6 +36,10 @@ export function healthServiceWith(merge: Merge): QueryEndpoint<HealthServiceArgs
   return {
     kind: "query",
     name: "health.service",
+    gateway: {
+      route: ({ connect }) => (connect ? "/v1/health/connect/*" : "/v1/health/service/*"),
+      subject: "service",
+    },
     needs: connectNeeds,
     visible: visibleOfService,
     run,
@@ -81,11 +86,13 @@ function narrowedChecks(
 
 function checksEndpoint(
   name: string,
+  gateway: GatewayRoute,
   read: (state: StateStore, of: string) => Read<readonly HealthCheck[]>,
 ): QueryEndpoint<ChecksArgs, readonly HealthCheck[]> {
   return {
     kind: "query",
     name,
+    gateway,
     needs: anyToken,
     visible: (checks, rights, args, state) =>
       visibleAmong(checks, isNarrowed(args) ? read(state, args.of).value : null, (check) => seesCheck(rights, check)),
@@ -100,18 +107,22 @@ function checksEndpoint(
 /** The checks of a node and of its services. */
 export const healthNode: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = checksEndpoint(
   "health.node",
+  { route: "/v1/health/node/*", subject: "of" },
   (state, of) => state.nodeChecks(of),
 );
 
 /** The checks of a service's instances. */
 export const healthChecks: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = checksEndpoint(
   "health.checks",
+  { route: "/v1/health/checks/*", subject: "of" },
   (state, of) => state.serviceChecks(of),
 );
 
 /** The checks in a state, or all of them for `any`. */
 export const healthState: QueryEndpoint<ChecksArgs, readonly HealthCheck[]> = {
-  ...checksEndpoint("health.state", (state, of) => state.checksInState(of)),
+  ...checksEndpoint("health.state", { route: "/v1/health/state/*", subject: "of" }, (state, of) =>
+    state.checksInState(of),
+  ),
   wide: {
     rows: (state, { of }, max) => state.countChecksInState(of, max),
     read(state, args, rights) {

@@ -5,6 +5,7 @@ import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import { EXPIRY_LEVEL } from "../version.ts";
 import type { CommandEndpoint, Prepared } from "./endpoint.ts";
+import { oneValue } from "./gateway-checks.ts";
 import { type KvPutArgs, refuseCopy } from "./kv.ts";
 
 /** The arguments of `kvPutExpiring`. */
@@ -16,6 +17,7 @@ export interface KvPutExpiringArgs extends Omit<KvPutArgs, "acquire" | "release"
 export const kvPutExpiring: CommandEndpoint<KvPutExpiringArgs, number | false> = {
   kind: "command",
   name: "kv.put-expiring",
+  gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: oneValue },
   isBatchable: true,
   raisesLevel: { to: () => EXPIRY_LEVEL, feature: "Expiring keys" },
   needs: ({ key }) => [toWrite("key", key)],

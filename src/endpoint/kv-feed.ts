@@ -17,6 +17,7 @@ import { type Shown, shownRows } from "./wide-reads.ts";
 export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {
   kind: "query",
   name: "kv.changes",
+  gateway: { route: "/v1/kv/*", subject: "prefix" },
   needs: wholePrefix,
   visible: everything,
   run: (state, args) => state.kvChanges(args),
@@ -28,6 +29,7 @@ export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {
 export const kvRange: QueryEndpoint<RangeArgs, Feed> = {
   kind: "query",
   name: "kv.range",
+  gateway: { route: "/v1/kv/*", subject: "prefix" },
   needs: wholePrefix,
   visible: everything,
   run: (state, args) => state.kvRange(args),
@@ -38,6 +40,7 @@ export const kvRange: QueryEndpoint<RangeArgs, Feed> = {
 export const kvSince: QueryEndpoint<SinceArgs, KVSince> = {
   kind: "query",
   name: "kv.since",
+  gateway: { route: "/v1/kv/*", subject: "key" },
   list: "Changes",
   needs: ({ key, recurse }) => [recurse ? toList(key) : toRead("key", key)],
   keyPrefixes: ({ key, recurse }) => (recurse ? [key] : []),
@@ -74,6 +77,7 @@ export const COMPACT_WATCHES_MAX = 256;
 export const kvTouched: QueryEndpoint<readonly SinceArgs[], KVTouched> = {
   kind: "query",
   name: "kv.touched",
+  gateway: { route: "/v1/kv/*" },
   needs: (all, state) => checked(all).flatMap((args) => kvSince.needs(args, state)),
   keyPrefixes: (all) => all.flatMap(kvSince.keyPrefixes!),
   visible: everything,

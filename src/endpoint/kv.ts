@@ -12,6 +12,7 @@ import type { KVEntry, Uint64 } from "../types/records.ts";
 import { filtered, type Work } from "../util/interruptible-work.ts";
 import { listed } from "./empty-prefix.ts";
 import { type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { itself, oneValue } from "./gateway-checks.ts";
 import { lazyEntries, lazyKeys, type LazyList, wholeList } from "./lazy-list.ts";
 import { keep, seesKey, seesTree } from "./acl-filter.ts";
 import type { Shown } from "./wide-reads.ts";
@@ -26,6 +27,7 @@ export interface KvKeysArgs {
 export const kvGet: QueryEndpoint<string, KVEntry | null> = {
   kind: "query",
   name: "kv.get",
+  gateway: { route: "/v1/kv/*", subject: itself },
   needs: (key) => [toRead("key", key)],
   visible: everything,
   run: (state, key) => state.kvGet(key),
@@ -37,6 +39,7 @@ export const kvGet: QueryEndpoint<string, KVEntry | null> = {
 export const kvList: QueryEndpoint<string, readonly KVEntry[]> = {
   kind: "query",
   name: "kv.list",
+  gateway: { route: "/v1/kv/*", subject: itself },
   needs: (prefix) => [toList(prefix)],
   keyPrefixes: (prefix) => [prefix],
   visible: (entries, rights) => keep(entries, ({ Key }) => seesKey(rights, Key)),
@@ -74,6 +77,7 @@ function* shownEntries(
 export const kvKeys: QueryEndpoint<KvKeysArgs, readonly string[]> = {
   kind: "query",
   name: "kv.keys",
+  gateway: { route: "/v1/kv/*", subject: "prefix" },
   needs: ({ prefix }) => [toList(prefix)],
   keyPrefixes: ({ prefix }) => [prefix],
   visible(keys, rights, { prefix, separator }, state) {
@@ -143,6 +147,7 @@ export interface KvPutArgs {
 export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   kind: "command",
   name: "kv.put",
+  gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: oneValue },
   isBatchable: true,
   needs: ({ key }) => [toWrite("key", key)],
   prepare(context, { key, value, flags, cas, acquire, release }): Prepared<boolean> {
@@ -191,6 +196,7 @@ function batchOf(state: StateStore, { key, isRest }: KvDeleteArgs): number {
 export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
   kind: "command",
   name: "kv.delete",
+  gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: null },
   isBatchable: true,
   needs: ({ key, recurse }) => [recurse ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)],
   prepare({ state }, args): Prepared<boolean> {

@@ -35,6 +35,7 @@ export interface RaftServer {
 export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: RaftServer[]; Index: number }> = {
   kind: "command",
   name: "operator.raft-configuration",
+  gateway: { route: "/v1/operator/raft/configuration", isWrite: false },
   ignoresFence: true,
   allowsStale: true,
   needs: (part) => (part === "addresses" ? [] : [toRead("operator")]),
@@ -61,6 +62,7 @@ export const raftConfiguration: CommandEndpoint<"addresses" | null, { Servers: R
 export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
   kind: "command",
   name: "operator.raft-remove-peer",
+  gateway: { route: "/v1/operator/raft/peer", isWrite: true, values: null },
   ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ group }, { id, address }): Prepared<true> {
@@ -77,6 +79,7 @@ export const raftRemovePeer: CommandEndpoint<RaftPeer, true> = {
 export const raftTransferLeader: CommandEndpoint<string | null, true> = {
   kind: "command",
   name: "operator.raft-transfer-leader",
+  gateway: { route: "/v1/operator/raft/transfer-leader", isWrite: true, values: null },
   ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare({ group }, id): Prepared<true> {
@@ -99,6 +102,7 @@ export type AutopilotSettings = Unindexed<AutopilotConfig>;
 export const autopilotConfiguration: QueryEndpoint<null, AutopilotConfig | null> = {
   kind: "query",
   name: "operator.autopilot-configuration",
+  gateway: { route: "/v1/operator/autopilot/configuration" },
   ignoresFence: true,
   needs: () => [toRead("operator")],
   visible: everything,
@@ -110,6 +114,7 @@ export const autopilotConfiguration: QueryEndpoint<null, AutopilotConfig | null>
 export const autopilotSet: CommandEndpoint<{ config: AutopilotSettings; cas: Uint64 | null }, boolean> = {
   kind: "command",
   name: "operator.autopilot-set",
+  gateway: { route: "/v1/operator/autopilot/configuration", isWrite: true, values: null },
   ignoresFence: true,
   needs: () => [toWrite("operator")],
   prepare(_context, { config, cas }): Prepared<boolean> {
@@ -141,6 +146,7 @@ export const autopilotShape = (config: AutopilotConfig): Record<string, unknown>
 export const autopilotHealth: CommandEndpoint<null, GroupHealth> = {
   kind: "command",
   name: "operator.autopilot-health",
+  gateway: { route: "/v1/operator/autopilot/health", isWrite: false },
   ignoresFence: true,
   needs: () => [toRead("operator")],
   prepare: ({ group }) => ({ answer: group.health }),
@@ -217,6 +223,7 @@ const second = (epochMs: number): string =>
 export const operatorUsage: QueryEndpoint<null, Usage> = {
   kind: "query",
   name: "operator.usage",
+  gateway: { route: "/v1/operator/usage" },
   ignoresFence: true,
   needs: () => [toRead("operator")],
   visible: everything,

@@ -13,6 +13,7 @@ import { visibleInstances } from "./acl-filter.ts";
 export const queryExecuteElsewhere: QueryEndpoint<Omit<FailoverArgs, "stale">, readonly InstanceHealth[]> = {
   kind: "query",
   name: "query.execute-elsewhere",
+  gateway: { route: "/v1/query/*" },
   needs: anyToken,
   visible: visibleInstances,
   // The caller chooses the conditions, so it must not learn whether a hidden instance meets them.

@@ -9,6 +9,7 @@ import { parseDuration } from "../util/duration.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { FailoverResult } from "./failover-messages.ts";
 import { byDistance, hasMeta } from "./filter-and-sort.ts";
+import { itself } from "./gateway-checks.ts";
 import { hasName, isListed, queryNeeds, redacted, storedNeeds, withoutSecrets } from "./prepared-query-permissions.ts";
 import { checkTemplate, renderTemplate } from "./prepared-query-template.ts";
 import { redactEach, seesInstance, visibleAmong, withFields } from "./acl-filter.ts";
@@ -19,6 +20,7 @@ export type QueryDraft = Omit<PreparedQuery, "CreateIndex" | "ModifyIndex">;
 export const queryCreate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.create",
+  gateway: { route: "/v1/query", isWrite: true, values: null },
   usesPatterns: true,
   needs: (draft) => queryNeeds(draft, "write"),
   prepare(context, draft): Prepared<string> {
@@ -32,6 +34,7 @@ export const queryCreate: CommandEndpoint<QueryDraft, string> = {
 export const queryUpdate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.update",
+  gateway: { route: "/v1/query/*", isWrite: true, values: null },
   usesPatterns: true,
   needs: (draft, state) => [...queryNeeds(draft, "write"), ...storedNeeds(state, draft.ID, "write")],
   prepare(context, draft): Prepared<string> {
@@ -54,6 +57,7 @@ function setting(query: QueryDraft): Prepared<string> {
 export const queryDelete: CommandEndpoint<string, true> = {
   kind: "command",
   name: "query.delete",
+  gateway: { route: "/v1/query/*", subject: itself, isWrite: true, values: null },
   needs: (id, state) => storedNeeds(state, id, "write"),
   prepare(context, id): Prepared<true> {
     requireQuery(context.state, id);
@@ -96,6 +100,7 @@ function checkQuery(query: QueryDraft): void {
 export const queryList: QueryEndpoint<null, readonly PreparedQuery[]> = {
   kind: "query",
   name: "query.list",
+  gateway: { route: "/v1/query" },
   needs: anyToken,
   visible: (queries, rights) =>
     redactEach(queries, (query) => (isListed(query, rights) ? redacted(query, rights) : null)),
@@ -108,6 +113,7 @@ export const queryList: QueryEndpoint<null, readonly PreparedQuery[]> = {
 export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
   kind: "query",
   name: "query.get",
+  gateway: { route: "/v1/query/*", subject: itself },
   needs: (id, state) => storedNeeds(state, id, "read"),
   visible: (queries, rights) => redactEach(queries, (query) => redacted(query, rights)),
   isFiltered: () => false,
@@ -125,6 +131,7 @@ export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
 export const queryExplain: QueryEndpoint<string, PreparedQuery> = {
   kind: "query",
   name: "query.explain",
+  gateway: { route: "/v1/query/*", subject: itself },
   usesPatterns: true,
   needs: (idOrName, state) => queryNeeds(state.queryResolve(idOrName).value?.query ?? null, "read"),
   visible: redacted,
@@ -160,6 +167,7 @@ export interface ExecuteArgs {
 export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
   kind: "query",
   name: "query.execute",
+  gateway: { route: "/v1/query/*" },
   usesPatterns: true,
   needs: anyToken,
   storedToken: ({ idOrName }, state) => state.queryResolve(idOrName).value?.query.Token ?? "",

@@ -6,6 +6,7 @@ import type { Session } from "../types/records.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
 import { nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import { itself } from "./gateway-checks.ts";
 import { isPassing } from "./health.ts";
 import { keep } from "./acl-filter.ts";
 
@@ -18,6 +19,7 @@ export type SessionDraft = Omit<Session, "ID" | "CreateIndex" | "ModifyIndex" | 
 export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   kind: "command",
   name: "session.create",
+  gateway: { route: "/v1/session/create", isWrite: true, values: null },
   isBatchable: true,
   needs: creationNeeds,
   denied(rights, draft, state) {
@@ -76,6 +78,7 @@ function checkTtl(ttl: string, minNs: number): void {
 export const sessionDestroy: CommandEndpoint<string, true> = {
   kind: "command",
   name: "session.destroy",
+  gateway: { route: "/v1/session/destroy/*", subject: itself, isWrite: true, values: null },
   isBatchable: true,
   needs: sessionNeeds,
   prepare({ state }, id): Prepared<true> {
@@ -88,6 +91,7 @@ export const sessionDestroy: CommandEndpoint<string, true> = {
 export const sessionRenew: CommandEndpoint<string, Session | null> = {
   kind: "command",
   name: "session.renew",
+  gateway: { route: "/v1/session/renew/*", subject: itself, isWrite: true, values: null },
   needs: sessionNeeds,
   prepare(context, id): Prepared<Session | null> {
     const session = context.state.session(id).value;
@@ -99,6 +103,7 @@ export const sessionRenew: CommandEndpoint<string, Session | null> = {
 export const sessionInfo: QueryEndpoint<string, readonly Session[]> = {
   kind: "query",
   name: "session.info",
+  gateway: { route: "/v1/session/info/*", subject: itself },
   needs: anyToken,
   visible: visibleSessions,
   run(state, id) {
@@ -111,6 +116,7 @@ export const sessionInfo: QueryEndpoint<string, readonly Session[]> = {
 export const sessionsOfNode: QueryEndpoint<string, readonly Session[]> = {
   kind: "query",
   name: "session.node",
+  gateway: { route: "/v1/session/node/*", subject: itself },
   needs: anyToken,
   visible: visibleSessions,
   run: (state, node) => state.nodeSessions(node),
@@ -120,6 +126,7 @@ export const sessionsOfNode: QueryEndpoint<string, readonly Session[]> = {
 export const sessionList: QueryEndpoint<null, readonly Session[]> = {
   kind: "query",
   name: "session.list",
+  gateway: { route: "/v1/session/list" },
   needs: anyToken,
   visible: visibleSessions,
   run: (state) => state.sessions(),

@@ -80,6 +80,7 @@ const isTree = (operation: TxnOperation): operation is TxnOperation & { kind: "k
 export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
+  gateway: { route: "/v1/txn", isWrite: true, values: (args) => (Array.isArray(args) ? args : [args]) },
   isBatchable: true,
   raisesLevel: { to: txnLevel, feature: "Expiring keys and counters" },
   list: "Results",
@@ -149,6 +150,7 @@ const withDatacenter = (operation: TxnOperation, datacenter: string): TxnOperati
 export const txnRead: QueryEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "query",
   name: "txn.read",
+  gateway: { route: "/v1/txn" },
   list: "Results",
   ...txnReadGuard,
   sourceFor: (rights) => (reachOf(rights).hasCatalog ? txnRead : txnReadOfKeys),

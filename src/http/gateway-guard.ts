@@ -1,90 +1,28 @@
 // Makes the gateway obey what the HTTP port obeys: `block_endpoints`, `allow_write_http_from` and the limits on sizes.
-// A call names an endpoint, not a path, so it is treated as a request to the route that serves that endpoint.
+// A call names an endpoint, not a path, so it is treated as a request to the route that the endpoint declares.
 import type { AgentConfig } from "../config/config-types.ts";
+import type { ActionChecks, CallArgs, GatewayRoute } from "../endpoint/gateway-checks.ts";
 import type { GatewayGuard } from "../rpc/gateway-incoming.ts";
-import type { AnyRequest } from "../rpc/request.ts";
+import type { AnyEndpoint, AnyRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { BLOCKED, isBlocked, mayWriteFrom, refuseBlocked, RESTRICTED } from "./access-guard.ts";
 import { BODY_FACTOR, checkValueSize } from "./routes/txn.ts";
 
-/** A call's arguments are not checked yet, so any field may hold anything. */
-export type CallArgs = Partial<Record<string, unknown>>;
-
-/**
- * The route that serves the endpoints whose names match: a path without `/v1/`, or a function that returns a whole one.
- * `*` stands for the name that the arguments give: they are that name, or `nameIn` finds it. Each family of endpoints
- * has one field for it, because taking any field would let a caller add a harmless one.
- */
-export type GatewayRoute = readonly [
-  name: RegExp,
-  path: string | ((args: CallArgs) => string),
-  nameIn?: (args: CallArgs, endpoint: string) => unknown,
-];
-
 /** What a feature adds to the guard. */
 export interface GuardedFeature {
-  readonly gatewayRoutes?: readonly GatewayRoute[];
-  /** Checks a call against `block_endpoints` once more. `route` may end in `*`. @throws OperationalError */
-  checkAtGateway?(config: AgentConfig, request: AnyRequest, route: string, path: string): void;
+  /** Checks a call against `block_endpoints` once more. @throws OperationalError */
+  checkAtGateway?(config: AgentConfig, request: AnyRequest, path: string): void;
 }
 
-/** The first row that matches applies. Endpoints that only agents use among themselves have none. */
-const ROUTES: readonly GatewayRoute[] = [
-  [/^kv\..*/, "kv/*", (args, name) => args[/^kv\.(?:put|put-expiring|delete|since)$/.test(name) ? "key" : "prefix"]],
-  [/^txn\..*/, "txn"],
-  [
-    /^catalog\.node(-record|-by-address)?$/,
-    "catalog/node/*",
-    ({ node }, name) => (name === "catalog.node" ? node : null),
-  ],
-  [
-    /^catalog\.service(-by-address)?$/,
-    "catalog/service/*",
-    ({ service }, name) => (name === "catalog.service" ? service : null),
-  ],
-  [/^(health)\.(.*)/, "$1/$2/*", (args, name) => args[/\.(?:node|checks|state)$/.test(name) ? "of" : "service"]],
-  [/^session\.(destroy|renew|info|node)$/, "session/$1/*"],
-  [/^coordinate\.node$/, "coordinate/node/*"],
-  [/^query\.(create|list)$/, "query"],
-  [/^query\..*/, "query/*"],
-  [/^acl\.policy-list$/, "acl/policies"],
-  [/^acl\.(page|digests)$/, "acl/tokens"],
-  [/^acl\.(.*)-list$/, "acl/$1s"],
-  [/^acl\.token-self$/, "acl/token/self"],
-  [/^acl\.token-create$/, "acl/token"],
-  [/^acl\.(.*)-set$/, "acl/$1"],
-  [/^acl\.(.*)-(get|delete|update|clone|rules)$/, "acl/$1/*"],
-  [/^acl\.authorize$/, "internal/acl/authorize"],
-  [/^operator\.raft-remove-peer$/, "operator/raft/peer"],
-  [/^operator\.autopilot-(?:set|allow)$/, "operator/autopilot/configuration"],
-  [/^operator\.(raft|autopilot)-(.*)/, "operator/$1/$2"],
-  [/^federation\.(seize|step-down)$/, "operator/primary"],
-  [/^primary\.follow.*/, "operator/primary/follow"],
-  [/^keyring\.lan-pool$/, "operator/keyring"],
-  [/^snapshot\..*/, "snapshot"],
-  [/^event\.fire$/, "event/fire/*"],
-  [/^node\.maintenance$/, "agent/maintenance"],
-  [/^(acl(?!\.resolve)|catalog|coordinate|operator|session)\.(.*)/, "$1/$2"],
-];
+type Checks = GatewayRoute & Partial<ActionChecks> & { readonly isWrite?: boolean };
 
-/** Commands that change nothing, or only what the datacenters know about each other. */
-const READING = /^(?:operator\..*(?:configuration|health)|federation\.(?:status|identify)|acl\.replication)$/;
+/** A program written for 0.4.0 or earlier may have put an endpoint without the field into `agent.endpoints`. */
+const checksOf = (endpoint: AnyEndpoint): Checks => endpoint.gateway ?? { route: null };
 
-/** The route of a call and the name that it gives, or null. The core's rows are wider, so they come last. */
-export function routeOf(
-  features: readonly GuardedFeature[],
-  endpoint: string,
-  args: CallArgs = {},
-): { route: string; name: unknown } | null {
-  const row = [...features.flatMap(({ gatewayRoutes = [] }) => gatewayRoutes), ...ROUTES].find(([pattern]) =>
-    pattern.test(endpoint),
-  );
-  if (row === undefined) return null;
-  const [pattern, path, nameIn] = row;
-  return {
-    route: typeof path === "string" ? `/v1/${endpoint.replace(pattern, path)}` : path(args),
-    name: nameIn?.(args, endpoint),
-  };
+/** The route of a call, which may end in `*`. Null if it has none. */
+export function routeOf(endpoint: AnyEndpoint, args: unknown): string | null {
+  const { route } = checksOf(endpoint);
+  return typeof route === "function" ? route(Object(args)) : route;
 }
 
 /** Builds the checks of an agent's gateway. */
@@ -93,43 +31,40 @@ export function gatewayGuard(config: AgentConfig, features: readonly GuardedFeat
   return {
     mayWrite: (address) => mayWriteFrom(allowWriteHttpFrom, address),
     check(request, mayWrite) {
-      const args: CallArgs = Object(request.args);
-      if (blockEndpoints.length > 0) checkPath(config, features, request, args);
-      if (!mayWrite && isWrite(request, args)) throw new OperationalError("permission-denied", RESTRICTED);
-      checkSizes(config, request.endpoint.name, args);
+      if (blockEndpoints.length > 0) checkPath(config, features, request);
+      if (!mayWrite && isWrite(request)) throw new OperationalError("permission-denied", RESTRICTED);
+      const { values } = checksOf(request.endpoint);
+      if (values) checkSizes(config, values(request.args));
     },
   };
 }
 
-function isWrite({ endpoint }: AnyRequest, { operation }: CallArgs): boolean {
-  if (endpoint.kind !== "action") return endpoint.kind === "command" && !READING.test(endpoint.name);
-  return endpoint.isWrite || (endpoint.name === "keyring.lan-pool" && operation !== "list");
+function isWrite({ endpoint, args }: AnyRequest): boolean {
+  const checks = checksOf(endpoint);
+  if (endpoint.kind !== "action") return endpoint.kind === "command" && checks.isWrite !== false;
+  return endpoint.isWrite || checks.writesIf?.(Object(args)) === true;
 }
 
-function checkPath(
-  config: AgentConfig,
-  features: readonly GuardedFeature[],
-  request: AnyRequest,
-  args: CallArgs,
-): void {
-  const found = routeOf(features, request.endpoint.name, args);
-  if (found === null) return;
-  const { route } = found;
-  const name = typeof request.args === "string" ? request.args : found.name;
-  const stem = route.replace(/\*$/, "").replace(/\/service\/$/, args["connect"] ? "/connect/" : "$&");
+function checkPath(config: AgentConfig, features: readonly GuardedFeature[], request: AnyRequest): void {
+  const { endpoint, args } = request;
+  const { blockEndpoints } = config.httpConfig;
+  const { subject, alsoBlockedBy } = checksOf(endpoint);
+  if (alsoBlockedBy !== undefined) refuseBlocked(blockEndpoints, alsoBlockedBy, false);
+  const route = routeOf(endpoint, args);
+  if (route === null) return;
+  const name: unknown = typeof subject === "string" ? Object(args)[subject] : subject?.(args);
+  const stem = route.replace(/\*$/, "");
   const isNamed = route.endsWith("*") && typeof name === "string";
   const path = isNamed ? stem + name : stem;
-  const { blockEndpoints } = config.httpConfig;
   if (isBlocked(blockEndpoints, path)) throw new OperationalError("permission-denied", BLOCKED);
   // Without a name, the call may be for anything below the route.
   if (route.endsWith("*") && !isNamed) refuseBlocked(blockEndpoints, path, true);
-  for (const feature of features) feature.checkAtGateway?.(config, request, route, path);
+  for (const feature of features) feature.checkAtGateway?.(config, request, path);
 }
 
-function checkSizes({ kvMaxValueBytes, txnMaxRequestBytes }: AgentConfig, endpoint: string, args: CallArgs): void {
-  if (endpoint !== "kv.put" && endpoint !== "kv.put-expiring" && endpoint !== "txn.apply") return;
+function checkSizes({ kvMaxValueBytes, txnMaxRequestBytes }: AgentConfig, writes: readonly unknown[]): void {
   let bytes = 0;
-  for (const write of endpoint === "txn.apply" && Array.isArray(args) ? args : [args]) {
+  for (const write of writes) {
     const { key, value }: CallArgs = Object(write);
     if (!(value instanceof Uint8Array)) continue;
     checkValueSize(String(key), value, kvMaxValueBytes);

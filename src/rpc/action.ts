@@ -1,12 +1,15 @@
 // Actions: endpoints that work on an agent rather than on the store, such as firing an event or saving a snapshot. They
 // are defined in `agent/actions`.
 import type { Guarded } from "../endpoint/endpoint.ts";
+import type { ActionChecks } from "../endpoint/gateway-checks.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 import type { RpcRequest } from "./request.ts";
 
 /** An action that runs on an agent of type `S`. */
 export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly kind: "action";
+  /** What a datacenter gateway checks before it accepts a call. */
+  readonly gateway: ActionChecks;
   /**
    * Where it runs.
    * - `agent`: on the agent that was asked, whatever the datacenter. Other agents cannot call it.

@@ -8,6 +8,7 @@ const counts = new WeakMap<object, number>();
 const electionCount: AgentAction<null, number> = {
   kind: "action",
   name: "elections.count",
+  gateway: { route: "/v1/operator/elections", values: null },
   at: "leader",
   isWrite: false,
   needs: () => [toRead("operator")],
@@ -26,7 +27,6 @@ export const elections: Feature = {
     },
   ],
   endpoints: [electionCount],
-  gatewayRoutes: [[/^elections\.count$/, "operator/elections"]],
   attach(agent) {
     agent.role.server?.add({ led: () => void counts.set(agent, (counts.get(agent) ?? 0) + 1) });
     return null;

@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { callableEndpoints, routes } from "../../scripts/whole-api.ts";
+import { eventFire } from "../../src/agent/actions/events.ts";
+import { kvGet, kvPut } from "../../src/endpoint/kv.ts";
 import { features } from "../../src/features/all.ts";
 import { gatewayGuard, routeOf } from "../../src/http/gateway-guard.ts";
-import { askedBy, newRequest } from "../../src/rpc/request.ts";
+import { type AnyEndpoint, askedBy, newRequest } from "../../src/rpc/request.ts";
 import { Cluster } from "../server/cluster.ts";
 import { type TestBody, testConfig } from "../support/agent.ts";
 
@@ -88,9 +90,76 @@ test("a gateway call cannot bypass block_endpoints by naming an allowed key in a
     ["kv.keys", { key: "a", prefix: "secret" }],
     ["kv.put", { key: "secret", prefix: "a" }],
     ["kv.get", ["secret"]],
+    ["kv.get", { prefix: "a" }],
+    ["kv.keys", "a"],
     ["migration.read", { target: "/v1/kv/%73ecret?raw" }],
   ] as const)
     assert.throws(() => guard.check(newRequest(callableEndpoints.get(name)!, args, askedBy("")), true), /blocked/);
+});
+
+/** The code with which a gateway that has these settings refuses a call, or null. */
+function refusal(settings: Record<string, unknown>, endpoint: AnyEndpoint, args: unknown, mayWrite = true) {
+  const guard = gatewayGuard(testConfig({ settings }), features);
+  try {
+    guard.check(newRequest(endpoint, args, askedBy("")), mayWrite);
+    return null;
+  } catch (error) {
+    return (error as { code?: string }).code;
+  }
+}
+
+test("a call is blocked by the path that its endpoint declares for those arguments", () => {
+  for (const [path, name, args, isRefused] of [
+    ["health/connect/db", "health.service", { service: "db", connect: true }, true],
+    ["health/service/db", "health.service", { service: "db", connect: true }, false],
+    ["catalog/connect/db", "catalog.service", { service: "db", connect: true }, true],
+    ["xds/service/db", "xds.service", { service: "db", connect: true }, true],
+    ["config/mesh", "config-entry.list", "other", true],
+    ["config/mesh", "config-entry.get", "mesh", true],
+    ["config/mesh", "config-entry.get", { kind: "other", name: "a" }, false],
+    ["config/mesh", "config-entry.list", { kind: "" }, true],
+    ["config/mesh", "config-entry.list", { kind: "other" }, false],
+    ["acl/tokens", "ui.acl-tokens", {}, true],
+    ["kv/secret", "journal.page", {}, true],
+  ] as const) {
+    const code = refusal({ http_config: { block_endpoints: [`/v1/${path}`] } }, callableEndpoints.get(name)!, args);
+    assert.equal(code, isRefused ? "permission-denied" : null, `${name} with ${path} blocked`);
+  }
+});
+
+test("an address that may not write can list the keyring, but not change it", () => {
+  const ask = (operation: string) => refusal({}, callableEndpoints.get("keyring.lan-pool")!, { operation }, false);
+  assert.deepEqual([ask("list"), ask("install")], [null, "permission-denied"]);
+});
+
+test("every write of keys refuses too large a value, or is listed here", () => {
+  const write = { key: "a", value: new Uint8Array(101) };
+  const settings = { limits: { kv_max_value_size: 100 } };
+  const unchecked = [...callableEndpoints.values()]
+    .filter((endpoint) => endpoint.kind !== "query")
+    .filter((endpoint) => /\b(?:kv|txn)\b/.test(`${endpoint.name} ${routeOf(endpoint, {})}`))
+    .filter((endpoint) => [write, [write]].every((args) => refusal(settings, endpoint, args) !== "payload-too-large"));
+  // An undo has no such limit on the HTTP port either. The others carry no value.
+  assert.deepEqual(unchecked.map(({ name }) => name).sort(), ["history.forget", "history.undo", "kv.delete"]);
+});
+
+test("an endpoint that declares too little does not compile, and its kind still tells whether it writes", () => {
+  const without = <E>(endpoint: E) => ({ ...endpoint, gateway: undefined }) as Omit<E, "gateway">;
+  const endpoints: AnyEndpoint[] = [
+    // @ts-expect-error a query without the field
+    without(kvGet),
+    // @ts-expect-error a command without it
+    without(kvPut),
+    // @ts-expect-error an action without it
+    without(eventFire),
+    // @ts-expect-error a write that says nothing of its values
+    { ...kvPut, gateway: { route: "/v1/kv/*", isWrite: true } },
+  ];
+  const settings = { http_config: { block_endpoints: ["/v1/snapshot"] } };
+  for (const endpoint of endpoints) {
+    assert.equal(refusal(settings, endpoint, {}), null);
+    assert.equal(refusal(settings, endpoint, {}, false), endpoint.kind === "query" ? null : "permission-denied");
+  }
 });
 
 test("every RPC endpoint maps to an existing HTTP route or is marked agent-only", () => {
@@ -99,7 +168,7 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
   const names = [...callableEndpoints.keys()];
   // These two relay any route.
   const pathOf = (name: string) =>
-    /^migration\.(?:read|write)$/.test(name) ? null : (routeOf(features, name)?.route ?? null);
+    /^migration\.(?:read|write)$/.test(name) ? null : routeOf(callableEndpoints.get(name)!, {});
   assert.deepEqual(
     names.map(pathOf).filter((path) => path !== null && !exists(path)),
     [],

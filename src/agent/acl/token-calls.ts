@@ -25,6 +25,7 @@ export function unlessForeign(token: ResolvedToken | null, hops: number): Resolv
 export const tokenResolve: ActionEndpoint<null, ResolvedToken | null, { readonly resolver: TokenResolver | null }> = {
   ...AT_SERVER,
   name: "acl.resolve",
+  gateway: { route: null, values: null },
   needs: anyToken,
   timeoutMs: RESOLVE_TIMEOUT_MS,
   run({ resolver }, _args, { asker, hops }) {

@@ -9,12 +9,15 @@ import type { Agent } from "../agent.ts";
 /** An action that runs on an `Agent`. */
 export type AgentAction<A, R> = ActionEndpoint<A, R, Agent>;
 
-type Placement = Pick<AgentAction<unknown, unknown>, "kind" | "at" | "isWrite">;
+type Placement = Pick<AgentAction<unknown, unknown>, "kind" | "at" | "isWrite" | "gateway">;
+
+/** No gateway passes on a call to such an action. */
+const UNREACHABLE = { route: null, values: null };
 
 /** Reads from the agent that was asked. */
-export const LOCAL_READ: Placement = { kind: "action", at: "agent", isWrite: false };
+export const LOCAL_READ: Placement = { kind: "action", at: "agent", isWrite: false, gateway: UNREACHABLE };
 /** Changes the agent that was asked, or is coordinated by it. */
-export const LOCAL_WRITE: Placement = { kind: "action", at: "agent", isWrite: true };
+export const LOCAL_WRITE: Placement = { kind: "action", at: "agent", isWrite: true, gateway: UNREACHABLE };
 
 /** The `load` of an action that uses the agent's own services or checks. */
 export const loadLocal = ({ local }: Agent): Promise<void> | null => local.load();

@@ -30,6 +30,7 @@ export const autopilotAllow: AgentAction<Uint64 | null, void> = {
   at: "leader",
   isWrite: true,
   name: "operator.autopilot-allow",
+  gateway: { route: "/v1/operator/autopilot/configuration", values: null },
   needs: () => [toWrite("operator")],
   async run(agent, cas) {
     // A write that will fail must not end the way back to an older version.

@@ -25,6 +25,7 @@ export const datacenterList: AgentAction<null, DatacenterList> = {
   at: "server",
   isWrite: false,
   name: "datacenter.list",
+  gateway: { route: null, values: null },
   needs: noToken,
   run: (agent) => ({ names: agent.datacenters(), coordinates: agent.wan?.coordinates() ?? [] }),
 };

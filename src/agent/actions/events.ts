@@ -14,6 +14,7 @@ export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
   at: "datacenter",
   isWrite: true,
   name: "event.fire",
+  gateway: { route: "/v1/event/fire/*", values: null },
   // Otherwise the reply could come before the event is in the list.
   load: ({ local }, { ServiceFilter }) => (ServiceFilter ? loadIfItFits({ local }) : null),
   needs: ({ Name }) => [toWrite("event", Name)],

@@ -51,6 +51,7 @@ export const primaryFollowPreview: AgentAction<null, JoinPreview> = {
   at: "leader",
   isWrite: false,
   name: "primary.follow-preview",
+  gateway: { route: "/v1/operator/primary/follow", values: null },
   needs: () => [toWrite("acl")],
   run: ({ server: { federation } }) => federation.joinGuard.preview(federation.primary.Datacenter),
 };
@@ -61,6 +62,7 @@ export const primaryFollow: AgentAction<string, JoinPreview> = {
   at: "leader",
   isWrite: true,
   name: "primary.follow",
+  gateway: { route: "/v1/operator/primary/follow", values: null },
   needs: () => [toWrite("acl")],
   async run({ server: { federation } }, digest) {
     const preview = await federation.joinGuard.confirm(federation.primary.Datacenter, digest);

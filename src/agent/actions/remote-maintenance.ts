@@ -34,6 +34,7 @@ export const memberMaintenance: AgentAction<Maintenance, void> = {
 export const nodeMaintenance: AgentAction<Maintenance, void> = {
   kind: "action",
   name: "node.maintenance",
+  gateway: { route: "/v1/agent/maintenance", values: null },
   at: "server",
   isWrite: true,
   readsStore: true,

@@ -37,6 +37,7 @@ export const snapshotUpload: AgentAction<UploadStep, AccessReport | null | void>
   at: "leader",
   isWrite: true,
   name: "snapshot.upload",
+  gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   async run(agent, { id, offset, step, access = "", isDryRun }, origin) {

@@ -38,6 +38,7 @@ export const snapshotSave: AgentAction<{ stale: boolean }, SnapshotDownload> = {
   isWrite: false,
   readsStore: true,
   name: "snapshot.save",
+  gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: DOWNLOAD_TIMEOUT_MS,
   wire: {
@@ -56,6 +57,7 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
   at: "leader",
   isWrite: true,
   name: "snapshot.restore",
+  gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   async run(agent, snapshot, origin) {
@@ -73,6 +75,7 @@ export const snapshotRestoreAccess: AgentAction<
   at: "leader",
   isWrite: true,
   name: "snapshot.restore-access",
+  gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   async run(agent, args, origin) {
@@ -102,6 +105,7 @@ export const snapshotMayRestore: AgentAction<null, void> = {
   at: "server",
   isWrite: false,
   name: "snapshot.may-restore",
+  gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   run: () => {},
 };

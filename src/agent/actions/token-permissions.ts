@@ -3,6 +3,7 @@ import { explain, type Explanation } from "../../acl/explain.ts";
 import { type Need, toRead } from "../../acl/rights.ts";
 import { aclsDisabled } from "../../endpoint/acl/server-view.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
+import { itself } from "../../endpoint/gateway-checks.ts";
 import { soon } from "../../host/inline-or-in-turns.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
 import { newRequest } from "../../rpc/request.ts";
@@ -26,6 +27,7 @@ export const rightsCheck: AgentAction<readonly Need[], boolean[]> = {
   isWrite: false,
   readsStore: true,
   name: "acl.authorize",
+  gateway: { route: "/v1/internal/acl/authorize", values: null },
   needs: anyToken,
   run(agent, needs, { asker }) {
     const rights = resolverOf(agent).rightsOf(asker);
@@ -39,6 +41,7 @@ export const rightsCheck: AgentAction<readonly Need[], boolean[]> = {
 export const tokenRules: AgentAction<string, ResolvedToken | null> = {
   ...AT_SERVER,
   name: "acl.token-rules",
+  gateway: { route: "/v1/acl/token/*", subject: itself, values: null },
   needs: () => [toRead("acl")],
   async run(agent, accessor, { asker }) {
     const { server, route, platform } = agent;
@@ -56,6 +59,7 @@ export const tokenRules: AgentAction<string, ResolvedToken | null> = {
 export const rightsExplain: AgentAction<{ accessor: string; needs: readonly Need[] }, Explanation[]> = {
   ...AT_SERVER,
   name: "acl.explain",
+  gateway: { route: "/v1/acl/explain", values: null },
   needs: ({ accessor }) => (accessor === "" ? [] : [toRead("acl")]),
   async run(agent, { accessor, needs }, { asker, source }) {
     const token =

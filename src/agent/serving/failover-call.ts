@@ -24,6 +24,7 @@ export const queryFailover: ActionEndpoint<FailoverArgs, FailoverResult, Failing
   at: "server",
   isWrite: false,
   name: "query.failover",
+  gateway: { route: "/v1/query/*", values: null },
   needs: anyToken,
   run: (agent, args, { asker }) =>
     args.idOrName === undefined

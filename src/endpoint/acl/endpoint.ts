@@ -8,6 +8,7 @@ import { OperationalError, refused } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";
 import { isUuid, utf8, uuid } from "../../util/bytes.ts";
 import { type CommandEndpoint, everything, keyOf, type PrepareContext, type QueryEndpoint } from "../endpoint.ts";
+import type { CommandChecks, GatewayRoute } from "../gateway-checks.ts";
 
 /** The `needs` of a read of ACL records. */
 export const aclRead = (): readonly Need[] => [toRead("acl")];
@@ -19,9 +20,13 @@ export function requireAclId(id: string, noun: string): string {
 }
 
 /** Defines a query that needs acl:read. */
-export function aclQuery<A, R>(name: string, run: (state: StateStore, args: A) => Read<R>): QueryEndpoint<A, R> {
+export function aclQuery<A, R>(
+  name: string,
+  gateway: GatewayRoute,
+  run: (state: StateStore, args: A) => Read<R>,
+): QueryEndpoint<A, R> {
   const key = (args: A): string => keyOf(name, JSON.stringify(args));
-  return { kind: "query", name, acl: {}, needs: aclRead, visible: everything, run, key };
+  return { kind: "query", name, gateway, acl: {}, needs: aclRead, visible: everything, run, key };
 }
 
 /** The definition of an ACL write. By default it needs acl:write. */
@@ -29,6 +34,7 @@ interface AclWrite<A, R> extends Partial<
   Pick<CommandEndpoint<A, R>, "needs" | "isForPrimary" | "acl" | "usesPatterns">
 > {
   readonly name: string;
+  readonly gateway: CommandChecks;
   /** The type of the command that `build` returns. */
   readonly type: AclAction["type"];
   /**

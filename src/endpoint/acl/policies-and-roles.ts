@@ -24,23 +24,30 @@ type ListedPolicy = Omit<AclPolicy, "Rules" | "Datacenters"> & { Datacenters: st
 const builtinName = (id: string): string | undefined => builtinPolicies().find(({ ID }) => ID === id)?.Name;
 
 /** One policy. */
-export const aclPolicyGet: QueryEndpoint<IdOrName, AclPolicy | null> = aclQuery("acl.policy-get", (state, args) =>
-  "id" in args ? state.aclPolicy(requireAclId(args.id, "Policy")) : state.aclPolicyNamed(args.name),
+export const aclPolicyGet: QueryEndpoint<IdOrName, AclPolicy | null> = aclQuery(
+  "acl.policy-get",
+  { route: "/v1/acl/policy/*" },
+  (state, args) => ("id" in args ? state.aclPolicy(requireAclId(args.id, "Policy")) : state.aclPolicyNamed(args.name)),
 );
 
 /** All policies, without their rules. */
-export const aclPolicyList: QueryEndpoint<null, ListedPolicy[]> = aclQuery("acl.policy-list", (state) => {
-  const read = state.aclPolicies();
-  const value = read.value.map(({ Rules: _rules, ...policy }) => ({
-    ...policy,
-    Datacenters: policy.Datacenters ?? null,
-  }));
-  return { ...read, value };
-});
+export const aclPolicyList: QueryEndpoint<null, ListedPolicy[]> = aclQuery(
+  "acl.policy-list",
+  { route: "/v1/acl/policies" },
+  (state) => {
+    const read = state.aclPolicies();
+    const value = read.value.map(({ Rules: _rules, ...policy }) => ({
+      ...policy,
+      Datacenters: policy.Datacenters ?? null,
+    }));
+    return { ...read, value };
+  },
+);
 
 /** Creates or replaces a policy. */
 export const aclPolicySet: CommandEndpoint<Draft<AclPolicy>, AclPolicy> = aclCommand({
   name: "acl.policy-set",
+  gateway: { route: "/v1/acl/policy", isWrite: true, values: null },
   type: "acl.policy-set",
   isForPrimary: true,
   build({ state, newId }, { ID, Name, Description, Rules, Datacenters }) {
@@ -61,6 +68,7 @@ export const aclPolicySet: CommandEndpoint<Draft<AclPolicy>, AclPolicy> = aclCom
 /** Deletes a policy. */
 export const aclPolicyDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
   name: "acl.policy-delete",
+  gateway: { route: "/v1/acl/policy/*", isWrite: true, values: null },
   type: "acl.policy-delete",
   isForPrimary: true,
   build(_context, { id }) {
@@ -72,27 +80,36 @@ export const aclPolicyDelete: CommandEndpoint<{ id: string }, true> = aclCommand
 });
 
 /** One role. */
-export const aclRoleGet: QueryEndpoint<IdOrName, AclRole | null> = aclQuery("acl.role-get", (state, args) => {
-  const read = "id" in args ? state.aclRole(requireAclId(args.id, "Role")) : state.aclRoleNamed(args.name);
-  return state.alsoOn(
-    { ...read, value: read.value && withCurrentLinks(state, read.value) },
-    linkedTopics([read.value]),
-  );
-});
+export const aclRoleGet: QueryEndpoint<IdOrName, AclRole | null> = aclQuery(
+  "acl.role-get",
+  { route: "/v1/acl/role/*" },
+  (state, args) => {
+    const read = "id" in args ? state.aclRole(requireAclId(args.id, "Role")) : state.aclRoleNamed(args.name);
+    return state.alsoOn(
+      { ...read, value: read.value && withCurrentLinks(state, read.value) },
+      linkedTopics([read.value]),
+    );
+  },
+);
 
 /** All roles, or those that link to a policy. */
-export const aclRoleList: QueryEndpoint<{ policy: string }, AclRole[]> = aclQuery("acl.role-list", (state, args) => {
-  const hasPolicy = linksTo(args.policy, "Policy");
-  const read = state.aclRoles();
-  const stored = read.value.filter((role) => hasPolicy(role.Policies));
-  const roles = stored.map((role) => withCurrentLinks(state, role)).filter((role) => hasPolicy(role.Policies));
-  if (args.policy === "") return linkedRead(state, read, roles);
-  return linkedPart(state, aclPartTopic(ACL_ROLES_TOPIC, "policy", args.policy), stored, roles);
-});
+export const aclRoleList: QueryEndpoint<{ policy: string }, AclRole[]> = aclQuery(
+  "acl.role-list",
+  { route: "/v1/acl/roles" },
+  (state, args) => {
+    const hasPolicy = linksTo(args.policy, "Policy");
+    const read = state.aclRoles();
+    const stored = read.value.filter((role) => hasPolicy(role.Policies));
+    const roles = stored.map((role) => withCurrentLinks(state, role)).filter((role) => hasPolicy(role.Policies));
+    if (args.policy === "") return linkedRead(state, read, roles);
+    return linkedPart(state, aclPartTopic(ACL_ROLES_TOPIC, "policy", args.policy), stored, roles);
+  },
+);
 
 /** Creates or replaces a role. */
 export const aclRoleSet: CommandEndpoint<Draft<AclRole>, AclRole> = aclCommand({
   name: "acl.role-set",
+  gateway: { route: "/v1/acl/role", isWrite: true, values: null },
   type: "acl.role-set",
   isForPrimary: true,
   build({ state, newId }, draft) {
@@ -108,6 +125,7 @@ export const aclRoleSet: CommandEndpoint<Draft<AclRole>, AclRole> = aclCommand({
 /** Deletes a role. */
 export const aclRoleDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
   name: "acl.role-delete",
+  gateway: { route: "/v1/acl/role/*", isWrite: true, values: null },
   type: "acl.role-delete",
   isForPrimary: true,
   build: (_context, { id }) => ({ type: "acl.role-delete", id: requireAclId(id, "Role") }),

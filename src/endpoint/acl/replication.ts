@@ -19,7 +19,7 @@ const needs = (hasSecrets: boolean): Need[] => [hasSecrets ? toWrite("acl") : to
 
 /** The digests of all policies and roles, and on request of the global tokens. */
 export const aclDigestList: QueryEndpoint<{ withTokens: boolean }, AclRangeDigest[]> = {
-  ...aclQuery("acl.digests", (state, { withTokens }: { withTokens: boolean }) =>
+  ...aclQuery("acl.digests", { route: "/v1/acl/tokens" }, (state, { withTokens }: { withTokens: boolean }) =>
     initialized(state).aclDigests(withTokens),
   ),
   needs: ({ withTokens }) => needs(withTokens),
@@ -27,7 +27,7 @@ export const aclDigestList: QueryEndpoint<{ withTokens: boolean }, AclRangeDiges
 
 /** The first page of the rows in a range. */
 export const aclPageGet: QueryEndpoint<AclRange, AclPage> = {
-  ...aclQuery("acl.page", (state, range: AclRange) => {
+  ...aclQuery("acl.page", { route: "/v1/acl/tokens" }, (state, range: AclRange) => {
     if (!REPLICATED_ACL_TABLES.includes(range.table)) throw refused("this table is not replicated");
     return { value: aclPages(range, initialized(state).aclRange(range))[0]!, index: state.lastIndex, topics: [] };
   }),
@@ -46,6 +46,7 @@ function initialized(state: StateStore): StateStore {
 export const aclReplicationStatus: CommandEndpoint<null, { link: LinkStatus | null; withTokens: boolean }> = {
   kind: "command",
   name: "acl.replication",
+  gateway: { route: "/v1/acl/replication", isWrite: false },
   acl: {},
   needs: noToken,
   prepare: ({ federation, acl }) => ({

@@ -60,7 +60,7 @@ function tokenRead(state: StateStore, args: GetArgs, showsSecret: boolean): Read
 
 /** One token, by accessor. */
 export const aclTokenGet: QueryEndpoint<GetArgs, TokenDetails | null> = {
-  ...aclQuery("acl.token-get", (state, args: GetArgs) => {
+  ...aclQuery("acl.token-get", { route: "/v1/acl/token/*" }, (state, args: GetArgs) => {
     const read = tokenRead(state, args, true);
     return { ...read, value: finish(read.value).value };
   }),
@@ -80,6 +80,7 @@ export const aclTokenGet: QueryEndpoint<GetArgs, TokenDetails | null> = {
 export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclToken | null> = {
   kind: "query",
   name: "acl.token-self",
+  gateway: { route: "/v1/acl/token/self" },
   acl: { readsTokens: true },
   needs: anyToken,
   visible: everything,
@@ -93,7 +94,7 @@ export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclTok
 
 /** The tokens that match the filter. As in Consul, only one may be given. */
 export const aclTokenList: QueryEndpoint<TokenFilters, AclToken[]> = {
-  ...aclQuery("acl.token-list", (state, args: TokenFilters) => {
+  ...aclQuery("acl.token-list", { route: "/v1/acl/tokens" }, (state, args: TokenFilters) => {
     if ([args.policy, args.role, args.serviceName, args.authMethod].filter(Boolean).length > 1)
       throw new OperationalError(
         "refused",

@@ -51,6 +51,7 @@ const isLocal = ({ id }: ByAccessor, state: StateStore): boolean => state.aclTok
 /** Creates a token. */
 export const aclTokenCreate: CommandEndpoint<TokenDraft, AclToken> = aclCommand({
   name: "acl.token-create",
+  gateway: { route: "/v1/acl/token", isWrite: true, values: null },
   type: "acl.token-set",
   acl: { isLocal: ({ Local }) => Local },
   build({ state, wallMs, newId, acl }, draft) {
@@ -70,6 +71,7 @@ export const aclTokenCreate: CommandEndpoint<TokenDraft, AclToken> = aclCommand(
 /** Replaces a token's description and grants. */
 export const aclTokenUpdate: CommandEndpoint<TokenDraft, AclToken> = aclCommand({
   name: "acl.token-update",
+  gateway: { route: "/v1/acl/token/*", isWrite: true, values: null },
   type: "acl.token-set",
   acl: { isLocal: ({ AccessorID }, state) => isLocal({ id: AccessorID }, state) },
   build(context, draft) {
@@ -104,6 +106,7 @@ export const aclTokenClone: CommandEndpoint<ByAccessor & { description: string }
   AclToken
 >({
   name: "acl.token-clone",
+  gateway: { route: "/v1/acl/token/*", isWrite: true, values: null },
   type: "acl.token-set",
   acl: { isLocal },
   build(context, args) {
@@ -125,6 +128,7 @@ export const aclTokenClone: CommandEndpoint<ByAccessor & { description: string }
 /** Deletes a token. */
 export const aclTokenDelete: CommandEndpoint<ByAccessor, true> = aclCommand({
   name: "acl.token-delete",
+  gateway: { route: "/v1/acl/token/*", isWrite: true, values: null },
   type: "acl.token-delete",
   acl: { isLocal },
   build({ state }, args, asker) {
@@ -142,6 +146,7 @@ export const aclTokenDelete: CommandEndpoint<ByAccessor, true> = aclCommand({
 /** Creates the first management token. It works once, and once more after each reset. */
 export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, AclToken> = aclCommand({
   name: "acl.bootstrap",
+  gateway: { route: "/v1/acl/bootstrap", isWrite: true, values: null },
   type: "acl.bootstrap",
   needs: noToken,
   credential: ({ secret }) => secret,

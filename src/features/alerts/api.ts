@@ -3,6 +3,7 @@ import { type Rights, toRead, toWrite } from "../../acl/rights.ts";
 import type { AgentAction } from "../../agent/actions/action.ts";
 import { seesAlert } from "../../endpoint/acl-filter.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
+import { itself } from "../../endpoint/gateway-checks.ts";
 import type { Api } from "../../http/feature.ts";
 import type { Context } from "../../http/handler-context.ts";
 import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
@@ -28,6 +29,7 @@ const alertsStatus: AgentAction<null, LeaderStatus> = {
   at: "leader",
   isWrite: false,
   name: "alerts.status",
+  gateway: { route: "/v1/alerts", values: null },
   needs: anyToken,
   run: async (agent) => (await alertings.get(agent))?.status() ?? OFF,
   visible(status, rights) {
@@ -49,6 +51,7 @@ const alertsTest: AgentAction<string, AlertTest> = {
   at: "leader",
   isWrite: true,
   name: "alerts.test",
+  gateway: { route: "/v1/alerts/test/*", subject: itself, values: null },
   timeoutMs: 15_000,
   needs: () => [toWrite("operator")],
   async run(agent, name) {
@@ -63,6 +66,7 @@ const alertsRetire: AgentAction<string, AlertRetirement> = {
   at: "leader",
   isWrite: true,
   name: "alerts.retire",
+  gateway: { route: "/v1/alerts/retire/*", subject: itself, values: null },
   needs: (service) => [toWrite("service", String(service))],
   async run(agent, service) {
     const alerting = await alertings.get(agent);

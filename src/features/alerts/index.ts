@@ -15,11 +15,6 @@ export const alertings: WeakMap<object, Promise<Alerting>> = new WeakMap();
 
 /** The feature. */
 export const alerts: Feature = {
-  gatewayRoutes: [
-    [/^alerts\.status$/, "alerts"],
-    [/^alerts\.test$/, "alerts/test/*"],
-    [/^alerts\.retire$/, "alerts/retire/*"],
-  ],
   attach(agent) {
     if (agent.config.server) return attachServer(agent);
     return agent.platform.tls === undefined && !agent.config.acl.enabled ? null : attachClient(agent);

@@ -20,7 +20,6 @@ const loadContinuousBackup = lazy(() => import("./server/continuous-backup.ts"))
 export const backup: Feature<BackupOptions> = {
   routes: backupRoutes,
   endpoints: [backupStatus],
-  gatewayRoutes: [[/^backup\.status$/, "operator/backup"]],
   attach(agent, { backupStore }) {
     const { server, backup: config } = agent.config;
     if (backupStore !== undefined) return show(agent, backupStore);

@@ -15,6 +15,7 @@ export const backupStatus: AgentAction<null, BackupStatus> = {
   at: "leader",
   isWrite: false,
   name: "backup.status",
+  gateway: { route: "/v1/operator/backup", values: null },
   needs: () => [toRead("operator")],
   run(agent) {
     const continuousBackup = continuousBackups.get(agent);

@@ -20,6 +20,7 @@ const ON_LEADER = { kind: "action", at: "leader", isWrite: false } as const;
 export const caEnsure: AgentAction<null, void> = {
   ...ON_LEADER,
   name: "ca.ensure",
+  gateway: { route: null, values: null },
   needs: noToken,
   run: async (agent) => void (await caOf(agent).authority.ensure()),
 };
@@ -30,6 +31,7 @@ export const caFirstTrustDomain: AgentAction<null, string> = {
   at: "server",
   isWrite: false,
   name: "ca.first-trust-domain",
+  gateway: { route: null, values: null },
   needs: noToken,
   run(agent) {
     requireAuthority(agent.config);
@@ -43,6 +45,7 @@ export const caFirstTrustDomain: AgentAction<null, string> = {
 export const caConfigGet: AgentAction<null, CaConfiguration> = {
   ...ON_LEADER,
   name: "ca.config-get",
+  gateway: { route: "/v1/connect/ca/configuration", values: null },
   needs: () => [toWrite("operator")],
   run(agent) {
     const { Config, CreateIndex, ModifyIndex } = caOf(agent).authority.configuration;
@@ -55,6 +58,7 @@ export const caConfigSet: AgentAction<CaChange, void> = {
   ...ON_LEADER,
   isWrite: true,
   name: "ca.config-set",
+  gateway: { route: "/v1/connect/ca/configuration", values: null },
   needs: () => [toWrite("operator")],
   run: (agent, change) => caOf(agent).authority.configure(change),
 };
@@ -63,6 +67,7 @@ export const caConfigSet: AgentAction<CaChange, void> = {
 export const caSign: AgentAction<SigningRequest, Issued> = {
   ...ON_LEADER,
   name: "ca.sign",
+  gateway: { route: "/v1/agent/connect/ca/leaf/*", values: null },
   needs(request) {
     checkHolder(request);
     return [toWrite(request.kind, request.name)];
@@ -82,6 +87,7 @@ export const caIntroduce: AgentAction<Introduction, Welcome> = {
   ...ON_LEADER,
   isWrite: true,
   name: "ca.introduce",
+  gateway: { route: null, values: null },
   isClosedAtGateway: true,
   needs: noToken,
   run: (agent, introduction) => caOf(agent).enrolment.welcome(introduction),

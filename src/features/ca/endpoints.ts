@@ -9,6 +9,7 @@ import { OperationalError } from "../../types/error.ts";
 export const caRoots: QueryEndpoint<null, CaRoots> = {
   kind: "query",
   name: "ca.roots",
+  gateway: { route: "/v1/connect/ca/roots" },
   ignoresFence: true,
   needs: noToken,
   visible: everything,

@@ -16,11 +16,6 @@ const loadServer = lazy(() => import("./server.ts"));
 
 /** The feature. */
 export const ca: Feature<CaOptions> = {
-  gatewayRoutes: [
-    [/^ca\.roots$/, "connect/ca/roots"],
-    [/^ca\.config-.*/, "connect/ca/configuration"],
-    [/^ca\.sign$/, "agent/connect/ca/leaf/*"],
-  ],
   validate: async (config) => (config.server ? (await loadServer()).checkAuthorization(config) : undefined),
   async attach(agent, { introToken }) {
     const { config, platform, network } = agent;

@@ -15,14 +15,6 @@ const asksForPast = ({ path }: RouteRow, query: QueryString): boolean =>
 
 /** The feature. */
 export const history: Feature = {
-  gatewayRoutes: [
-    [/^history\.undo-restore$/, "history/undo/restore"],
-    [/^history\.undo$/, "history/undo/kv/*"],
-    [/^history\.(forget|kept-keys)$/, "history/kv/*"],
-    [/^history\.availability$/, "history/availability/*"],
-    [/^history\.read$/, "history"],
-    [/^journal\..*/, "watch/changes"],
-  ],
   checkAtGateway,
   async attach(agent) {
     if (agent.config.server) (await loadServer()).attachJournal(agent);

@@ -17,6 +17,7 @@ export const restoreUndo: AgentAction<{ of: number; cas: number; access?: Access
   at: "leader",
   isWrite: true,
   name: "history.undo-restore",
+  gateway: { route: "/v1/history/undo/restore", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   async run({ serverRole }, args, origin) {

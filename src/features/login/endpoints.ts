@@ -37,7 +37,9 @@ interface LoginArgs {
 
 /** One auth method. Its Kubernetes credential is shown only with acl:write. */
 export const aclMethodGet: QueryEndpoint<{ id: string }, AclAuthMethod | null> = {
-  ...aclQuery("acl.auth-method-get", (state, { id }: { id: string }) => state.aclAuthMethod(id)),
+  ...aclQuery("acl.auth-method-get", { route: "/v1/acl/auth-method/*" }, (state, { id }: { id: string }) =>
+    state.aclAuthMethod(id),
+  ),
   visible(method, rights) {
     if (method?.Type !== "kubernetes" || rights.allows("acl", "", "write")) return method;
     const fields = Object.entries(method.Config ?? {}).map(
@@ -51,6 +53,7 @@ export const aclMethodGet: QueryEndpoint<{ id: string }, AclAuthMethod | null> =
 /** All auth methods, without their configuration. */
 export const aclMethodList: QueryEndpoint<null, Omit<AclAuthMethod, "Config">[]> = aclQuery(
   "acl.auth-method-list",
+  { route: "/v1/acl/auth-methods" },
   (state) => {
     const read = state.aclAuthMethods();
     return { ...read, value: read.value.map(({ Config: _config, ...method }) => method) };
@@ -60,6 +63,7 @@ export const aclMethodList: QueryEndpoint<null, Omit<AclAuthMethod, "Config">[]>
 /** Creates or replaces an auth method. */
 export const aclMethodSet: CommandEndpoint<MethodDraft, AclAuthMethod> = aclCommand({
   name: "acl.auth-method-set",
+  gateway: { route: "/v1/acl/auth-method", isWrite: true, values: null },
   type: "acl.auth-method-set",
   async build(context, { Name, Type, DisplayName, Description, MaxTokenTTL, TokenLocality, Config }) {
     requireLocalTokens(context.acl);
@@ -89,6 +93,7 @@ export const aclMethodSet: CommandEndpoint<MethodDraft, AclAuthMethod> = aclComm
 /** Deletes an auth method with its binding rules and tokens. */
 export const aclMethodDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
   name: "acl.auth-method-delete",
+  gateway: { route: "/v1/acl/auth-method/*", isWrite: true, values: null },
   type: "acl.auth-method-delete",
   build: (context, { id }) => ({ type: "acl.auth-method-delete", id, isPrimary: isPrimary(context) }),
   result: () => true,
@@ -97,18 +102,21 @@ export const aclMethodDelete: CommandEndpoint<{ id: string }, true> = aclCommand
 /** One binding rule. */
 export const aclRuleGet: QueryEndpoint<{ id: string }, AclBindingRule | null> = aclQuery(
   "acl.binding-rule-get",
+  { route: "/v1/acl/binding-rule/*" },
   (state, { id }) => state.aclBindingRule(requireAclId(id, "Binding Rule")),
 );
 
 /** The binding rules of an auth method, or all of them for "". */
 export const aclRuleList: QueryEndpoint<{ method: string }, readonly AclBindingRule[]> = aclQuery(
   "acl.binding-rule-list",
+  { route: "/v1/acl/binding-rules" },
   (state, { method }) => state.aclBindingRules(method),
 );
 
 /** Creates or replaces a binding rule. */
 export const aclRuleSet: CommandEndpoint<RuleDraft, AclBindingRule> = aclCommand({
   name: "acl.binding-rule-set",
+  gateway: { route: "/v1/acl/binding-rule", isWrite: true, values: null },
   usesPatterns: true,
   type: "acl.binding-rule-set",
   build({ state, newId, acl }, { ID, Description, AuthMethod, Selector, BindType, BindName, BindVars }) {
@@ -138,6 +146,7 @@ export const aclRuleSet: CommandEndpoint<RuleDraft, AclBindingRule> = aclCommand
 /** Deletes a binding rule. */
 export const aclRuleDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
   name: "acl.binding-rule-delete",
+  gateway: { route: "/v1/acl/binding-rule/*", isWrite: true, values: null },
   type: "acl.binding-rule-delete",
   build: (_context, { id }) => ({ type: "acl.binding-rule-delete", id: requireAclId(id, "Binding Rule") }),
   result: () => true,
@@ -146,6 +155,7 @@ export const aclRuleDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
 /** Exchanges a bearer token for an ACL token. The leader does the verification, so no agent can fake an identity. */
 export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
   name: "acl.login",
+  gateway: { route: "/v1/acl/login", isWrite: true, values: null },
   usesPatterns: true,
   type: "acl.login",
   needs: noToken,
@@ -182,6 +192,7 @@ export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
 /** Deletes the asker's token, if a login created it. Anyone who knows the token's secret may do this. */
 export const aclLogout: CommandEndpoint<ForPrimary, true> = aclCommand({
   name: "acl.logout",
+  gateway: { route: "/v1/acl/logout", isWrite: true, values: null },
   type: "acl.token-delete",
   needs: noToken,
   acl: { isLocal: (_args, state, asker) => state.aclTokenBySecret(asker).value?.Local === true },

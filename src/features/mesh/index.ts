@@ -7,7 +7,6 @@ import { lazy } from "../../util/lazy.ts";
 import { addLookups } from "./dns.ts";
 import * as centralConfig from "./endpoints/central-config.ts";
 import { ExposedChecks } from "./exposed-checks.ts";
-import { gatewayRoutes } from "./gateway-routes.ts";
 import { withLocalDefaults } from "./local-proxies.ts";
 
 const loadBootstrap = lazy(() => import("./bootstrap-entries.ts"));
@@ -16,7 +15,6 @@ const loadBootstrap = lazy(() => import("./bootstrap-entries.ts"));
 export const mesh: Feature = {
   // These replace queries of the core, so they cannot come later.
   endpoints: endpointsIn(centralConfig),
-  gatewayRoutes,
   // Only servers write these entries, but client agents validate them too.
   async validate(config) {
     if (config.configEntries.length > 0) (await loadBootstrap()).bootstrapEntries(config);

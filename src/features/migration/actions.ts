@@ -3,6 +3,7 @@ import { toRead, toWrite } from "../../acl/rights.ts";
 import type { AgentAction } from "../../agent/actions/action.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
+import type { CallArgs } from "../../endpoint/gateway-checks.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../types/migration.ts";
 import {
   type ConsulCall,
@@ -24,6 +25,7 @@ export const migrationStatus: AgentAction<null, MigrationStatus> = {
   at: "leader",
   isWrite: false,
   name: "migration.status",
+  gateway: { route: "/v1/operator/migration", values: null },
   needs: () => [toRead("operator")],
   // The names come from Consul's snapshot, so they need the same permission as a snapshot.
   visible(status, rights) {
@@ -46,11 +48,21 @@ export const migrationStep: AgentAction<StepArgs, MigrationOutcome> = {
   at: "leader",
   isWrite: true,
   name: "migration.step",
+  gateway: { route: "/v1/operator/migration", values: null },
   needs: () => [toWrite("operator"), toWrite("acl")],
   timeoutMs: STEP_TIMEOUT_MS,
   endsWithServer: true,
   run: async (agent, args) => (await serverOf(agent)).step(args),
 };
+
+/** The path of a relayed request, for the gateway's guard. */
+function relayedPath({ target }: CallArgs): string {
+  try {
+    return decodeURIComponent(String(target).split("?")[0]!);
+  } catch {
+    return "/*";
+  }
+}
 
 /** Passes a read to Consul, which checks the asker's token. */
 export const migrationRead: AgentAction<ConsulCall, ConsulReply | null> = {
@@ -59,6 +71,7 @@ export const migrationRead: AgentAction<ConsulCall, ConsulReply | null> = {
   isWrite: false,
   readsStore: true,
   name: "migration.read",
+  gateway: { route: relayedPath, values: null },
   needs: noToken,
   timeoutMs: RELAY_TIMEOUT_MS,
   endsWithServer: true,
@@ -71,6 +84,7 @@ export const migrationWrite: AgentAction<ConsulCall, ConsulReply | null> = {
   at: "leader",
   isWrite: true,
   name: "migration.write",
+  gateway: { route: relayedPath, values: null },
   run: async (agent, call, { asker }) => (await serverOf(agent)).write(call, asker),
 };
 
@@ -80,6 +94,7 @@ export const migrationRestoring: AgentAction<null, boolean> = {
   at: "server",
   isWrite: false,
   name: "migration.restoring",
+  gateway: { route: null, values: null },
   needs: noToken,
   timeoutMs: 3000,
   run: async (agent) => (await serverOf(agent)).isRestoring,

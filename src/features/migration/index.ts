@@ -3,7 +3,7 @@ import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
 import { isConsulState } from "../../util/snapshot-tar.ts";
 import { AgentMigration, type MigrationLoader, migrations } from "./agent-migration.ts";
-import { relayedPath, relaying } from "./routes.ts";
+import { relaying } from "./routes.ts";
 
 /** The options of `createAgent` that this feature reads. */
 export interface MigrationOptions {
@@ -15,11 +15,6 @@ const loadRestore = lazy(() => import("./restore.ts"));
 
 /** The feature. */
 export const migration: Feature<MigrationOptions> = {
-  gatewayRoutes: [
-    // These relay whole HTTP requests.
-    [/^migration\.(?:read|write)$/, relayedPath],
-    [/^migration\.(?:status|step)$/, "operator/migration"],
-  ],
   attach(agent, options) {
     const link = new AgentMigration(agent, options.migration);
     migrations.set(agent, link);

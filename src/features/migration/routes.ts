@@ -1,7 +1,6 @@
 // /v1/operator/migration, which Consul does not have, and the handler that passes other routes to Consul.
 import type { Agent } from "../../agent/agent.ts";
 import type { Context } from "../../http/handler-context.ts";
-import type { CallArgs } from "../../http/gateway-guard.ts";
 import { QueryString } from "../../http/query-string.ts";
 import { JSON_TYPE, type Reply, TEXT } from "../../http/reply.ts";
 import type { RouteRow } from "../../http/route-table.ts";
@@ -118,12 +117,3 @@ const replyOf = ({ status, headers, body }: ConsulReply): Reply => ({
   ]),
   body: body.length === 0 ? null : (body as Uint8Array<ArrayBuffer>),
 });
-
-/** The path of a relayed request, for the gateway's guard. */
-export function relayedPath({ target }: CallArgs): string {
-  try {
-    return decodeURIComponent(String(target).split("?")[0]!);
-  } catch {
-    return "/*";
-  }
-}

@@ -2,6 +2,7 @@
 import { toRead, toWrite } from "../../acl/rights.ts";
 import type { AgentAction } from "../../agent/actions/action.ts";
 import { type CommandEndpoint, everything, keyOf, noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
+import { itself } from "../../endpoint/gateway-checks.ts";
 import { refused, valueOf } from "../../server/consensus/proposal-errors.ts";
 import { noInvitation } from "../../state/commands/invitation.ts";
 import { fold } from "../../state/row-key.ts";
@@ -54,6 +55,7 @@ const ON_LEADER = { kind: "action", at: "leader", isWrite: true } as const;
 export const invitationCreate: AgentAction<InvitationRequest, { invitation: Invitation; text: string }> = {
   ...ON_LEADER,
   name: "invitation.create",
+  gateway: { route: "/v1/operator/invitation", values: null },
   needs: () => [toWrite("acl")],
   run: (agent, request, { asker }) =>
     inviterOf(agent, "conflict").create(request, agent.gate.peek(asker)?.accessorId ?? ""),
@@ -63,6 +65,7 @@ export const invitationCreate: AgentAction<InvitationRequest, { invitation: Invi
 export const invitationCreateForWorker: AgentAction<WorkerRequest, { ID: string; Invitation: string }> = {
   ...ON_LEADER,
   name: "invitation.create-for-worker",
+  gateway: { route: "/v1/operator/invitations/worker", values: null },
   needs: () => [toWrite("acl")],
   run: (agent, request) => inviterOf(agent, "conflict").createForWorker(request),
 };
@@ -71,6 +74,7 @@ export const invitationCreateForWorker: AgentAction<WorkerRequest, { ID: string;
 export const replicationTokenShare: AgentAction<null, void> = {
   ...ON_LEADER,
   name: "setup.share-replication-token",
+  gateway: { route: null, values: null },
   isClosedAtGateway: true,
   needs: () => [toWrite("acl")],
   async run({ server, datacenter }, _args, { asker }) {
@@ -86,6 +90,7 @@ export const replicationTokenShare: AgentAction<null, void> = {
 export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
   ...ON_LEADER,
   name: "invitation.use",
+  gateway: { route: null, values: null },
   isClosedAtGateway: true,
   needs: noToken,
   run: (agent, join) => inviterOf(agent, "permission-denied").use(join),
@@ -95,6 +100,7 @@ export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
 export const invitationList: QueryEndpoint<null, readonly ListedInvitation[]> = {
   kind: "query",
   name: "invitation.list",
+  gateway: { route: "/v1/operator/invitations" },
   needs: () => [toRead("acl")],
   visible: everything,
   run(state) {
@@ -113,6 +119,7 @@ export const invitationList: QueryEndpoint<null, readonly ListedInvitation[]> = 
 export const invitationDelete: CommandEndpoint<string, true> = {
   kind: "command",
   name: "invitation.delete",
+  gateway: { route: "/v1/operator/invitation/*", subject: itself, isWrite: true, values: null },
   needs: () => [toWrite("acl")],
   prepare({ state, federation, datacenter }, id) {
     if (workerTokens(state).some(({ AccessorID }) => AccessorID === fold(String(id)))) {

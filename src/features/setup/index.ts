@@ -10,13 +10,6 @@ const loadClient = lazy(() => import("./client-certificate.ts"));
 
 /** The feature. */
 export const setup: Feature = {
-  gatewayRoutes: [
-    [/^invitation\.create$/, "operator/invitation"],
-    [/^invitation\.create-for-worker$/, "operator/invitations/worker"],
-    [/^invitation\.list$/, "operator/invitations"],
-    [/^invitation\.delete$/, "operator/invitation/*"],
-    [/^operator\.quotas$/, "operator/quotas"],
-  ],
   async attach(agent) {
     const { tls, server } = agent.config;
     await noteAddress(agent);

@@ -48,6 +48,7 @@ const argsForm = record<AvailabilityArgs>({ service: text, node: text, id: text 
 export const historyAvailability: SearchEndpoint<AvailabilityArgs, AvailabilityAnswer> = {
   kind: "query",
   name: "history.availability",
+  gateway: { route: "/v1/history/availability/*" },
   needs(args) {
     checkForm(argsForm(args));
     return [toRead("service", args.service), ...(args.node === "" ? [] : [toRead("node", args.node)])];

@@ -53,6 +53,7 @@ export interface JournalPage {
 export const journalPage: SearchEndpoint<PageArgs, JournalPage> = {
   kind: "query",
   name: "journal.page",
+  gateway: { route: "/v1/watch/changes" },
   needs: anyToken,
   visible: (page, rights, _args, state) =>
     withFields(page, { rows: redactEach(page.rows, (row) => visibleRow(row, rights, state)) }),
@@ -138,6 +139,7 @@ const FAILING = ["critical", "warning"];
 export const journalSince: QueryEndpoint<null, readonly FailingCheck[]> = {
   kind: "query",
   name: "journal.since",
+  gateway: { route: "/v1/watch/changes" },
   needs: anyToken,
   ...wideQuery({
     rows: (state, _args, max) => FAILING.reduce((sum, status) => sum + state.countChecksInState(status, max), 0),

@@ -2,6 +2,7 @@
 // some of the keys, but names them.
 import { type Rights, toWrite } from "../../../acl/rights.ts";
 import type { QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { itself } from "../../../endpoint/gateway-checks.ts";
 import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import { valuesOf } from "../../../state/storage/ordered-map.ts";
@@ -24,6 +25,7 @@ const writes = (rights: Rights, key: string): boolean => rights.allows("key", ke
 export const keptKeys: QueryEndpoint<string, KeptKeys> = {
   kind: "query",
   name: "history.kept-keys",
+  gateway: { route: "/v1/history/kv/*", subject: itself },
   list: "entries",
   needs: (prefix) => [{ ...toWrite("key", prefix), scope: "prefix" }],
   ...wideQuery({

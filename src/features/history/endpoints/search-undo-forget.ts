@@ -137,6 +137,7 @@ const namesKey = ({ of, recurse }: HistorySelection): boolean => of === "kv" && 
 export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
   kind: "query",
   name: "history.read",
+  gateway: { route: "/v1/history" },
   needs(args) {
     checkForm(historyForm(args));
     const { of, name, recurse } = args;
@@ -188,6 +189,7 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
 export const historyForget: CommandEndpoint<KeyRange, null> = {
   kind: "command",
   name: "history.forget",
+  gateway: { route: "/v1/history/kv/*", isWrite: true, values: null },
   // Forgetting makes an undo impossible, so write access alone is not enough.
   needs: (range) => [toWriteRange(range), toWrite("operator")],
   prepare: (_context, range) => ({
@@ -233,6 +235,8 @@ const undoForm = record<UndoArgs>({
 export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
   kind: "command",
   name: "history.undo",
+  // As on the HTTP port, an undo may bring back values that are above today's limits.
+  gateway: { route: "/v1/history/undo/kv/*", isWrite: true, values: null },
   needs: (range) => [toWriteRange(range)],
   prepare({ state }, args) {
     checkForm(undoForm(args) ?? (args.writes.every(({ key }) => inRange(args, key)) ? null : "writes"));

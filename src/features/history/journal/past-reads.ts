@@ -249,6 +249,7 @@ export class PastReads {
     const endpoint: QueryEndpoint<A, unknown> = {
       kind: "query",
       name: request.endpoint.name,
+      gateway: request.endpoint.gateway,
       ignoresFence: request.endpoint.ignoresFence,
       ...(request.endpoint.search && { search: request.endpoint.search }),
       needs,

@@ -1,7 +1,7 @@
 // Selects the journal's rows by a request's parameters and by `block_endpoints`.
 import type { AgentConfig } from "../../../config/config-types.ts";
+import type { CallArgs } from "../../../endpoint/gateway-checks.ts";
 import type { Context } from "../../../http/handler-context.ts";
-import type { CallArgs } from "../../../http/gateway-guard.ts";
 import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { AnyRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -63,18 +63,14 @@ export function blockedHistories({ agent }: Configured): string[] {
 }
 
 /** Refuses a call at the gateway that could reveal a blocked past. @throws OperationalError */
-export function checkAtGateway(
-  config: AgentConfig,
-  { endpoint, args, read }: AnyRequest,
-  route: string,
-  path: string,
-): void {
+export function checkAtGateway(config: AgentConfig, { endpoint, args, read }: AnyRequest, path: string): void {
   const asked = { agent: { config } };
   if (read.at !== undefined) refuseBlocked(blockedHistories(asked), path === "/v1/txn" ? "/v1/" : path, true);
-  if (!/^(?:history|journal)\./.test(endpoint.name)) return;
+  const { route } = endpoint.gateway;
+  if (typeof route !== "string" || !(route.startsWith("/v1/history") || route === "/v1/watch/changes")) return;
   // The HTTP port leaves the blocked rows out. Here the rows pass unseen, so a call that may touch one is refused.
   const { of, name } = Object(args) as CallArgs;
-  const isOfKeys = endpoint.name === "history.read" && of === "kv";
+  const isOfKeys = route === "/v1/history" && of === "kv";
   const areas = isOfKeys ? [AREAS.kv + String(name)] : route.includes("/kv/") ? [AREAS.kv] : Object.values(AREAS);
   for (const area of areas) refuseBlocked(blockedPaths(asked), area, true);
 }

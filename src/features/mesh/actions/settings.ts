@@ -41,6 +41,7 @@ export const meshSettings: AgentAction<null, MeshSettings> = {
   at: "server",
   isWrite: false,
   name: "mesh.settings",
+  gateway: { route: null, values: null },
   needs: noToken,
   run(agent) {
     const { connect, acl, defaultIntentionPolicy } = agent.config;

@@ -67,6 +67,7 @@ const visible = (rows: Row[], rights: Rights): Row[] =>
 export const unobeyedEntries: AgentAction<null, Row[]> = {
   kind: "action",
   name: "xds.unobeyed-entries",
+  gateway: { route: null, values: null },
   at: "server",
   isWrite: false,
   isClosedAtGateway: true,

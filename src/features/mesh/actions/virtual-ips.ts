@@ -8,6 +8,7 @@ export const virtualIpEnsure: AgentAction<string, void> = {
   at: "leader",
   isWrite: false,
   name: "virtual-ip.ensure",
+  gateway: { route: null, values: null },
   needs: (service) => [{ ...toWrite("mesh"), or: toRead("service", service) }],
   async run({ config: { connect, advertiseAddress }, server, serverRole }, service) {
     if (!connect.enabled || !server.state.awaitsVirtualIp(service).value) return;

@@ -64,6 +64,7 @@ const waiting = new WeakMap<object, { tickets: Map<string, (report: ServiceRepor
 export const xdsReport: AgentAction<{ ticket: string; report: ServiceReport }, void> = {
   kind: "action",
   name: "xds.report",
+  gateway: { route: null, values: null },
   at: "leader",
   isWrite: false,
   isClosedAtGateway: true,
@@ -91,6 +92,7 @@ export const xdsAsk: AgentAction<{ ticket: string; service: string }, void> = {
 export const xdsService: AgentAction<{ service: string; node: string }, XdsServiceStatus> = {
   kind: "action",
   name: "xds.service",
+  gateway: { route: "/v1/xds/service/*", subject: "service", values: null },
   at: "leader",
   isWrite: false,
   needs: (args) => [toRead("service", args?.service)],

@@ -23,6 +23,7 @@ import {
 export const proxyDefaultsGet: QueryEndpoint<ProxyNames, ProxyDefaults> = {
   kind: "query",
   name: "mesh.proxy-defaults",
+  gateway: { route: null },
   needs: ({ service }, state) => storedEntryNeeds(state, "service-defaults", service, "read"),
   visible: everything,
   run(state, { service, upstreams }) {

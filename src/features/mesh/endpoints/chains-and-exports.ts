@@ -20,6 +20,7 @@ const TOPIC_CHARS = 256;
 export const discoveryChain: QueryEndpoint<ChainRequest, object> = {
   kind: "query",
   name: "mesh.discovery-chain",
+  gateway: { route: "/v1/discovery-chain/*", subject: "service" },
   needs: ({ service }, state) =>
     ["service-defaults", "service-resolver", "service-router", "service-splitter"].flatMap((kind) =>
       storedEntryNeeds(state, kind, service, "read"),

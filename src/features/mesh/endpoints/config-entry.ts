@@ -8,6 +8,7 @@ import {
   type QueryEndpoint,
 } from "../../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../../endpoint/federation.ts";
+import type { CallArgs } from "../../../endpoint/gateway-checks.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import type { CommandResult } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
@@ -69,6 +70,7 @@ const judged = new WeakMap<ConfigEntryInput, ConfigEntryInput>();
 export const configEntrySet: CommandEndpoint<{ entry: ConfigEntryInput; cas: Uint64 | null } & ForPrimary, boolean> = {
   kind: "command",
   name: "config-entry.set",
+  gateway: { route: "/v1/config", isWrite: true, values: null },
   needs: ({ entry }, state) => entryWriteNeeds(state, entry),
   isForPrimary: true,
   wide: {
@@ -149,10 +151,16 @@ export interface ConfigEntryName {
   name: string;
 }
 
+function kindAndName(args: unknown): string | null {
+  const { kind, name }: CallArgs = Object(args);
+  return typeof kind === "string" && typeof name === "string" ? `${kind}/${name}` : null;
+}
+
 /** Deletes an entry. With `cas`, returns false if the entry is missing or its ModifyIndex differs. */
 export const configEntryDelete: CommandEndpoint<ConfigEntryName & { cas: Uint64 | null } & ForPrimary, boolean> = {
   kind: "command",
   name: "config-entry.delete",
+  gateway: { route: "/v1/config/*", subject: kindAndName, isWrite: true, values: null },
   needs: ({ kind, name }, state) => storedEntryNeeds(state, kind, name, "write"),
   isForPrimary: true,
   prepare({ state }, { kind, name, cas }): Prepared<boolean> {
@@ -169,6 +177,7 @@ export const configEntryDelete: CommandEndpoint<ConfigEntryName & { cas: Uint64 
 export const configEntryGet: QueryEndpoint<ConfigEntryName, ConfigEntry | null> = {
   kind: "query",
   name: "config-entry.get",
+  gateway: { route: "/v1/config/*", subject: kindAndName },
   needs: ({ kind, name }, state) => storedEntryNeeds(state, kind, name, "read"),
   visible: everything,
   run: (state, { kind, name }) => state.configEntry(requireKind(kind), name),

@@ -22,6 +22,7 @@ const ROW_CHARS = 128;
 export const exportedServiceList: QueryEndpoint<string, Row[]> = {
   kind: "query",
   name: "mesh.exported-services",
+  gateway: { route: "/v1/exported-services" },
   needs: () => [toRead("mesh")],
   visible: everything,
   run(state, filter) {

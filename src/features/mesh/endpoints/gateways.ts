@@ -2,6 +2,7 @@
 // https://developer.hashicorp.com/consul/api-docs/catalog#list-services-for-gateway.
 import { type Rights, toRead } from "../../../acl/rights.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { itself } from "../../../endpoint/gateway-checks.ts";
 import type { HealthServiceArgs } from "../../../endpoint/health.ts";
 import { byDistance } from "../../../endpoint/filter-and-sort.ts";
 import { seesInstance, seesService, visibleAmong } from "../../../endpoint/acl-filter.ts";
@@ -19,6 +20,7 @@ type ShownLink = { Service: { Name: string } } & Record<string, unknown>;
 export const catalogGatewayServices: QueryEndpoint<string, readonly ShownLink[]> = {
   kind: "query",
   name: "catalog.gateway-services",
+  gateway: { route: "/v1/catalog/gateway-services/*", subject: itself },
   needs: (gateway) => [toRead("service", gateway)],
   ...wideQuery<string, readonly ShownLink[]>({
     rows: (state, gateway) => GatewayLinks.rows(state, gateway),
@@ -95,6 +97,7 @@ function ingressGateways(state: StateStore, service: string): Read<string[]> {
 export const healthIngress: QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> = {
   kind: "query",
   name: "health.ingress",
+  gateway: { route: "/v1/health/ingress/*", subject: "service" },
   needs: ({ service }) => [toRead("service", service)],
   visible(rows, rights, args, state) {
     const whole = healthIngress.run(state, { ...args, tags: [], passing: false, nodeMeta: [], filter: "", near: "" });

@@ -35,6 +35,7 @@ function needsOfId(state: StateStore, id: string): Need[] {
 export const intentionSet: CommandEndpoint<IntentionDraft & ForPrimary, boolean> = {
   kind: "command",
   name: "intention.set",
+  gateway: { route: "/v1/connect/intentions/exact", isWrite: true, values: null },
   needs: ({ destination, byId }, state) => [
     ...writeNeeds(state, destination),
     ...(byId === null ? [] : needsOfId(state, byId.id)),
@@ -81,6 +82,7 @@ function replacedById(
 export const intentionDelete: CommandEndpoint<{ name: string | ServicePair } & ForPrimary, boolean> = {
   kind: "command",
   name: "intention.delete",
+  gateway: { route: "/v1/connect/intentions/exact", isWrite: true, values: null },
   needs: ({ name }, state) => (typeof name === "string" ? needsOfId(state, name) : writeNeeds(state, name.destination)),
   denied: refuseIntention,
   isForPrimary: true,

@@ -169,6 +169,7 @@ export function findIntention(state: StateStore, name: string | ServicePair): Re
 export const intentionList: QueryEndpoint<string, readonly Intention[]> = {
   kind: "query",
   name: "intention.list",
+  gateway: { route: "/v1/connect/intentions" },
   needs: anyToken,
   ...wideQuery<string, readonly Intention[]>({
     rows(state, _filter, max) {
@@ -193,6 +194,7 @@ export const intentionList: QueryEndpoint<string, readonly Intention[]> = {
 export const intentionGet: QueryEndpoint<string | ServicePair, Intention | null> = {
   kind: "query",
   name: "intention.get",
+  gateway: { route: "/v1/connect/intentions/exact" },
   needs(name, state) {
     const found = findIntention(state, name).value;
     if (found !== null) return [readNeed(pairOf(found))];
@@ -210,6 +212,7 @@ type MatchArgs = { by: "source" | "destination"; names: readonly string[] };
 export const intentionMatch: QueryEndpoint<MatchArgs, Intention[][]> = {
   kind: "query",
   name: "intention.match",
+  gateway: { route: "/v1/connect/intentions/match" },
   needs: ({ names }, state) => names.flatMap((name) => storedEntryNeeds(state, INTENTIONS, name, "read")),
   visible: everything,
   run(state, args) {
@@ -251,6 +254,7 @@ function matchRead(state: StateStore, { by, names }: MatchArgs): Read<Work<Shown
 export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = {
   kind: "query",
   name: "intention.authorize",
+  gateway: { route: "/v1/agent/connect/authorize" },
   ignoresFence: true,
   needs: ({ destination }, state) => [
     toWrite("service", destination),
@@ -271,6 +275,7 @@ export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = 
 export const intentionCheck: QueryEndpoint<ServicePair, boolean | null> = {
   kind: "query",
   name: "intention.check",
+  gateway: { route: "/v1/connect/intentions/check" },
   needs: ({ destination }) => [toRead("service", destination)],
   visible: everything,
   run(state, pair) {

@@ -17,6 +17,7 @@ export type RouteHealthArgs = RouteQuestion & { readonly primaryDatacenter: stri
 export const routeHealth: QueryEndpoint<RouteHealthArgs, RouteHealth> = {
   kind: "query",
   name: "mesh.route-health",
+  gateway: { route: "/v1/routes/health" },
   needs: anyToken,
   usesPatterns: true,
   key: (args) => keyOf("mesh.route-health", JSON.stringify(args)),

@@ -19,6 +19,7 @@ const MANUAL_IPS_MAX = 8;
 export const virtualIpGet: QueryEndpoint<string, { address: string; isAwaited: boolean }> = {
   kind: "query",
   name: "virtual-ip.get",
+  gateway: { route: null },
   needs: (service) => [toRead("service", service)],
   visible: everything,
   run(state, service) {
@@ -33,6 +34,7 @@ export const virtualIpGet: QueryEndpoint<string, { address: string; isAwaited: b
 export const virtualIpSet: CommandEndpoint<Omit<VirtualIpAssign, "type">, ManualVirtualIps> = {
   kind: "command",
   name: "virtual-ip.set",
+  gateway: { route: "/v1/internal/service-virtual-ip", isWrite: true, values: null },
   needs: () => [toWrite("mesh")],
   prepare({ state }, { service, addresses: given }): Prepared<ManualVirtualIps> {
     if (given.length > MANUAL_IPS_MAX)

@@ -24,6 +24,7 @@ type PreviewArgs = { draft: AclDraft; secondary?: DatacenterSettings };
 export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
   ...AT_SERVER,
   name: "ui.acl-preview",
+  gateway: { route: "/v1/internal/ui/acl-preview", alsoBlockedBy: "/v1/acl/tokens", values: null },
   needs: () => [toRead("acl")],
   async run({ config: { acl }, datacenter, server, route, platform, timers }, { draft, secondary }, request) {
     const { asker, source } = request;

@@ -18,6 +18,7 @@ type Names = ReadonlyMap<string, string>;
 export const uiTokens: QueryEndpoint<Args, TokenListing> = {
   kind: "query",
   name: "ui.acl-tokens",
+  gateway: { route: "/v1/internal/ui/acl-tokens", alsoBlockedBy: "/v1/acl/tokens" },
   acl: { readsTokens: true },
   needs: aclRead,
   ...wideQuery<Args, TokenListing>({

@@ -1,5 +1,6 @@
 // The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
+import { itself } from "../../../endpoint/gateway-checks.ts";
 import type { Shaped } from "../../../http/json-encoding.ts";
 import { requireRoomForTags } from "../../../state/storage/room-for-tags.ts";
 import { permissionDenied } from "../../../acl/permission-denied.ts";
@@ -52,6 +53,7 @@ function visibleInfo(info: NodeInfo | null, rights: Rights): NodeInfo | null {
 export const uiNodes: QueryEndpoint<string, readonly NodeInfo[]> = {
   kind: "query",
   name: "ui.nodes",
+  gateway: { route: "/v1/internal/ui/nodes" },
   needs: anyToken,
   ...wideQuery<string, readonly NodeInfo[]>({
     rows: catalogRows,
@@ -91,6 +93,7 @@ function* listNodes(
 export const uiNode: QueryEndpoint<string, NodeInfo | null> = {
   kind: "query",
   name: "ui.node",
+  gateway: { route: "/v1/internal/ui/node/*", subject: itself },
   needs: anyToken,
   visible: visibleInfo,
   run(state, name) {
@@ -114,6 +117,7 @@ export interface ListedService extends ServiceSummary {
 export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   kind: "query",
   name: "ui.services",
+  gateway: { route: "/v1/internal/ui/services" },
   needs: anyToken,
   ...wideQuery<string, readonly ListedService[]>({
     rows: (state) => catalogRows(state) + GatewayLinks.rows(state),
@@ -205,6 +209,7 @@ export interface CatalogOverview {
 export const uiCatalogOverview: QueryEndpoint<null, CatalogOverview> = {
   kind: "query",
   name: "ui.catalog-overview",
+  gateway: { route: "/v1/internal/ui/catalog-overview" },
   needs: () => [toRead("operator")],
   denied() {
     // Consul names no token on this route.

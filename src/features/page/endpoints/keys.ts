@@ -16,6 +16,7 @@ const visibleLocks = (locks: readonly Lock[], rights: Rights): readonly Lock[] =
 export const uiLocks: QueryEndpoint<null, readonly Lock[]> = {
   kind: "query",
   name: "ui.locks",
+  gateway: { route: "/v1/internal/ui/locks" },
   needs: anyToken,
   visible: visibleLocks,
   run: (state) => state.kvLocks(),
@@ -38,6 +39,7 @@ const totalOf = (state: StateStore): Omit<KeyCounts, "Locks"> => ({
 export const uiKeyCounts: QueryEndpoint<null, KeyCounts> = {
   kind: "query",
   name: "ui.key-counts",
+  gateway: { route: "/v1/internal/ui/key-counts" },
   needs: () => [toList("")],
   keyPrefixes: () => [""],
   visible(counts, rights, _args, state) {

@@ -10,6 +10,7 @@ export const sessionExpiry: AgentAction<null, Expiries> = {
   at: "leader",
   isWrite: false,
   name: "session.expiry",
+  gateway: { route: "/v1/internal/ui/session-expiry", values: null },
   needs: anyToken,
   withoutCatalog: { rows: [], isFiltered: true },
   visible: visibleRows<Expiries>(({ Node }, rights) => rights.allows("session", Node, "read")),

@@ -4,6 +4,7 @@ import { ALL_RIGHTS, type Rights, toRead } from "../../../acl/rights.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { proxied } from "../../../endpoint/api-format.ts";
 import { keep, seesService } from "../../../endpoint/acl-filter.ts";
+import { itself } from "../../../endpoint/gateway-checks.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { joined, type Read } from "../../../state/reads/results.ts";
@@ -32,6 +33,7 @@ export interface GatewayServices {
 export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
   kind: "query",
   name: "ui.gateway-services",
+  gateway: { route: "/v1/internal/ui/gateway-services-nodes/*", subject: itself },
   needs: (gateway) => [toRead("service", gateway)],
   ...wideQuery<string, GatewayServices>({
     rows: (state, gateway) => catalogRows(state) + GatewayLinks.rows(state, gateway),
@@ -78,6 +80,7 @@ function* servicesBehind(view: CatalogView, all: readonly GatewayLink[], rights:
 export const uiGatewayIntentions: QueryEndpoint<string, readonly Intention[]> = {
   kind: "query",
   name: "ui.gateway-intentions",
+  gateway: { route: "/v1/internal/ui/gateway-intentions/*", subject: itself },
   needs: (gateway) => [toRead("service", gateway)],
   visible: (rows, rights) => keep(rows, (row) => seesIntention(rights, row)),
   run(state, gateway) {
@@ -116,6 +119,7 @@ export interface ServiceTopology {
 export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
   kind: "query",
   name: "ui.service-topology",
+  gateway: { route: "/v1/internal/ui/service-topology/*", subject: itself },
   needs: (service) => [toRead("service", service)],
   ...wideQuery<string, ServiceTopology>({
     rows: catalogRows,

@@ -11,6 +11,7 @@ export const quotaUsage: AgentAction<null, QuotaReport> = {
   at: "leader",
   isWrite: false,
   name: "operator.quotas",
+  gateway: { route: "/v1/operator/quotas", values: null },
   needs: () => [toRead("operator")],
   run({ platform }) {
     if (platform.usage === undefined)

@@ -42,6 +42,7 @@ export const serverClock: AgentAction<null, number> = {
   isClosedAtGateway: true,
   timeoutMs: 3000,
   name: "doctor.clock",
+  gateway: { route: null, values: null },
   needs: () => [toRead("operator")],
   run: ({ platform }) => platform.wall(),
 };

@@ -33,6 +33,7 @@ export const serverSettings: AgentAction<null, SharedSettings> = {
   isClosedAtGateway: true,
   timeoutMs: 3000,
   name: "doctor.settings",
+  gateway: { route: null, values: null },
   needs: () => [toRead("operator")],
   run: ownSettings,
 };

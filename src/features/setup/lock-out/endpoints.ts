@@ -94,6 +94,7 @@ const ON_SERVER = { kind: "action", at: "server", isWrite: false, isClosedAtGate
 export const rotationSurvey: AgentAction<Excluded, ReturnType<Rotator["survey"]>> = {
   ...ON_SERVER,
   name: "rotation.survey",
+  gateway: { route: null, values: null },
   needs: () => LOCK_OUT_NEEDS,
   run: (agent, excluded) => partOf(agent, rotators).survey(excluded),
 };
@@ -102,6 +103,7 @@ export const rotationSurvey: AgentAction<Excluded, ReturnType<Rotator["survey"]>
 export const rotationStep: AgentAction<Rotation, Tally> = {
   ...ON_SERVER,
   name: "rotation.step",
+  gateway: { route: null, values: null },
   needs: () => LOCK_OUT_NEEDS,
   timeoutMs: STEP_MS,
   run: (agent, rotation, { asker }) => partOf(agent, rotators).step(rotation, asker),

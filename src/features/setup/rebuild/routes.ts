@@ -38,6 +38,7 @@ const ON_LEADER = { kind: "action", at: "leader", isClosedAtGateway: true } as c
 const status: AgentAction<null, RecoveryFileFacts> = {
   ...ON_LEADER,
   name: "recovery-file.status",
+  gateway: { route: null, values: null },
   isWrite: false,
   needs: () => [toRead("operator")],
   run: async (agent) => (await issuerOf(agent)).status(),
@@ -47,6 +48,7 @@ const status: AgentAction<null, RecoveryFileFacts> = {
 const issue: AgentAction<null, IssuedRecoveryFile> = {
   ...ON_LEADER,
   name: "recovery-file.issue",
+  gateway: { route: null, values: null },
   isWrite: true,
   needs: () => [toWrite("acl")],
   run: async (agent, _args, { asker }) => (await issuerOf(agent)).issue(asker),
@@ -55,6 +57,7 @@ const issue: AgentAction<null, IssuedRecoveryFile> = {
 const confirm: AgentAction<string, true> = {
   ...ON_LEADER,
   name: "recovery-file.confirm",
+  gateway: { route: null, values: null },
   isWrite: true,
   needs: () => [toWrite("acl")],
   run: async (agent, fingerprint) => (await issuerOf(agent)).confirm(fingerprint),
