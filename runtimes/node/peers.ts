@@ -5,7 +5,7 @@ import { Agent, type AgentOptions, type IncomingMessage, request, type ServerRes
 import type { Socket } from "node:net";
 import type { Peers } from "../../src/platform.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
-import { OperationalError } from "../../src/types/error.ts";
+import { type ErrorOptions, OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
 import { joinHostPort } from "../../src/util/ip-address.ts";
 import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-limits.ts";
@@ -127,10 +127,14 @@ class HttpPeers implements Peers {
         agent: path.startsWith(RAFT_PREFIX) ? this.#raft : this.#others,
         headers: { "Content-Type": "application/octet-stream", "Content-Length": body.length },
       });
-      const fail = (why: string, late: "timeout" | "outcome-unknown", cause?: unknown): void =>
-        reject(new OperationalError(isConnected ? late : "unreachable", `${address}: ${why}`, { cause }));
+      const fail = (why: string, late: "timeout" | "outcome-unknown", options: ErrorOptions): void =>
+        reject(new OperationalError(isConnected ? late : "unreachable", `${address}: ${why}`, options));
       const timer = setTimeout(() => {
-        fail(isConnected ? "no answer in time" : "no connection in time", "timeout");
+        fail(
+          isConnected ? "no answer in time" : "no connection in time",
+          "timeout",
+          isConnected ? {} : { subcode: "no-answer" },
+        );
         call.destroy();
       }, timeoutMs);
       call.on("socket", (socket) => {
@@ -141,7 +145,7 @@ class HttpPeers implements Peers {
       call.on("error", (error) => {
         clearTimeout(timer);
         if (error instanceof OperationalError) reject(error);
-        else fail(error.message, "outcome-unknown", error);
+        else fail(error.message, "outcome-unknown", { cause: error });
       });
       call.on("response", (response) => {
         readBody(response)
@@ -149,10 +153,12 @@ class HttpPeers implements Peers {
             (bytes) => {
               if (response.statusCode === 200) resolve(bytes);
               else if (response.statusCode === CERTIFICATE_REQUIRED)
-                reject(new OperationalError("unreachable", `${address}: ${text(bytes)}`));
-              else fail(`it answered ${response.statusCode}`, "outcome-unknown");
+                reject(
+                  new OperationalError("unreachable", `${address}: ${text(bytes)}`, { subcode: "own-certificate" }),
+                );
+              else fail(`it answered ${response.statusCode}`, "outcome-unknown", { subcode: "foreign-peer" });
             },
-            (error: unknown) => fail("the connection ended before its answer", "outcome-unknown", error),
+            (error: unknown) => fail("the connection ended before its answer", "outcome-unknown", { cause: error }),
           )
           .finally(() => clearTimeout(timer));
       });

@@ -15,18 +15,21 @@ export function permissionDenied(accessorId: string, need: Need): OperationalErr
     accessorId === ANONYMOUS_ACCESSOR_ID
       ? `anonymous token ${lacks}. The anonymous token is used implicitly when a request does not specify a token.`
       : `token with AccessorID '${accessorId}' ${lacks}`;
-  const subcode = accessorId === UNRESOLVED_ACCESSOR ? "token-unresolved" : undefined;
+  const missing = accessorId === ANONYMOUS_ACCESSOR_ID ? "token-missing" : "right-missing";
+  const subcode = accessorId === UNRESOLVED_ACCESSOR ? "token-unresolved" : missing;
   return new OperationalError("permission-denied", `Permission denied: ${reason}`, { subcode });
 }
 
 /** The 403 for a token that is unknown, deleted or expired. */
-export const aclNotFound = (): OperationalError => new OperationalError("permission-denied", "ACL not found");
+export const aclNotFound = (): OperationalError =>
+  new OperationalError("permission-denied", "ACL not found", { subcode: "token-unknown" });
 
 /** The error for an unknown token before the first bootstrap. */
 export const aclNotBootstrapped = (): OperationalError =>
   new OperationalError(
     "permission-denied",
     "ACL system must be bootstrapped before making any requests that require authorization: ACL not found",
+    { subcode: "token-unknown" },
   );
 
 function subjectOf({ resource, name, scope }: Need): string {

@@ -24,6 +24,8 @@ export interface LinkStatus {
   lastSuccessMs: number | null;
   lastErrorMs: number | null;
   lastError: string;
+  /** Its full code. Servers before 0.5.0 do not say. */
+  lastErrorCode?: string;
   nextAttemptMs: number | null;
 }
 

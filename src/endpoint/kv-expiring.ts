@@ -47,7 +47,7 @@ export const notDuringMigration = (): OperationalError =>
   new OperationalError(
     "unsupported",
     'Consul has no expiring keys and no increment, so they cannot be used until "proconsul migrate finish"',
-    { status: 501 },
+    { status: 501, subcode: "not-yet-usable" },
   );
 
 /** @throws OperationalError from the first copy of a migration until it is finished. */

@@ -2,8 +2,9 @@
 // recipient and path. A reply is marked as an answer or an error. An agent that is called by mistake (another cluster
 // at a known address, or a replacement server) refuses the call with a reason.
 //   request  'P' version · datacenter, from, address, to, path: each a length byte and UTF-8 · body
-//   reply    'P' version · 0 and the body, or 1 and an encoded { code, message, status, subcode }
+//   reply    'P' version · 0 and the body, or 1 and an encoded { code, message, status, subcode, offsetMs }
 import { decode, encode } from "../codec/value.ts";
+import { subcodeOfEarlierVersion } from "../types/error-phrases.ts";
 import { type ErrorCode, type ErrorSubcode, OperationalError } from "../types/error.ts";
 import { concat, isUtf8, text, utf8 } from "../util/bytes.ts";
 import { allocate } from "../util/byte-pool.ts";
@@ -104,9 +105,11 @@ export function encodeAnswer(body: Uint8Array): Uint8Array {
   return answer;
 }
 
+type SentError = Pick<OperationalError, "code" | "message" | "status" | "offsetMs"> & { subcode: ErrorSubcode };
+
 /** Encodes an error reply. */
-export function encodeError({ code, message, status, subcode }: OperationalError): Uint8Array {
-  return concat([Uint8Array.of(MAGIC, PROTOCOL_VERSION, ERROR), encode({ code, message, status, subcode })]);
+export function encodeError({ code, message, status, anySubcode: subcode, offsetMs }: OperationalError): Uint8Array {
+  return concat([Uint8Array.of(MAGIC, PROTOCOL_VERSION, ERROR), encode({ code, message, status, subcode, offsetMs })]);
 }
 
 /**
@@ -123,22 +126,14 @@ export function decodeReply(bytes: Uint8Array): Uint8Array {
 
 /** Returns null if the bytes do not describe an error. */
 function readError(bytes: Uint8Array): OperationalError | null {
-  const { code, message, status, subcode } = readable(() => decode(bytes) as Partial<OperationalError> | null) ?? {};
+  const { code, message, status, subcode, offsetMs } = readable(() => decode(bytes) as Partial<SentError> | null) ?? {};
   if (typeof code !== "string" || typeof message !== "string") return null;
   return new OperationalError(code, message, {
     isAnswer: true,
+    offsetMs: Number.isFinite(offsetMs) ? offsetMs : undefined,
     subcode: typeof subcode === "string" ? subcode : subcodeOfEarlierVersion(code, message),
     ...(typeof status === "number" ? { status } : {}),
   });
-}
-
-/** Earlier versions send no subcode, and drop it from an error that they pass on. Their texts can no longer change. */
-function subcodeOfEarlierVersion(code: ErrorCode, message: string): ErrorSubcode | undefined {
-  if (code === "permission-denied" && message.startsWith("Permission denied: token with AccessorID 'unresolved' "))
-    return "token-unresolved";
-  if (code === "unreachable" && message.endsWith("the server has not caught up since its start"))
-    return "not-caught-up";
-  return undefined;
 }
 
 /** Parses a reply with `read`. @throws OperationalError `outcome-unknown` if `read` throws. */
@@ -156,7 +151,9 @@ const unreadable = (): OperationalError =>
 
 function requireVersion(bytes: Uint8Array, code: ErrorCode): void {
   if (bytes.length <= HEADER_BYTES || bytes[0] !== MAGIC)
-    throw new OperationalError(code, "received a message in an unknown protocol: another program is at that address");
+    throw new OperationalError(code, "received a message in an unknown protocol: another program is at that address", {
+      subcode: "foreign-peer",
+    });
   if (bytes[1] !== PROTOCOL_VERSION)
     throw new OperationalError(
       code,

@@ -1,9 +1,9 @@
 // The errors of routing that clients match on. Their texts are Consul's.
-import { OperationalError } from "../types/error.ts";
+import { type ErrorSubcode, OperationalError } from "../types/error.ts";
 
 /** @param advice why there is no leader and what to do, if that is known. */
-export const noLeader = (advice = ""): OperationalError =>
-  new OperationalError("no-leader", advice === "" ? "No cluster leader" : `No cluster leader: ${advice}`);
+export const noLeader = (advice = "", subcode?: ErrorSubcode): OperationalError =>
+  new OperationalError("no-leader", advice === "" ? "No cluster leader" : `No cluster leader: ${advice}`, { subcode });
 
 /** A server cannot use its store yet. The code makes agents of every version try another server. */
 export const notCaughtUp = (): OperationalError =>

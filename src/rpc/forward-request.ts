@@ -291,7 +291,7 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
  * The reply to a call whose endpoint this agent lacks. Callers match on the text, which is the same in version 0.1.0.
  */
 export const unknownEndpoint = (name: string): OperationalError =>
-  new OperationalError("unsupported", `servers of this version know no ${name}`);
+  new OperationalError("unsupported", `servers of this version know no ${name}`, { subcode: "endpoint-unknown" });
 
 /** True if the agent that was called lacks this endpoint. */
 export const isUnknownEndpoint = (error: unknown, name: string): boolean =>

@@ -79,6 +79,7 @@ export class PeerDispatcher {
         throw new OperationalError(
           "no-path-to-datacenter",
           `agent ${id} is in datacenter '${datacenter}', not '${request.datacenter}'`,
+          { subcode: "foreign-peer" },
         );
     } catch (error) {
       this.#refused(from, (error as Error).message);

@@ -7,7 +7,7 @@
 // A call that cannot be decrypted gets an unencrypted one-byte reason, the same for every decryption failure. A call
 // that is decrypted but refused (clock skew, replay) gets a sealed error. Both sides log refusals, with a rate limit.
 import type { Peers, Platform } from "../platform.ts";
-import { OperationalError } from "../types/error.ts";
+import { type ErrorSubcode, OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { decodeReply, encodeError } from "./envelope.ts";
@@ -102,7 +102,11 @@ export class SealedPeers implements Peers {
         lacking += 1;
         tries -= 1;
         if (target === null && answer === NOT_OURS && lacking < ring.length) continue;
-        throw this.#noticed(address, NOTICES.get(answer) ?? "it gave no reason");
+        throw this.#noticed(
+          address,
+          NOTICES.get(answer) ?? "it gave no reason",
+          answer === UNREADABLE ? undefined : "gossip-key",
+        );
       }
       if (answer.kind === OTHER_TARGET) this.#targets.set(address, { bootId: answer.from, key, version });
       else if (answer.kind === ANSWER && target !== null) return answer.body;
@@ -111,6 +115,7 @@ export class SealedPeers implements Peers {
     throw new OperationalError(
       "unreachable",
       `${address}: the agent at this address kept changing, or did not reply in time`,
+      { subcode: "no-answer" },
     );
   }
 
@@ -142,12 +147,13 @@ export class SealedPeers implements Peers {
       isSealed(reply)
         ? "the reply does not match the call, or is sealed with a different key"
         : "it answered in the clear: this agent has an `encrypt` key, but the peer does not",
+      "gossip-key",
     );
   }
 
-  #noticed(address: string, why: string): OperationalError {
+  #noticed(address: string, why: string, subcode: ErrorSubcode | undefined): OperationalError {
     this.#options.refusals.note(address, why);
-    return new OperationalError("refused", `${address}: ${why}`);
+    return new OperationalError("refused", `${address}: ${why}`, { subcode });
   }
 
   #refused(address: string, { kind, body, name }: OpenedAnswer): OperationalError {
@@ -158,7 +164,10 @@ export class SealedPeers implements Peers {
       } catch (error) {
         if (error instanceof OperationalError) {
           this.#options.refusals.note(address, error.message);
-          return new OperationalError(error.code, `${address} (${name}): ${error.message}`);
+          return new OperationalError(error.code, `${address} (${name}): ${error.message}`, {
+            subcode: error.anySubcode,
+            offsetMs: error.offsetMs,
+          });
         }
       }
     } else this.#options.refusals.note(address, why);
@@ -218,6 +227,7 @@ export class SealedDispatcher {
         "refused",
         `the clocks differ by more than ${CLOCK_SKEW_MS / 1000} s, or the call was held up or replayed: ` +
           `it was sealed at ${new Date(message.timeMs).toISOString()} and arrived at ${new Date(this.#options.wall()).toISOString()}`,
+        { subcode: "clock-skew", offsetMs: Math.round(this.#options.wall() - message.timeMs) },
       );
     // The original call may have been executed.
     return new OperationalError("outcome-unknown", "the call is a duplicate or far out of order: treated as a replay");
@@ -234,5 +244,6 @@ function inTheClear(): OperationalError {
     "refused",
     "this agent takes encrypted calls only: give the calling agent the same `encrypt` key " +
       "(while you roll out keys, set encrypt_verify_incoming = false here to accept unencrypted calls)",
+    { subcode: "gossip-key" },
   );
 }

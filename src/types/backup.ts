@@ -5,6 +5,8 @@ export interface BackupStatus {
   Healthy: boolean;
   /** Why it is not healthy, or "". */
   Reason: string;
+  /** Set if it is not healthy: whether a server lacks the leader's archive or key. Absent before 0.5.0. */
+  readonly SettingsDiffer?: boolean;
   /** The archive's URL, without secrets. */
   To: string;
   Datacenter: string;

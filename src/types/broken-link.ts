@@ -8,6 +8,8 @@ export interface BrokenLink {
   /** When it last worked. Null if it has not under this leader. */
   WorkedMs: number | null;
   Error: string;
+  /** The error's full code. Agents before 0.5.0 do not say. */
+  Code?: string;
 }
 
 /** A server that an invited Worker has refused, because it belongs to a second cluster. */

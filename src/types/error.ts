@@ -43,7 +43,77 @@ export type ErrorSubcode =
   /** With `refused`: the reply is a redirect, whose status the runtime hides. */
   | "redirected"
   /** With `rate-limited`: the storage has used up a quota, and takes nothing more until that is renewed. */
-  | "quota";
+  | "quota"
+  /** With `permission-denied`: the request's token is unknown, deleted or expired. */
+  | "token-unknown"
+  /** With `permission-denied`: the token that the request asks about does not exist. */
+  | "no-such-token"
+  /** With `permission-denied`: the request has no token, and the anonymous token lacks a right. */
+  | "token-missing"
+  /** With `permission-denied`: the token is valid, but lacks a right. */
+  | "right-missing"
+  /** With `permission-denied`: the request does not have the Worker's secret. */
+  | "secret-wrong"
+  /** With `permission-denied`: the Worker is closed, because it has no secret. */
+  | "secret-unset"
+  /** With `permission-denied`: ACLs hide some rows from the replication token. */
+  | "data-hidden"
+  /** With `no-leader`: the server cannot check tokens until it has caught up. */
+  | "token-unchecked"
+  /** With `unreachable`: the read replica has lost its leader, or lags. */
+  | "replica-cut-off"
+  /** With `conflict`: replication waits for an operator to accept a loss. */
+  | "awaits-follow"
+  /** With `unsupported`: ACLs are off. */
+  | "acls-disabled"
+  /** With `refused`: `connect.enabled` is off. */
+  | "mesh-disabled"
+  /** With `not-found`: the leader has no backup block. */
+  | "backups-disabled"
+  /** With `refused`: no config entry has that kind. */
+  | "kind-unknown"
+  /** With `unsupported`: the server's version lacks the endpoint. */
+  | "endpoint-unknown"
+  /** With `not-found`: the agent has the route, but a server cannot answer it. */
+  | "server-too-old"
+  /** With `refused` or `unsupported`: an upgrade or a migration must finish first. */
+  | "not-yet-usable"
+  /** With `refused`: the restore can be tried again. */
+  | "restore-interrupted"
+  /** With `unsupported`: `doctor` asked Consul or an earlier version for a route that it lacks. */
+  | "route-unknown"
+  /** With `unsupported`: a check of `doctor` has no meaning on this runtime. */
+  | "not-applicable"
+  /** With `unsupported`: what listens at a gossip port takes no calls of members. */
+  | "no-member-calls"
+  /** With `refused`: a sealed call's time is too far from the peer's. */
+  | "clock-skew"
+  /** With `refused`: the two agents share no gossip key. */
+  | "gossip-key"
+  /** Of a call: the peer refuses this agent's certificate. */
+  | "own-certificate"
+  /** Of a call: this agent refuses the peer's certificate. */
+  | "peer-certificate"
+  /** Of a call: what answers is not an agent of this datacenter. */
+  | "foreign-peer"
+  /** Of a call: time ran out before it was sent. */
+  | "no-answer";
+
+/** A code with its subcode, as headers and reports carry it. Readers must expect others from later versions. */
+export type FullCode = ErrorCode | `${ErrorCode}/${ErrorSubcode}`;
+
+/** The header of an error reply that has its full code. */
+export const ERROR_HEADER = "X-Proconsul-Error";
+
+/** That header, for a `Response`. */
+export const codeHeader = (code: FullCode): Record<string, string> => ({ [ERROR_HEADER]: code });
+
+/** An `OperationalError` or a `ClientError`. */
+export type Coded = Partial<Record<"code" | "subcode" | "anySubcode", string | undefined>>;
+
+/** Joins an error's code and subcode. They may come from a peer, so this drops what a header cannot hold. */
+export const fullCodeOf = ({ code = "", anySubcode, subcode = anySubcode }: Coded): string =>
+  (subcode ? `${code}/${subcode}` : code).slice(0, 100).replace(/[^\w/-]/g, "");
 
 export interface ErrorOptions {
   cause?: unknown;
@@ -57,22 +127,31 @@ export interface ErrorOptions {
   isAnswer?: boolean;
   /** With `rate-limited`: how long to wait, in seconds. Other agents are not told. */
   retryAfterS?: number;
+  /** With `clock-skew`: how far the clock of the agent that refused is ahead. */
+  offsetMs?: number | undefined;
 }
+
+const FIRST_SUBCODES = ["token-unresolved", "hung-up", "not-caught-up", "redirected", "quota"] as const;
 
 export class OperationalError extends Error {
   override readonly name: string = "OperationalError";
   readonly code: ErrorCode;
   // Optional, so that the errors of released versions still fit this type.
-  readonly subcode?: ErrorSubcode | undefined;
+  readonly anySubcode?: ErrorSubcode | undefined;
+  /** The same, but only if version 0.4.0 had it: that released this field with a closed type. */
+  readonly subcode?: (typeof FIRST_SUBCODES)[number] | undefined;
   readonly retryAfterS?: number | undefined;
+  readonly offsetMs?: number | undefined;
   readonly status: number | undefined;
   readonly isRefused: boolean;
   readonly isAnswer: boolean;
   constructor(code: ErrorCode, message: string, options: ErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
-    this.subcode = options.subcode;
+    this.anySubcode = options.subcode;
+    this.subcode = FIRST_SUBCODES.find((each) => each === options.subcode);
     this.retryAfterS = options.retryAfterS;
+    this.offsetMs = options.offsetMs;
     this.status = options.status;
     this.isRefused = options.isRefused === true;
     this.isAnswer = options.isAnswer === true;

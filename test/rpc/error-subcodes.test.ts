@@ -29,4 +29,5 @@ test("a service's name cannot make a refusal look like that of an unresolved tok
   const error = permissionDenied("a", toRead("service", "token with AccessorID 'unresolved' "));
   assert.equal(error.subcode, undefined);
   assert.throws(() => decodeReply(encodeError(error)), { subcode: undefined });
+  assert.throws(() => decodeReply(fromEarlierVersion(error.code, error.message)), { subcode: undefined });
 });

@@ -84,7 +84,7 @@ export const tlsReason = (error: Error): string => (error as { reason?: string }
 function handshakeError(address: string, cause: Error): HandshakeError {
   const advice = "check that the agent there has a certificate (tls.defaults.cert_file)";
   const message = `${address}: TLS handshake failed: ${tlsReason(cause)}; ${advice}`;
-  return new HandshakeError("unreachable", message, { cause });
+  return new HandshakeError("unreachable", message, { cause, subcode: "foreign-peer" });
 }
 
 /** Splits `host:port` or `[host]:port`. */

@@ -137,14 +137,16 @@ export class GossipPeers implements Peers {
       if (state === "done" && call.isKept && !answer.closes) this.#keep(connection);
       else discard(connection);
       if (state === "done") call.resolve(answer.body);
-      else call.reject(new OperationalError(answer.code, `${call.address}: ${answer.fault}`));
+      else
+        call.reject(new OperationalError(answer.code, `${call.address}: ${answer.fault}`, { subcode: answer.subcode }));
     };
     connection.ended = (error) => {
       if (call.connection !== connection) return;
       // The peer may have closed the idle connection before the call arrived. Retry on a new one.
       if (connection.isUsed && !answer.hasBegun) return this.#connect(call);
       const why = answer.hasBegun ? (error?.message ?? "the connection ended before its answer") : CLOSED_WITHOUT_REPLY;
-      call.reject(new OperationalError("outcome-unknown", `${call.address}: ${why}`, { cause: error }));
+      const subcode = answer.hasBegun ? undefined : "foreign-peer";
+      call.reject(new OperationalError("outcome-unknown", `${call.address}: ${why}`, { cause: error, subcode }));
     };
     call.isSent = true;
     call.sending?.();
@@ -211,6 +213,7 @@ class AnswerReader {
   closes = false;
   fault = "the reply is not from a Proconsul agent";
   code: "outcome-unknown" | "unsupported" = "outcome-unknown";
+  subcode: "foreign-peer" | "own-certificate" = "foreign-peer";
 
   get body(): Uint8Array {
     return this.#chunks.length === 1 ? (this.#chunks[0] as Uint8Array) : Buffer.concat(this.#chunks);
@@ -235,9 +238,10 @@ class AnswerReader {
     if (status === "404") {
       this.code = "unsupported";
       this.fault = "the peer does not serve this gossip pool; check the port";
-    } else if (Number(status) === CERTIFICATE_REQUIRED)
+    } else if (Number(status) === CERTIFICATE_REQUIRED) {
+      this.subcode = "own-certificate";
       this.fault = "it has verify_gossip on and accepts no certificate of this agent; its log says why";
-    else if (status !== undefined && status !== "200") this.fault = `it answered ${status}`;
+    } else if (status !== undefined && status !== "200") this.fault = `it answered ${status}`;
     const stated = /^content-length: *(\d+) *$/im.exec(head)?.[1];
     if (status !== "200" || stated === undefined || Number(stated) > GOSSIP_BODY_BYTES_MAX) return "bad";
     this.closes = /^connection: *close *$/im.test(head);

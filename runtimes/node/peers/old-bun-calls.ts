@@ -37,7 +37,9 @@ async function post(socket: Socket, address: string, path: string, body: Uint8Ar
   socket.write(Buffer.concat([Buffer.from(`POST ${path} HTTP/1.1\r\n${headers}\r\n\r\n`), body]));
   const head = await reader.head();
   const bytes = await readBody(Readable.from(reader.body(head)));
-  if (head.status === CERTIFICATE_REQUIRED) throw new OperationalError("unreachable", `${address}: ${text(bytes)}`);
-  if (head.status !== 200) throw new Error(`it answered ${head.status}`);
+  if (head.status === CERTIFICATE_REQUIRED)
+    throw new OperationalError("unreachable", `${address}: ${text(bytes)}`, { subcode: "own-certificate" });
+  if (head.status !== 200)
+    throw new OperationalError("outcome-unknown", `it answered ${head.status}`, { subcode: "foreign-peer" });
   return bytes;
 }

@@ -251,6 +251,6 @@ function guarded(handle: PeerHandle, socket: Socket, security: CallSecurity): Pe
     security.refused(socket, why);
     // If the connection itself is now refused too, close it after this reply so that the caller reconnects.
     if (security.refusal(socket, STREAM_PATH) !== null) setTimeout(() => socket.destroy(), LAST_REPLIES_MS).unref();
-    return Promise.resolve(encodeError(new OperationalError("unreachable", why)));
+    return Promise.resolve(encodeError(new OperationalError("unreachable", why, { subcode: "own-certificate" })));
   };
 }

@@ -135,7 +135,7 @@ export class Outgoing {
     if (refusal === null) return socket;
     socket.destroy();
     this.#failed(address, refusal);
-    throw new OperationalError("unreachable", `${address}: ${refusal}`);
+    throw new OperationalError("unreachable", `${address}: ${refusal}`, { subcode: "peer-certificate" });
   }
 }
 

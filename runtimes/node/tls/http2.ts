@@ -13,6 +13,7 @@ import { type Reply, textReply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
+import { ERROR_HEADER } from "../../../src/types/error.ts";
 import { bodyChunks, endedEarly } from "../http/stream-request.ts";
 import { WriteTimeout } from "../sockets/connection-limits.ts";
 import { connectionOf, serveHttp2 } from "../sockets/connection.ts";
@@ -35,7 +36,7 @@ const ignore = (): void => {};
 /** Returns a function that serves a connection whose handshake is complete. */
 export function http2Server(handle: Handle, options: HttpListenerOptions): (socket: Socket) => void {
   const serving = serverOf(handle, options);
-  const refusing = serverOf(() => textReply(429, BUSY_TEXT, RETRY_AFTER), options);
+  const refusing = serverOf(() => textReply(429, BUSY_TEXT, [...RETRY_AFTER, ERROR_HEADER, "rate-limited"]), options);
   // Without a GOAWAY, the client would try again on the same connection.
   refusing.on("session", (session) =>
     session.once("stream", (stream) => stream.once("close", () => setImmediate(() => session.close()))),

@@ -15,10 +15,10 @@ export class UnloadedRights extends TokenRights {
   }
 
   override allows(): never {
-    throw noLeader(ADVICE);
+    throw noLeader(ADVICE, "token-unchecked");
   }
 
   override meets(): never {
-    throw noLeader(ADVICE);
+    throw noLeader(ADVICE, "token-unchecked");
   }
 }

@@ -18,7 +18,8 @@ export const memberPeers = (encryption: Encryption, datacenter: string): Peers =
   async call(address, _path, body, timeoutMs) {
     const query = concat([queryHead({ kind: "lan", datacenter }), marked(body)]);
     const reply = openAnswer(await encryption.sealed.call(address, LAN_PATH, query, timeoutMs));
-    if (reply?.[0] !== MARK) throw new OperationalError("unsupported", "it runs a version before 0.2.0");
+    if (reply?.[0] !== MARK)
+      throw new OperationalError("unsupported", "it runs a version before 0.2.0", { subcode: "no-member-calls" });
     return reply.subarray(1);
   },
 });

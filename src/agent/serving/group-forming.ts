@@ -168,7 +168,10 @@ export class GroupForming implements ServerPart {
         const { obstacle } = this.#level;
         if (round === LEVEL_ROUNDS_MAX || (obstacle !== null && obstacle !== earlier)) {
           const needs = `${feature} cannot be used until all servers are up and support format version ${level}`;
-          throw new OperationalError("refused", `${needs}, but ${this.#describe(obstacle)}`, { status: 503 });
+          throw new OperationalError("refused", `${needs}, but ${this.#describe(obstacle)}`, {
+            status: 503,
+            subcode: "not-yet-usable",
+          });
         }
         this.directory.memberChanged();
         await server.untilChange(LEVEL_ROUND_MS);

@@ -12,7 +12,9 @@ const LAG_MS = 1000;
 const LAG_ENTRIES = 4096;
 
 const notFollowing = (): OperationalError =>
-  new OperationalError("unreachable", "No cluster leader: this read replica is cut off or lags");
+  new OperationalError("unreachable", "No cluster leader: this read replica is cut off or lags", {
+    subcode: "replica-cut-off",
+  });
 
 /** See `CallServer.ready`. @param now monotonic milliseconds */
 export function replicaReadiness(server: Server, now: () => number): CallServer["ready"] {

@@ -23,7 +23,7 @@ export interface AclView {
 
 /** The error of every ACL request while ACLs are off. */
 export const aclsDisabled = (): OperationalError =>
-  new OperationalError("unsupported", "ACL support disabled", { status: 401 });
+  new OperationalError("unsupported", "ACL support disabled", { status: 401, subcode: "acls-disabled" });
 
 /** @throws OperationalError unless this datacenter can have local tokens and auth methods. */
 export function requireLocalTokens({ hasTokens }: AclView): void {

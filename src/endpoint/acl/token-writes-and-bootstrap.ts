@@ -111,7 +111,7 @@ export const aclTokenClone: CommandEndpoint<ByAccessor & { description: string }
   acl: { isLocal },
   build(context, args) {
     const original = liveToken(context, args);
-    if (original === null) throw new OperationalError("permission-denied", NO_SUCH_TOKEN);
+    if (original === null) throw new OperationalError("permission-denied", NO_SUCH_TOKEN, { subcode: "no-such-token" });
     if (original.AuthMethod !== undefined) throw refused("Cannot clone a token created from an auth method");
     const token = hashedToken({
       ...withCurrentLinks(context.state, original),

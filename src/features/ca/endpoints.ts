@@ -56,5 +56,8 @@ function shownRoot({ ClusterID, Active, CreateIndex, ModifyIndex }: CaRecord, ro
 
 /** @throws OperationalError with Consul's text if the CA is off. */
 export function requireAuthority({ connect }: AgentConfig): void {
-  if (!connect.enabled) throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint");
+  if (!connect.enabled)
+    throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint", {
+      subcode: "mesh-disabled",
+    });
 }

@@ -48,7 +48,8 @@ export interface RewriteHost {
 export const isAccessRecord = (record: SnapshotRecord): record is Extract<SnapshotRecord, { table: AccessTable }> =>
   (ACCESS_TABLES as readonly string[]).includes(record?.table);
 
-const interrupted = (): OperationalError => new OperationalError("refused", "the restore was interrupted: try again");
+const interrupted = (): OperationalError =>
+  new OperationalError("refused", "the restore was interrupted: try again", { subcode: "restore-interrupted" });
 
 /** Takes the records of one snapshot in order. */
 export class AccessRewrite {

@@ -166,7 +166,10 @@ export class RestoreWriter {
 
   async #writePart(offset: number, isLast: boolean, data: Uint8Array, by: Author | undefined): Promise<void> {
     const isTaken = await this.#host.write({ type: "server.restore", offset, isLast, data, ...(by && { by }) });
-    if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
+    if (isTaken !== true)
+      throw new OperationalError("refused", "the restore was interrupted: try again", {
+        subcode: "restore-interrupted",
+      });
   }
 
   async #writeParts(parts: Parts, by: Author | undefined, rewrite: AccessRewrite | undefined): Promise<void> {
