@@ -3,6 +3,7 @@
 import { RETRY_AFTER } from "../src/http/error-replies.ts";
 import { endlessReply, isEndless, type Reply, textReply } from "../src/http/reply.ts";
 import type { HttpRequest } from "../src/http/request.ts";
+import { ERROR_HEADER } from "../src/types/error.ts";
 import {
   BUSY_TEXT,
   type Handle,
@@ -38,7 +39,7 @@ export class HeldRequests {
     // Reading the address can cost system calls.
     if (max === 0 || this.#count < max || (this.#countOf.get(request.remoteAddress) ?? 0) < max) return null;
     this.#report?.refused(request.remoteAddress, atLimit(max, HTTP_LIMIT));
-    return textReply(429, BUSY_TEXT, RETRY_AFTER);
+    return textReply(429, BUSY_TEXT, [...RETRY_AFTER, ERROR_HEADER, "rate-limited"]);
   }
 
   /**

@@ -1,5 +1,6 @@
 // After a new secret is set, an object may run with the old one for minutes. The Worker has the new one at once. So it
 // says of each token whether that is its secret, and the object refuses a request about which they disagree.
+import { codeHeader } from "../../src/types/error.ts";
 import { givenToken } from "./acl-mismatch.ts";
 import type { Environment } from "./worker-variables.ts";
 
@@ -17,7 +18,8 @@ export function isSecret(token: string, { PROCONSUL_TOKEN: secret = "" }: Enviro
 export function secretRefusal(request: Request, environment: Environment): Response | null {
   const said = request.headers.get(IS_SECRET_HEADER);
   if (said === null || said === String(isSecret(givenToken(request), environment))) return null;
-  if (said === "false") return new Response("ACL not found", { status: 403 });
+  if (said === "false")
+    return new Response("ACL not found", { status: 403, headers: codeHeader("permission-denied/token-unknown") });
   const why =
     'The object still runs with another PROCONSUL_TOKEN: run "wrangler deploy" for this environment, or wait a few minutes\n';
   return new Response(why, { status: 503, headers: { "Retry-After": "5" } });

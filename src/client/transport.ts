@@ -102,6 +102,10 @@ export class ClientError extends Error {
    * data.
    */
   declare readonly isStranger?: boolean;
+  /** What kind of error the agent reported, such as `permission-denied`. Consul and agents before 0.5.0 do not say. */
+  declare code?: string | undefined;
+  /** Tells apart errors of one code, such as `token-unknown`. */
+  declare subcode?: string | undefined;
   constructor(
     status: number,
     body: string,
@@ -280,6 +284,7 @@ export class Transport {
       if (datacenter && /^(kv|session|txn|health|catalog\/(?!datacenters))/.test(path)) this.#reached.add(datacenter);
       return { response, text };
     }
+    [error.code, error.subcode] = response.headers?.get("X-Proconsul-Error")?.split("/") ?? [];
     if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
     if (reply.text === undefined) response.body?.cancel?.().catch(() => {});
     throw isStranger ? Object.assign(error, { isStranger }) : error;

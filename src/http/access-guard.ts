@@ -7,7 +7,7 @@
 //   127.0.0.1 so that the page and the agent share an origin. `http_config.allowed_hosts` extends that to all machines.
 import type { Agent } from "../agent/agent.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
-import { OperationalError } from "../types/error.ts";
+import { ERROR_HEADER, OperationalError } from "../types/error.ts";
 import { type IpNetwork, networkContains, parseIp, plainAddress } from "../util/ip-address.ts";
 import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
@@ -140,7 +140,7 @@ export function isBlocked(blocked: readonly string[], path: string): boolean {
 
 const hostOf = (origin: string): string => origin.slice(origin.indexOf("//") + 2);
 
-const forbidden = (message: string): Reply => textReply(403, message);
+const forbidden = (message: string): Reply => textReply(403, message, [ERROR_HEADER, "permission-denied"]);
 
 /** Whether `allow_write_http_from` lets an address write. An empty list allows all. */
 export function mayWriteFrom(writers: readonly IpNetwork[], address: string): boolean {

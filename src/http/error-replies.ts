@@ -1,5 +1,5 @@
 // Converts errors to replies in Consul's format: the error code selects the status, and the message is the body.
-import { type ErrorCode, OperationalError } from "../types/error.ts";
+import { ERROR_HEADER, type ErrorCode, fullCodeOf, OperationalError } from "../types/error.ts";
 import { type Reply, textReply } from "./reply.ts";
 
 /** The codes that have a specific status. All others get 500, like most errors in Consul. */
@@ -22,7 +22,11 @@ export const RETRY_AFTER: readonly string[] = ["Retry-After", "1"];
 export class HttpError extends OperationalError {
   readonly headers: readonly string[];
   constructor(error: OperationalError, headers: readonly string[]) {
-    super(error.code, error.message, { cause: error, ...(error.status === undefined ? {} : { status: error.status }) });
+    super(error.code, error.message, {
+      cause: error,
+      subcode: error.anySubcode,
+      ...(error.status === undefined ? {} : { status: error.status }),
+    });
     this.headers = headers;
   }
 }
@@ -36,7 +40,7 @@ export function explainOldServer(error: unknown, feature: string): unknown {
   return new OperationalError(
     "unsupported",
     `The server that answered is too old for ${feature}: upgrade the servers`,
-    { cause: error, status: 501 },
+    { cause: error, subcode: error.anySubcode, status: 501 },
   );
 }
 
@@ -44,7 +48,7 @@ export function explainOldServer(error: unknown, feature: string): unknown {
 export function errorReply(error: unknown, report: (error: unknown) => void): Reply {
   if (error instanceof OperationalError) {
     const status = statusOf(error);
-    const headers = error instanceof HttpError ? error.headers : [];
+    const headers = [...(error instanceof HttpError ? error.headers : []), ERROR_HEADER, fullCodeOf(error)];
     if (error.retryAfterS !== undefined)
       return textReply(status, error.message, [...headers, "Retry-After", String(error.retryAfterS)]);
     return textReply(status, error.message, status === 429 ? [...headers, ...RETRY_AFTER] : headers);

@@ -3,6 +3,7 @@
 import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { reachOf } from "../../../src/endpoint/reach.ts";
+import { codeHeader } from "../../../src/types/error.ts";
 import { rightsOf } from "./asker-rights.ts";
 import { WaitingLists } from "./waiting-lists.ts";
 
@@ -68,11 +69,14 @@ export class ClientMemory {
   refusal(agent: Agent, share: Share): Response | null {
     if (this.fits(agent, share)) return null;
     if (share.standing === "stranger")
-      return new Response("Permission denied: send a token with rights\n", { status: 403 });
+      return new Response("Permission denied: send a token with rights\n", {
+        status: 403,
+        headers: codeHeader("permission-denied/right-missing"),
+      });
     // A secondary may only have failed to reach its primary.
     if (share.standing === "unknown" && agent.server.federation.isPrimary)
-      return new Response("ACL not found", { status: 403 });
+      return new Response("ACL not found", { status: 403, headers: codeHeader("permission-denied/token-unknown") });
     const why = "The datacenter has no memory for another watcher: try again, watch less, or poll with ?stale\n";
-    return new Response(why, { status: 429, headers: { "Retry-After": "10" } });
+    return new Response(why, { status: 429, headers: { "Retry-After": "10", ...codeHeader("rate-limited") } });
   }
 }

@@ -8,6 +8,7 @@ import { TUNNEL_PATH } from "../../../src/features/setup/worker/invitation.ts";
 import { type Reply, toResponse } from "../../../src/http/reply.ts";
 import { type RunningAgent, startAgent } from "../../../src/http/running-agent.ts";
 import { WebRequest } from "../../../src/http/web-request.ts";
+import { codeHeader } from "../../../src/types/error.ts";
 import { uuid } from "../../../src/util/bytes.ts";
 import { givenToken, TOKEN_HEADER, unmarked } from "../acl-mismatch.ts";
 import { readReports } from "../checker/checker-protocol.ts";
@@ -176,7 +177,7 @@ export class DatacenterObject {
       if (failure instanceof Response) return failure;
       const isExempt = isCallPath(pathname) || TOKENLESS_PATHS.includes(pathname);
       if (!isExempt && (await lacksRequiredToken(running.agent, token)))
-        return new Response(TOKEN_REQUIRED, { status: 403 });
+        return new Response(TOKEN_REQUIRED, { status: 403, headers: codeHeader("permission-denied/token-unknown") });
       if (pathname === DNS_PATH && token !== "") return acl.dns.answer(request, token, from);
     }
     const refusal =

@@ -3,6 +3,7 @@ import { aclNotFound } from "../../../src/acl/permission-denied.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { AgentDns } from "../../../src/agent/dns/agent-dns.ts";
 import { AgentTokens } from "../../../src/agent/agent-tokens.ts";
+import { codeHeader } from "../../../src/types/error.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
 import { answerDns, DNS_SERVICES_MAX } from "../dns-over-https.ts";
 import { rightsOf } from "./asker-rights.ts";
@@ -18,7 +19,11 @@ export class TokenDns {
 
   /** Answers one request, with 403 if the token is invalid. */
   async answer(request: Request, token: string, from: string): Promise<Response> {
-    if ((await rightsOf(this.#agent, token)) === null) return new Response(aclNotFound().message, { status: 403 });
+    if ((await rightsOf(this.#agent, token)) === null)
+      return new Response(aclNotFound().message, {
+        status: 403,
+        headers: codeHeader("permission-denied/token-unknown"),
+      });
     const service = this.#services.get(token) ?? this.#create(token);
     return answerDns((...asked) => service.handle(...asked), request, from);
   }

@@ -1,7 +1,7 @@
 // Recognises the errors with which Cloudflare enforces the daily quotas of its free plan, and says them in our words.
 // Their text is "Exceeded allowed rows written in Durable Objects free tier.", or the same with "rows read", "volume of
 // requests" or "duration". A paid plan can have a spending limit instead.
-import { isOverQuota, OperationalError } from "../../../src/types/error.ts";
+import { ERROR_HEADER, fullCodeOf, isOverQuota, OperationalError } from "../../../src/types/error.ts";
 
 const EXCEEDED = /Exceeded allowed ([a-z ]+) in Durable Objects free tier/i;
 const SPENT = "Exceeded the account's spending cap for Durable Objects";
@@ -57,6 +57,6 @@ export function unlessOverQuota(write: () => unknown): boolean {
 export function quotaReply(error: unknown): Response | null {
   const refusal = quotaErrorOf(error);
   if (refusal === null) return null;
-  const headers = { "Retry-After": String(refusal.retryAfterS) };
+  const headers = { "Retry-After": String(refusal.retryAfterS), [ERROR_HEADER]: fullCodeOf(refusal) };
   return new Response(`${refusal.message}\n`, { status: refusal.status ?? 503, headers });
 }

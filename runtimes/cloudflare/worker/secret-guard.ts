@@ -2,6 +2,7 @@
 // set, all requests are refused, so a public control plane cannot be deployed by accident. `wrangler dev` is local and
 // needs no secret, but it refuses cross-origin requests from pages in a local browser.
 // With ACLs on, the agent decides API requests, and only calls between agents still need a secret.
+import { codeHeader, type FullCode } from "../../../src/types/error.ts";
 import { equal, utf8 } from "../../../src/util/bytes.ts";
 import { invitedKey } from "../own-invitation.ts";
 import type { Environment } from "../worker-variables.ts";
@@ -28,8 +29,8 @@ export async function refusalOf(
 ): Promise<Response | null> {
   const { PROCONSUL_TOKEN: secret, CORS_ORIGIN: welcome } = environment;
   if (secret === undefined || secret === "") {
-    if (!isLocal(request)) return refused(TO_DO);
-    return isForeignPage(request, welcome) ? refused(FOREIGN) : null;
+    if (!isLocal(request)) return refused("permission-denied/secret-unset", TO_DO);
+    return isForeignPage(request, welcome) ? refused("permission-denied", FOREIGN) : null;
   }
   const { pathname } = url;
   const secrets = [secret];
@@ -38,14 +39,20 @@ export async function refusalOf(
   else if (hasAcls && isCallPath(pathname)) secrets.push(environment.PROCONSUL_GATEWAY_TOKEN ?? "");
   else if (hasAcls && !pathname.startsWith(OBJECT_PREFIX)) return tokenRefusal(request, url);
   const given = tokenOf(request);
-  if (given === null) return refused("Permission denied: the secret of this datacenter is missing (X-Consul-Token)\n");
+  if (given === null)
+    return refused(
+      "permission-denied/secret-wrong",
+      "Permission denied: the secret of this datacenter is missing (X-Consul-Token)\n",
+    );
   for (const one of secrets) if (one !== "" && (await isSame(given, one))) return null;
-  return refused("Permission denied: this is not the secret of this datacenter\n");
+  return refused("permission-denied/secret-wrong", "Permission denied: this is not the secret of this datacenter\n");
 }
 
 /** Refuses an ACL token that is too long to pass on. */
 export const tokenRefusal = (request: Request, url: URL): Response | null =>
-  JSON.stringify(aclTokenOf(request, url)).length > TOKEN_CHARS_MAX ? refused("ACL not found") : null;
+  JSON.stringify(aclTokenOf(request, url)).length > TOKEN_CHARS_MAX
+    ? refused("permission-denied/token-unknown", "ACL not found")
+    : null;
 
 /** A request's ACL token, or "". As in Consul, `?token=` comes first. */
 export const aclTokenOf = (request: Request, url: URL): string =>
@@ -75,8 +82,8 @@ export async function isSame(given: string, secret: string): Promise<boolean> {
   return equal(new Uint8Array(a as ArrayBuffer), new Uint8Array(b as ArrayBuffer));
 }
 
-const refused = (why: string): Response =>
-  new Response(why, { status: 403, headers: { "Content-Type": "text/plain; charset=utf-8" } });
+const refused = (code: FullCode, why: string): Response =>
+  new Response(why, { status: 403, headers: { "Content-Type": "text/plain; charset=utf-8", ...codeHeader(code) } });
 
 /**
  * Whether a path belongs to the web UI at `root`, or leads there. The UI never hides the API. It needs no secret:

@@ -1,5 +1,6 @@
 // The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
 // nearby replica for stale reads. It holds watches and blocking queries itself. Equal stale reads share an answer.
+import { ERROR_HEADER } from "../../../src/types/error.ts";
 import { jurisdictionFault } from "../jurisdiction.ts";
 import { IS_SECRET_HEADER, isSecret } from "../replaced-secret.ts";
 import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRefusal } from "./secret-guard.ts";
@@ -96,6 +97,7 @@ function allowingOrigin(origin: string, response: Response): Response {
   if (origin === "" || response.headers.has("access-control-allow-origin")) return response;
   const copy = new Response(response.body, response);
   copy.headers.set("Access-Control-Allow-Origin", origin);
+  copy.headers.append("Access-Control-Expose-Headers", ERROR_HEADER);
   return copy;
 }
 

@@ -2,7 +2,7 @@
 import { NO_SUCH_TOKEN } from "../../endpoint/acl/token-writes-and-bootstrap.ts";
 import { aclsDisabled } from "../../endpoint/acl/server-view.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../../endpoint/endpoint.ts";
-import { OperationalError } from "../../types/error.ts";
+import { ERROR_HEADER, type FullCode, OperationalError } from "../../types/error.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { Context } from "../handler-context.ts";
 import { HttpError } from "../error-replies.ts";
@@ -61,11 +61,12 @@ export function aclRecord<R>(
 ): Encoding<R | null> {
   const [status, missing] =
     noun === "token" ? [403, NO_SUCH_TOKEN] : [404, `Requested ${noun} does not exist: ACL not found`];
+  const code: FullCode = noun === "token" ? "permission-denied/no-such-token" : "not-found";
   return {
     form: `acl:${pretty}`,
     encode: (row, headers) =>
       row === null
-        ? textReply(status, missing, status === 403 ? UNANSWERED : headers)
+        ? textReply(status, missing, [...(status === 403 ? UNANSWERED : headers), ERROR_HEADER, code])
         : jsonReply(stringifyJson(shape(row), pretty), headers),
   };
 }

@@ -77,7 +77,7 @@ async function readSelf(c: Context): Promise<Reply> {
     return await c.read(aclTokenSelf, { secret: c.asker }, aclRecord(c, "token", tokenShape));
   } catch (error) {
     const isUnknown = error instanceof OperationalError && error.code === "permission-denied";
-    throw isUnknown ? new OperationalError("permission-denied", NO_SUCH_TOKEN) : error;
+    throw isUnknown ? new OperationalError("permission-denied", NO_SUCH_TOKEN, { subcode: "no-such-token" }) : error;
   }
 }
 

@@ -26,6 +26,8 @@ export interface Mark {
 export interface Refusal {
   readonly status: number;
   readonly reason: string;
+  /** As `fullCodeOf` gives it. */
+  readonly code?: string | undefined;
   /** The request is at fault, although Consul's status for that is 500. */
   readonly isOwnFault?: boolean;
 }
@@ -128,7 +130,8 @@ export class CompactStream {
     watch.member.stop();
     this.#unheard.delete(watch);
     if (watch.isStarting) this.#started(watch);
-    return message("failed", "", `${of},"Status":${own.status},"Reason":${stringifyJson(own.reason, false)}`);
+    const code = own.code ? `,"Code":"${own.code}"` : "";
+    return message("failed", "", `${of},"Status":${own.status},"Reason":${stringifyJson(own.reason, false)}${code}`);
   }
 
   /** The messages, one by one. */

@@ -3,7 +3,7 @@
 import { federationIdentify } from "../../endpoint/federation.ts";
 import type { Answer } from "../../rpc/answer.ts";
 import { callerGone, type CommandRequest, onAbort, type QueryRequest } from "../../rpc/request.ts";
-import { OperationalError } from "../../types/error.ts";
+import { ERROR_HEADER, fullCodeOf, OperationalError } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";
 import { text } from "../../util/bytes.ts";
 import { statusOf } from "../error-replies.ts";
@@ -70,10 +70,13 @@ export class MemberRequest implements Member, HttpRequest {
   async start(since: string): Promise<FeedMessage | Refusal> {
     this.#since = since;
     if (this.#invalid !== undefined) return this.#invalid;
-    const { status, body } = await this.#shared.api.handle(this);
+    const { status, headers, body } = await this.#shared.api.handle(this);
     const first = this.#first;
     this.#first = undefined;
-    return first ?? { status, reason: body instanceof Uint8Array ? text(body) : typeof body === "string" ? body : "" };
+    if (first) return first;
+    const at = headers.indexOf(ERROR_HEADER);
+    const code = at < 0 ? undefined : headers[at + 1];
+    return { status, code, reason: body instanceof Uint8Array ? text(body) : typeof body === "string" ? body : "" };
   }
 
   /** The watch's route calls this instead of replying with a stream. @throws OperationalError */
@@ -129,5 +132,10 @@ const STOPPED: Refusal = { status: 503, reason: "the watch has ended" };
 
 function refusalOf(error: unknown): Refusal {
   if (!(error instanceof OperationalError)) throw error;
-  return { status: statusOf(error), reason: error.message, isOwnFault: error.code === "refused" };
+  return {
+    status: statusOf(error),
+    code: fullCodeOf(error),
+    reason: error.message,
+    isOwnFault: error.code === "refused",
+  };
 }

@@ -1,6 +1,6 @@
 // Several watches in one stream, because a browser opens only six connections to an agent. Each message names its
 // watch, and its ID holds the positions of all watches. For a slow reader, at most one message per watch is buffered.
-import { OperationalError } from "../../types/error.ts";
+import { fullCodeOf, OperationalError } from "../../types/error.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { type Feed, type FeedMessage, message, parsePlace, type FeedPosition, placeText } from "./feed.ts";
 import { statusOf } from "../error-replies.ts";
@@ -64,7 +64,8 @@ function failure(error: unknown, isFirst: boolean): FeedMessage {
   if (!(error instanceof OperationalError)) throw error;
   const status = statusOf(error);
   const reason = `"Reason":${stringifyJson(error.message, false)}`;
-  if ([400, 403, 404, 501].includes(status)) return message("failed", "", `"Status":${status},${reason}`);
+  if ([400, 403, 404, 501].includes(status))
+    return message("failed", "", `"Status":${status},${reason},"Code":"${fullCodeOf(error)}"`);
   if (isFirst) throw error;
   return message("end", "", reason);
 }

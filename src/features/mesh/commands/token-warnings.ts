@@ -1,7 +1,7 @@
 // Warns before a token is handed to a proxy, whose admin port shows it to every user of the machine.
 import type { Invocation } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
-import { ClientError } from "../../../client/transport.ts";
+import { errorMeans } from "../../../types/error-phrases.ts";
 
 const TIMEOUT_MS = 2000;
 const REASON_CHARS_MAX = 200;
@@ -44,7 +44,7 @@ async function mayManage(call: Invocation): Promise<boolean | { unknown: string 
     });
     return answer?.Allow ?? { unknown: "the agent did not say" };
   } catch (error) {
-    if (error instanceof ClientError && error.body.includes("ACL support disabled")) return false;
+    if (errorMeans(error, "acls-disabled")) return false;
     return { unknown: `/v1/acl/explain: ${errorText(error).replace(/\s+/g, " ").slice(0, REASON_CHARS_MAX)}` };
   }
 }

@@ -33,7 +33,8 @@ const readers = new Map(CONFIG_ENTRY_KINDS.map((kind) => [kind, fieldReader(conf
 
 /** @throws OperationalError `refused` for a kind that does not exist. */
 export function requireKind(kind: string): ConfigEntryKind {
-  if (!isConfigEntryKind(kind)) throw refused(`invalid config entry kind: ${kind}`);
+  if (!isConfigEntryKind(kind))
+    throw new OperationalError("refused", `invalid config entry kind: ${kind}`, { subcode: "kind-unknown" });
   return kind;
 }
 

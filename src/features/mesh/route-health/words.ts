@@ -141,7 +141,12 @@ export function problemOf({ outcome, stops, datacenter, uses }: Cause, view: Vie
       hidden: "is not fully visible to this token",
       absent: `has no instance in ${datacenter}, and may run in another datacenter`,
     };
-    return { ...common, Cause: why[outcome], Effect: `${requests} go to ${nameOf(place, datacenter)}.` };
+    return {
+      ...common,
+      ...(outcome === "hidden" && { Hidden: true }),
+      Cause: why[outcome],
+      Effect: `${requests} go to ${nameOf(place, datacenter)}.`,
+    };
   }
   const tried = shown(stops, view);
   const others = tried.slice(1).filter((stop) => !view.isLost(stop));

@@ -2,6 +2,7 @@
 import type { Encoding } from "../../../http/json-encoding.ts";
 import { jsonTexts } from "../../../http/large-value.ts";
 import { jsonReply, textReply } from "../../../http/reply.ts";
+import { ERROR_HEADER } from "../../../types/error.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { quote } from "../../../util/quote.ts";
@@ -24,7 +25,11 @@ export const oneEntry = (kind: string, name: string, pretty: boolean): Encoding<
   form: `entry:${pretty}`,
   encode: (entry, headers) =>
     entry === null
-      ? textReply(404, `Config entry not found for ${quote(kind)} / ${quote(name)}`, headers)
+      ? textReply(404, `Config entry not found for ${quote(kind)} / ${quote(name)}`, [
+          ...headers,
+          ERROR_HEADER,
+          "not-found",
+        ])
       : jsonReply(stringifyJson(configEntryShape(entry), pretty), headers),
   parts: (entry) => partsOf(entry!),
   isHuge: (entry) => textSize(entry) > AT_ONCE_CHARS,

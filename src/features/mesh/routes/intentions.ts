@@ -8,7 +8,7 @@ import { isHuge } from "../../../http/large-value.ts";
 import { jsonReply, type Reply, textReply, TRUE } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { ANY_AGE } from "../../../rpc/answer.ts";
-import { invalid, OperationalError, refused } from "../../../types/error.ts";
+import { ERROR_HEADER, invalid, OperationalError, refused } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import { isUuid, uuid } from "../../../util/bytes.ts";
 import {
@@ -154,7 +154,7 @@ function get(c: Context, name: string | ServicePair): Reply | Promise<Reply> {
     form: `intention:${c.pretty}`,
     encode: (found, headers) =>
       found === null
-        ? textReply(404, "Intention not found", headers)
+        ? textReply(404, "Intention not found", [...headers, ERROR_HEADER, "not-found"])
         : jsonReply(stringifyJson(found, c.pretty), headers),
   });
 }

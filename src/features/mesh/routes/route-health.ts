@@ -11,7 +11,9 @@ import { routeHealth, type RouteHealthArgs } from "../endpoints/route-health.ts"
 import { meshSettingsOrLast } from "./settings.ts";
 
 const tooOld = (): OperationalError =>
-  new OperationalError("not-found", "A server is too old to check routes: upgrade the servers");
+  new OperationalError("not-found", "A server is too old to check routes: upgrade the servers", {
+    subcode: "server-too-old",
+  });
 
 /** The settings come from one server, and the answer may come from another. */
 function orTooOld(error: unknown): never {

@@ -46,7 +46,9 @@ export function withMesh(
   return async (c) => {
     const settings = await settingsOf(c);
     if (!settings.isEnabled)
-      throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint");
+      throw new OperationalError("refused", "Connect must be enabled in order to use this endpoint", {
+        subcode: "mesh-disabled",
+      });
     return handle(c, settings);
   };
 }
