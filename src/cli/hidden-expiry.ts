@@ -1,6 +1,7 @@
 // Finds the expiring keys that an agent before 0.4.0 lists as permanent ones. Such an agent drops the deadline from
 // /v1/kv, but passes it on unread in the results of a transaction.
 import { ClientError, type ReadOptions, type Transport } from "../client/transport.ts";
+import { errorMeans } from "../types/error-phrases.ts";
 import { EXPIRY_LEVEL } from "../version.ts";
 import { errorText } from "./error-text.ts";
 
@@ -70,7 +71,7 @@ export class HiddenExpiry {
       await this.#read([key], { TTL: "1s" });
       return true;
     } catch (error) {
-      if (error instanceof ClientError && error.status === BAD_REQUEST) return error.body.includes("unknown field");
+      if (error instanceof ClientError && error.status === BAD_REQUEST) return errorMeans(error, "field-unknown");
       throw error;
     }
   }

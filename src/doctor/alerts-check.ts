@@ -16,7 +16,7 @@ export function alerts({ agent }: Facts): Verdict | null {
   const [model] = known.filter(({ key }) => key !== "").toSorted((a, b) => shares(b.key) - shares(a.key));
   if (model === undefined) return null;
   const silent = Servers.filter(({ Settings, ReadReplica }) => Settings === null && !ReadReplica).map(
-    ({ Node, Error }) => new Unknown(`${Node} did not report its alert receivers: ${Error}`),
+    ({ Node, Code, Error }) => new Unknown(`${Node} did not report its alert receivers: ${Error}`, Code),
   );
   const odd = leaders.filter(({ key }) => key !== model.key);
   if (odd.length === 0) return silent;

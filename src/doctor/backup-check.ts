@@ -1,11 +1,10 @@
 // The check of continuous backups.
 import type { BackupStatus } from "../types/backup.ts";
+import { textMeans } from "../types/error-phrases.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict, WRANGLER_ENV } from "./finding.ts";
 
 const PROOF_AGE_MS = 2 * DAY_MS;
-/** How `features/backup/server/compare-server-settings.ts` words a server whose settings are not the leader's. */
-const DIFFERS = /has no backup block|the same backup\.key_file|(?:cannot use|does not find) the leader's backup/;
 const WHERE = "on a machine that has access to the storage";
 
 type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> & Partial<AgentFacts>;
@@ -56,7 +55,7 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
       {
         Severity: "critical",
         Problem: `The backup to ${backup.To} is failing: ${backup.Reason}.`,
-        ...(DIFFERS.test(backup.Reason)
+        ...((backup.SettingsDiffer ?? textMeans(backup.Reason, "backup-settings-differ"))
           ? { Remedy: `${copyFrom("the leader")} All must reach the same storage.`, Commands: [RESTART] }
           : {
               Remedy: `Make sure that ${known?.OnWorkers ? "the Worker" : "every server"} can write to the storage. Then check the archive, ${WHERE}.`,

@@ -33,7 +33,8 @@ import { routes } from "./route-checks.ts";
 export interface Report {
   /** The worst first. */
   readonly Findings: (Finding & { Check: string })[];
-  readonly Unchecked: { Check: string; Reason: string }[];
+  /** `Code` is the full code of the error behind the reason, if there is one. */
+  readonly Unchecked: { Check: string; Reason: string; Code?: string }[];
   readonly Passed: string[];
   /** On Cloudflare: today's use against the free plan's caps, and the month's likely bill, in words. */
   readonly Usage?: string;
@@ -107,12 +108,12 @@ export function judge(facts: Facts): Report {
     const verdict = isEffect ? [new Unknown(FOLDED)] : check(facts);
     if (verdict === null) continue;
     if (verdict.length === 0) report.Passed.push(Check);
-    const reasons = new Set<string>();
+    const reasons = new Map<string, string | undefined>();
     for (const each of verdict)
-      if (each instanceof Unknown)
-        reasons.add(isFolded && !each.why.startsWith("The agent has no") ? FOLDED : each.why);
-      else report.Findings.push({ Check, ...each });
-    for (const Reason of reasons) report.Unchecked.push({ Check, Reason });
+      if (!(each instanceof Unknown)) report.Findings.push({ Check, ...each });
+      else if (isFolded && !each.means("route-unknown")) reasons.set(FOLDED, undefined);
+      else reasons.set(each.why, each.code);
+    for (const [Reason, Code] of reasons) report.Unchecked.push({ Check, Reason, ...(Code && { Code }) });
   }
   report.Findings.sort((a, b) => Number(b.Severity === "critical") - Number(a.Severity === "critical"));
   return facts.usage === undefined || facts.usage instanceof Unknown

@@ -1,12 +1,11 @@
 // The checks of the datacenter. Any of its agents gives the same results.
-import { type Facts, type GroupFacts, Unknown } from "./facts.ts";
+import { means } from "../types/error-phrases.ts";
+import { type Facts, type GroupFacts, type ServerClock, Unknown } from "./facts.ts";
 import { type Finding, forShell, RESTART, SET_CLOCK, some, type Verdict } from "./finding.ts";
 
 const SKEW_MS = 2000;
 /** Half of what agents with a gossip key accept. */
 const CRITICAL_SKEW_MS = 30_000;
-/** How `rpc/sealed-peers.ts` words its refusal of a call whose time is too far off. */
-const REFUSED_FOR_SKEW = /clocks differ/;
 const SERVERS_MIN = 3;
 
 type Voters = GroupFacts["Servers"];
@@ -14,7 +13,7 @@ type Voters = GroupFacts["Servers"];
 /** A witness is among the voters. */
 function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: number) => Verdict): Verdict {
   if (!(agent instanceof Unknown) && agent.OnWorkers)
-    return [new Unknown("Cloudflare replicates the storage of a datacenter on Workers")];
+    return [new Unknown("Cloudflare replicates the storage of a datacenter on Workers", "unsupported/not-applicable")];
   if (group instanceof Unknown) return [group];
   const voters = group.Servers.filter(({ Voter }) => Voter);
   return voters.length === 0
@@ -85,7 +84,7 @@ export const serverCount = (facts: Facts): Verdict =>
 export function clocks({ agent, group }: Facts): Verdict {
   if (agent instanceof Unknown) return [agent];
   // A client agent is refused for its clock like a server.
-  const own = { Node: agent.Node, OffsetMs: 0, RoundTripMs: 0, Error: "" };
+  const own: ServerClock = { Node: agent.Node, OffsetMs: 0, RoundTripMs: 0, Error: "" };
   const Clocks = agent.Server || agent.Clocks.length === 0 ? agent.Clocks : [...agent.Clocks, own];
   // The agent asks only the servers that it believes to be alive. A witness has no clock that matters.
   const listed = group instanceof Unknown ? [] : group.Servers.filter(({ Name }) => Name !== "witness");
@@ -98,10 +97,10 @@ export function clocks({ agent, group }: Facts): Verdict {
     Remedy: "Turn time synchronization on, on every machine.",
     Commands: [SET_CLOCK],
   });
-  const verdict = Clocks.filter(({ OffsetMs }) => OffsetMs === null).map(({ Node, Error }) =>
-    REFUSED_FOR_SKEW.test(Error)
+  const verdict = Clocks.filter(({ OffsetMs }) => OffsetMs === null).map(({ Node, Code, Error }) =>
+    means(Code, Error, "clock-skew")
       ? skewed("critical", `${Node} refuses calls from ${agent.Node}, because their clocks differ.`)
-      : new Unknown(`${Node} did not report its time: ${Error}`),
+      : new Unknown(`${Node} did not report its time: ${Error}`, Code),
   );
   const names = some(unasked.map(({ Name, Address }) => Name || Address));
   if (unasked.length > 0) verdict.push(new Unknown(`The agent cannot reach ${names}`));
@@ -128,7 +127,9 @@ export function versions({ members }: Facts): Verdict {
   const builds = [...new Set(alive.map(({ build }) => build))].sort();
   // A build that does not know its commit may be the same as one that does.
   if (builds.filter((each) => !builds.some((other) => other.startsWith(`${each}+`))).length < 2)
-    return isPartial || alive.length === 0 ? [new Unknown("The token needs node:read on every node")] : [];
+    return isPartial || alive.length === 0
+      ? [new Unknown("The token needs node:read on every node", "permission-denied/right-missing")]
+      : [];
   const groups = builds.map((each) => {
     const names = alive.filter(({ build }) => build === each).map(({ name }) => name);
     return `${each.replace(/^.*:proconsul-/, "") || "unknown"} (${some(names)})`;

@@ -1,4 +1,5 @@
 // What `doctor` knows before it judges.
+import { type Meaning, means } from "../types/error-phrases.ts";
 import type { Exposure } from "../util/describe-exposure.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import type { BrokenLink, RefusedCluster } from "../types/broken-link.ts";
@@ -22,6 +23,8 @@ export interface ServerClock {
   RoundTripMs: number;
   /** Why the server did not say, or "". */
   Error: string;
+  /** The error's full code. Agents before 0.5.0 do not say. */
+  Code?: string;
 }
 
 /** The settings that every server needs, because any may lead. */
@@ -41,6 +44,8 @@ export interface ServerSettings {
   Settings: SharedSettings | null;
   /** Why not, or "". */
   Error: string;
+  /** The error's full code. Agents before 0.5.0 do not say. */
+  Code?: string;
 }
 
 /** Why a port did not take a call. `expired` and `authority` are about the other side's certificate. */
@@ -241,8 +246,16 @@ export interface MemberFacts {
 /** Stands for facts that could not be had, and says why. */
 export class Unknown {
   readonly why: string;
-  constructor(why: string) {
+  /** The full code of the error behind it, if there is one. */
+  readonly code: string | undefined;
+  constructor(why: string, code?: string) {
     this.why = why;
+    this.code = code;
+  }
+
+  /** Whether the reason is one of these. */
+  means(...meanings: Meaning[]): boolean {
+    return means(this.code, this.why, ...meanings);
   }
 }
 

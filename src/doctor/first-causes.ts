@@ -1,4 +1,5 @@
 // Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
+import type { Meaning } from "../types/error-phrases.ts";
 import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
 import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
@@ -7,8 +8,8 @@ import { renamedDatacenter } from "./renamed-datacenter.ts";
 /** A finding, and the check under which it is listed. */
 export type Cause = Finding & { Check: string };
 
-const LEADERLESS = /No cluster leader|No known Consul servers/;
-const UNRESOLVED = /AccessorID 'unresolved'|cannot check this token/;
+const LEADERLESS: readonly Meaning[] = ["no-leader", "not-caught-up", "replica-cut-off"];
+const UNRESOLVED: readonly Meaning[] = ["token-unresolved", "token-unchecked"];
 const START = "systemctl start proconsul";
 /** An earlier fault explains a later one. */
 const ORDER: readonly Fault[] = ["clock", "expired", "authority", "own-certificate", "key", "foreign"];
@@ -31,8 +32,8 @@ export const isCutOff = ({ Reach }: AgentFacts): boolean =>
 /** True if the datacenter cannot be asked through this agent. */
 export const isLeaderless = ({ agent, group }: Facts): boolean =>
   agent instanceof Unknown
-    ? UNRESOLVED.test(agent.why) || (group instanceof Unknown && LEADERLESS.test(group.why))
-    : group instanceof Unknown && (isCutOff(agent) || LEADERLESS.test(group.why));
+    ? agent.means(...UNRESOLVED) || (group instanceof Unknown && group.means(...LEADERLESS))
+    : group instanceof Unknown && (isCutOff(agent) || group.means(...LEADERLESS));
 
 function faultOf(server: ServerProbe, agent: AgentFacts): Fault | "blocked" | "" {
   const fault = ORDER.find((each) => has(server, each));
@@ -51,7 +52,7 @@ export function firstCauses(facts: Facts): Cause[] {
   const renamed = agent instanceof Unknown ? null : renamedDatacenter(agent);
   if (renamed !== null) return [{ Check: "datacenter-name", ...renamed }];
   const isLost = isLeaderless(facts);
-  if (agent instanceof Unknown && UNRESOLVED.test(agent.why)) return [uncheckedToken];
+  if (agent instanceof Unknown && agent.means(...UNRESOLVED)) return [uncheckedToken];
   if (agent instanceof Unknown || agent.Reach === undefined) {
     if (!isLost || (!(agent instanceof Unknown) && agent.OnWorkers)) return [];
     const Remedy = "Start every server that is off, and check the network between them.";

@@ -1,5 +1,7 @@
 // Asks an agent for the facts. A route that fails leaves its facts unknown, and the others still count.
 import type { BackupStatus } from "../types/backup.ts";
+import { errorMeans } from "../types/error-phrases.ts";
+import { fullCodeOf } from "../types/error.ts";
 import type { RouteHealth } from "../types/route-health.ts";
 import type { QuotaReport } from "../types/usage.ts";
 import type { XdsUnobeyedLists } from "../types/xds.ts";
@@ -31,7 +33,7 @@ async function readHealth<T>(transport: Transport, path: string, options: Reques
 /** Null if backups are off. An agent without the route also answers 404, but that throws. @throws ClientError */
 export const readBackup = (transport: Transport, options: RequestOptions): Promise<BackupStatus | null> =>
   readHealth<BackupStatus>(transport, "operator/backup", options).catch((error: unknown) => {
-    if (error instanceof ClientError && error.status === 404 && error.body.startsWith("Backups are off")) return null;
+    if (error instanceof ClientError && error.status === 404 && errorMeans(error, "backups-disabled")) return null;
     throw error;
   });
 
@@ -60,13 +62,17 @@ export async function gather(
       return isSound(value) ? value : strange;
     } catch (error) {
       const isLate = signal.aborted;
-      if (!isLate && ending.signal.aborted) return new Unknown("No cluster leader");
+      if (!isLate && ending.signal.aborted) return new Unknown("No cluster leader", "no-leader");
       if (!isLate && !(error instanceof ClientError)) return strange;
       const { status = 0, body } = error as ClientError;
       if (status >= 200 && status < 300) return strange;
-      if (status === 404 && !body.startsWith("A server is too old"))
-        return new Unknown(`The agent has no /v1/${route}: it is Consul, or an older version`);
-      if (status > 0) return new Unknown(body.slice(0, REASON_CHARS_MAX) || `Status ${status}`);
+      if (status === 404 && !errorMeans(error, "server-too-old"))
+        return new Unknown(
+          `The agent has no /v1/${route}: it is Consul, or an older version`,
+          "unsupported/route-unknown",
+        );
+      if (status > 0)
+        return new Unknown(body.slice(0, REASON_CHARS_MAX) || `Status ${status}`, fullCodeOf(error as ClientError));
       const why = isLate ? `No answer in ${GATHER_MS / 1000} s` : describe(error);
       silences.push(why);
       return new Unknown(why);

@@ -1,12 +1,13 @@
 // Puts a broken link to another datacenter in words. `doctor` and alerts share them.
+import { LACKS_RIGHT, means } from "../types/error-phrases.ts";
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
 import type { BrokenLink } from "../types/broken-link.ts";
 
 const COPIED: Readonly<Record<string, string>> = { acl: "ACLs", "config-entries": "config entries", kv: "keys" };
 
 /** Whether the source answers, but refuses the replication token. */
-export const isTokenRefused = ({ Error }: BrokenLink): boolean =>
-  /ACL not found|lacks permission|replication token/.test(Error);
+export const isTokenRefused = ({ Code, Error }: BrokenLink): boolean =>
+  means(Code, Error, "token-unknown", "data-hidden", ...LACKS_RIGHT);
 
 /** What fails, and what follows from that. */
 export function linkProblem({ Source, Kinds }: BrokenLink): string {
@@ -16,7 +17,7 @@ export function linkProblem({ Source, Kinds }: BrokenLink): string {
 }
 
 /** Whether the link waits for an operator to accept a loss. */
-const awaitsOperator = ({ Error }: BrokenLink): boolean => Error.includes(FOLLOW_COMMAND);
+const awaitsOperator = ({ Code, Error }: BrokenLink): boolean => means(Code, Error, "awaits-follow");
 
 /** What to do about it. */
 export function linkRemedy(link: BrokenLink): string {

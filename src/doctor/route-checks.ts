@@ -38,6 +38,9 @@ export function routes({ routes: health = new Unknown("Not asked") }: Facts): Ve
   for (const each of unchecked.slice(0, UNCHECKED_MAX)) verdict.push(new Unknown(textOf(each)));
   const unnamed = unchecked.slice(UNCHECKED_MAX).length + More;
   if (unnamed > 0) verdict.push(new Unknown(`${unnamed} more targets: see GET /v1/routes/health`));
-  if (Partial) verdict.push(new Unknown("The token needs service:read on every service to see all routes"));
+  if (Partial)
+    verdict.push(
+      new Unknown("The token needs service:read on every service to see all routes", "permission-denied/right-missing"),
+    );
   return verdict;
 }

@@ -21,7 +21,7 @@ export type ReplicatorInput<R> =
   | { type: "timeout" }
   | { type: "answer"; call: number; answer: R }
   | { type: "written"; call: number }
-  | { type: "failed"; call: number; reason: string };
+  | { type: "failed"; call: number; reason: string; code?: string | undefined };
 
 /** Effects for the host to perform, one call at a time. */
 export type ReplicatorEffect<Q, B> =
@@ -52,6 +52,8 @@ export interface ReplicatorStatus {
   readonly lastSuccessAt: number | null;
   readonly lastErrorAt: number | null;
   readonly lastError: string;
+  /** Its full code, if it has one. */
+  readonly lastErrorCode?: string;
   /** When it was last known to be caught up. */
   readonly caughtUpAt: number | null;
   /** Nothing is known to be missing. */
@@ -86,6 +88,7 @@ export class Replicator<Q, R, B> {
   #lastSuccessAt: number | null = null;
   #lastErrorAt: number | null = null;
   #lastError = "";
+  #lastErrorCode = "";
   #caughtUpAt: number | null = null;
   #isCaughtUp = false;
   #index = 0;
@@ -110,6 +113,7 @@ export class Replicator<Q, R, B> {
       lastSuccessAt: this.#lastSuccessAt,
       lastErrorAt: this.#lastErrorAt,
       lastError: this.#lastError,
+      ...(this.#lastErrorCode && { lastErrorCode: this.#lastErrorCode }),
       caughtUpAt: this.#caughtUpAt,
       isCaughtUp: this.#isCaughtUp,
       index: this.#index,
@@ -152,7 +156,7 @@ export class Replicator<Q, R, B> {
         return this.#plan?.next === "plan" ? this.#carryOn(now) : this.#done(now);
       case "failed":
         if (input.call !== this.#call || (this.#state !== "asking" && this.#state !== "writing")) return this.#drop();
-        return this.#fail(now, input.reason);
+        return this.#fail(now, input.reason, input.code);
       default:
         return input satisfies never;
     }
@@ -233,13 +237,14 @@ export class Replicator<Q, R, B> {
     this.#deadline = at;
   }
 
-  #fail(now: number, reason: string): ReplicatorEffect<Q, B>[] {
+  #fail(now: number, reason: string, code = ""): ReplicatorEffect<Q, B>[] {
     const { retryMinMs, retryMaxMs } = this.#timings;
     const delayMs = backoffMs(this.#failures, retryMinMs, retryMaxMs);
     this.#failures += 1;
     this.#isCaughtUp = false;
     this.#lastErrorAt = now;
     this.#lastError = reason;
+    this.#lastErrorCode = code;
     // Reload the position, because a write that seemed to fail may have been committed.
     this.#call += 1;
     this.#kind.begin();

@@ -20,7 +20,9 @@ export const backupStatus: AgentAction<null, BackupStatus> = {
   run(agent) {
     const continuousBackup = continuousBackups.get(agent);
     if (continuousBackup === undefined)
-      throw new OperationalError("not-found", "Backups are off: the leader's configuration has no backup block");
+      throw new OperationalError("not-found", "Backups are off: the leader's configuration has no backup block", {
+        subcode: "backups-disabled",
+      });
     return continuousBackup.status();
   },
 };

@@ -2,6 +2,7 @@
 // invitation, but all of them have it in their store.
 import { GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import type { Agent } from "../../agent/agent.ts";
+import { means } from "../../types/error-phrases.ts";
 
 /** Returns a function that gives the secret for a request to a datacenter, or "". */
 export function storedReplicationToken({
@@ -24,8 +25,9 @@ export function storedReplicationToken({
       .sort((a, b) => Number(a.IsCompromised) - Number(b.IsCompromised) || a.token.CreateTime - b.token.CreateTime)
       .map(({ token }) => token.SecretID);
     // This store cannot learn that the token in use was deleted. So each refusal moves on to the next one.
-    const { failures = 0, lastError = "" } = [...links].find(({ name }) => name.kind === "acl")?.status ?? {};
-    const isRefused = failures > seenFailures && lastError.includes("ACL not found");
+    const link = [...links].find(({ name }) => name.kind === "acl");
+    const { failures = 0, lastError = "", lastErrorCode } = link?.status ?? {};
+    const isRefused = failures > seenFailures && means(lastErrorCode, lastError, "token-unknown");
     seenFailures = failures;
     const at = secrets.indexOf(chosen);
     if (at < 0 || isRefused) chosen = secrets[(at + 1) % secrets.length] ?? "";

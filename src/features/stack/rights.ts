@@ -1,6 +1,7 @@
 // Asks what the token may do. A list hides what it may not see, and for the anonymous token does not even say so.
 import type { Need } from "../../acl/rights.ts";
 import { ClientError, type Transport } from "../../client/transport.ts";
+import { errorMeans } from "../../types/error-phrases.ts";
 import { quote } from "../../util/quote.ts";
 import { isAclOff } from "./kinds/acl.ts";
 import { mapReads } from "./kinds/kind.ts";
@@ -32,7 +33,7 @@ export async function lackedRights(api: Transport, needs: readonly Need[]): Prom
       return batch.filter((_, at) => !answers[at]!.Allow).map(([words]) => words);
     } catch (error) {
       // Before Consul 1.10, the operator's right stood for the mesh's.
-      const isOld = error instanceof ClientError && /Invalid ACL resource.*mesh/.test(error.body);
+      const isOld = errorMeans(error, "mesh-resource-unknown");
       if (!isOld) throw error;
       return ask(
         batch.map(([words, need]) => [words, need.resource === "mesh" ? { ...need, resource: "operator" } : need]),

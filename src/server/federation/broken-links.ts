@@ -18,12 +18,13 @@ export function brokenLinks(links: readonly LinkStatus[], wallMs: number): Broke
   return [...new Set(broken.map(({ source }) => source))].slice(0, LISTED_MAX).map((Source) => {
     const own = broken.filter(({ source }) => source === Source);
     const copying = own.filter(({ kind }) => kind !== "primary");
-    const { lagMs, lastError } = copying[0] ?? own[0]!;
+    const { lagMs, lastError, lastErrorCode } = copying[0] ?? own[0]!;
     return {
       Source,
       Kinds: [...new Set(copying.map(({ kind }) => kind))],
       WorkedMs: lagMs === null ? null : Math.round(wallMs - lagMs),
       Error: lastError.slice(0, ERROR_CHARS_MAX),
+      ...(lastErrorCode && { Code: lastErrorCode }),
     };
   });
 }

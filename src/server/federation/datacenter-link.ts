@@ -13,7 +13,7 @@ import { newRequest, type Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
-import { OperationalError } from "../../types/error.ts";
+import { fullCodeOf, OperationalError } from "../../types/error.ts";
 import type { Random } from "../../util/random.ts";
 import { messageOf } from "../../util/error-reason.ts";
 
@@ -132,6 +132,7 @@ export class DatacenterLink<B> implements Link {
           type: "failed",
           call,
           reason: messageOf(error),
+          code: error instanceof OperationalError ? fullCodeOf(error) : undefined,
         }),
     );
   }
@@ -191,6 +192,7 @@ export class DatacenterLink<B> implements Link {
       lastSuccessMs: wall(status.lastSuccessAt),
       lastErrorMs: wall(status.lastErrorAt),
       lastError: status.lastError,
+      ...(status.lastErrorCode && { lastErrorCode: status.lastErrorCode }),
       nextAttemptMs: wall(status.failures > 0 ? status.nextAt : null),
     };
   }
@@ -218,6 +220,7 @@ export async function askSource<A, R>(
     throw new OperationalError(
       "permission-denied",
       `ACLs in ${datacenter} hide some of the data: set a replication token that can read all of it`,
+      { subcode: "data-hidden" },
     );
   return { value: shared.read.value, index };
 }

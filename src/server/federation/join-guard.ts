@@ -60,6 +60,7 @@ export class JoinGuard {
       throw new OperationalError(
         "conflict",
         `run "${FOLLOW_COMMAND}": ${Datacenter} has ACLs of its own, and a copy of ${primary} would delete or replace ${LostCount} of its records`,
+        { subcode: "awaits-follow" },
       );
   }
 

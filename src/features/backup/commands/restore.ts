@@ -10,6 +10,7 @@ import { ClientError } from "../../../client/transport.ts";
 import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
+import { errorMeans } from "../../../types/error-phrases.ts";
 import type { Claim } from "../archive/chain-runs.ts";
 import { indexAfterRestore, stateToRestore } from "../archive/state-for-restore.ts";
 import { openArchive } from "./archive-flags.ts";
@@ -93,7 +94,7 @@ async function send(call: Invocation, restore: () => Promise<unknown>): Promise<
       await restore();
       return;
     } catch (error) {
-      if (attempt === ATTEMPTS || !errorText(error).includes("the restore was interrupted"))
+      if (attempt === ATTEMPTS || !errorMeans(error, "restore-interrupted"))
         throw new CliError(`Error restoring backup: ${restoreErrorText(error)}`, { cause: error });
       call.warn("The restore was interrupted. Trying again.");
     }

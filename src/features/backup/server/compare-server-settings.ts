@@ -3,6 +3,7 @@
 import { decode, encode } from "../../../codec/value.ts";
 import { shownUrl } from "../../../config/backup.ts";
 import type { Peer, PeerDispatcher } from "../../../rpc/peer-calls.ts";
+import { textMeans } from "../../../types/error-phrases.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import type { Archive } from "../archive/archive-and-encryption.ts";
@@ -25,6 +26,15 @@ interface Answer {
   readonly hasKey: boolean;
   /** Why the server does not see the run, or "". */
   readonly flaw: string;
+  /** The flaw lies in its settings, and is no failure to read. Servers before 0.5.0 do not say. */
+  readonly differs?: boolean;
+}
+
+/** The result of asking one server. */
+interface Comparison {
+  readonly flaw: string;
+  readonly differs: boolean;
+  readonly pauseMs: number;
 }
 
 /** Answers the leader's questions. @param open gives this server's archive, with its current keys */
@@ -35,12 +45,19 @@ export function serveAgreement({ server, config }: BackupHost, dispatcher: PeerD
     const { number, id, keyId } = decode(body) as Question;
     const archive = open();
     let flaw = `does not find the leader's backup at ${shownUrl(config.to)}: all servers must share one storage`;
+    let differs = true;
     try {
       if (seenId !== id && (await archive.read<RunRecord>(runName(number)))?.header.id === id) seenId = id;
     } catch (error) {
       flaw = `cannot read the archive: ${messageOf(error)}`;
+      differs = false;
     }
-    const answer: Answer = { keyId: archive.keyId, hasKey: archive.canOpen(keyId), flaw: seenId === id ? "" : flaw };
+    const answer: Answer = {
+      keyId: archive.keyId,
+      hasKey: archive.canOpen(keyId),
+      flaw: seenId === id ? "" : flaw,
+      differs,
+    };
     return encode(answer);
   });
 }
@@ -48,6 +65,7 @@ export function serveAgreement({ server, config }: BackupHost, dispatcher: PeerD
 /** What the leader knows about one other server. */
 interface Known {
   flaw: string;
+  differs: boolean;
   /** How often in a row it was found. One failed request, or a reload in progress, is no reason for alarm. */
   times: number;
   askAtMs: number;
@@ -66,20 +84,31 @@ export class Agreement {
 
   /** How other servers differ from this one, or "". */
   get problem(): string {
-    const flaws = otherServers(this.#host).map(({ id }) => this.#known.get(id));
-    return flaws.flatMap((known) => (known !== undefined && known.times >= 2 ? [known.flaw] : [])).join("; ");
+    return this.#flawed.map(({ flaw }) => flaw).join("; ");
+  }
+
+  /** Whether the settings of a server are the cause of `problem`. */
+  get differs(): boolean {
+    return this.#flawed.some(({ differs }) => differs);
+  }
+
+  get #flawed(): Known[] {
+    return otherServers(this.#host)
+      .flatMap(({ id }) => this.#known.get(id) ?? [])
+      .filter(({ times }) => times >= 2);
   }
 
   /** Asks the servers that are due. A server that does not answer keeps its last result. */
   check(run: RunRecord): void {
     const { platform, log } = this.#host;
     for (const peer of otherServers(this.#host)) {
-      const known = this.#known.get(peer.id) ?? { flaw: "", times: 0, askAtMs: 0 };
+      const known = this.#known.get(peer.id) ?? { flaw: "", differs: false, times: 0, askAtMs: 0 };
       this.#known.set(peer.id, known);
       if (platform.now() < known.askAtMs) continue;
       known.askAtMs = Infinity;
-      const note = ({ flaw, pauseMs }: { flaw: string; pauseMs: number }): void => {
+      const note = ({ flaw, differs, pauseMs }: Comparison): void => {
         known.flaw = `the server at ${peer.address} ${flaw}`;
+        known.differs = differs;
         known.times = flaw === "" ? 0 : known.times + 1;
         known.askAtMs = known.times === 1 ? 0 : platform.now() + pauseMs;
         if (known.times === 2) log("error", "the servers' backup settings differ", { error: known.flaw });
@@ -88,23 +117,23 @@ export class Agreement {
     }
   }
 
-  async #ask(peer: Peer, { number, id }: RunRecord): Promise<{ flaw: string; pauseMs: number }> {
+  async #ask(peer: Peer, { number, id }: RunRecord): Promise<Comparison> {
     const { archive, client } = this.#host;
     const question: Question = { number, id, keyId: archive.keyId };
     const reply = await client.call(peer, PATH, encode(question), CALL_MS).catch(nullIfUnsupported);
     if (reply === null) {
       const failure = await this.#prover.ask(peer).catch(nullIfUnsupported);
       if (failure === null)
-        return { flaw: "has no backup block, so backups stop if it becomes the leader", pauseMs: 0 };
+        return { flaw: "has no backup block, so backups stop if it becomes the leader", differs: true, pauseMs: 0 };
       // It may not have caught up yet, and this answer starts no process.
-      if (failure === NO_PROOFS) return { flaw: "", pauseMs: 0 };
-      const differs = /-key-file|there is no backup|has no timeline/.test(failure);
-      return { flaw: differs ? `cannot use the leader's backup: ${failure}` : "", pauseMs: OLD_SERVER_MS };
+      if (failure === NO_PROOFS) return { flaw: "", differs: false, pauseMs: 0 };
+      const differs = textMeans(failure, "other-archive");
+      return { flaw: differs ? `cannot use the leader's backup: ${failure}` : "", differs, pauseMs: OLD_SERVER_MS };
     }
-    const { keyId, hasKey, flaw } = decode(reply) as Answer;
-    if (hasKey && archive.canOpen(keyId)) return { flaw, pauseMs: 0 };
+    const { keyId, hasKey, flaw, differs = textMeans(flaw, "backup-settings-differ") } = decode(reply) as Answer;
+    if (hasKey && archive.canOpen(keyId)) return { flaw, differs, pauseMs: 0 };
     const keys = `has ${keyName(keyId)}, and the leader has ${keyName(archive.keyId)}`;
-    return { flaw: `${keys}: give all servers the same backup.key_file`, pauseMs: 0 };
+    return { flaw: `${keys}: give all servers the same backup.key_file`, differs: true, pauseMs: 0 };
   }
 }
 

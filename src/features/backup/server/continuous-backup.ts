@@ -159,6 +159,7 @@ export class ContinuousBackup implements ServerPart {
     return {
       Healthy: reason === "",
       Reason: reason,
+      ...(reason !== "" && { SettingsDiffer: agreement?.differs === true }),
       To: shownUrl(config.to),
       Datacenter: datacenter,
       Timeline: server.state.timeline?.ID ?? "",

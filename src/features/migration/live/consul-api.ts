@@ -1,5 +1,6 @@
 // A server's access to Consul's HTTP API. Only `ConsulAdmin` uses the management token.
 import type { Agent } from "../../../agent/agent.ts";
+import { textMeans } from "../../../types/error-phrases.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../../util/json.ts";
@@ -110,7 +111,7 @@ export class ConsulAdmin {
   async getIfPresent<T>(target: string): Promise<T | null> {
     const reply = await this.#link.send({ method: "GET", target }, this.#agent.config.migration?.token ?? "");
     this.#signal.throwIfAborted();
-    const isMissing = reply.status === 404 || (reply.status === 403 && text(reply.body).includes("ACL not found"));
+    const isMissing = reply.status === 404 || (reply.status === 403 && textMeans(text(reply.body), "token-unknown"));
     return isMissing ? null : jsonOf<T>(reply);
   }
 

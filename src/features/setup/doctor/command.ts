@@ -5,6 +5,7 @@ import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import { judge, type Report } from "../../../doctor/build-report.ts";
 import { Unknown } from "../../../doctor/facts.ts";
 import { gather, GATHER_MS } from "../../../doctor/gather-facts.ts";
+import { means } from "../../../types/error-phrases.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { FILES } from "../init-files.ts";
 import { operatorKey } from "./operator-key.ts";
@@ -77,7 +78,7 @@ function print(call: Invocation, { Findings, Unchecked, Passed, Usage }: Report)
     call.printRow(`COULD NOT CHECK ${checks.join(", ")}: ${reason}`);
     call.print("");
   }
-  if (Unchecked.some(({ Reason }) => Reason.includes("anonymous token")))
+  if (Unchecked.some(({ Code, Reason }) => means(Code, Reason, "token-missing")))
     call.print('Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE. "init" left a token on the first server.\n');
   if (Usage !== undefined) call.print(`${Usage}\n`);
   const unchecked = new Set(Unchecked.map(({ Check }) => Check)).size;

@@ -2,27 +2,16 @@
 import type { Agent } from "../../../agent/agent.ts";
 import { splitHostPort, withPort } from "../../../agent/pool/member-address.ts";
 import { isReadReplica, serverTags } from "../../../agent/pool/member-tags.ts";
-import type { Fault, PortProbe, Reach, ServerProbe } from "../../../doctor/facts.ts";
+import type { PortProbe, Reach, ServerProbe } from "../../../doctor/facts.ts";
 import { PING_PATH } from "../../../rpc/forward-request.ts";
+import { offsetMsOfEarlierVersion } from "../../../types/error-phrases.ts";
 import { OperationalError } from "../../../types/error.ts";
+import { faultOf } from "./call-fault.ts";
 
 /** Also longer than an election takes. */
 const PROBE_MS = 2000;
 const SERVERS_MAX = 32;
 const DETAIL_CHARS_MAX = 300;
-
-/** Peers of every version word their refusals so. The first row that matches counts. */
-const FAULTS: readonly (readonly [RegExp, Fault])[] = [
-  [/clocks differ|NOT_YET_VALID/, "clock"],
-  [/refuses the caller|accepts no certificate/, "own-certificate"],
-  [/HAS_EXPIRED/, "expired"],
-  [/its certificate|presented no certificate/, "authority"],
-  [/`encrypt` key|different key/, "key"],
-  [/connection refused|ECONNREFUSED/, "refused"],
-  // A rule on this machine that forbids the call gives one of the three codes.
-  [/in time|timeout|no route|unreachable|no such host|EINVAL|EACCES|EPERM/, "silent"],
-  [/handshake|another pro|not from a Proconsul|it answered|does not serve|is in datacenter|Parse Error/, "foreign"],
-];
 
 interface Target extends Omit<ServerProbe, "Ports"> {
   server?: string | undefined;
@@ -103,16 +92,15 @@ async function probePort(
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;
     const { message, code } = error;
-    const fault = FAULTS.find(([words]) => words.test(message))?.[1] ?? "other";
+    const fault = faultOf(error);
     // Any reply that is not a member's reads so. Only from a known server does it mean an old version.
-    if (isStranger && message.includes("a version before"))
+    if (isStranger && error.anySubcode === "no-member-calls")
       return { ...well, Fault: "foreign", Detail: "it is not an agent of this datacenter, or it wants a gossip key" };
     // A member serves no pings on its gossip port, but to say so it has had to accept the call.
     if (code === "unsupported" && fault === "other") return well;
     // Calls to members are sealed even while keys are being rolled out.
     if (fault === "key" && Kind === "gossip" && !config.encryptVerifyOutgoing) return well;
-    const [, sealed = "", arrived = ""] = /sealed at (\S+) and arrived at (\S+)/.exec(message) ?? [];
-    const OffsetMs = Date.parse(arrived) - Date.parse(sealed) || null;
+    const OffsetMs = error.offsetMs ?? offsetMsOfEarlierVersion(message);
     return { ...well, Fault: fault, Detail: message.slice(0, DETAIL_CHARS_MAX), OffsetMs };
   }
 }

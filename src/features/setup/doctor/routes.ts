@@ -10,7 +10,7 @@ import { idleSettingWarnings } from "../../../config/idle-settings.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { fullCodeOf, OperationalError } from "../../../types/error.ts";
 import { isSameSecret } from "../../../agent/acl/secret-cache.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
@@ -60,7 +60,7 @@ function clocksOf({ config, platform, lan, network }: Agent, asker: string): Pro
       return { ...clock, RoundTripMs, OffsetMs: Math.round(wallMs - platform.wall() + RoundTripMs / 2) };
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
-      return { ...clock, OffsetMs: null, Error: error.message };
+      return { ...clock, OffsetMs: null, Error: error.message, Code: fullCodeOf(error) };
     }
   };
   return Promise.all(lan.servers.map(ask));

@@ -8,7 +8,7 @@ import type { ServerSettings, SharedSettings } from "../../../doctor/facts.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { fullCodeOf, OperationalError } from "../../../types/error.ts";
 import { hex, utf8 } from "../../../util/bytes.ts";
 import { receiversInUse } from "./receivers-in-use.ts";
 
@@ -51,7 +51,7 @@ export function settingsOf(agent: Agent, asker: string): Promise<ServerSettings[
       return { ...server, Settings };
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
-      return { ...server, Settings: null, Error: error.message };
+      return { ...server, Settings: null, Error: error.message, Code: fullCodeOf(error) };
     }
   };
   return Promise.all(lan.servers.map(ask));

@@ -1,14 +1,14 @@
 // Policies, roles, auth methods and binding rules. They name each other by name, because IDs differ between
 // datacenters.
 import { RESERVED_ID_PREFIX } from "../../../acl/builtin.ts";
-import { ClientError, segment, type Transport } from "../../../client/transport.ts";
+import { segment, type Transport } from "../../../client/transport.ts";
+import { errorMeans } from "../../../types/error-phrases.ts";
 import { listIn, pruned, unindexed, without } from "../bodies.ts";
 import { bindingRuleName, type Body, type Kind } from "../types.ts";
 import { type KindApi, mapReads, type Names, type Present, readWhole } from "./kind.ts";
 
 /** True for the error of an agent without ACLs. */
-export const isAclOff = (error: unknown): boolean =>
-  error instanceof ClientError && error.body.includes("ACL support disabled");
+export const isAclOff = (error: unknown): boolean => errorMeans(error, "acls-disabled");
 
 interface Shape {
   readonly list: string;

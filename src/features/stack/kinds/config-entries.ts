@@ -1,7 +1,8 @@
 // Config entries.
 import type { Need } from "../../../acl/rights.ts";
-import { ClientError, segment, type Transport } from "../../../client/transport.ts";
+import { segment, type Transport } from "../../../client/transport.ts";
 import { CONFIG_ENTRY_KINDS } from "../../../types/config-entry-kinds.ts";
+import { errorMeans } from "../../../types/error-phrases.ts";
 import { isZero, listIn, unindexed, without } from "../bodies.ts";
 import type { Body } from "../types.ts";
 import { type KindApi, mapReads, type Present, readWhole } from "./kind.ts";
@@ -51,7 +52,7 @@ async function readKind(api: Transport, kind: string): Promise<Present[]> {
     return (await readWhole(api, `config/${kind}`, rights)).map(presentOf);
   } catch (error) {
     // An old Consul has fewer kinds.
-    if (error instanceof ClientError && /invalid config entry kind/i.test(error.body)) return [];
+    if (errorMeans(error, "kind-unknown")) return [];
     throw error;
   }
 }

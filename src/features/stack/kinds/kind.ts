@@ -2,6 +2,7 @@
 import type { Need } from "../../../acl/rights.ts";
 import { CliError } from "../../../cli/cli-error.ts";
 import { ClientError, type Query, type Transport } from "../../../client/transport.ts";
+import { errorMeans } from "../../../types/error-phrases.ts";
 import type { Uint64 } from "../../../types/records.ts";
 import type { Body, Named } from "../types.ts";
 
@@ -62,7 +63,7 @@ export const hidden = (rights: string): Hidden =>
 /** Reads a list, which is empty if it is missing. @throws CliError that names `rights` if any of it is hidden. */
 export async function readWhole<T = Body>(api: Transport, path: string, rights: string, query?: Query): Promise<T[]> {
   const { value, filteredByAcls } = await api.read<T[] | null>(path, {}, query, []).catch((error: unknown) => {
-    const isDenied = error instanceof ClientError && error.status === 403 && !error.body.includes("ACL not found");
+    const isDenied = error instanceof ClientError && error.status === 403 && !errorMeans(error, "token-unknown");
     throw isDenied ? hidden(rights) : error;
   });
   if (filteredByAcls) throw hidden(rights);
