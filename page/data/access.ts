@@ -1,10 +1,11 @@
 // Reads and writes ACL records. Their API has no compare-and-set, so each write first reads the record again.
 import { signal } from "@preact/signals";
 import type { AclPreview } from "../../src/types/acl-preview.ts";
+import { errorMeans } from "../../src/types/error-phrases.ts";
 import { changedFields, editable } from "../model/acl-edits.ts";
 import { type AclRecord, idOf } from "../model/acl-records.ts";
 import { GRANT_NOUNS, type Kind, NOUNS } from "../model/acl-words.ts";
-import { agent, api, get, inTime, messageOf, put, statusOf } from "./agent.ts";
+import { agent, api, get, inTime, put, statusOf } from "./agent.ts";
 
 /** The secret of the token that was just created, until its view takes it. */
 export const newSecret = signal<{ id: string; secret: string } | null>(null);
@@ -23,7 +24,7 @@ const pathOf = (kind: Kind, id = ""): string => `acl/${singularOf(kind)}${id && 
 
 /** Consul and older agents lack the page's routes. An older server behind a newer agent lacks their endpoints. */
 export const isUnsupported = (error: unknown): boolean =>
-  [404, 405].includes(statusOf(error)) || /know no ui\.acl-/.test(messageOf(error));
+  [404, 405].includes(statusOf(error)) || errorMeans(error, "endpoint-unknown");
 
 /** The primary datacenter, or "" if it is this one. */
 export const readPrimary = async (): Promise<string> =>
@@ -39,7 +40,7 @@ async function readIn(kind: Kind, id: string, datacenter?: string): Promise<AclR
     return value && editable(value);
   } catch (error) {
     // A missing token is a 403, like a wrong one in the request.
-    if (kind === "tokens" && /token does not exist/.test(messageOf(error))) return null;
+    if (kind === "tokens" && errorMeans(error, "no-such-token")) return null;
     throw error;
   }
 }

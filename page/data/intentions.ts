@@ -1,4 +1,5 @@
 // Reads intentions, asks whether a connection is allowed, and changes one source of a `service-intentions` entry.
+import { errorMeans } from "../../src/types/error-phrases.ts";
 import { entryText } from "../model/config.ts";
 import {
   ANY,
@@ -15,8 +16,8 @@ import {
   sourceIn,
   withSource,
 } from "../model/intentions.ts";
-import { get, isRefusal, messageOf } from "./agent.ts";
-import { readEntry, writeEntry } from "./config.ts";
+import { get, isRefusal } from "./agent.ts";
+import { Conflict, readEntry, writeEntry } from "./config.ts";
 import { notify } from "./notices.ts";
 import { writes } from "./reads.ts";
 
@@ -35,7 +36,7 @@ const isAllowed = async (source: string, destination: string): Promise<boolean> 
 
 /** Null for the error that says that `connect.enabled` is off. */
 export function unlessOff(error: unknown): null {
-  if (/Connect must be enabled/.test(messageOf(error))) return null;
+  if (errorMeans(error, "mesh-disabled")) return null;
   throw error;
 }
 
@@ -91,7 +92,7 @@ async function changeSource(
   const next = change(old);
   const written = withSource(entry, old, next);
   if (written === null && undo && hasOwnSettings(entry))
-    throw new Error(`${entryNameOf(destination)} was changed by someone else. Nothing was written.`);
+    throw new Conflict(`${entryNameOf(destination)} was changed by someone else. Nothing was written.`);
   await writeEntry(entryNameOf(destination), written && entryText(written), stored?.ModifyIndex ?? 0);
   const putBack = (now: Source | undefined): Source | undefined => {
     expect(connection, now, next);
@@ -107,7 +108,7 @@ export const hasOwnSettings = ({ Meta, JWT }: IntentionsEntry): boolean => Objec
 function expect(connection: Connection, stored: Source | undefined, expected: Partial<Source> | undefined): void {
   if (hasSameEffect(stored, expected)) return;
   writes.value++;
-  throw new Error(`The intention ${pairText(connection)} was changed by someone else. Nothing was written.`);
+  throw new Conflict(`The intention ${pairText(connection)} was changed by someone else. Nothing was written.`);
 }
 
 /** @param isShown the reader has seen `connection.rule`, so the write must fail if that has changed. */

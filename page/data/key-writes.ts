@@ -1,8 +1,11 @@
 // Writes keys. Every write is a compare-and-set, and can be undone by another one.
 import { decodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
+import { ClientError } from "../../src/client/transport.ts";
+import { fullCodeOf } from "../../src/types/error.ts";
 import {
   batchesOf,
   conflictText,
+  isOvertaken,
   type KeyEdit,
   type KeyOperation,
   operationsOf,
@@ -13,6 +16,7 @@ import {
 import type { KeyEntry } from "../model/keys.ts";
 import { count } from "../model/words.ts";
 import { api, inTime, isRefusal, messageOf, serverMs, statusOf } from "./agent.ts";
+import { Conflict } from "./config.ts";
 import { recount } from "./key-counts.ts";
 import { pathOf, readEntries } from "./keys.ts";
 import { notify, progress } from "./notices.ts";
@@ -38,8 +42,9 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[], isUndo 
     }
     offerUndo(done);
   } catch (error) {
-    const refusal = ttlRefusal(messageOf(error));
-    const isCertain = refusal !== null || error instanceof Conflict || statusOf(error) === 429 || isRefusal(error);
+    const refusal = ttlRefusal(messageOf(error), error instanceof ClientError ? fullCodeOf(error) : undefined);
+    const isOurs = error instanceof Conflict || error instanceof NotWritten;
+    const isCertain = refusal !== null || isOurs || statusOf(error) === 429 || isRefusal(error);
     const part = `${reverse.length} of ${edits.length} writes were made.`;
     if (reverse.length > 0) offerUndo(part);
     let outcome =
@@ -47,7 +52,8 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[], isUndo 
         ? `${part} ${isUndo ? "Check the remaining keys" : "Undo them, then try again"}.`
         : "Nothing was written.";
     if (!isCertain) outcome = "The write may have been made. Check before you try again.";
-    throw new Error(`${refusal ?? messageOf(error)} ${outcome}`, { cause: error });
+    const Failure = error instanceof Conflict ? Conflict : Error;
+    throw new Failure(`${refusal ?? messageOf(error)} ${outcome}`, { cause: error });
   } finally {
     progress.value = "";
     // The journal will not tell of these.
@@ -56,7 +62,13 @@ export async function writeKeys(done: string, edits: readonly KeyEdit[], isUndo 
 }
 
 /** An error after which the transaction has certainly written nothing. */
-class Conflict extends Error {}
+class NotWritten extends Error {}
+
+function refusalOf(edit: KeyEdit, reason: string): Error {
+  const nowMs = serverMs();
+  const text = conflictText(edit, reason, nowMs);
+  return isOvertaken(edit, reason, nowMs) ? new Conflict(text) : new NotWritten(text);
+}
 
 interface Step {
   edit: KeyEdit;
@@ -69,7 +81,7 @@ function stepsOf(batch: readonly KeyEdit[]): Step[] {
     const steps = batch.map((edit) => ({ edit, operations: operationsOf(edit, nowMs) }));
     return steps.filter(({ operations }) => operations.length > 0);
   } catch (error) {
-    throw new Conflict(messageOf(error));
+    throw new NotWritten(messageOf(error));
   }
 }
 
@@ -94,7 +106,7 @@ async function commit(steps: readonly Step[]): Promise<Map<string, KeyEntry>> {
   if (Errors?.[0]) {
     const { OpIndex, What } = Errors[0];
     const { edit } = steps.find((step) => step.operations.includes(operations[OpIndex]!))!;
-    throw new Conflict(conflictText(edit, What, serverMs()));
+    throw refusalOf(edit, What);
   }
   return new Map(Results?.map(({ KV }) => [KV.Key, KV]));
 }
@@ -108,7 +120,7 @@ async function commitLarge(edit: KeyEdit, { Key, Index, Flags, Value }: KeyOpera
     options: inTime(),
     body: decodeBase64(Value!),
   });
-  if (!parseJson(reply.text)) throw new Conflict(conflictText(edit, "stale", serverMs()));
+  if (!parseJson(reply.text)) throw refusalOf(edit, "stale");
   const ours = (await readEntries(Key)).filter((entry) => entry.Value === Value);
   return new Map(ours.map((entry) => [entry.Key, entry]));
 }

@@ -11,7 +11,8 @@ const SILENT_MS = 45_000;
 const FIRST_MS = 20_000;
 const NO_ID = "-";
 
-type NamedMessage = Partial<Omit<Message, "Event">> & StateFields & { Event?: string; Of?: string; Status?: number };
+type NamedMessage = Partial<Omit<Message, "Event">> &
+  StateFields & { Event?: string; Of?: string; Status?: number; Code?: string };
 
 let hasWorked = false;
 
@@ -81,7 +82,10 @@ async function read(
     if (More || Event === "compacted") continue;
     if (Event === "state") feed.receive(parts[at]?.splice(0).flat() ?? [], message);
     else if (Event === "change") feed.receive(Changes);
-    else if (Event === "failed") feed.fail(new ClientError(Status, Reason));
+    else if (Event === "failed") {
+      const [code, subcode] = message.Code?.split("/") ?? [];
+      feed.fail(Object.assign(new ClientError(Status, Reason), { code, subcode }));
+    }
     // The page is current again only once every feed has caught up.
     if (unheard.delete(feed) && unheard.size === 0) report(stream, false);
     if (Event === "failed" && ++refused === feeds.length) break;

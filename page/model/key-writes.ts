@@ -1,4 +1,5 @@
 // Turns edits of keys into transactions that keep, move or remove a deadline only as they are told to.
+import { means, textMeans } from "../../src/types/error-phrases.ts";
 import type { Uint64 } from "../../src/types/records.ts";
 import type { KeyEntry } from "./keys.ts";
 
@@ -96,17 +97,20 @@ export function batchesOf(edits: readonly KeyEdit[]): KeyEdit[][] {
   return batches;
 }
 
+/** Whether the server refused an edit because someone else has changed the key. */
+export const isOvertaken = ({ before }: KeyEdit, reason: string, nowMs: number): boolean =>
+  textMeans(reason, "index-stale") && before !== null && leftMs(before, nowMs) > 0;
+
 /** Why the server refused an edit, from its error for the operation. */
 export function conflictText({ key, before }: KeyEdit, reason: string, nowMs: number): string {
-  if (!/stale|^failed (?:index check|to check index)/.test(reason))
-    return reason.startsWith("key ") ? `The ${reason}.` : `${key}: ${reason}.`;
+  if (!textMeans(reason, "index-stale")) return reason.startsWith("key ") ? `The ${reason}.` : `${key}: ${reason}.`;
   if (before === null) return `${key} already exists.`;
   return `${key} ${leftMs(before, nowMs) <= 0 ? "has expired" : "was changed by someone else"}.`;
 }
 
 /** The words for a datacenter that cannot take a TTL now. Null if the server's error is about something else. */
-export function ttlRefusal(error: string): string | null {
-  if (/unknown field "TTL"|unknown KV operation|-expiring needs a TTL/.test(error))
+export function ttlRefusal(error: string, code?: string): string | null {
+  if (textMeans(error, "ttl-unknown"))
     return "Keys cannot expire here: this is Consul, or an agent is older than Proconsul 0.4.0.";
-  return /expiring keys.* cannot be used until/i.test(error) ? `${error.trim()}.` : null;
+  return means(code, error, "not-yet-usable") ? `${error.trim()}.` : null;
 }

@@ -1,7 +1,8 @@
 // The frame around every view: the top bar, warnings about the connection, notices and dialogs.
 import { computed } from "@preact/signals";
 import { useEffect, useErrorBoundary, useLayoutEffect, useState } from "preact/hooks";
-import { agent, connect, isRefusal, messageOf, statusOf } from "../data/agent.ts";
+import { errorMeans } from "../../src/types/error-phrases.ts";
+import { agent, connect, isRefusal, statusOf } from "../data/agent.ts";
 import { lostSince, noLeaderSince, now } from "../data/connection.ts";
 import { RETRY_MS } from "../data/feed.ts";
 import { dismiss, notices } from "../data/notices.ts";
@@ -37,7 +38,7 @@ const viewKey = computed(() => `${place.value.view}/${place.value.name}`);
 /** ACLs filter the catalog, so only a token that is not accepted at all gets this. No view works then, but a draft stays. */
 const tokenError = computed(() => {
   const { error } = catalog.value;
-  return statusOf(error) === 403 && /ACL not found|secret/.test(messageOf(error)) && error;
+  return statusOf(error) === 403 && errorMeans(error, "token-unknown", "secret-wrong", "secret-unset") && error;
 });
 
 export const App = () => (

@@ -1,5 +1,6 @@
 // Configuration entries, with the same viewer and editor as keys.
-import { agent, get, messageOf } from "../data/agent.ts";
+import { errorMeans } from "../../src/types/error-phrases.ts";
+import { agent, get } from "../data/agent.ts";
 import { type ConfigEntry, lastConfigChange, nameOf, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
 import { copy } from "../data/notices.ts";
 import { go, href, parameter, place } from "../data/place.ts";
@@ -24,7 +25,7 @@ async function readAll(): Promise<ConfigEntry[]> {
   const lists = KINDS.map((kind) =>
     get<ConfigEntry[] | null>(`config/${kind}`).catch((error) => {
       // An older Consul has fewer kinds.
-      if (/invalid config entry kind/i.test(messageOf(error))) return [];
+      if (errorMeans(error, "kind-unknown")) return [];
       throw error;
     }),
   );

@@ -2,6 +2,7 @@
 import { judge, type Report } from "../../src/doctor/build-report.ts";
 import { Unknown } from "../../src/doctor/facts.ts";
 import { gather, GATHER_MS } from "../../src/doctor/gather-facts.ts";
+import { LACKS_RIGHT, means } from "../../src/types/error-phrases.ts";
 import { agent, api, messageOf } from "../data/agent.ts";
 import { datacenter, href } from "../data/place.ts";
 import { count } from "../model/words.ts";
@@ -19,7 +20,7 @@ async function examine(): Promise<Report & { node?: string }> {
   const report = judge(facts);
   const applies = (check: string): boolean => !agent.value?.Sleeps || !MACHINE_CHECKS.includes(check);
   const Unchecked = report.Unchecked.filter(
-    ({ Check, Reason }) => applies(Check) && !(agent.value?.Sleeps && Reason.startsWith("Cloudflare replicates")),
+    ({ Check, Code, Reason }) => applies(Check) && !(agent.value?.Sleeps && means(Code, Reason, "not-applicable")),
   );
   return {
     ...report,
@@ -104,7 +105,7 @@ function Findings({ Findings: findings, Unchecked, Passed, node }: Report & { no
               </div>
             ))}
           </dl>
-          {reasons.some((reason) => /Permission denied|token needs/.test(reason)) && (
+          {Unchecked.some(({ Code, Reason }) => means(Code, Reason, ...LACKS_RIGHT)) && (
             <Denied what="everything that these checks need" rule={RULES} />
           )}
         </>

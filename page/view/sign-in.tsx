@@ -1,4 +1,5 @@
 // What stands in place of data that is missing, and the form that asks for a token.
+import { errorMeans, LACKS_RIGHT } from "../../src/types/error-phrases.ts";
 import { agent, messageOf, statusOf, token } from "../data/agent.ts";
 import { may } from "../data/reads.ts";
 import { switchToken } from "../data/settings.ts";
@@ -48,12 +49,22 @@ export const Denied = ({ what, rule }: { what: string; rule: string }) => (
   </div>
 );
 
+/** Not every 403: no token helps against a blocked endpoint or a foreign origin. */
+const NEEDS_TOKEN = [
+  ...LACKS_RIGHT,
+  "token-unknown",
+  "no-such-token",
+  "secret-wrong",
+  "secret-unset",
+  "about-token",
+] as const;
+
 /** Says why something has not loaded. */
 export function Missing({ of: { error }, what, rule }: { of: { error?: unknown }; what: string; rule?: string }) {
   if (error === undefined) return <p class="dim asking">Loading from {location.host}…</p>;
   const message = messageOf(error);
-  const needsToken = statusOf(error) === 403 && /permission|ACL|token|secret/i.test(message);
-  if (needsToken && /the secret of this datacenter/.test(message))
+  const needsToken = statusOf(error) === 403 && errorMeans(error, ...NEEDS_TOKEN);
+  if (needsToken && errorMeans(error, "secret-wrong"))
     return (
       <div class="empty">
         <p>
@@ -63,12 +74,15 @@ export function Missing({ of: { error }, what, rule }: { of: { error?: unknown }
         <SignIn isSecret />
       </div>
     );
-  if (needsToken && rule && agent.value?.ACLs && /permission/i.test(message)) return <Denied what={what} rule={rule} />;
+  if (needsToken && rule && agent.value?.ACLs && errorMeans(error, ...LACKS_RIGHT))
+    return <Denied what={what} rule={rule} />;
   return (
     <div class="empty">
       <p>
         Cannot read {what}.{" "}
-        {/ACL not found/.test(message) ? "The token is unknown. It may be mistyped, deleted or expired." : message}
+        {errorMeans(error, "token-unknown", "no-such-token")
+          ? "The token is unknown. It may be mistyped, deleted or expired."
+          : message}
       </p>
       {needsToken && <SignIn />}
     </div>

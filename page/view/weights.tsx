@@ -44,7 +44,9 @@ function Weights({ first }: { first: Splitter }) {
       const current = await readSplitter(of.Name);
       setOf(current);
       setWeights(weightsOf(current));
-      throw new Error(`${error.message} You now see the current weights. Edit them, and save again.`, { cause: error });
+      throw new Conflict(`${error.message} You now see the current weights. Edit them, and save again.`, {
+        cause: error,
+      });
     }
   };
   return (
