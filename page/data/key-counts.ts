@@ -1,10 +1,13 @@
 // How many keys and locks there are. The server counts once, and the journal keeps the counts current.
 // The journal knows no expiring keys, so they need another count.
 import { computed, effect, signal } from "@preact/signals";
+import type { KeyFields } from "../../src/types/key-fields.ts";
 import type { Uint64 } from "../../src/types/records.ts";
 import { agent, api, inTime } from "./agent.ts";
 import { isSeen } from "./connection.ts";
 import { journal } from "./store.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "such keys are counted again, because the journal lacks them" }>;
 
 interface Counts {
   Keys: number;

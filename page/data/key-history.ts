@@ -1,10 +1,13 @@
 // Reads the earlier values of a key from the journal, and writes one back.
+import type { KeyFields } from "../../src/types/key-fields.ts";
 import type { History } from "../../src/types/journal.ts";
 import type { KeyEntry } from "../model/keys.ts";
 import { clockTime } from "../model/words.ts";
 import { api, get, inTime } from "./agent.ts";
 import { writeKeys } from "./key-writes.ts";
 import { pathOf } from "./keys.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an earlier value comes back as a lasting one" }>;
 
 type OldEntry = Omit<KeyEntry, "Value"> & { Value?: string | null; Withheld?: string; Size?: number };
 

@@ -1,7 +1,10 @@
 // Turns edits of keys into transactions that keep, move or remove a deadline only as they are told to.
+import type { KeyFields } from "../../src/types/key-fields.ts";
 import { means, textMeans } from "../../src/types/error-phrases.ts";
 import type { Uint64 } from "../../src/types/records.ts";
 import type { KeyEntry } from "./keys.ts";
+
+declare type _Keys = KeyFields<{ ExpiresAtMs: "an edit keeps it, and a copy or an undo carries it over" }>;
 
 /** What a key is to become. Without `ExpiresAt` and `ttlMs`, it keeps its deadline, or stays lasting. */
 export interface KeyContent extends Pick<KeyEntry, "Value" | "Flags"> {
