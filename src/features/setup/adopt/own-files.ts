@@ -30,8 +30,11 @@ export async function faultOfOwnFiles(machine: Machine, configDir: string, host:
   // Each file is put last, because a setting that init.hcl would override is a conflict too.
   for (const file of own) {
     const changed = differing(wanted, build([ofInit, file]));
+    const hint = changed.some((name) => name.endsWith("_addr"))
+      ? " To choose an address, pass -bind or -advertise."
+      : "";
     if (changed.length > 0)
-      return `Remove ${changed.join(", ")} from ${file.name}. To choose an address, pass -bind or -advertise to init.`;
+      return `Remove ${changed.join(", ")} from ${file.name}, because init writes its own.${hint}`;
   }
   return null;
 }
