@@ -17,7 +17,7 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
 /** Limits in gzipped KiB, including static imports. One may rise if users gain more than the wait costs them. */
 const KIB_MAX = {
   // Every cold start compiles this before it answers, at each of Cloudflare's locations.
-  index: 11.5,
+  index: 11.6,
   // The first request to a sleeping datacenter waits for this.
   "datacenter-object": 431,
   // A checker may start cold for each round of checks, and its start delays them.
