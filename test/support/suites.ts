@@ -34,6 +34,7 @@ export function suiteOf(file: string): string | null {
   if (/^test\/system\/(?:grpc|sidecars)\/[^/]+-proof\.ts$/.test(file)) return "proofs";
   if (file.endsWith(".slow.ts")) return needsOf(file).isForEveryChange ? "safety" : "slow";
   if (!file.endsWith(".test.ts")) return null;
+  if (needsOf(file).repeats) return "programs";
   return startsPrograms(file) && !USES.test(file) && !needsOf(file).isFirst ? "programs" : "quick";
 }
 

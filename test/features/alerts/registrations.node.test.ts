@@ -1,4 +1,5 @@
 // A registration keeps the token that made it. Once that is deleted, the catalog misses the service's death.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { aclOn, type Api, as, manage, newToken, ROOT } from "../../agent/acl/fixture.ts";

@@ -1,4 +1,5 @@
 // `apply` over random datacenters: whole, killed after each write, and twice at once.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClientRequest, Transport } from "../../../src/client/transport.ts";

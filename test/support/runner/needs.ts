@@ -10,6 +10,8 @@ export interface Needs {
   /** It is slow, but shows safety under any load, so CI runs it for every change. */
   isForEveryChange: boolean;
   hasOwnProcess: boolean;
+  /** It repeats a scenario many times, so it runs with the programs, and not in `npm test`. */
+  repeats: boolean;
   /** A module beside it whose `TITLES` lists its tests, if each of them is a job. */
   titlesIn: string | null;
 }
@@ -30,6 +32,7 @@ export function parseNeeds(file: string, text: string): Needs {
     isFirst: left.delete("first"),
     isForEveryChange: left.delete("every change"),
     hasOwnProcess: left.delete("own process"),
+    repeats: left.delete("repeats"),
     titlesIn: take(/^a job for each title in (\S+\.ts)$/),
   };
   if (left.size > 0) throw new Error(`${file}: the runner does not know "${[...left][0]}". See test/README.md.`);

@@ -1,4 +1,5 @@
 // What a released version accepted is still accepted, unless that version got it wrong.
+// Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hostFacts, runtimeFacts } from "../../../runtimes/node/host/facts.ts";
