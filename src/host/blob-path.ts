@@ -1,4 +1,4 @@
-// How messages name a blob.
+// Where a blob is stored.
 import type { Blobs } from "../platform.ts";
 
 /** The path at which an operator finds the blob, or its name if it is not a file. */

@@ -5,6 +5,7 @@ import { KEYRING_BLOB } from "../../../agent/keys/encryption.ts";
 import { withReplacedTokens } from "../../../agent/local/stored-tokens.ts";
 import type { Installer, StoppedServer } from "../../../cli/io.ts";
 import { asciiFileText } from "../../../config/file-text.ts";
+import { blobPath } from "../../../host/blob-path.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { text, uuid } from "../../../util/bytes.ts";
@@ -64,7 +65,7 @@ export async function adopt(
     // Without ACLs, no token that a registration has brought is valid.
     const token = uuid(clock.random(16));
     for await (const [name, bytes] of withReplacedTokens(data.blobs, () => true, token))
-      await host.write(`${dataDir}/${name.replaceAll("/", "%2F")}`, text(bytes), SECRET);
+      await host.write(blobPath(data.blobs, name), text(bytes), SECRET);
     const machine = await writeAdopted(first, token, host, clock);
     await host.remove(`${dataDir}/${ADOPTING}`);
     return { machine, notes };
