@@ -46,6 +46,7 @@ test("an agent with no join address and no bootstrap setting gets a startup hint
   const told = (line: string): string | null =>
     cannotJoinAdvice(built({ flags: `-data-dir=./d -bind=127.0.0.1 ${line}`.trim().split(" ") }));
   assert.match(told("") ?? "", /^This client knows no server.+-retry-join <.+-server -bootstrap-expect=1$/);
+  assert.match(told("") ?? "", /keeps its data, add -dev\./);
   assert.match(told("-server") ?? "", /^This server waits for others.+-bootstrap-expect=1.+-retry-join </);
   for (const line of ["-server -bootstrap-expect=1", "-server -bootstrap", "-server -bootstrap-expect=3", "-dev"])
     assert.equal(told(line), null, line);
