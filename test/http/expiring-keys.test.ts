@@ -65,7 +65,7 @@ testAgent("a bad TTL or counter gets 400, writes nothing and leaves the level", 
   const { lastIndex } = agent.agent.server.state;
   for (const ttl of ["", "0", "0s", "-5", "-5s", "999ms", "87673h", "7d", "1e3", "NaN", ".", "1.2.3", "5 s"]) {
     const replies = [
-      await agent.fetch("PUT", `/v1/kv/a?ttl=${encodeURIComponent(ttl)}`, "x"),
+      ...(ttl === "" ? [] : [await agent.fetch("PUT", `/v1/kv/a?ttl=${encodeURIComponent(ttl)}`, "x")]),
       await txn(agent, { Verb: "set-expiring", Key: "a", TTL: ttl }),
       await txn(agent, { Verb: "increment", Key: "a", By: 1, TTL: ttl }),
     ];
@@ -81,9 +81,19 @@ testAgent("a bad TTL or counter gets 400, writes nothing and leaves the level", 
   ];
   for (const operation of operations)
     assert.equal((await txn(agent, { Key: "a", ...operation })).status, 400, JSON.stringify(operation));
-  for (const lock of ["acquire", "release"])
-    assert.equal((await agent.fetch("PUT", `/v1/kv/a?ttl=30s&${lock}=x`, "x")).status, 400);
   assert.deepEqual([agent.agent.server.state.lastIndex, level(agent)], [lastIndex, 1]);
+});
+
+testAgent("as in Consul, a put ignores an empty ttl, and a lock operation ignores any", async (agent) => {
+  assert.equal((await agent.fetch("PUT", "/v1/kv/plain?ttl=", "x")).text.trim(), "true");
+  const id = await session(agent);
+  for (const lock of ["acquire", "release"]) {
+    const reply = await agent.fetch("PUT", `/v1/kv/a?ttl=1s&${lock}=${id}`, "x");
+    assert.match(reply.header("x-consul-kv-warning"), /The ttl was ignored/);
+    await agent.advance(2000);
+    assert.equal((await entry(agent, "a")).Session, lock === "acquire" ? id : undefined);
+  }
+  assert.deepEqual([await names(agent), level(agent)], [["a", "plain"], 1]);
 });
 
 testAgent("no read returns a key from its deadline on, even from a cache and before the sweep", async (agent) => {

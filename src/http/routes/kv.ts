@@ -61,7 +61,7 @@ function getKey(c: Context): Reply | Promise<Reply> {
 async function putKey(c: Context): Promise<Reply> {
   const { query } = c;
   const key = c.requireTail("Missing key name");
-  const warning = checkKey(c, key);
+  let warning = checkKey(c, key);
   const args: KvPutArgs = { key, value: NOTHING, flags: 0 };
   if (query.text !== "") {
     const conflict = conflicting(c, "cas", "acquire", "release");
@@ -75,7 +75,11 @@ async function putKey(c: Context): Promise<Reply> {
     const release = query.get("release");
     if (release !== null) args.release = release;
     const ttl = query.get("ttl");
-    if (ttl !== null) return await putExpiring(c, args, ttl, warning);
+    if (ttl !== null && ttl !== "") {
+      if (acquire === null && release === null) return await putExpiring(c, args, ttl, warning);
+      // Consul ignores it too, and the session decides when the lock ends.
+      warning ??= "The ttl was ignored, because a lock cannot have one: give the session a TTL";
+    }
   }
   args.value = await valueOf(c);
   const written = await c.command(kvPut, args);
@@ -84,8 +88,6 @@ async function putKey(c: Context): Promise<Reply> {
 }
 
 async function putExpiring(c: Context, args: KvPutArgs, ttl: string, warning: string | null): Promise<Reply> {
-  if (args.acquire !== undefined || args.release !== undefined)
-    throw invalid("A lock cannot have a TTL: leave out ttl, and give the session one");
   const ttlMs = ttlOf(ttl);
   let deadlineMs: number | false;
   try {
