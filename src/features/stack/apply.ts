@@ -13,7 +13,7 @@ import { type Clock, Lock, LOCK_KEY } from "./lock.ts";
 import { federationOf, isGlobal } from "./ownership/datacenters.ts";
 import { ownShareOf, partsIn } from "./ownership/node-parts.ts";
 import { Owners } from "./ownership/owners.ts";
-import { makePlan, type Planned, type Planner } from "./plan.ts";
+import { hasWork, makePlan, type Planned, type Planner } from "./plan.ts";
 import { rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { lackedRights } from "./rights.ts";
 import { KIND_APIS, readState, type Tick } from "./state.ts";
@@ -28,10 +28,6 @@ export interface Applier extends Planner {
   readonly clock: Clock;
   readonly lockWaitMs: number;
 }
-
-/** True if `apply` would write anything, be it only the ledger. */
-export const hasWork = ({ heading, survey, entries, steps }: Planned): boolean =>
-  steps.length > 0 || survey.ledger.writesFor(heading, entries).length > 0;
 
 /**
  * Takes the lock, plans again, and writes.

@@ -10,7 +10,7 @@ import { addImpact } from "./impact/index.ts";
 import type { Step } from "./kinds/kind.ts";
 import { type Heading, namedBy } from "./ledger.ts";
 import { carryOut } from "./order.ts";
-import { addOwnership } from "./ownership/stops.ts";
+import { addOwnership, addRecognition } from "./ownership/stops.ts";
 import { isRehearsed, type Rehearsal, rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { maskerOf, storedSecrets } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
@@ -43,6 +43,10 @@ export class FolderError extends Error {
   }
 }
 
+/** True if `apply` would write anything, be it only the ledger. */
+export const hasWork = ({ heading, survey, entries, steps }: Planned): boolean =>
+  steps.length > 0 || survey.ledger.writesFor(heading, entries).length > 0;
+
 /** It only reads. @throws FolderError, CliError, ClientError */
 export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers): Promise<Planned> {
   const { startAgent, tick } = planner;
@@ -70,15 +74,21 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
     const compared = compare(stack, survey, { start: rehearsal.state, end, steps, unknown }, !!waivers.takeOver);
     const { plan } = compared;
     plan.notes.push(...notesOf(stack, survey, rehearsal));
+    const { primary } = survey.federation;
+    const heading = { Stack: stack.name, Env: stack.env, ...survey.recognition.known };
+    const planned = {
+      ...compared,
+      survey,
+      heading: primary === datacenter ? heading : { ...heading, Primary: primary },
+    };
+    addRecognition(survey, plan, hasWork(planned));
     await addOwnership(stack, survey, compared, waivers);
     addStops(stack, survey, plan, waivers);
     const startBefore = async (): Promise<MemoryAgent> => (await rehearse()).agent;
     const changes = plan.changes.filter((change) => !unknown.has(idOf(change)));
     await addImpact({ ...plan, changes }, { live: api, after: rehearsal.agent, startBefore });
     for (const { notes } of [plan, ...changes]) notes.splice(0, notes.length, ...notes.map(mask));
-    const { primary } = survey.federation;
-    const heading = { Stack: stack.name, Env: stack.env, ...survey.recognition.known };
-    return { ...compared, survey, heading: primary === datacenter ? heading : { ...heading, Primary: primary } };
+    return planned;
   } finally {
     await rehearsal.agent.close();
   }

@@ -100,9 +100,9 @@ test("a folder without a remote gets an ID, which goes with it", async (t) => {
   write({ "keys/common": "1", "keys/two": "1" }, "two/infra");
   await stops("apply ./two/infra -yes", /only 1 of the 34 records that the stack "infra" owns/);
   cpSync(join(root, "infra"), join(root, "copy/infra"), { recursive: true });
-  write({ ".proconsul-stack": "another-id\n" }, "copy/infra");
+  write({ ".proconsul-stack": "another-id\n", "keys/common": "2" }, "copy/infra");
   await stops("apply ./copy/infra -yes", /with another ID/);
-  write({ ".proconsul-stack": null }, "copy/infra");
+  write({ ".proconsul-stack": null, "keys/common": "1" }, "copy/infra");
   assert.match(await type("apply ./copy/infra -yes"), /Only its records show .* write [\w-]{36} into/);
   cpSync(join(root, "infra/.proconsul-stack"), join(root, "two/infra/.proconsul-stack"));
   assert.match(await type("apply ./two/infra -yes"), /33 to delete/);
@@ -330,6 +330,21 @@ test("a file from kv export is refused with what to do", async (t) => {
       await stops(`${command} ./infra`, /json: a folder cannot hold a file from "kv export".*kv import.*dump/);
     write({ [name]: null });
   }
+});
+
+test("a folder that has moved passes while it writes nothing, and does not become the stack by that", async (t) => {
+  const { type, stops, write, clone } = await site(t, {});
+  clone("git@git.example.com:shop/settings.git", "one");
+  for (const folder of ["one/infra", "one/moved/infra"]) write({ "keys/a": "1" }, folder);
+  await type("apply ./one/infra -yes");
+  const before = await type("kv export");
+  for (const command of ["plan ./one/moved/infra", "apply ./one/moved/infra -yes"])
+    assert.match(await type(command), /A change from this folder would be stopped.*-take-over/);
+  for (const change of [{ "keys/a": "2" }, { "keys/a": "1", "keys/b": "1" }]) {
+    write(change, "one/moved/infra");
+    await stops("apply ./one/moved/infra -yes", /this folder is ".*moved\/infra"/);
+  }
+  assert.equal(await type("kv export"), before);
 });
 
 test("-overwrite does not switch the environment unnoticed", async (t) => {
