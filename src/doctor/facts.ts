@@ -226,7 +226,7 @@ export interface GroupFacts {
 export interface RecoveryFileFacts {
   /** When it was saved last, in epoch milliseconds. Null if never. */
   SavedMs: number | null;
-  /** What has changed since, in words. */
+  /** What has changed since, in words. "the agent CA" is also listed by its former name, "the authority". */
   Changed: string[];
   /** The saved file has a backup or a key that the leader lacks, so a new file could not open that archive. */
   LosesBackup?: boolean;

@@ -21,10 +21,11 @@ export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): Ve
         },
       },
     ];
+  const changed = new Set(facts.Changed.map((part) => (part === "the authority" ? "the agent CA" : part)));
   const Problem =
     facts.SavedMs === null
       ? "No recovery file has been saved. If every server is lost, a backup alone cannot bring the datacenter back."
-      : `The recovery file is outdated. This has changed: ${facts.Changed.join(", ")}.`;
+      : `The recovery file is outdated. This has changed: ${[...changed].join(", ")}.`;
   const Remedy = "Save it, and move it away from the servers. It holds the datacenter's keys.";
   return [{ Severity: "warning", Problem, Remedy, Commands: ["proconsul recovery-file save proconsul.recovery"] }];
 }

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Invocation } from "../../../src/cli/command.ts";
+import { recoveryFile } from "../../../src/doctor/recovery-file-check.ts";
 import { readRebuild } from "../../../src/features/setup/rebuild/read-backup.ts";
 import { parseRecovery } from "../../../src/features/setup/rebuild/recovery-file.ts";
 import { rebuiltStore } from "../../../src/features/setup/rebuild/rebuilt-store.ts";
@@ -43,6 +44,16 @@ test("the file counts as saved once that is confirmed, also after a restore", as
   await dc.ok("PUT snapshot", snapshot);
   const { SavedMs, Changed } = await dc.ok(`GET ${ROUTE}`);
   assert.deepEqual([typeof SavedMs, Changed], ["number", []]);
+});
+
+test("a new agent CA is listed by both of its names, and doctor names it once", async (t) => {
+  const dc = await datacenter(t, "init");
+  const { Fingerprint } = await dc.ok(`PUT ${ROUTE}`);
+  const saved = { savedMs: 1, fingerprint: Fingerprint.replace(/^\w+/, "00000000") };
+  await dc.agent.agent.server.write({ type: "setup.set-facts", saved }, "a file with another CA");
+  const facts = await dc.ok(`GET ${ROUTE}`);
+  assert.deepEqual(facts.Changed, ["the agent CA", "the authority"]);
+  assert.match(recoveryFile(facts)[0].Problem, /This has changed: the agent CA\.$/);
 });
 
 test("a rebuild refuses the backup of another datacenter of the same name", async (t) => {

@@ -58,6 +58,8 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
       if (mark === null) return { SavedMs: null, Changed: [] };
       const recovery = recoveryOf(agent, signer);
       const Changed = changesBetween(mark.fingerprint, fingerprintOf(recovery));
+      // Scripts that were written for 0.3.0 look for this name.
+      if (Changed.includes("the agent CA")) Changed.push("the authority");
       return { SavedMs: mark.savedMs, Changed, LosesBackup: losesBackup(mark.fingerprint, recovery) };
     },
     issue(asker) {
