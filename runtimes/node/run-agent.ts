@@ -17,7 +17,7 @@ import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
-import { print } from "./telemetry/log-output.ts";
+import { isTerminal, print } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
 import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "./workarounds.ts";
 
@@ -59,7 +59,8 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   }
   const { promise: ended, resolve: end } = deferred<number>();
   const starting = (config: AgentConfig, advice: string | null): void => {
-    if (backupStore === undefined) print(`==> Starting Proconsul agent...\n${banner(config, runtime.name)}\n`);
+    if (backupStore === undefined)
+      print(`==> Starting Proconsul agent...\n${banner(config, runtime.name, isTerminal)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);
   };
   const isAlone = backupStore !== undefined;

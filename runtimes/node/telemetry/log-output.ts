@@ -24,9 +24,11 @@ export interface LogSinkOptions {
 }
 
 const STDOUT = 1;
+/** Whether standard output is a terminal. */
+export const isTerminal: boolean = isatty(STDOUT);
 /** Deno for Windows cannot describe a console or a pipe. */
 const stdoutStats = ifAvailable(() => fstatSync(STDOUT));
-const isStdoutStream = stdoutStats === null || stdoutStats.isFIFO() || stdoutStats.isSocket() || isatty(STDOUT);
+const isStdoutStream = stdoutStats === null || stdoutStats.isFIFO() || stdoutStats.isSocket() || isTerminal;
 let isReaderGone = false;
 
 /** An agent outlives the reader of its log. The stream's error follows, and would end a program that embeds one. */
