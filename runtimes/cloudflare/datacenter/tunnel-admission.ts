@@ -20,7 +20,7 @@ const NAME = "clusters";
 const REFUSED =
   'it belongs to another cluster. If this one is a copy, remove the Worker here with "proconsul invite delete ID". If it replaces the original, invite the Worker again';
 const UNCONFIRMED =
-  "it waits for a server that it knows to connect and confirm this one. Only if all of those are gone for good, invite the Worker again";
+  "it does not know this server, and no server that it knows is connected to confirm it. If those are all gone for good, invite the Worker again";
 
 type Admission = TunnelEvents["admit"];
 
