@@ -1,11 +1,21 @@
-// Every row of troubleshooting.md and every section of recovery.md has a bad day.
+// Every row of troubleshooting.md and every section of recovery.md has a bad day, or another test.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { DAYS } from "./days.ts";
 
 /** Only a Worker says this. test/runtimes/cloudflare/memory.slow.ts fills one up, and mends it. */
 const OF_A_WORKER = ["The datacenter's memory is full"];
+
+/** The sections of recovery.md that the tests of their own feature go through. */
+const TESTED_ELSEWHERE = new Map([
+  ["Point-in-time restore", "features/backup/exact.slow.ts"],
+  ["Missing or damaged objects", "features/backup/exact.slow.ts"],
+  ["Restoring into a Worker", "runtimes/cloudflare/restore.slow.ts"],
+  ["ACL tokens after a restore", "features/setup/restores.node.test.ts"],
+  ["Move an unsecured datacenter into a secure one", "features/setup/restores.node.test.ts"],
+  ["Rebuild without `init`", "features/backup/processes.slow.ts"],
+]);
 
 const page = (name: string): string =>
   readFileSync(new URL(`../../../docs/operating/${name}`, import.meta.url), "utf8");
@@ -19,13 +29,14 @@ const sections = page("troubleshooting.md").split(/^## /m);
 const headings = all(page("recovery.md"), /^##+ (.*)$/gm);
 const covered = DAYS.flatMap(({ covers = [] }) => covers);
 
-test("every row of troubleshooting.md and every section of recovery.md has a bad day", () => {
+test("every row of troubleshooting.md and every section of recovery.md has a bad day, or another test", () => {
   const rows = rowsOf(sections).filter((row) => !OF_A_WORKER.includes(row));
   assert.ok(rows.length > 0 && headings.length > 0);
   assert.deepEqual(
     [...rows, ...headings].filter((each) => !covered.includes(each)),
-    [],
+    [...TESTED_ELSEWHERE.keys()],
   );
+  for (const file of TESTED_ELSEWHERE.values()) assert.ok(existsSync(new URL(`../../${file}`, import.meta.url)), file);
 });
 
 test("a bad day covers only what those pages have", () => {

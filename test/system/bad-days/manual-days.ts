@@ -130,7 +130,7 @@ export const MANUAL_DAYS: readonly Day[] = [
   },
   {
     title: "keys are deleted by mistake, and a snapshot is restored",
-    covers: ["Back up", "Restore", "Restore a snapshot of Consul", "Save a snapshot for Consul"],
+    covers: ["Restore a snapshot", "Restore a snapshot of Consul", "Save a snapshot for Consul"],
     machines: ["s1", "c1"],
     happen: (site) => site.type(site.at("c1"), "proconsul snapshot save a.snap; proconsul kv delete -recurse app/"),
     message: null,

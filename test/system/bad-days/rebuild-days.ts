@@ -22,6 +22,7 @@ const rootOf = async (site: Site, at: string): Promise<string> =>
 export const REBUILD_DAYS: readonly Day[] = [
   {
     title: "the only server is lost, and rebuilt from the archive at a new address",
+    covers: ["Rebuild after losing every server"],
     machines: ["s1", "c1"],
     spare: 2,
     message: null,

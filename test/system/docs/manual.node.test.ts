@@ -41,8 +41,11 @@ test("manual: the README is short, and every page is two clicks from it", () => 
   assert.ok(readme.split("\n").length <= 150);
   assert.ok(readme.includes(`](${index})`));
   const listed = [index, ...captures(read(index), /\]\(([^)#]+)\)/g).map((link) => join("docs", link))];
+  // A stub only keeps released links working.
+  const isStub = (page: string): boolean => read(page).startsWith("# Moved: ");
+  assert.deepEqual(listed.filter(isStub), []);
   assert.deepEqual(
-    pages.filter((page) => page.startsWith("docs/") && !listed.includes(page)),
+    pages.filter((page) => page.startsWith("docs/") && !listed.includes(page) && !isStub(page)),
     [],
   );
 });
