@@ -3,6 +3,7 @@ import { connect } from "node:http2";
 import { connect as connectTcp, createServer } from "node:net";
 import { test } from "node:test";
 import { GrpcCalls, type GrpcOptions } from "../../../../runtimes/node/grpc/calls.ts";
+import { surviveGoaway } from "../../../../runtimes/node/grpc/deno-goaway.ts";
 import { GrpcFrames, MESSAGE_BYTES_MAX } from "../../../../runtimes/node/grpc/frames.ts";
 import { listen } from "../../../../runtimes/node/sockets/open-port.ts";
 import type { GrpcCall } from "../../../../src/features/mesh/xds/grpc-call.ts";
@@ -34,6 +35,7 @@ async function echoServer(options: Partial<GrpcOptions> = {}) {
   });
   const listener = await listen(createServer(), { address: "127.0.0.1", port: 0, tls: (raw) => calls.serve(raw) });
   const session = connect(`http://127.0.0.1:${listener.port}`, { maxSessionMemory: 100 }).on("error", () => {});
+  surviveGoaway(session);
   const stop = async () => {
     await calls.stop();
     await listener.close();
