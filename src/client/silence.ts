@@ -1,6 +1,6 @@
 // Ends a request when the agent has been silent for too long. Every sign of progress restarts the timer.
-import type { Sleep } from "./clock.ts";
-import { either, TimeoutError } from "./clock.ts";
+import type { Clock, Sleep } from "./clock.ts";
+import { either, TimeoutError, timerSleep } from "./clock.ts";
 import { UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
 
 /** Timers fire at once if they are set for longer. */
@@ -104,6 +104,22 @@ export class Silence {
       if (done) return text;
     }
   }
+}
+
+/**
+ * Returns what times a request on a program's own clock, or undefined for real time. Tests skip pauses with a `sleep`
+ * that has no `now`, or that moves `now` by itself. Either would end every request at once, so they get real time.
+ */
+export function timeoutSleep({ now, sleep }: Partial<Clock>): Sleep | undefined {
+  if (!now || !sleep) return;
+  let skips = false;
+  return (ms, signal) => {
+    if (skips) return timerSleep(ms, signal);
+    const dueAt = now() + ms;
+    const slept = sleep(ms, signal);
+    skips = ms > 0 && now() >= dueAt;
+    return skips ? timerSleep(ms, signal) : slept;
+  };
 }
 
 /** Whether an agent may rightly be silent for minutes, because it works through all data or waits for others. */

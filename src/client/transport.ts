@@ -8,7 +8,7 @@ import type { Clock, Sleep } from "./clock.ts";
 import { isBytes, parseJson, stringifyJson } from "./json.ts";
 import { ROTATIONS_MAX, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { sendOnce } from "./send-once.ts";
-import { Silence, takesLong, waitMsOf } from "./silence.ts";
+import { Silence, takesLong, timeoutSleep, waitMsOf } from "./silence.ts";
 import { foreignReplyTest } from "./strangers.ts";
 
 export type { ClientFetch };
@@ -181,6 +181,7 @@ export class Transport {
   readonly #isStranger = foreignReplyTest();
   #hadHeaders = false;
   readonly #queue: Queue | undefined;
+  readonly #sleep: Sleep | undefined;
   readonly #defaults: TransportOptions<TokenSource> & { clock?: Partial<Clock>; Headers?: typeof Headers };
 
   constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue) {
@@ -188,6 +189,7 @@ export class Transport {
     this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
     this.#defaults = options;
     this.#queue = queue;
+    this.#sleep = timeoutSleep({ ...options.clock });
   }
 
   /** Returns the base URL, datacenter and token for a request with these options. A token function is left out. */
@@ -249,9 +251,7 @@ export class Transport {
     background,
   }: ReplicaReadOptions): [number, Sleep | undefined] {
     if (!(silenceMs > 0)) throw new ClientError(0, "", "silenceMs must be above 0, or Infinity for no limit");
-    // A `sleep` without a `now` is a test's way to skip pauses, and would end every request at once.
-    const { now, sleep } = { ...this.#defaults.clock };
-    return [+silenceMs, background?.sleep ?? (now && sleep)];
+    return [+silenceMs, background?.sleep ?? this.#sleep];
   }
 
   async #exchange(request: ClientRequest, isWhole: boolean): Promise<Reply> {
@@ -268,7 +268,7 @@ export class Transport {
     const { response, text = "" } = reply;
     const { status } = response;
     let isStranger = !carried && this.#isStranger(route, response, reply.text?.trim());
-    if (response.headers?.has("X-Consul-Index")) this.#hadHeaders = true;
+    if (response.headers?.get("X-Consul-Index")) this.#hadHeaders = true;
     else if (isStranger && status === 404 && !text && route.startsWith("GET kv/"))
       isStranger = !(await this.#hidesHeaders(options));
     let error: ClientError | undefined;
