@@ -51,7 +51,8 @@ export function keyPath(key: string): string {
 /** Whether `fetch` would send a text such as "[object Object]" in place of a value from untyped code. */
 function losesContent(value: unknown): boolean {
   if (typeof value !== "object" || ArrayBuffer.isView(value) || isStream(value)) return false;
-  return /\[object (Object|Promise|Map|Set|Response)\]/.test(String(value));
+  // The commas are those between an array's items.
+  return /(^|,)\[object (Object|Promise|Map|Set|Response)\]/.test(String(value));
 }
 
 /** Creates those methods. */

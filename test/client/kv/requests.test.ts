@@ -9,7 +9,15 @@ test("a value whose content would be lost is refused, and the key keeps its valu
   const { kv } = agent.client;
   const entry = kv.entry("k", text);
   await entry.set("kept");
-  const values = [{ a: 1 }, [{ a: 1 }], Promise.resolve("a"), new Map([["a", 1]]), new Set("a"), new Response("a")];
+  const values = [
+    { a: 1 },
+    [{ a: 1 }],
+    [1, {}],
+    Promise.resolve("a"),
+    new Map([["a", 1]]),
+    new Set("a"),
+    new Response("a"),
+  ];
   for (const value of values as never[])
     for (const write of [() => kv.put("k", value), () => kv.put("k", value, { ttlMs: 60_000 }), () => entry.set(value)])
       await assert.rejects(write, /k: (a value must be text or bytes|the value is a promise)/);
@@ -40,6 +48,7 @@ test("a value that has a text or bytes of its own is stored", async () => {
     ["[object Object]", "[object Object]"],
     [new URL("https://example.com/a"), "https://example.com/a"],
     [{ toString: () => "own" }, "own"],
+    [new Error("got [object Object]"), "Error: got [object Object]"],
     [new Blob(["blob"]), "blob"],
     [new Blob(["stream"]).stream(), "stream"],
     [new Uint8Array([97]).buffer, "a"],
