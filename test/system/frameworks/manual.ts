@@ -1,4 +1,4 @@
-// The programs in docs/frameworks.md and docs/app-storage.md. Each block names its file in its first line.
+// The programs in the manual whose blocks name their file in their first line.
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
