@@ -56,8 +56,8 @@ export function foreignReplyTest(): ForeignReplyTest {
       return false;
     }
     if (redirected && !/^[^?]*\/v1\//.test(url)) return true;
-    // A reply without a trace of a network is a mock's, which need not imitate an agent.
-    const isMock = !(hadPolicy || hadIndex || url || NETWORK_HEADERS.some(header));
+    // A reply without a trace of a network is a mock's, which need not imitate an agent. HTML imitates a proxy.
+    const isMock = !(hadPolicy || hadIndex || url || NETWORK_HEADERS.some(header) || text?.[0] === "<");
     if (isMock && (status === 404 || (ok && route[0] !== "G"))) return false;
     // Servers send a date. Mocks do not, and CORS hides it along with the agent's headers.
     const showsHeaders = hadPolicy || !!header("Date");

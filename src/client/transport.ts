@@ -189,7 +189,7 @@ export class Transport {
     this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
     this.#defaults = options;
     this.#queue = queue;
-    this.#sleep = timeoutSleep({ ...options.clock });
+    this.#sleep = timeoutSleep({ ...this.#defaults.clock });
   }
 
   /** Returns the base URL, datacenter and token for a request with these options. A token function is left out. */
