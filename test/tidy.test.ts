@@ -434,6 +434,7 @@ test("no file contains a developer's local path or a package registry's host", (
   const text = [
     ...folders.flatMap(filesIn).filter((path) => /\.(?:tsx?|mjs|js|json|md|txt|html|sh|toml)$/.test(path)),
     ...loose,
+    "site/package-lock.json",
     ".ci/run",
   ];
   const found = text.flatMap((path) => {

@@ -40,7 +40,7 @@ describe("package", () => {
 
   test("the package contains only the built files and the documentation", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.c?js|(?:\.d-[\w-]{8})?\.d\.c?ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|dist\/LICENSES\.txt|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|(?:tools\/)?package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.c?js|(?:\.d-[\w-]{8})?\.d\.c?ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|llms\.txt|dist\/LICENSES\.txt|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|(?:tools\/)?package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],
@@ -52,6 +52,7 @@ describe("package", () => {
       "src/http/openapi.json",
       "README.md",
       "LICENSE",
+      "llms.txt",
       "monitoring/alerts.yml",
       "systemd/proconsul.service",
       // Deno looks for each workspace that an unpacked archive names.
@@ -62,7 +63,7 @@ describe("package", () => {
 
   test("package: links in the README and the manual point to packaged files", () => {
     const pages = built.files.filter((path) => /^(?:docs\/.*|[A-Z]+)\.md$/.test(path));
-    const links = pages.flatMap((page) => {
+    const links = [...pages, "llms.txt"].flatMap((page) => {
       const text = readFileSync(join(built.dir, "node_modules/proconsul", page), "utf8");
       return [...text.matchAll(/(?:\]\(|src=")(?!https?:|#)([^)"#\s]+)/g)].map(([, link]) => join(page, "..", link));
     });
