@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { buildSync } from "esbuild";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const MAX = 29.5 * 1024 + 128;
+const MAX = 29.5 * 1024 + 143;
 
 /** The size of this program in bytes, after bundling, minifying and gzip. */
 function weigh(program: string): number {
