@@ -17,8 +17,6 @@ const NEVER_EMPTY = /^GET (?!agent\/health)|^\w+ (kv|txn|session\/(create|renew)
 const MAPS = /^GET (agent\/(services|checks)|catalog\/services|acl\/templated-policies|connect\/intentions\/match)$/;
 /** How proxies word a refusal. An agent says more. */
 const STOCK = /^(\d+ )?(Forbidden|Unauthorized|RBAC|Method Not|$)/i;
-/** A server sends at least one of these. */
-const NETWORK_HEADERS = ["Date", "Content-Length", "Transfer-Encoding", "Connection"];
 
 const hasField = (value: unknown, name: RegExp): boolean => Object.keys(value ?? 0).some((key) => name.test(key));
 /** The API's fields begin with a capital, but for one. Some gateways' errors do too. */
@@ -56,9 +54,6 @@ export function foreignReplyTest(): ForeignReplyTest {
       return false;
     }
     if (redirected && !/^[^?]*\/v1\//.test(url)) return true;
-    // A reply without a trace of a network is a mock's, which need not imitate an agent. HTML imitates a proxy.
-    const isMock = !(hadPolicy || hadIndex || url || NETWORK_HEADERS.some(header) || text?.[0] === "<");
-    if (isMock && (status === 404 || (ok && route[0] !== "G"))) return false;
     // Servers send a date. Mocks do not, and CORS hides it along with the agent's headers.
     const showsHeaders = hadPolicy || !!header("Date");
     // Old versions of Consul send at least this.
@@ -70,7 +65,7 @@ export function foreignReplyTest(): ForeignReplyTest {
     }
     if (status === 404 && !route.startsWith("GET agent/health")) {
       const isVital = /^\w+ (kv|session|health)/.test(route);
-      // A mock with a server's headers may use words of its own, unless a mistake would erase a replica or end a lock.
+      // A mock may use words of its own, except where a mistake would erase a replica or end a lock.
       if (text) return !MISSING.test(text) && (isVital || showsHeaders || !!url || /^[<{]|not found/i.test(text));
       if (isVital) return showsHeaders || hadIndex;
       // On other routes, this is how old versions of Consul say that they lack one.

@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { buildSync } from "esbuild";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const MAX = 29.5 * 1024 + 143;
+const MAX = 29.5 * 1024 + 80;
 
 /** The size of this program in bytes, after bundling, minifying and gzip. */
 function weigh(program: string): number {
@@ -36,7 +36,7 @@ test("importing one small export of the client adds only a few hundred bytes to 
   assert.ok(codec < 425 && errors < 300, `${codec} and ${errors} bytes`);
 });
 
-test("the routing client is about 37.5 KiB after gzip, and loads RE2 only on demand", (t) => {
+test("the routing client is less than 37.5 KiB after gzip, and loads RE2 only on demand", (t) => {
   const { outputFiles } = buildSync({
     entryPoints: [`${root}src/client/routing/index.ts`],
     bundle: true,
@@ -51,5 +51,5 @@ test("the routing client is about 37.5 KiB after gzip, and loads RE2 only on dem
       .filter(({ path }) => path.includes("re2-") === isRe2)
       .reduce((sum, { contents }) => sum + gzipSync(contents, { level: 9 }).length, 0);
   t.diagnostic(`${sizeOf(false)} bytes, and ${sizeOf(true)} for RE2`);
-  assert.ok(sizeOf(false) < 37.5 * 1024 + 24 && sizeOf(true) > 20_000, `${sizeOf(false)} bytes`);
+  assert.ok(sizeOf(false) < 37.5 * 1024 && sizeOf(true) > 20_000, `${sizeOf(false)} bytes`);
 });
