@@ -1,6 +1,6 @@
 # The README's four uses on Windows and macOS. On Linux, they are part of .ci/run.
 name: Uses
-on: workflow_call
+on: [workflow_call, workflow_dispatch]
 permissions:
   contents: read
 env:

@@ -22,7 +22,7 @@ export const costsOf = (steps: readonly string[]): string =>
   EVERY_RUN + (steps.includes("snapshot") ? SNAPSHOT : "") + (steps.includes("expiry") ? EXPIRY : "");
 
 /** The text of `--help`. */
-export const HELP: string = `Usage: node scripts/try-deployment.ts [options]
+export const HELP: string = `Usage: npm run try:deployment -- [options]
 
 Tries a deployed Worker from outside. Use one that has no checks and no other clients, and close its
 web UI: an object that stays awake proves neither a sleep nor an alarm.
