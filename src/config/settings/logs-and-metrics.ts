@@ -21,7 +21,7 @@ export class LogRows {
   logRotateBytes: Row<number> = int("log_rotate_bytes", { shown: "Logging.LogRotateBytes" });
   /** The number of old log files to keep. 0 keeps all, and -1 none. */
   logRotateMaxFiles: Row<number> = int("log_rotate_max_files", { shown: "Logging.LogRotateMaxFiles" });
-  /** Also sends the log to [syslog](../operating/single-agent.md#log-to-syslog). */
+  /** Also sends the log to [syslog](../operating/monitoring.md#log-to-syslog). */
   enableSyslog: Row<boolean> = bool("enable_syslog", { default: false, shown: "Logging.EnableSyslog" });
   /** The facility of those messages. */
   syslogFacility: Row<string> = string("syslog_facility", { default: "LOCAL0", shown: "Logging.SyslogFacility" });

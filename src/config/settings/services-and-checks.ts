@@ -40,7 +40,7 @@ export class ServiceRows {
     shown,
     unset: (reader) => reader.bool("enable_script_checks"),
   });
-  /** If false, the agent runs the commands of [`exec`](../operating/single-agent.md#remote-execution). */
+  /** If false, the agent runs the commands of [`exec`](../../SECURITY.md#remote-execution). */
   disableRemoteExec: Row<boolean> = bool("disable_remote_exec", { default: true, shown });
   // ---- Servers
   /** The shortest session TTL allowed. Default: 10 seconds. */

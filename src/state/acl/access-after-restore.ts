@@ -1,5 +1,5 @@
 // Decides which tokens, policies, roles, auth methods, binding rules and invitations a datacenter has after a restore.
-// docs/operating/restoring-access.md states the rules.
+// docs/operating/recovery.md states the rules.
 
 import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { policyHash, roleHash } from "../../acl/hash.ts";

@@ -1,5 +1,5 @@
 // A datacenter from `init` outlives its machines, its addresses and at last all of its servers, by the steps of
-// cluster.md and rebuild.md. After each stage, every agent gives an app's key and its DNS answer, and a second
+// cluster.md and recovery.md. After each stage, every agent gives an app's key and its DNS answer, and a second
 // datacenter and a Worker are still joined.
 import { addDatacenters, publicAuthority } from "./other-datacenters.ts";
 import assert from "node:assert/strict";
