@@ -24,7 +24,7 @@ export function alarmProof(seen: string, dueMs: number, { StartedMs }: ObjectTim
   if (lateMs < -EARLY_MS)
     throw new NotTried(
       `${seen}, but the object was already awake, so it may not have needed its alarm`,
-      "Checks or other clients keep it awake. Try a Worker that nobody uses, or a longer --sleep.",
+      "Try this step again with --only, and a longer --sleep. Checks or other clients may also keep the object awake.",
     );
   if (lateMs > PUNCTUAL_MS)
     throw new NotTried(
@@ -96,12 +96,16 @@ export const httpCheck: DeploymentStep = {
       if (Status !== "passing") throw new Error(`the check is ${Status}: ${Output.split(/ Output:|\n/)[0]}`);
     };
     await confirmPassing();
-    const { TimeMs } = await timesOf(trial);
-    // Rounds start at multiples of the interval.
-    const dueMs = roundUp(TimeMs + sleepMs, sleepMs);
-    announce(settings, dueMs - TimeMs);
-    await trial.io.sleep(dueMs - TimeMs + ASK_AFTER_ROUND_MS, trial.signal);
-    const times = await timesOf(trial);
+    const round = async ({ TimeMs }: ObjectTimes): Promise<{ dueMs: number; times: ObjectTimes }> => {
+      // Rounds start at multiples of the interval.
+      const dueMs = roundUp(TimeMs + sleepMs, sleepMs);
+      announce(settings, dueMs - TimeMs);
+      await trial.io.sleep(dueMs - TimeMs + ASK_AFTER_ROUND_MS, trial.signal);
+      return { dueMs, times: await timesOf(trial) };
+    };
+    const first = await round(await timesOf(trial));
+    // Even an unused object is sometimes still awake, so it gets a second chance.
+    const { dueMs, times } = first.times.StartedMs < first.dueMs - EARLY_MS ? await round(first.times) : first;
     await confirmPassing();
     return alarmProof("an HTTP check passed before and after a round", dueMs, times);
   },

@@ -9,7 +9,9 @@ const LINE_CHARS_MAX = 400;
 /** Returns the Worker's URL without a final slash. @throws Error if the token must not be sent there */
 export function addressOf(given: string): string {
   if (!/^https?:\/\//i.test(given) || !URL.canParse(given))
-    throw new Error("set CONSUL_HTTP_ADDR to the Worker's URL, such as https://datacenter.example.workers.dev");
+    throw new Error(
+      "set CONSUL_HTTP_ADDR to the Worker's URL with its scheme, such as https://datacenter.example.workers.dev",
+    );
   const { href, origin, pathname, protocol } = new URL(given);
   if (href !== origin + pathname) throw new Error("CONSUL_HTTP_ADDR must have no user, password, query or fragment");
   if (protocol === "http:" && !LOOPBACK.test(href))
