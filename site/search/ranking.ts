@@ -58,8 +58,10 @@ function search(index: MiniSearch, query: string): SearchResult[] {
   }
   return [...pages]
     .map(([url, { score, sections }]) => {
-      const best = [...sections.values()].sort(byScore)[0]!;
-      return { ...best, score: (score + best.score) * weightOf(url) };
+      const ranked = [...sections.values()].sort(byScore);
+      // The top of a page scores for its description, but a reader wants the heading that has the words.
+      const shown = ranked.toSorted((a, b) => termsInHeading(b) - termsInHeading(a))[0]!;
+      return { ...shown, score: (score + ranked[0]!.score) * weightOf(url) };
     })
     .sort(byScore);
 }
@@ -76,6 +78,9 @@ function addTerm(page: Page, found: SearchResult[], rarity: number): void {
     });
   }
 }
+
+const termsInHeading = ({ match }: SearchResult): number =>
+  Object.values(match).filter((fields) => fields.includes("title")).length;
 
 const byScore = (a: SearchResult, b: SearchResult): number => b.score - a.score;
 

@@ -69,6 +69,14 @@ describe("the manual's site", () => {
       }
     }));
 
+  test("a result leads to the heading that has the word", () =>
+    visit(async ({ page }) => {
+      await page.goto(SITE);
+      await page.getByRole("button", { name: "Search" }).click();
+      await page.fill("#localsearch-input", "cron");
+      assert.match(await page.locator("a.result").first().getAttribute("href"), /#run-a-cron-job-once$/);
+    }));
+
   test("the search finds pages by a question, an identifier or a misspelled word, each once, and no stub", () =>
     visit(async ({ page }) => {
       for (const [query, wanted] of [
