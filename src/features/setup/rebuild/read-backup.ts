@@ -58,7 +58,7 @@ async function fromArchive(
   if (call.io.archive === undefined) throw new CliError("This runtime cannot read an archive");
   const archive = new Archive(await call.io.archive(backup.settings.to, "", backup.keys), datacenter);
   const timeline = call.flags.string("timeline");
-  const opened = { archive, timeline, status: null, claim: undefined, unasked: "no server is left to ask" };
+  const opened = { archive, timeline, status: null, claim: undefined, unasked: "a rebuild reads only the archive" };
   const replayed = await replayAsked(call, opened);
   const view = replayed.store.snapshot();
   await confirmHash(call, replayed);
