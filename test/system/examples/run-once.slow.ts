@@ -87,6 +87,13 @@ describe("the manual's job that runs once", { concurrency: true }, () => {
     assert.equal((await consul.kv.get("jobs/report/done")).value, null);
   });
 
+  test("a time that is not a number is refused, and does not block later runs", async (t) => {
+    const { run, runs } = await start(t);
+    await assert.rejects(run("bad", Number.NaN), /dueMs must be/);
+    await run("good", 1000);
+    assert.deepEqual(runs, ["good"]);
+  });
+
   test("an instance that loses the lock just before its write records nothing", async (t) => {
     const { consul, sessions } = await start(t);
     const txn = async (operations) => {
