@@ -52,7 +52,9 @@ export class Scrubber {
     const stored = this.#done ?? text((await blobs.read(DONE)) ?? new Uint8Array(0));
     if ((this.#done ??= stored) === wanted) return;
     let isComplete = true;
-    for (const segment of hidden.length === 0 ? [] : chain)
+    for (const segment of hidden.length === 0 ? [] : chain) {
+      // Reading a file from memory takes no turn, so all would be searched in one.
+      await pause(host);
       await files.inTurn(async () => {
         if (typeof segment.source !== "string") isComplete = false;
         else if (files.has(segment)) {
@@ -60,6 +62,7 @@ export class Scrubber {
           if (clean !== null) await files.write(segment, await encodeSegment(clean, compression));
         }
       });
+    }
     await files.inTurn(async () => {
       await forgetReplaced(
         host,
