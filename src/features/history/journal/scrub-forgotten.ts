@@ -20,6 +20,7 @@ import {
 /** Says what was last removed, so that a restart does not search all files again. */
 const DONE = `${SEGMENT_PREFIX}scrubbed`;
 const SLICE_ROWS = 1024;
+const SLICE_BYTES = 1024 * 1024;
 
 /** Rewrites the files of one journal. */
 export class Scrubber {
@@ -52,9 +53,13 @@ export class Scrubber {
     const stored = this.#done ?? text((await blobs.read(DONE)) ?? new Uint8Array(0));
     if ((this.#done ??= stored) === wanted) return;
     let isComplete = true;
+    let bytes = 0;
     for (const segment of hidden.length === 0 ? [] : chain) {
       // Reading a file from memory takes no turn, so all would be searched in one.
-      await pause(host);
+      if ((bytes += segment.bytes) > SLICE_BYTES) {
+        bytes = segment.bytes;
+        await pause(host);
+      }
       await files.inTurn(async () => {
         if (typeof segment.source !== "string") isComplete = false;
         else if (files.has(segment)) {
