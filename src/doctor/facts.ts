@@ -222,6 +222,9 @@ export interface GroupFacts {
   Servers: { Name: string; Address: string; Voter: boolean; Healthy: boolean }[];
 }
 
+/** The agent CA's two names in `Changed`. Scripts that were written for 0.3.0 look for the former one. */
+export const CHANGED_CA = { name: "the agent CA", formerName: "the authority" } as const;
+
 /** The reply of GET /v1/operator/recovery-file, which Consul does not have. */
 export interface RecoveryFileFacts {
   /** When it was saved last, in epoch milliseconds. Null if never. */

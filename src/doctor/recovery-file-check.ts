@@ -1,5 +1,5 @@
 // The check that a datacenter from `init` could be rebuilt.
-import { type RecoveryFileFacts, Unknown } from "./facts.ts";
+import { CHANGED_CA, type RecoveryFileFacts, Unknown } from "./facts.ts";
 import { RESTART, type Verdict } from "./finding.ts";
 
 /** Null unless `init` set the agent up. */
@@ -21,7 +21,7 @@ export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): Ve
         },
       },
     ];
-  const changed = new Set(facts.Changed.map((part) => (part === "the authority" ? "the agent CA" : part)));
+  const changed = new Set(facts.Changed.map((part) => (part === CHANGED_CA.formerName ? CHANGED_CA.name : part)));
   const Problem =
     facts.SavedMs === null
       ? "No recovery file has been saved. If every server is lost, a backup alone cannot bring the datacenter back."
