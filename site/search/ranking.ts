@@ -60,7 +60,7 @@ function search(index: MiniSearch, query: string): SearchResult[] {
     .map(([url, { score, sections }]) => {
       const ranked = [...sections.values()].sort(byScore);
       // The top of a page scores for its description, but a reader wants the heading that has the words.
-      const shown = ranked.toSorted((a, b) => termsInHeading(b) - termsInHeading(a))[0]!;
+      const shown = ranked.find((each) => 2 * termsInHeading(each) >= terms.length) ?? ranked[0]!;
       return { ...shown, score: (score + ranked[0]!.score) * weightOf(url) };
     })
     .sort(byScore);
