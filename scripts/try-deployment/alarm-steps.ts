@@ -103,9 +103,12 @@ export const httpCheck: DeploymentStep = {
       await trial.io.sleep(dueMs - TimeMs + ASK_AFTER_ROUND_MS, trial.signal);
       return { dueMs, times: await timesOf(trial) };
     };
-    const first = await round(await timesOf(trial));
+    let { dueMs, times } = await round(await timesOf(trial));
     // Even an unused object is sometimes still awake, so it gets a second chance.
-    const { dueMs, times } = first.times.StartedMs < first.dueMs - EARLY_MS ? await round(first.times) : first;
+    if (times.StartedMs < dueMs - EARLY_MS) {
+      settings.warn("  the object was still awake, so this waits for another round");
+      ({ dueMs, times } = await round(times));
+    }
     await confirmPassing();
     return alarmProof("an HTTP check passed before and after a round", dueMs, times);
   },

@@ -3,7 +3,7 @@
 /** Upper bounds for a whole run. The test compares them with what workerd counts. */
 export const COSTS = { requests: 150, rowsWritten: 500, rowsRead: 1500 } as const;
 
-const EVERY_RUN = `A whole run takes about three minutes, and never more than ten. Measured in workerd, with an empty
+const EVERY_RUN = `A whole run takes three to four minutes, and never more than ten. Measured in workerd, with an empty
 datacenter, it stays below ${COSTS.requests} requests, ${COSTS.rowsWritten} rows written and ${COSTS.rowsRead} rows read. That is less than 1% of
 a day of the free plan. Each wake-up also reads rows for the services and sessions that you have.
 
