@@ -1,5 +1,6 @@
 // Builds the manual's site for a base path, as on GitHub Pages, and reads it in Chromium at a phone's width.
-// Runner: 1 core
+// Two runs at once would share build/site and site/node_modules.
+// Runner: alone
 import assert from "node:assert/strict";
 import { existsSync, globSync } from "node:fs";
 import { join } from "node:path";
