@@ -110,14 +110,14 @@ export class Silence {
  * Returns what times a request on a program's own clock, or undefined for real time. Tests skip pauses with a `sleep`
  * that has no `now`, or that moves `now` by itself. Either would end every request at once, so they get real time.
  */
-export function timeoutSleep({ now, sleep }: Partial<Clock>): Sleep | undefined {
-  if (!now || !sleep) return;
+export function timeoutSleep(clock: Partial<Clock>): Sleep | undefined {
+  if (!clock.now || !clock.sleep) return;
   let skips = false;
   return (ms, signal) => {
     if (skips) return timerSleep(ms, signal);
-    const dueAt = now() + ms;
-    const slept = sleep(ms, signal);
-    skips = ms > 0 && now() >= dueAt;
+    const dueAt = clock.now!() + ms;
+    const slept = clock.sleep!(ms, signal);
+    skips = ms > 0 && clock.now!() >= dueAt;
     return skips ? timerSleep(ms, signal) : slept;
   };
 }

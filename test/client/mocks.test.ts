@@ -26,3 +26,15 @@ test("with such a clock, silence is measured in real time", async () => {
   const { kv } = createClient({ fetch: () => new Promise<never>(() => {}), clock: skippingClock(), silenceMs: 1 });
   await assert.rejects(kv.get("a"), /no answer within 1 ms/);
 });
+
+test("a clock's `now` may be a method that uses `this`", async () => {
+  const clock = {
+    nowMs: 0,
+    now() {
+      return this.nowMs;
+    },
+    sleep: () => new Promise<void>(() => {}),
+  };
+  const { kv } = createClient({ fetch: () => settle(1).then(() => Response.json(true)), clock });
+  assert.equal(await kv.put("a", ""), true);
+});
