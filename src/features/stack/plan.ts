@@ -10,7 +10,7 @@ import { addImpact } from "./impact/index.ts";
 import type { Step } from "./kinds/kind.ts";
 import { type Heading, namedBy } from "./ledger.ts";
 import { carryOut } from "./order.ts";
-import { addOwnership, addRecognition } from "./ownership/stops.ts";
+import { addOwnership } from "./ownership/stops.ts";
 import { isRehearsed, type Rehearsal, rehearsalOf, type StartAgent } from "./rehearsal.ts";
 import { maskerOf, storedSecrets } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
@@ -81,7 +81,7 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
       survey,
       heading: primary === datacenter ? heading : { ...heading, Primary: primary },
     };
-    addRecognition(survey, plan, hasWork(planned));
+    addRecognition(planned);
     await addOwnership(stack, survey, compared, waivers);
     addStops(stack, survey, plan, waivers);
     const startBefore = async (): Promise<MemoryAgent> => (await rehearse()).agent;
@@ -92,6 +92,16 @@ export async function makePlan(planner: Planner, stack: Stack, waivers: Waivers)
   } finally {
     await rehearsal.agent.close();
   }
+}
+
+/** A folder that may be a stranger's is stopped only if it would write. */
+function addRecognition(planned: Planned): void {
+  const { plan, survey } = planned;
+  const { stop, note } = survey.recognition;
+  if (note !== undefined) plan.notes.push(note);
+  if (stop === undefined) return;
+  if (hasWork(planned)) plan.stops.push(stop);
+  else plan.notes.push(`A change from this folder would be stopped. ${stop}`);
 }
 
 /** A write for each wanted record, and a deletion for each that is owned and no longer wanted. */

@@ -11,20 +11,12 @@ import type { Present } from "../kinds/kind.ts";
 import { namedBy } from "../ledger.ts";
 import { KIND_APIS } from "../state.ts";
 import type { Survey } from "../survey.ts";
-import { idOf, type Named, type Stack, type StackPlan, type Waivers } from "../types.ts";
+import { idOf, type Named, type Stack, type Waivers } from "../types.ts";
 import { isGlobal } from "./datacenters.ts";
 import { valuesIn } from "./node-parts.ts";
 import type { Owner } from "./owners.ts";
 
 const LISTED_MAX = 5;
-
-/** A folder that may be a stranger's is stopped only if it would write. */
-export function addRecognition({ recognition: { stop, note } }: Survey, plan: StackPlan, writes: boolean): void {
-  if (note !== undefined) plan.notes.push(note);
-  if (stop === undefined) return;
-  if (writes) plan.stops.push(stop);
-  else plan.notes.push(`A change from this folder would be stopped. ${stop}`);
-}
 
 /** Adds stops and notes to the plan. */
 export async function addOwnership(stack: Stack, survey: Survey, compared: Compared, waivers: Waivers): Promise<void> {
