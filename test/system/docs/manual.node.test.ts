@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { isStub } from "../../../scripts/manual/contents.ts";
 import { flagsOf } from "../../../src/cli/help.ts";
 import { agentFlagSpecs } from "../../../src/config/agent-flags.ts";
 import { anchorsOf, captures, pages, read, releasedLinks, root, source } from "./files.ts";
@@ -41,11 +42,12 @@ test("manual: the README is short, and every page is two clicks from it", () => 
   assert.ok(readme.split("\n").length <= 150);
   assert.ok(readme.includes(`](${index})`));
   const listed = [index, ...captures(read(index), /\]\(([^)#]+)\)/g).map((link) => join("docs", link))];
-  // A stub only keeps released links working.
-  const isStub = (page: string): boolean => read(page).startsWith("# Moved: ");
-  assert.deepEqual(listed.filter(isStub), []);
   assert.deepEqual(
-    pages.filter((page) => page.startsWith("docs/") && !listed.includes(page) && !isStub(page)),
+    listed.filter((page) => isStub(read(page))),
+    [],
+  );
+  assert.deepEqual(
+    pages.filter((page) => page.startsWith("docs/") && !listed.includes(page) && !isStub(read(page))),
     [],
   );
 });
