@@ -1,0 +1,10 @@
+// A slow link is slow, never dead: large transfers end, and nothing beside them fails. To run one row on one runtime:
+//   node --test --test-name-pattern="burst.*\(bun\)" test/system/slow-links/rows.slow.ts
+// Runner: 0.5 cores, a job for each title in rows.ts
+import { test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
+import { skipWithoutLinks } from "./links.ts";
+import { CASES } from "./rows.ts";
+
+const skip = skipWithoutLinks();
+for (const { title, run } of CASES) test(title, { skip, timeout: HUNG_MS }, run);

@@ -1,0 +1,11 @@
+// Each row of slow links, in each of its setups.
+import { DATACENTER_ROWS } from "./datacenter-rows.ts";
+import { FEDERATION_ROWS } from "./federation-rows.ts";
+import { inScene, nameOf, SETUPS } from "./scene.ts";
+
+export const CASES = [...DATACENTER_ROWS, ...FEDERATION_ROWS].flatMap(({ title, setups = SETUPS, play }) =>
+  setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, run: () => inScene(setup, play) })),
+);
+
+/** The runner makes a job of each, so that they wait side by side. @public */
+export const TITLES: readonly string[] = CASES.map(({ title }) => title);
