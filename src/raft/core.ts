@@ -65,6 +65,9 @@ export class RaftCore {
   promiseUntilMs: number = -Infinity;
   /** The latest silence of each peer that this server has waited for in its present role. */
   readonly silences: Map<string, Silence> = new Map();
+  /** What the distance of each peer adds to its timeouts, and what the leader has announced of that (distance.ts). */
+  readonly slacks: Map<string, number> = new Map();
+  leaderSlackMs = 0;
 
   effects: RaftEffect[] = [];
   readonly dropped: Record<DropReason, number> = {

@@ -1,5 +1,6 @@
 // When a server campaigns: the randomized election timeout, the retries of a campaign, and the promise not to vote.
 import type { RaftCore } from "./core.ts";
+import { votersSlackMs } from "./distance.ts";
 import { LEASE_SHARE } from "./options.ts";
 import { probeAtMs, patientUntilMs } from "./patience.ts";
 
@@ -10,7 +11,7 @@ const FIRST_CAMPAIGN_DIVISOR = 8;
 export function restartElectionTimer(core: RaftCore): void {
   const { electionTimeoutMs } = core.timings;
   core.electionTimeoutMs = electionTimeoutMs + core.random.below(Math.max(1, Math.floor(electionTimeoutMs)));
-  setElectionDeadline(core, core.now + core.electionTimeoutMs);
+  setElectionDeadline(core, core.now + votersSlackMs(core) + core.electionTimeoutMs);
 }
 
 /**
@@ -21,7 +22,10 @@ export function restartElectionTimer(core: RaftCore): void {
 export function restartCampaignTimer(core: RaftCore): void {
   const { electionTimeoutMs } = core.timings;
   const baseMs = Math.min(electionTimeoutMs, (electionTimeoutMs * 2 ** core.campaigns) / FIRST_CAMPAIGN_DIVISOR);
-  setElectionDeadline(core, core.now + baseMs + core.random.below(Math.max(1, Math.floor(baseMs))));
+  setElectionDeadline(
+    core,
+    core.now + votersSlackMs(core) + baseMs + core.random.below(Math.max(1, Math.floor(baseMs))),
+  );
 }
 
 /** Sets the election deadline no earlier than `promiseUntilMs`: a server that cannot vote must not campaign. */
@@ -45,8 +49,9 @@ export const followerDeadlineMs = (core: RaftCore): number =>
 export function heardLeader(core: RaftCore, leaseMs: number): void {
   core.lastHeardMs = core.now;
   core.witnessAsks = 0;
-  // The leader may be configured with a different lease than this server.
+  // The leader may be configured with a different lease than this server, and announces a longer one if it is far.
   const promiseMs = Math.max(core.timings.electionTimeoutMs, leaseMs / LEASE_SHARE);
   core.promiseUntilMs = Math.max(core.promiseUntilMs, core.now + promiseMs);
-  setElectionDeadline(core, core.now + core.electionTimeoutMs);
+  core.leaderSlackMs = Math.round(promiseMs - core.timings.electionTimeoutMs);
+  setElectionDeadline(core, core.now + core.leaderSlackMs + core.electionTimeoutMs);
 }

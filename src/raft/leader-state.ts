@@ -40,8 +40,8 @@ export class Leadership {
 
   /** Reads that wait for a round. */
   waitingReads: number[] = [];
-  /** The reads being confirmed, their round, and the commit index at its start. Null if there are none. */
-  reading: { refs: number[]; round: number; index: number } | null = null;
+  /** The reads being confirmed, oldest first, with their round and the commit index at its start. */
+  readonly readings: { refs: number[]; round: number; index: number }[] = [];
 
   /** Scratch space for one number per voter. */
   readonly #values: number[] = [];

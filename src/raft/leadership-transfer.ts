@@ -2,6 +2,7 @@
 // campaign. The transfer succeeds when a leader of a later term appears, and fails after one election timeout.
 import { isWitness } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
+import { votersSlackMs } from "./distance.ts";
 import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { becomeFollower } from "./role.ts";
@@ -19,7 +20,8 @@ export function onTransfer(core: RaftCore, ref: number, to: string | null): void
   const target = to ?? bestSuccessor(core, lead)?.id;
   const isFit = target !== undefined && target !== core.id && core.members.voters.includes(target);
   if (!isFit || isWitness(core.configuration, target)) return reject("invalid");
-  core.transfer = { ref, target, term: core.term, deadlineMs: core.now + core.timings.electionTimeoutMs };
+  const deadlineMs = core.now + core.timings.electionTimeoutMs + 2 * votersSlackMs(core);
+  core.transfer = { ref, target, term: core.term, deadlineMs };
   sendEntries(core, lead, lead.progress.get(target)!);
   promptTransferTarget(core, lead);
 }

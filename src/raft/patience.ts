@@ -5,6 +5,7 @@
 // Patience only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
 import { isWitness } from "./configuration.ts";
 import type { RaftCore, Silence } from "./core.ts";
+import { slackMs } from "./distance.ts";
 
 /** A peer gets a probe after half an election timeout of silence, so that the answer is there before the timeout. */
 const PROBE_SHARE = 1 / 2;
@@ -52,7 +53,7 @@ export function probeIfDue(core: RaftCore, peer: string, sinceMs: number, lateMs
   if (lateMs > electionTimeoutMs) silence.limitMs += lateMs;
   if (core.now < dueMs) return;
   silence.probeAtMs = core.now + intervalMs;
-  core.emit({ type: "probe", peer, holdMs: intervalMs });
+  core.emit({ type: "probe", peer, holdMs: intervalMs + slackMs(core, peer) });
 }
 
 /** Records that a silent peer has accepted a connection. */

@@ -5,6 +5,7 @@ import { advanceCommit } from "./commit.ts";
 import type { PlacedConfiguration } from "./configuration.ts";
 import { decodeConfiguration, encodeConfiguration, isConfiguration, makeConfiguration } from "./configuration.ts";
 import { RaftCore } from "./core.ts";
+import { onDistance } from "./distance.ts";
 import { followerDeadlineMs, restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
 import {
   campaign,
@@ -21,7 +22,7 @@ import { probeSilentVoters, canReadLocally, hearsQuorum } from "./lease.ts";
 import { onChange } from "./membership.ts";
 import { isWellFormed, isWellFormedSnapshot } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
-import { onRead } from "./read-index.ts";
+import { beginReadRound, onRead } from "./read-index.ts";
 import { onRecover } from "./forced-recovery.ts";
 import { onAppendResponse, onPropose, onUnreachable } from "./replication.ts";
 import { becomeFollower } from "./role.ts";
@@ -119,6 +120,8 @@ export class Raft {
         return;
       case "unreachable":
         return onUnreachable(core, input.peer);
+      case "distance":
+        return onDistance(core, input.peer, input.roundTripMs);
       case "probed":
         return onProbeResult(core, input.peer, input.isOpen);
       default:
@@ -174,7 +177,7 @@ export class Raft {
       return;
     }
     updateWitnessNeed(core, lead);
-    beginRound(core, lead, true);
+    if (!beginReadRound(core, lead)) beginRound(core, lead, true);
     promptTransferTarget(core, lead);
   }
 
@@ -356,6 +359,13 @@ export class Raft {
       unansweredSinceMs: contact.unansweredSinceMs,
     }));
     return all.sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  /** True if a message that is being sent has entries, or would be refused if it overtook those in flight. */
+  isInOrder(to: string, message: Message): boolean {
+    if (message.type !== "append-entries") return false;
+    const progress = this.#core.leadership?.progress.get(to);
+    return message.entries.length > 0 || (progress?.state === "replicate" && message.prevIndex > progress.match);
   }
 
   /** The last index that a `commit` effect has delivered. It lags behind `commitIndex` while batches wait. */

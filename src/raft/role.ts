@@ -46,6 +46,6 @@ function endLeadership(core: RaftCore): void {
   const lead = core.leadership;
   if (lead === null) return;
   core.leadership = null;
-  const refs = [...(lead.reading?.refs ?? []), ...lead.waitingReads];
+  const refs = [...lead.readings.flatMap((reading) => reading.refs), ...lead.waitingReads];
   if (refs.length > 0) core.emit({ type: "read-failed", refs, leader: null });
 }

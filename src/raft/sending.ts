@@ -8,6 +8,8 @@ import type { AppendEntries, Entry } from "./types.ts";
 import { isWitnessPaused, leaseFor, skipsHeartbeat } from "./witness.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
+/** A probe carries no entries if they are larger than this. */
+const PROBE_BYTES_MAX = 16 * 1024;
 
 /** Sends every follower the entries that it lacks. */
 export function broadcast(core: RaftCore, lead: Leadership): void {
@@ -33,7 +35,10 @@ function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void 
     requestSnapshot(core, progress);
     return;
   }
-  const { message, bytes } = appendMessage(core, lead, next, prevTerm);
+  let { message, bytes } = appendMessage(core, lead, next, prevTerm);
+  // The entries of a probe are often sent twice, because the reply to a heartbeat overtakes them.
+  if (progress.state === "probe" && bytes > PROBE_BYTES_MAX)
+    [message, bytes] = [{ ...message, entries: NO_ENTRIES }, 0];
   const last = next - 1 + message.entries.length;
   progress.sent(last, bytes, lead.rounds.current);
   progress.sentCommit = Math.max(progress.sentCommit, Math.min(core.commitIndex, last));
@@ -42,7 +47,7 @@ function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void 
   send(core, lead, progress, message);
 }
 
-/** A witness may be asked for a longer promise than the others. */
+/** A witness or a far follower may be asked for a longer promise than the others. */
 function send(core: RaftCore, lead: Leadership, progress: Progress, message: AppendEntries): void {
   const leaseMs = leaseFor(core, lead, progress);
   core.send(progress.id, leaseMs === message.leaseMs ? message : { ...message, leaseMs });

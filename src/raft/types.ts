@@ -234,6 +234,8 @@ export type RaftInput =
   | { type: "notice" }
   /** A message to this peer was probably lost. */
   | { type: "unreachable"; peer: string }
+  /** The round trip to this peer has changed. Until this is stepped, a peer counts as near. */
+  | { type: "distance"; peer: string; roundTripMs: number }
   /** The connection of a `probe` was accepted, or the peer refused or closed it. Silence is not reported. */
   | { type: "probed"; peer: string; isOpen: boolean };
 

@@ -8,6 +8,7 @@
 // - A witness campaigns when a candidate's log is behind its own, since it may have the only copy of committed entries.
 //   It then hands over to the first server that catches up.
 import type { RaftCore } from "./core.ts";
+import { slackMs } from "./distance.ts";
 import type { Leadership } from "./leader-state.ts";
 import { LEASE_SHARE } from "./options.ts";
 import type { Progress } from "./progress.ts";
@@ -53,20 +54,23 @@ const isResting = (lead: Leadership, { isWitness, ackedRound }: Progress): boole
   isWitness && ackedRound >= lead.restFromRound;
 
 /** The lease to announce to a peer, which determines its promise (election-timer.ts). */
-export function leaseFor({ timings }: RaftCore, lead: Leadership, { isWitness }: Progress): number {
+export function leaseFor(core: RaftCore, lead: Leadership, { id, isWitness }: Progress): number {
+  const { timings } = core;
   const isLong = isWitness && lead.rounds.current >= lead.restFromRound;
-  return isLong ? (REST + 3) * timings.electionTimeoutMs * LEASE_SHARE : timings.leaseMs;
+  return isLong
+    ? (REST + 3) * timings.electionTimeoutMs * LEASE_SHARE
+    : timings.leaseMs + slackMs(core, id) * LEASE_SHARE;
 }
 
 /** How much longer than another peer this one may be silent before check-quorum gives it up. */
 export const graceMs = (core: RaftCore, lead: Leadership, progress: Progress): number =>
-  isResting(lead, progress) ? (REST + 1) * core.timings.electionTimeoutMs : 0;
+  isResting(lead, progress) ? (REST + 1) * core.timings.electionTimeoutMs : slackMs(core, progress.id);
 
 /** True if the heartbeat timer should pass over this peer. Entries and the rounds of reads still reach it at once. */
 export function skipsHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): boolean {
   if (!isResting(lead, progress)) return false;
   const { unansweredSinceMs, match, spokeMs } = progress;
-  const isAwaited = unansweredSinceMs !== null || match < core.log.lastIndex || lead.reading !== null;
+  const isAwaited = unansweredSinceMs !== null || match < core.log.lastIndex || lead.readings.length > 0;
   return core.now - spokeMs < (isAwaited ? 1 / 2 : REST) * core.timings.electionTimeoutMs;
 }
 

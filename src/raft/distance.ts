@@ -1,0 +1,22 @@
+// Stretches the timeouts that a far peer could not meet (DESIGN.md, "Distance"). Like patience, this only delays
+// campaigns and stepping down. The leader's own lease never grows.
+import type { RaftCore } from "./core.ts";
+
+/** TCP needs about this many round trips to replace a lost heartbeat, and delivers no later one meanwhile. */
+const ROUND_TRIPS = 2;
+const SLACK_MS_MAX = 3000;
+
+/** Handles the `distance` input. */
+export function onDistance(core: RaftCore, peer: string, roundTripMs: number): void {
+  for (const id of core.slacks.keys())
+    if (!core.configuration.servers.some((each) => each.id === id)) core.slacks.delete(id);
+  core.slacks.set(peer, Math.min(SLACK_MS_MAX, ROUND_TRIPS * roundTripMs));
+}
+
+/** How much longer than a near one this peer may be silent. A follower hears that from its leader. */
+export const slackMs = (core: RaftCore, peer: string): number =>
+  peer === core.leader ? core.leaderSlackMs : (core.slacks.get(peer) ?? 0);
+
+/** The slack of the farthest voter, whose vote may be needed. */
+export const votersSlackMs = (core: RaftCore): number =>
+  Math.max(0, ...core.members.voters.map((id) => core.slacks.get(id) ?? 0));
