@@ -2,10 +2,15 @@
 // A snapshot restore can be a gigabyte, and a caller without a key could send that much on thousands of connections.
 import type { Readable } from "node:stream";
 
+/** A body that is being read. */
+interface Reading {
+  destroy(error: Error): void;
+}
+
 /** The memory budget for the bodies that a listener is reading. */
 export class BodyBudget {
   readonly #bytesMax: number;
-  readonly #held = new Map<Readable, number>();
+  readonly #held = new Map<Reading, number>();
   #total = 0;
   #kept = 0;
 
@@ -44,7 +49,7 @@ export class BodyBudget {
    * Counts more bytes of a message, until `release`. When over budget, it drops the largest body that is being read.
    * This spares routine calls between agents, which are small.
    */
-  grow(message: Readable, bytes: number): void {
+  grow(message: Reading, bytes: number): void {
     this.#held.set(message, (this.#held.get(message) ?? 0) + bytes);
     this.#total += bytes;
     if (this.#total + this.#kept <= this.#bytesMax) return;
@@ -54,7 +59,7 @@ export class BodyBudget {
   }
 
   /** Stops counting a message. */
-  release(message: Readable): void {
+  release(message: Reading): void {
     this.#total -= this.#held.get(message) ?? 0;
     this.#held.delete(message);
   }

@@ -1,10 +1,14 @@
 // The frames of a stream between two agents: many calls and their answers, in any order, on one connection.
 //   frame   length u32 of the rest · kind u8 · id u32 · payload; big-endian
-//   beat    0: no payload. The caller sends one every second, and the listener echoes it. Its id is 0
-//   call    1: length of the path u8 · path · body
+//   beat    0: no payload. The caller sends numbered ones, and the listener echoes them. Number 0 reports progress
+//   call    1: length of the path u8 · path · the whole body, or its last part
 //   answer  2: the whole body, or its last part
-//   part    3: part of a large answer; more follows
+//   part    3: part of a large answer, or on a paced stream of a large call; more follows
 //   failed  4: no payload. The call was not answered, and its outcome is unknown
+// Only on a paced stream, and without a payload:
+//   mark    5: follows pieces, in either direction. Its id counts the marks (rpc/link/send-window.ts)
+//   echo    6: the id of the newest mark that has arrived
+//   cancel  7: the caller has given the call up
 // Input is untrusted: any other frame closes the stream.
 import { concat } from "../src/util/bytes.ts";
 
@@ -14,14 +18,22 @@ export const BEAT = 0;
 export const CALL = 1;
 /** An answer, or its last piece. */
 export const ANSWER = 2;
-/** A piece of an answer that is not the last. */
+/** A piece of a call or an answer that is not the last. */
 export const PART = 3;
 /** A call that was not answered. */
 export const FAILED = 4;
+/** Asks the other end to confirm what it has read. */
+export const MARK = 5;
+/** Confirms a mark. */
+export const ECHO = 6;
+/** Ends a call that its caller has given up. */
+export const CANCEL = 7;
 
-/** Larger calls are sent as separate HTTP requests. */
+/** Larger calls are sent as separate HTTP requests: the limit for one frame, and for a call in pieces. */
 export const CALL_BYTES_MAX: number = 1024 * 1024;
-/** Larger answers are split into parts, so that small ones can be interleaved. */
+/** See `CALL_BYTES_MAX`. */
+export const PACED_CALL_BYTES_MAX: number = 8 * 1024 * 1024;
+/** On a stream that is not paced, larger answers are split into parts, so that small ones can be interleaved. */
 export const PART_BYTES: number = 256 * 1024;
 /** Kind and id. */
 const HEAD_BYTES = 5;
@@ -34,6 +46,10 @@ export interface Frame {
   id: number;
   payload: Uint8Array;
 }
+
+/** A payload that can be kept. It is copied if it would pin a much larger buffer. */
+export const kept = (payload: Uint8Array): Uint8Array =>
+  4 * payload.length < payload.buffer.byteLength ? new Uint8Array(payload) : payload;
 
 /** The bytes of a frame before its payload. */
 export function frameHead(kind: number, id: number, payloadBytes: number): Uint8Array {
@@ -68,6 +84,11 @@ export class PeerFrameReader {
 
   constructor(take: (frame: Frame) => void) {
     this.#take = take;
+  }
+
+  /** True if the bytes so far end within a frame. */
+  get isPartial(): boolean {
+    return this.#heldBytes > 0;
   }
 
   /** @throws Error on a malformed frame, after which the stream is unusable. */

@@ -1,6 +1,19 @@
-// One end of a stream between two agents. Frames sent in one turn of the event loop share one write. Under backpressure
-// they queue here, with small frames ahead of the parts of large answers.
-import { ANSWER, BEAT, CALL, type Frame, PeerFrameReader, frameHead, PART, PART_BYTES } from "./peer-frames.ts";
+// One end of a stream between two agents. Frames sent in one turn of the event loop share one write. Small frames go at
+// once. Large calls and answers go in pieces, as fast as the other end confirms them.
+import { PacedQueue, SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
+import {
+  ANSWER,
+  BEAT,
+  CALL,
+  CANCEL,
+  ECHO,
+  type Frame,
+  frameHead,
+  MARK,
+  PART,
+  PART_BYTES,
+  PeerFrameReader,
+} from "./peer-frames.ts";
 
 /** A link's output. Its creator must also call the link's `chunk`, `drained` and `close`. */
 export interface LinkSink {
@@ -10,25 +23,55 @@ export interface LinkSink {
   close(): void;
 }
 
-/** The stream is closed if its unsent bytes exceed this. */
+/** The owner of a link. */
+export interface LinkEvents {
+  /** Called with each frame but marks and echoes. An error that it throws ends the link. */
+  take(frame: Frame): void;
+  /** Called once, with the reason. */
+  ended(why: string): void;
+  /** Called after bytes have arrived. @param isPartial they end within a frame */
+  heard?(isPartial: boolean): void;
+  /** Called when a call that was queued has left. */
+  sent?(id: number): void;
+}
+
+/** What the two ends have agreed on. */
+export interface LinkMode {
+  /** The other end echoes marks, and takes calls in pieces. Versions up to 0.5.0 do neither. */
+  readonly isPaced: boolean;
+  /** All calls arrive in their order. Otherwise small ones overtake large ones. */
+  readonly isOrdered?: boolean;
+}
+
+/** The stream is closed if its unsent small frames exceed this many bytes. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+/** A write ends once it has this many bytes, so that small frames get their turn. */
+const WRITE_BYTES = 1024 * 1024;
+const HEAD_BYTES = 9;
 const NOTHING = new Uint8Array(0);
 
-/** An answer that goes out piece by piece. */
-interface Large {
-  id: number;
-  body: Uint8Array;
-  at: number;
+/** A call, or an answer if its path is empty. */
+interface Message {
+  readonly id: number;
+  readonly path: Uint8Array;
+  readonly body: Uint8Array;
 }
 
 /** One end of a stream. */
 export class PeerLink {
+  readonly isPaced: boolean;
+  readonly #isOrdered: boolean;
   readonly #sink: LinkSink;
   readonly #reader: PeerFrameReader;
-  readonly #ended: (why: string) => void;
+  readonly #events: LinkEvents;
+  readonly #queue: PacedQueue<Message>;
+  /** The large answers to an earlier version, and how much of each has left. */
+  #unpaced: { readonly message: Message; at: number }[] = [];
   #parts: Uint8Array[] = [];
   #bytes = 0;
-  #large: Large[] = [];
+  /** The newest mark and echo that have arrived since the last write, or 0. */
+  #mark = 0;
+  #echo = 0;
   #isBlocked = false;
   #isArmed = false;
   isClosed = false;
@@ -37,37 +80,48 @@ export class PeerLink {
   /** Counts writes, so that a caller can tell whether its frame has been sent. */
   writes = 0;
 
-  /**
-   * @param take called with each frame; an error that it throws ends the link
-   * @param ended called once, with the reason
-   */
-  constructor(sink: LinkSink, take: (frame: Frame) => void, ended: (why: string) => void) {
+  constructor(sink: LinkSink, events: LinkEvents, { isPaced, isOrdered = false }: LinkMode) {
+    this.isPaced = isPaced;
+    this.#isOrdered = isOrdered;
     this.#sink = sink;
-    this.#reader = new PeerFrameReader(take);
-    this.#ended = ended;
+    this.#events = events;
+    this.#queue = new PacedQueue(isOrdered);
+    this.#reader = new PeerFrameReader((frame) => this.#take(frame));
   }
 
   beat(): void {
-    this.#push(BEAT, 0, NOTHING);
+    this.say(BEAT, 0);
   }
 
-  /** @param path the length-prefixed path */
-  call(id: number, path: Uint8Array, body: Uint8Array): void {
-    this.#parts.push(frameHead(CALL, id, path.length + body.length), path, body);
-    this.#grown(path.length + body.length);
+  /**
+   * Returns true if the call was queued. Otherwise it leaves with the next write.
+   * @param path the length-prefixed path
+   */
+  call(id: number, path: Uint8Array, body: Uint8Array): boolean {
+    const isQueued = this.isPaced && (this.#isOrdered || body.length > SMALL_BYTES_MAX);
+    if (isQueued) this.#queue.add({ id, path, body }, body.length);
+    else this.#frame(CALL, id, path, body);
+    this.#arm();
+    return isQueued;
   }
 
   answer(id: number, body: Uint8Array): void {
-    if (body.length <= PART_BYTES) this.#push(ANSWER, id, body);
-    else {
-      this.#large.push({ id, body, at: 0 });
-      this.#arm();
-    }
+    if (body.length <= (this.isPaced ? SMALL_BYTES_MAX : PART_BYTES)) this.#frame(ANSWER, id, NOTHING, body);
+    else if (this.isPaced) this.#queue.add({ id, path: NOTHING, body }, body.length);
+    else this.#unpaced.push({ message: { id, path: NOTHING, body }, at: 0 });
+    this.#arm();
   }
 
   /** Sends a frame without a payload. */
   say(kind: number, id: number): void {
-    this.#push(kind, id, NOTHING);
+    this.#frame(kind, id, NOTHING, NOTHING);
+    this.#arm();
+  }
+
+  /** Makes both ends drop what they hold of a call and its answer. */
+  cancel(id: number): void {
+    this.#drop(id);
+    if (this.isPaced) this.say(CANCEL, id);
   }
 
   /** Handles received bytes. */
@@ -77,38 +131,56 @@ export class PeerLink {
     try {
       this.#reader.push(bytes);
     } catch (error) {
-      this.close(`invalid frame: ${(error as Error).message}`);
+      return this.close(`invalid frame: ${(error as Error).message}`);
     }
+    this.#events.heard?.(this.#reader.isPartial);
   }
 
   /** Called when the sink accepts bytes again. */
   drained(): void {
     this.#isBlocked = false;
-    if (this.#bytes > 0 || this.#large.length > 0) this.#arm();
+    this.#arm();
   }
 
   close(why: string): void {
     if (this.isClosed) return;
     this.isClosed = true;
     this.#parts = [];
-    this.#large = [];
+    this.#unpaced = [];
+    this.#queue.remove(() => true);
     this.#sink.close();
-    this.#ended(why);
+    this.#events.ended(why);
   }
 
-  #push(kind: number, id: number, body: Uint8Array): void {
-    this.#parts.push(frameHead(kind, id, body.length));
+  #take(frame: Frame): void {
+    const { kind, id } = frame;
+    if (this.isClosed) return;
+    if (kind === CANCEL) this.#drop(id);
+    if (kind === MARK) this.#mark = id;
+    else if (kind === ECHO) this.#echo = id;
+    else return this.#events.take(frame);
+    this.#arm();
+  }
+
+  #drop(id: number): void {
+    this.#queue.remove((message) => message.id === id);
+  }
+
+  #frame(kind: number, id: number, path: Uint8Array, body: Uint8Array): void {
+    this.#parts.push(frameHead(kind, id, path.length + body.length));
+    if (path.length > 0) this.#parts.push(path);
     if (body.length > 0) this.#parts.push(body);
-    this.#grown(body.length);
+    this.#bytes += HEAD_BYTES + path.length + body.length;
   }
 
-  #grown(bytes: number): void {
-    this.#bytes += bytes + 9;
-    if (this.#bytes > WAITING_BYTES_MAX) this.close("the peer is not reading from the stream");
-    else this.#arm();
+  #piece({ id, path, body }: Message, from: number, to: number): void {
+    const piece = to - from === body.length ? body : body.subarray(from, to);
+    if (to < body.length) this.#frame(PART, id, NOTHING, piece);
+    else this.#frame(path.length === 0 ? ANSWER : CALL, id, path, piece);
   }
 
   #arm(): void {
+    if (this.#bytes > WAITING_BYTES_MAX) this.close("the peer is not reading from the stream");
     if (this.#isArmed || this.#isBlocked || this.isClosed) return;
     this.#isArmed = true;
     setImmediate(this.#flush);
@@ -117,15 +189,11 @@ export class PeerLink {
   readonly #flush = (): void => {
     this.#isArmed = false;
     if (this.isClosed) return;
-    // One piece of each large answer at a time.
-    for (const large of this.#large) {
-      const end = Math.min(large.at + PART_BYTES, large.body.length);
-      const piece = large.body.subarray(large.at, end);
-      large.at = end;
-      this.#parts.push(frameHead(end === large.body.length ? ANSWER : PART, large.id, piece.length), piece);
-      this.#bytes += piece.length + 9;
-    }
-    if (this.#large.length > 0) this.#large = this.#large.filter(({ at, body }) => at < body.length);
+    if (this.#mark !== 0) this.#frame(ECHO, this.#mark, NOTHING, NOTHING);
+    if (this.#echo !== 0) this.#queue.echoed(performance.now(), this.#echo);
+    this.#mark = 0;
+    this.#echo = 0;
+    const hasMore = this.isPaced ? !this.#queue.isEmpty && this.#addPaced() : this.#addUnpaced();
     if (this.#parts.length === 0) return;
     const parts = this.#parts;
     const bytes = this.#bytes;
@@ -133,6 +201,31 @@ export class PeerLink {
     this.#bytes = 0;
     this.writes += 1;
     this.#isBlocked = !this.#sink.write(parts, bytes);
-    if (this.#large.length > 0) this.#arm();
+    if (hasMore) this.#arm();
   };
+
+  /** Adds the pieces that the window allows. Returns true if more may follow without an echo. */
+  #addPaced(): boolean {
+    const now = performance.now();
+    for (let piece = this.#queue.next(now); piece !== null; piece = this.#queue.next(now)) {
+      const { message, from, to, mark } = piece;
+      this.#piece(message, from, to);
+      if (mark !== null) this.#frame(MARK, mark, NOTHING, NOTHING);
+      if (to === message.body.length) this.#events.sent?.(message.id);
+      if (piece.isProbe || this.#bytes >= WRITE_BYTES) return true;
+    }
+    return false;
+  }
+
+  /** Adds one piece of each large answer. Returns true if more follow. */
+  #addUnpaced(): boolean {
+    if (this.#unpaced.length === 0) return false;
+    for (const each of this.#unpaced) {
+      const { message, at } = each;
+      each.at = Math.min(at + PART_BYTES, message.body.length);
+      this.#piece(message, at, each.at);
+    }
+    this.#unpaced = this.#unpaced.filter(({ at, message }) => at < message.body.length);
+    return this.#unpaced.length > 0;
+  }
 }

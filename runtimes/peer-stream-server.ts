@@ -1,45 +1,77 @@
 // The listener's end of a stream. Passes each call to the agent and sends the replies in the order they finish.
-import { isPeerPath, type PeerHandle } from "./peer-call-limits.ts";
-import { BEAT, CALL, FAILED, type Frame } from "./peer-frames.ts";
+import { concat } from "../src/util/bytes.ts";
+import type { BodyBudget } from "./peer-body-budget.ts";
+import { callBytesMax, isPeerPath, type PeerHandle } from "./peer-call-limits.ts";
+import { BEAT, CALL, CANCEL, FAILED, type Frame, kept, PACED_CALL_BYTES_MAX, PART } from "./peer-frames.ts";
 import { type LinkSink, PeerLink } from "./peer-link.ts";
 
 /** The path that opens a stream. The request body and the response body each carry one direction. */
 export const STREAM_PATH = "/rpc/1/stream";
 /** The content type of both bodies. */
 export const STREAM_TYPE = "application/x-proconsul-frames";
+/** A stream is paced if both its request and its response have this header. */
+export const PACED_HEADER = "X-Proconsul-Paced";
 
 /** Callers send a heartbeat every three seconds or more often. After this much silence, the caller is presumed gone. */
 const SILENCE_MS = 15_000;
+/** While a frame arrives slowly, its sender hears of that this often. */
+const PROGRESS_MS = 250;
 /** Limit on calls in flight on one stream. */
 const CALLS_MAX = 65_536;
+/** A piece counts as at least this many bytes, because keeping it has a cost too. */
+const PIECE_BYTES_MIN = 1024;
 
 const decoder = new TextDecoder();
 
-/**
- * Serves one stream. Report received bytes, drains and closure to the returned link.
- * @param from the caller's IP address
- */
-export function serveStream(handle: PeerHandle, from: string, sink: LinkSink): PeerLink {
+/** The caller of a stream, and the listener's limits. */
+export interface ServedStream {
+  /** Its IP address. */
+  readonly from: string;
+  readonly isPaced: boolean;
+  /** Counts the calls that have not arrived whole, and so are not authenticated yet. */
+  readonly budget: BodyBudget;
+}
+
+/** The pieces of one call so far. */
+interface Arriving {
+  readonly pieces: Uint8Array[];
+  bytes: number;
+  destroy(error: Error): void;
+}
+
+/** Serves one stream. Report received bytes, drains and closure to the returned link. */
+export function serveStream(handle: PeerHandle, { from, isPaced, budget }: ServedStream, sink: LinkSink): PeerLink {
+  const arriving = new Map<number, Arriving>();
   let underWay = 0;
-  const take = ({ kind, id, payload }: Frame): void => {
-    if (kind === BEAT) {
-      link.beat();
-      return;
-    }
-    if (kind !== CALL || payload.length === 0) throw new Error(`a frame of kind ${kind}`);
-    const pathEnd = 1 + (payload[0] as number);
+  let toldMs = performance.now();
+  const addPiece = ({ id, payload }: Frame): void => {
+    let call = arriving.get(id);
+    if (call === undefined)
+      arriving.set(id, (call = { pieces: [], bytes: 0, destroy: ({ message }) => link.close(message) }));
+    const bytes = Math.max(PIECE_BYTES_MIN, payload.length);
+    if ((call.bytes += bytes) > PACED_CALL_BYTES_MAX) throw new Error("the call is too large");
+    call.pieces.push(kept(payload));
+    budget.grow(call, bytes);
+  };
+  const takePieces = (id: number): Uint8Array[] | undefined => {
+    const call = arriving.get(id);
+    if (call !== undefined) budget.release(call);
+    arriving.delete(id);
+    return call?.pieces;
+  };
+  const answer = ({ id, payload }: Frame): void => {
+    const pathEnd = 1 + (payload[0] ?? 0);
     if (pathEnd > payload.length || underWay >= CALLS_MAX)
       throw new Error("malformed call, or too many calls in flight");
     const path = decoder.decode(payload.subarray(1, pathEnd));
-    if (!isPeerPath(path)) {
-      link.say(FAILED, id);
-      return;
-    }
+    const pieces = arriving.size === 0 ? undefined : takePieces(id);
+    const body = pieces === undefined ? payload.subarray(pathEnd) : concat([...pieces, payload.subarray(pathEnd)]);
+    if (!isPeerPath(path) || body.length > callBytesMax(path)) return link.say(FAILED, id);
     underWay += 1;
-    handle(path, payload.subarray(pathEnd), from).then(
-      (answer) => {
+    handle(path, body, from).then(
+      (reply) => {
         underWay -= 1;
-        if (!link.isClosed) link.answer(id, answer);
+        if (!link.isClosed) link.answer(id, reply);
       },
       () => {
         underWay -= 1;
@@ -47,10 +79,27 @@ export function serveStream(handle: PeerHandle, from: string, sink: LinkSink): P
       },
     );
   };
+  const take = (frame: Frame): void => {
+    const { kind } = frame;
+    if (kind === CALL) answer(frame);
+    else if (kind === BEAT) link.say(BEAT, frame.id);
+    else if (kind === PART && isPaced) addPiece(frame);
+    else if (kind === CANCEL && isPaced) takePieces(frame.id);
+    else throw new Error(`a frame of kind ${kind}`);
+  };
+  const heard = (isPartial: boolean): void => {
+    if (!isPartial || link.heardMs - toldMs < PROGRESS_MS) return;
+    toldMs = link.heardMs;
+    link.beat();
+  };
+  const ended = (): void => {
+    clearInterval(watch);
+    for (const id of arriving.keys()) takePieces(id);
+  };
   const watch = setInterval(() => {
     if (performance.now() - link.heardMs > SILENCE_MS) link.close("the peer was silent for too long");
   }, SILENCE_MS / 3);
   watch.unref();
-  const link = new PeerLink(sink, take, () => clearInterval(watch));
+  const link: PeerLink = new PeerLink(sink, { take, heard, ended }, { isPaced });
   return link;
 }

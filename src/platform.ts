@@ -12,6 +12,7 @@ import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/storage/stored-tables.ts";
 import type { HostFacts } from "./types/host-facts.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
+import type { Peers } from "./types/peers.ts";
 import type { QuotaReport } from "./types/usage.ts";
 import type { Chunks } from "./util/chunks.ts";
 import type { MemoryBudget } from "./util/memory-budget.ts";
@@ -20,6 +21,7 @@ import type { Sha256 } from "./util/native-hash.ts";
 export type { RotatedFileOptions } from "./config/audit.ts";
 export type { StoredTable, TableStorage } from "./state/storage/stored-tables.ts";
 export type { EngineFacts, HeapUse, HostFacts, HostUsage } from "./types/host-facts.ts";
+export type { CallCarrier, CallKind, CallTracker, LinkMeter, Peers } from "./types/peers.ts";
 
 /** Everything outside an agent. Times are milliseconds. */
 export interface Platform {
@@ -202,25 +204,6 @@ export interface CertificateExpiry {
   readonly expiresAtMs: number;
   /** When it became valid, if that is known. */
   readonly startsAtMs?: number;
-}
-
-/** Calls another agent: delivers the bytes to its `peer(path, bytes)` and returns the result. */
-export interface Peers {
-  /**
-   * @param sending called when the connection is up and the bytes are being sent, if the transport can detect that.
-   * @param datacenter the recipient's, if it is not this agent's. TLS checks the recipient's certificate against it.
-   * @throws OperationalError `unreachable` if the call definitely did not arrive (`isRefused`: connection refused),
-   * `timeout` if no reply came in time, `outcome-unknown` if the connection closed between call and reply,
-   * `unsupported` if the peer does not serve this path.
-   */
-  call(
-    address: string,
-    path: string,
-    body: Uint8Array,
-    timeoutMs: number,
-    sending?: () => void,
-    datacenter?: string,
-  ): Promise<Uint8Array>;
 }
 
 /** A log file that is open for appending. */

@@ -1,9 +1,10 @@
 // Calls between agents. Frequent calls use streams (peers/sockets.ts), and the rest are `node:http` POSTs on
-// pooled connections. The server port accepts both. Raft has its own connections, so forwarded requests cannot delay
-// its messages.
+// pooled connections. The server port accepts both. Control calls have their own connections, so others cannot delay
+// them.
 import { Agent, type AgentOptions, type IncomingMessage, request, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { Peers } from "../../src/platform.ts";
+import type { CallTracker, Peers } from "../../src/platform.ts";
+import { SingleCall } from "../../src/rpc/link/single-call.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { type ErrorOptions, OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
@@ -36,8 +37,7 @@ const LISTENER_IDLE_MS = 120_000;
 const CLIENT_IDLE_MS = 30_000;
 const BODY_MS = 15 * 60_000;
 const HEADERS_MS = 10_000;
-const RAFT_PREFIX = "/raft/";
-const RAFT_SOCKETS_MAX = 16;
+const CONTROL_SOCKETS_MAX = 16;
 const FREE_SOCKETS_MAX = 64;
 const DIAL_MS = 10_000;
 
@@ -104,17 +104,25 @@ export function connectionPool(options: AgentOptions, dial?: Dial): Agent {
 
 /** Calls other agents. */
 class HttpPeers implements Peers {
-  readonly #raft: Agent;
+  readonly #control: Agent;
   readonly #others: Agent;
 
   constructor(dial?: Dial) {
     // Deno resends a request if a reused connection breaks, and a command would then be applied twice.
     const reuses = !RESENDS_ON_BROKEN_CONNECTION;
-    this.#raft = connectionPool({ keepAlive: reuses, maxSockets: RAFT_SOCKETS_MAX }, dial);
+    this.#control = connectionPool({ keepAlive: reuses, maxSockets: CONTROL_SOCKETS_MAX }, dial);
     this.#others = connectionPool({ keepAlive: reuses }, dial);
   }
 
-  call(address: string, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  call(
+    address: string,
+    path: string,
+    body: Uint8Array,
+    timeoutMs: number,
+    _sending?: () => void,
+    _datacenter?: string,
+    tracker?: CallTracker,
+  ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const { host, port } = splitAddress(address);
       let isConnected = false;
@@ -124,19 +132,21 @@ class HttpPeers implements Peers {
         lookup,
         path,
         method: "POST",
-        agent: path.startsWith(RAFT_PREFIX) ? this.#raft : this.#others,
+        agent: tracker?.kind === "control" ? this.#control : this.#others,
         headers: { "Content-Type": "application/octet-stream", "Content-Length": body.length },
       });
       const fail = (why: string, late: "timeout" | "outcome-unknown", options: ErrorOptions): void =>
         reject(new OperationalError(isConnected ? late : "unreachable", `${address}: ${why}`, options));
-      const timer = setTimeout(() => {
+      const timeOut = (): void => {
         fail(
           isConnected ? "no answer in time" : "no connection in time",
           "timeout",
           isConnected ? {} : { subcode: "no-answer" },
         );
         call.destroy();
-      }, timeoutMs);
+      };
+      const progress = new SingleCall(() => performance.now(), timeOut, tracker);
+      const timer = tracker === undefined ? setTimeout(timeOut, timeoutMs) : undefined;
       call.on("socket", (socket) => {
         keepAlive(socket);
         if (socket.connecting) socket.once("connect", () => (isConnected = true));
@@ -148,6 +158,7 @@ class HttpPeers implements Peers {
         else fail(error.message, "outcome-unknown", { cause: error });
       });
       call.on("response", (response) => {
+        response.on("data", (chunk: Uint8Array) => progress.received(chunk.length));
         readBody(response)
           .then(
             (bytes) => {

@@ -1,23 +1,15 @@
 // What only a client agent has: the list of servers that it forwards to, kept in line with the LAN pool.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
-import { PING_PATH } from "../rpc/forward-request.ts";
 import type { Peer, PeerClient } from "../rpc/peer-calls.ts";
+import { ping } from "../rpc/ping.ts";
 import { ReadReplicaList } from "../rpc/read-replica-list.ts";
 import { ServerList } from "../rpc/server-list.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";
 import { serverTags } from "./pool/member-tags.ts";
 import type { Role } from "./role.ts";
 
-const PING_TIMEOUT_MS = 1000;
-/** A ping that times out later than this shows a stall of this agent, which may not have read the reply. */
-const PING_LATE_MS = 1250;
-
-/** Pings a server, and once more if the failure may be this agent's own. */
-export async function pingServer(client: Pick<PeerClient, "call">, now: () => number, peer: Peer): Promise<unknown> {
-  const ping = (): Promise<unknown> => client.call(peer, PING_PATH, new Uint8Array(0), PING_TIMEOUT_MS);
-  const sentMs = now();
-  return ping().catch((error: unknown) => (now() - sentMs > PING_LATE_MS ? ping() : Promise.reject(error)));
-}
+/** An older round trip is forgotten, so that a server that was only slow gets another chance. */
+const MEASURED_MS = 600_000;
 
 /** The parts of the agent that the role uses. */
 export interface ClientAgent extends ClusteredAgent {
@@ -37,12 +29,16 @@ export class ClientRole implements Role {
   constructor(agent: ClientAgent) {
     const { timers, random } = agent;
     const { client } = agent.network;
-    const ping = (peer: Peer): Promise<unknown> => pingServer(client, () => agent.platform.now(), peer);
+    const roundTripMs = (peer: Peer): number | null => {
+      const link = client.linkTo(peer);
+      return timers.now - link.measuredMs < MEASURED_MS ? link.roundTripMs : null;
+    };
+    const shared = { timers, random, roundTripMs, ping: (peer: Peer) => ping(client, peer) };
     this.#agent = agent;
-    this.#readReplicas = new ReadReplicaList({ timers, random, ping });
-    const probe = ({ address }: Peer, told: (isOpen: boolean) => void): void =>
-      agent.platform.knock?.(address, PING_TIMEOUT_MS, told);
-    this.upstream = new ServerList({ timers, random, ping, probe, readReplicas: this.#readReplicas });
+    this.#readReplicas = new ReadReplicaList({ ...shared, upstream: () => this.upstream });
+    const probe = (peer: Peer, told: (isOpen: boolean) => void): void =>
+      agent.platform.knock?.(peer.address, client.linkTo(peer).silenceMs(undefined, 0), told);
+    this.upstream = new ServerList({ ...shared, probe, readReplicas: this.#readReplicas });
     this.#cluster = new ClientCluster(agent, () => this.upstream.peers.length > 0);
   }
 

@@ -77,7 +77,7 @@ export class PeerNetwork implements Part {
       remoteDatacenters: () => this.#config.remoteDatacenters,
     });
     const peers: Peers = {
-      call: (address, path, body, timeoutMs, sending, datacenter) =>
+      call: (address, path, body, timeoutMs, sending, datacenter, tracker) =>
         ((datacenter && this.transportTo(address, datacenter)) || usual).call(
           address,
           path,
@@ -85,9 +85,10 @@ export class PeerNetwork implements Part {
           timeoutMs,
           sending,
           datacenter,
+          tracker,
         ),
     };
-    this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)));
+    this.client = new PeerClient(identity, peers, new RequestIds((length) => platform.random(length)), timers);
     this.outcomes = new RequestOutcomes(() => platform.now());
     this.drain = new CallDrain(timers);
     const bug = (error: unknown): void => logger.error("a call of another agent failed: this is a bug", { error });
@@ -101,6 +102,7 @@ export class PeerNetwork implements Part {
       identity,
       memberPeers(this.encryption, config.datacenter),
       this.client.requestIds.forMembers(),
+      timers,
     );
     this.gateway = new GatewayDispatcher({
       dispatchers: this.behindGateway,

@@ -38,8 +38,8 @@ export interface ReplicatorTimings {
   retryMaxMs: number;
   /** The minimum interval between blocking queries. Shorter adds load to both sides when data changes often. */
   paceMs: number;
-  /** The timeout of a call. It must exceed the time that a query may block at the source. */
-  answerMs: number;
+  /** The timeout of a call, which must exceed the time that a query may block. Absent if the host ends every call. */
+  answerMs?: number;
   /** Once caught up, query again only on `hurry`. Used if either datacenter sleeps when idle. */
   rests?: boolean;
 }
@@ -173,6 +173,11 @@ export class Replicator<Q, R, B> {
     return [];
   }
 
+  #answerBy(now: number): number | null {
+    const { answerMs } = this.#timings;
+    return answerMs === undefined ? null : now + answerMs;
+  }
+
   #forget(): void {
     this.#answer = null;
     this.#plan = null;
@@ -182,7 +187,7 @@ export class Replicator<Q, R, B> {
     this.#forget();
     this.#state = "asking";
     this.#askedAt = now;
-    this.#deadline = now + this.#timings.answerMs;
+    this.#deadline = this.#answerBy(now);
     this.#call += 1;
     return [{ type: "ask", call: this.#call, question: this.#kind.question() }];
   }
@@ -195,7 +200,7 @@ export class Replicator<Q, R, B> {
     if (plan.batch === null) return this.#done(now);
     this.#isCaughtUp = false;
     this.#state = "writing";
-    this.#deadline = now + this.#timings.answerMs;
+    this.#deadline = this.#answerBy(now);
     this.#call += 1;
     return [{ type: "write", call: this.#call, batch: plan.batch }];
   }

@@ -5,10 +5,10 @@ import type { Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
 import type { Topology } from "./route-dependencies.ts";
-import { PING_PATH } from "./forward-request.ts";
 import { DatacenterServers, type KnownServer } from "./datacenter-servers.ts";
 import { isNotCaughtUp, noPath } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
+import { ping } from "./ping.ts";
 import { type Delivery, retry, type RetryLink, unlessLost } from "./retry-loop.ts";
 
 /** Another datacenter and its servers. */
@@ -48,8 +48,6 @@ const DOUBT_AGAIN_MS = 3000;
 const BILLED_SILENCE_MS = 50_000;
 /** The same for a Worker's calls over a socket. A reply costs a twentieth there, and another server can take over. */
 const SOCKET_SILENCE_MS = 10_000;
-const PING_TIMEOUT_MS = 1500;
-const NOTHING = new Uint8Array(0);
 
 /** These errors mean that there was no reply. */
 const SILENT: ReadonlySet<ErrorCode> = new Set(["unreachable", "timeout", "outcome-unknown", "refused"]);
@@ -137,14 +135,13 @@ export class DatacenterRouter implements Topology {
     const { client, timers, random, now, others } = this.#options;
     const known = (): readonly KnownServer[] => others().find(({ name }) => name === datacenter)?.servers ?? [];
     if (!others().some(({ name }) => name === datacenter)) throw noPath();
-    const ping = (peer: Peer): Promise<unknown> => client.call(peer, PING_PATH, NOTHING, PING_TIMEOUT_MS);
-    servers = new DatacenterServers({ timers, random, now, ping, known });
+    servers = new DatacenterServers({ timers, random, now, ping: (peer) => ping(client, peer), known });
     this.#servers.set(datacenter, servers);
     return servers;
   }
 
   /** Demotes a server that failed. @throws OperationalError if the request must not be retried. */
-  #judge({ datacenter, servers, peer, isWrite, askedMs }: Asked, error: OperationalError): void {
+  #judge({ datacenter, servers, peer, isWrite }: Asked, error: OperationalError): void {
     const { code, message, isAnswer } = error;
     if (isAnswer) {
       if (code === "outcome-unknown") throw new OperationalError(code, `datacenter '${datacenter}': ${message}`);
@@ -163,7 +160,9 @@ export class DatacenterRouter implements Topology {
       return;
     }
     if (!SILENT.has(code)) throw error;
-    servers.failed(peer, message, code === "timeout" ? askedMs : Infinity);
+    // One late call says little about the others, so only a ping can end those.
+    if (code === "timeout") servers.late(peer, message);
+    else servers.failed(peer, message);
     if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);
   }
 

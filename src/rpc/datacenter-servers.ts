@@ -28,7 +28,7 @@ export interface DatacenterServersOptions {
   readonly random: Random;
   /** Monotonic milliseconds. */
   now(): number;
-  /** Resolves when the server replies. Rejects after a short timeout. */
+  /** Resolves when the server replies. Rejects when the link has been silent for too long. */
   ping(peer: Peer): Promise<unknown>;
   /** Returns the currently known servers. */
   known(): readonly KnownServer[];
@@ -115,16 +115,20 @@ export class DatacenterServers {
     return this.#best() === null;
   }
 
-  /**
-   * Demotes a server that did not reply. If the call timed out, `askedMs` is its start time: a server that has replied
-   * to another call since then is pinged instead of demoted.
-   */
-  failed(peer: Peer, why: string, askedMs: number = Infinity): void {
+  /** Demotes a server that did not reply, and abandons its calls. */
+  failed(peer: Peer, why: string): void {
     const entry = this.#entry(peer);
     if (entry === null) return;
-    if (entry.answeredMs > askedMs) void this.#ping(entry);
-    else this.#silent(entry, why);
+    this.#silent(entry, why);
     this.#changed.tell();
+  }
+
+  /** Demotes a server at which one call has timed out, until it replies to a ping. Its other calls go on until then. */
+  late(peer: Peer, why: string): void {
+    const entry = this.#entry(peer);
+    if (entry === null) return;
+    this.refused(peer, why);
+    void this.#ping(entry);
   }
 
   /** Demotes a server that takes no new calls, without abandoning those in flight. */
@@ -214,8 +218,7 @@ export class DatacenterServers {
   #ping(entry: Entry): Promise<boolean> {
     const { now, ping } = this.#options;
     if (entry.ping !== null) return entry.ping;
-    const askedMs = now();
-    entry.askedMs = askedMs;
+    entry.askedMs = now();
     const asked = ping(entry.known.peer).then(
       () => {
         entry.silentSinceMs = null;
@@ -223,8 +226,6 @@ export class DatacenterServers {
         return true;
       },
       (error: unknown) => {
-        // Another call succeeded in the meantime, so perhaps only the ping was lost.
-        if (entry.answeredMs > askedMs) return true;
         this.#silent(entry, (error as Error).message);
         return false;
       },

@@ -68,6 +68,7 @@ export class UpstreamLink<T> implements RetryLink<T> {
     this.#isStarting ||= isNotCaughtUp(error);
     // A server that reports an unknown outcome from another datacenter is not at fault.
     if (this.#peer !== null && isSilent && !(isAnswer && code === "outcome-unknown")) upstream.failed(this.#peer);
+    if (this.#peer !== null && code === "no-leader" && upstream.isLeft?.(this.#peer) === true) return;
     const isUndone = (server === null ? UNDONE_BY_SERVER : UNDONE_BY_LEADER).has(code);
     if (!isUndone && (this.#delivery.isWrite || !isSilent)) throw error;
   }
@@ -110,7 +111,8 @@ export function whileUpstream<T>(
     const forget = upstream.onChange(() => {
       if (upstream.peer === null) wasLeaderless = true;
       const isRegained = wasLeaderless && upstream.peer?.id === peer.id;
-      if (timer !== null || !(isRegained || upstream.isLost(peer))) return;
+      const isLeft = !isWrite && upstream.isLeft?.(peer) === true;
+      if (timer !== null || !(isRegained || isLeft || upstream.isLost(peer))) return;
       const error = new OperationalError(
         isWrite ? "outcome-unknown" : "unreachable",
         "leadership lost while waiting for an answer",

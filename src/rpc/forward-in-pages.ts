@@ -39,11 +39,11 @@ const COPIED_BYTES_A_ROW = 2048;
 const PAGES_AHEAD = 4;
 const OPEN_MAX = 64;
 /**
- * An answer is closed when nobody has read it for this long, and in any case after `LIFETIME_MS`. A paced one may
- * rest for `LIFETIME_MS`, unless its place is needed.
+ * An answer is closed when nobody has read it for `REST_MS`, or for `IDLE_MS` if its place is needed. A reader may be
+ * slow because of its link, or because of its own client.
  */
 const IDLE_MS = 15_000;
-const LIFETIME_MS = 300_000;
+const REST_MS = 300_000;
 const ID_BYTES = 16;
 
 /** The agent that calls, and the token that it asks with. */
@@ -55,8 +55,6 @@ export interface Reader {
 interface OpenAnswer extends Reader {
   /** The rows, or the server that has them. */
   readonly rows: readonly unknown[] | PageReader;
-  /** Null if it is paced. */
-  readonly endMs: number | null;
   readMs: number;
   timer: Timer | null;
 }
@@ -114,7 +112,7 @@ export class OpenAnswers {
     reader: Reader,
     rest: PageReader,
   ): Promise<Uint8Array> {
-    if (this.#hasRoom()) return encode({ ...reply, more: this.#opened(rest, reader, "paced") });
+    if (this.#hasRoom()) return encode({ ...reply, more: this.#opened(rest, reader) });
     const value = withList(reply.value, field, await allRows(listIn(reply.value, field)!, rest));
     return await this.reply({ ...reply, value }, field, reader, false);
   }
@@ -147,7 +145,7 @@ export class OpenAnswers {
     const first = yield* this.#page(rows, 0, rows.length);
     // Without room for another open answer, the caller gets all of it now.
     if (first.count < rows.length && paging !== false && this.#hasRoom())
-      return yield* joined({ ...reply, more: this.#opened(rows, reader, paging) }, [first], field);
+      return yield* joined({ ...reply, more: this.#opened(rows, reader) }, [first], field);
     const pages = [first];
     for (let at = first.count; at < rows.length; at += pages.at(-1)!.count)
       pages.push(yield* this.#page(rows, at, rows.length));
@@ -173,10 +171,9 @@ export class OpenAnswers {
     return { parts, count: at - from };
   }
 
-  #opened(rows: OpenAnswer["rows"], reader: Reader, paging: Paging): More {
+  #opened(rows: OpenAnswer["rows"], reader: Reader): More {
     const id = `${this.#serverId}/${hex(this.#random(ID_BYTES))}`;
-    const endMs = paging === "paced" ? null : this.#timers.now + LIFETIME_MS;
-    this.#keep(id, { ...reader, rows, endMs, readMs: 0, timer: null });
+    this.#keep(id, { ...reader, rows, readMs: 0, timer: null });
     return [id, rows.length];
   }
 
@@ -189,12 +186,8 @@ export class OpenAnswers {
   #keep(id: string, answer: OpenAnswer): void {
     const timers = this.#timers;
     timers.cancel(answer.timer);
-    const { now } = timers;
-    const { endMs } = answer;
-    answer.readMs = now;
-    answer.timer = timers.at(endMs === null ? now + LIFETIME_MS : Math.min(now + IDLE_MS, endMs), () =>
-      this.#close(id),
-    );
+    answer.readMs = timers.now;
+    answer.timer = timers.after(REST_MS, () => this.#close(id));
     this.#open.set(id, answer);
   }
 

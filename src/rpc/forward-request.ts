@@ -15,18 +15,15 @@ import { decodeReply, readable } from "./envelope.ts";
 import { HANG_UP, hangUp, type OnGone, onGoneIfLong } from "./hang-up.ts";
 import type { KnownLists, ListBase } from "./known-lists.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
+import type { CallTerms } from "./link/liveness.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
 import type { Versions } from "./row-versions.ts";
 
 /** The path of all forwarded requests. */
 export const FORWARD_PATH = "/rpc/1/forward";
-/** A server replies to this path at once, with an empty body or with `BILLED`. */
-export const PING_PATH = "/rpc/1/ping";
-/** The one byte with which a Worker replies to a ping. Version 0.4.0 neither sends nor reads it. */
-export const BILLED = 1;
 
-/** How long a query may take, in addition to its wait and to the time that a server may hold it. */
+/** How long a server may be silent on a query, in addition to its wait and to the time that it may hold it. */
 const QUERY_TIMEOUT_MS = 10_000;
 /** A query about the past may have to read all that the server has kept. */
 const SEARCH_TIMEOUT_MS = 60_000;
@@ -122,15 +119,16 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   }
   const { name, search, list } = request.endpoint;
   const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
-  const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
+  const usualMs = isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS;
   call.pages = request.read.takesRest && hasPlainWireForm(name) ? "paced" : true;
   // A gateway's address may lead to another server each time, or to a Worker that forgets its versions.
   const base = target.peer.address.includes("://") ? undefined : target.lists?.baseFor(request);
   if (base !== undefined) call.known = base.versions;
-  const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
+  const ask = (args: unknown): Promise<Uint8Array> =>
+    send(target, { name: PAGE, args, token: call.token }, { ...termsOf(target, usualMs), kind: "bulk" });
   const onGone = onGoneIfLong(request as AnyRequest, target.timers);
-  let reply = replyOf(await sendRead(target, call, timeoutMs + blockedMs, onGone));
-  const again = (): Promise<Uint8Array> => send(target, inOneReply(call), timeoutMs);
+  let reply = replyOf(await sendRead(target, call, termsOf(target, usualMs, blockedMs), onGone));
+  const again = (): Promise<Uint8Array> => send(target, inOneReply(call), termsOf(target, usualMs));
   let rest: PageReader | undefined;
   const { value, more } = reply;
   if (more !== undefined) {
@@ -181,16 +179,18 @@ function answerOf<R>(name: string, reply: WireReply, rest?: PageReader, base?: L
 function sendRead(
   target: CallTarget,
   call: WireRequest,
-  timeoutMs: number,
+  terms: CallTerms,
   onGone: OnGone | undefined,
 ): Promise<Uint8Array> {
   const { client, peer } = target;
   // A gateway's address may lead to another server the next time, or to a Worker that pays for each call.
-  if (onGone === undefined || peer.address.includes("://")) return send(target, call, timeoutMs);
+  if (onGone === undefined || peer.address.includes("://")) return send(target, call, terms);
   const id = client.requestIds.next();
-  const reply = send(target, call.options === undefined ? { ...call, readId: id } : { ...call, id }, timeoutMs);
+  const reply = send(target, call.options === undefined ? { ...call, readId: id } : { ...call, id }, terms);
   const forget = onGone(() =>
-    hangUp(client, peer, id, (args) => send(target, { name: HANG_UP, args }, QUERY_TIMEOUT_MS)),
+    hangUp(client, peer, id, (args) =>
+      send(target, { name: HANG_UP, args }, { kind: "request", workMs: QUERY_TIMEOUT_MS }),
+    ),
   );
   reply.then(forget, forget);
   return reply;
@@ -233,7 +233,7 @@ export async function callCommand<A, R>(target: CallTarget, request: CommandRequ
       call.agent = request.source.agentName ?? "";
     }
   }
-  const bytes = await send(target, call, timeoutOf(target, COMMAND_TIMEOUT_MS));
+  const bytes = await send(target, call, termsOf(target, COMMAND_TIMEOUT_MS));
   return readable(() => valueForm(call.name).unpack((decode(bytes) as WireReply).value) as R);
 }
 
@@ -251,7 +251,7 @@ export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest):
 export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {
   const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
   try {
-    const bytes = await send(target, call, timeoutOf(target, COMMAND_TIMEOUT_MS));
+    const bytes = await send(target, call, termsOf(target, COMMAND_TIMEOUT_MS));
     return readable(() => {
       const outcomes = decode(bytes);
       assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");
@@ -276,7 +276,7 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
   let value: unknown;
   try {
     const onGone = onGoneIfLong(request as AnyRequest, target.timers);
-    const bytes = await sendRead(target, call, timeoutMs + target.holdMs, onGone);
+    const bytes = await sendRead(target, call, { kind: "request", workMs: timeoutMs + target.holdMs }, onGone);
     value = readable(() => (decode(bytes) as WireReply).value);
   } catch (error) {
     const legacy = isUnknownEndpoint(error, name) ? legacyCallOf(name, target.leaderOnly) : undefined;
@@ -313,11 +313,15 @@ function onWire(
   return call;
 }
 
-const timeoutOf = ({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number): number =>
-  timeoutMs > 0 ? timeoutMs : usualMs + holdMs;
+/** The server may pass a request on over a slow link, so only the operator's setting limits a server that lives. */
+const termsOf = ({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number, blockedMs = 0): CallTerms => ({
+  kind: "request",
+  workMs: blockedMs + (timeoutMs > 0 ? timeoutMs : usualMs + holdMs),
+  isOpenEnded: timeoutMs <= 0,
+});
 
-function send({ client, peer }: CallTarget, call: WireRequest, timeoutMs: number): Promise<Uint8Array> {
-  return client.call(peer, FORWARD_PATH, encode(call), timeoutMs);
+function send({ client, peer }: CallTarget, call: WireRequest, terms: CallTerms): Promise<Uint8Array> {
+  return client.call(peer, FORWARD_PATH, encode(call), terms);
 }
 
 /** The path on which agents pull the next part of a snapshot. */

@@ -2,7 +2,8 @@
 // and token. These calls are not sealed. They rely on TLS, which a proxy or the runtime terminates.
 import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
-import { FORWARD_PATH, PING_PATH } from "./forward-request.ts";
+import { FORWARD_PATH } from "./forward-request.ts";
+import { PING_PATH } from "./ping.ts";
 import { encodeError } from "./envelope.ts";
 import type { PeerDispatcher } from "./peer-calls.ts";
 import type { RefusalLog } from "./refusal-log.ts";

@@ -2,10 +2,11 @@
 // token. These calls rely on TLS and are not sealed. Calls to any other address use the normal transport.
 import { WITNESS_PREFIX } from "../config/witness.ts";
 import type { Timers } from "../host/timers.ts";
-import type { Peers } from "../platform.ts";
+import type { CallTracker, Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
-import { text } from "../util/bytes.ts";
+import { concat, text } from "../util/bytes.ts";
 import { unsentCause } from "../util/unsent-status.ts";
+import { SingleCall } from "./link/single-call.ts";
 import { CERTIFICATE_REQUIRED } from "./tls-policy.ts";
 
 /** Dependencies of `GatewayPeers`. */
@@ -53,24 +54,34 @@ export class GatewayPeers implements Peers {
     timeoutMs: number,
     sending?: () => void,
     datacenter?: string,
+    tracker?: CallTracker,
   ): Promise<Uint8Array> {
     const { others, token } = this.#options;
     const secret = address.startsWith("http") ? token(address) : null;
     return secret === null
-      ? others.call(address, path, body, timeoutMs, sending, datacenter)
-      : this.#post(address, path, body, timeoutMs, secret);
+      ? others.call(address, path, body, timeoutMs, sending, datacenter, tracker)
+      : this.#post(address, path, body, timeoutMs, secret, tracker);
   }
 
-  /** Enforces the timeout itself. An abort may not end the fetch if its Request has been garbage-collected. */
-  #post(address: string, path: string, body: Uint8Array, timeoutMs: number, token: string): Promise<Uint8Array> {
+  /** Ends a late call itself. An abort may not end the fetch if its Request has been garbage-collected. */
+  #post(
+    address: string,
+    path: string,
+    body: Uint8Array,
+    timeoutMs: number,
+    token: string,
+    tracker: CallTracker | undefined,
+  ): Promise<Uint8Array> {
     const { timers } = this.#options;
     const controller = new AbortController();
     return new Promise((resolve, reject) => {
-      const timer = timers.after(timeoutMs, () => {
+      const timeOut = (): void => {
         reject(new OperationalError("timeout", `${address}: no answer in time`));
         controller.abort();
-      });
-      this.#fetch(address, path, body, token, controller.signal)
+      };
+      const call = new SingleCall(() => timers.now, timeOut, tracker);
+      const timer = tracker === undefined ? timers.after(timeoutMs, timeOut) : null;
+      this.#fetch(address, path, body, token, controller.signal, call)
         .finally(() => timers.cancel(timer))
         .then(resolve, reject);
     });
@@ -82,6 +93,7 @@ export class GatewayPeers implements Peers {
     body: Uint8Array,
     token: string,
     signal: AbortSignal,
+    call: SingleCall,
   ): Promise<Uint8Array> {
     try {
       const response = await this.#options.fetch(
@@ -97,7 +109,7 @@ export class GatewayPeers implements Peers {
         }),
         address,
       );
-      const bytes = new Uint8Array(await response.arrayBuffer());
+      const bytes = await readReply(response, call);
       if (response.ok) return bytes;
       if (response.status === CERTIFICATE_REQUIRED)
         throw new OperationalError("unreachable", `${address}: ${text(bytes.subarray(0, REASON_BYTES_MAX))}`);
@@ -109,6 +121,16 @@ export class GatewayPeers implements Peers {
       throw new OperationalError(code, `${address}: ${said}`, { cause: error });
     }
   }
+}
+
+async function readReply({ body }: Response, call: SingleCall): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  const reader = body?.getReader();
+  for (let next = await reader?.read(); next?.done === false; next = await reader!.read()) {
+    chunks.push(next.value);
+    call.received(next.value.length);
+  }
+  return concat(chunks);
 }
 
 /** Passes on why a witness cannot work, such as a quota that is used up. */

@@ -1,9 +1,13 @@
 // Calls between agents. `PeerDispatcher` dispatches incoming calls by path, and `PeerClient` makes outgoing calls.
+import type { Timers } from "../host/timers.ts";
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { join, listOf, type Pieces } from "../util/pieces.ts";
+import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { decodeReply, decodeRequest, encodeAnswer, encodeError, encodeRequestHead, type Envelope } from "./envelope.ts";
 import type { RequestIds } from "./deduplicate-commands.ts";
+import { Link } from "./link/link.ts";
+import { type CallTerms, TrackedCall } from "./link/liveness.ts";
 
 /** Handles calls to one path. An error that it throws is returned to the caller. */
 export type PeerHandler = (from: Peer, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;
@@ -96,6 +100,8 @@ export class PeerDispatcher {
 
 /** The maximum number of cached request heads per path. */
 const HEADS_MAX = 1024;
+/** The capacity of the cache of links. */
+const LINKS_MAX = 2048;
 
 /** Makes calls to other agents. */
 export class PeerClient {
@@ -105,8 +111,11 @@ export class PeerClient {
   readonly requestIds: RequestIds;
   /** Encoded request heads, by path and then by recipient. */
   readonly #heads = new Map<string, Map<string, Uint8Array>>();
+  readonly #links = new TwoGenerationCache<string, Link>(LINKS_MAX);
+  readonly #timers: Timers;
 
-  constructor(identity: PeerIdentity, peers: Peers, requestIds: RequestIds) {
+  constructor(identity: PeerIdentity, peers: Peers, requestIds: RequestIds, timers: Timers) {
+    this.#timers = timers;
     this.#identity = identity;
     this.#peers = peers;
     this.requestIds = requestIds;
@@ -114,12 +123,31 @@ export class PeerClient {
 
   /**
    * Calls an agent. `peer.id` may be "" to accept any agent at the address.
+   * @param terms a number stands for a small request with that `workMs`.
    * @throws OperationalError the peer's error; `unreachable` if the call certainly did not arrive; `timeout` or
    * `outcome-unknown` if it may have.
    */
-  async call(peer: Peer, path: string, body: Pieces, timeoutMs: number): Promise<Uint8Array> {
+  async call(peer: Peer, path: string, body: Pieces, terms: CallTerms | number): Promise<Uint8Array> {
     const request = join([this.#head(peer, path), ...listOf(body)]);
-    return decodeReply(await this.#peers.call(peer.address, path, request, timeoutMs, undefined, peer.datacenter));
+    const named: CallTerms = typeof terms === "number" ? { kind: "request", workMs: terms } : terms;
+    const call = new TrackedCall(this.linkTo(peer), this.#timers, named, request.length);
+    try {
+      const { address, datacenter } = peer;
+      const reply = await this.#peers.call(address, path, request, call.timeoutMs, undefined, datacenter, call);
+      call.answered();
+      return decodeReply(reply);
+    } finally {
+      call.end();
+    }
+  }
+
+  /** What is known of the link to an agent. */
+  linkTo({ address, datacenter }: Omit<Peer, "id">): Link {
+    let link = this.#links.get(address);
+    if (link !== undefined) return link;
+    link = new Link(() => this.#timers.now, datacenter !== undefined || address.includes("://"));
+    this.#links.set(address, link);
+    return link;
   }
 
   /** Returns the request head, which is the same for every call to one agent and path. */

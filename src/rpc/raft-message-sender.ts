@@ -1,11 +1,9 @@
-// Sends Raft messages to other servers in batches. Each peer has two lanes, each with one call in flight. One lane
-// carries entries, so the follower receives them in order. The other carries heartbeats, votes and responses, so they
-// never wait behind entries. The peer's immediate responses come back in the reply. A failed call is reported to the
-// Raft machine, which resends what it still needs. If a call hangs (a lost packet, a dead connection), the next one is
-// sent in parallel. After timeouts, calls get more time, or a starved server's replies would all come too late.
+// Sends Raft messages to other servers in batches. Each peer has two lanes. One carries entries, in order. The other
+// carries heartbeats, votes and responses, so they never wait behind entries. The peer's immediate responses come back
+// in the reply. A lane makes its next call as soon as the last one has left. If the transport cannot tell when that is,
+// the lane waits for the reply. Lost entries are reported to the Raft machine, which resends what it still needs.
 import { batchPieces, decodeBatch, encodeMessage } from "../codec/raft-message.ts";
-import type { Message } from "../raft/types.ts";
-import { OperationalError } from "../types/error.ts";
+import type { AppendEntries, Message } from "../raft/types.ts";
 import type { PeerClient } from "./peer-calls.ts";
 
 /** The path for Raft messages. The request and the reply each hold one batch. */
@@ -15,32 +13,36 @@ export interface MessageSenderOptions {
   readonly client: Pick<PeerClient, "call">;
   /** Returns a server's address, or null if it is unknown. */
   address(id: string): string | null;
-  /** Called when messages to this server were lost. */
+  /** Called when entries for this server were lost. */
   unreachable(id: string): void;
   /** Called with the error of a call. */
   failed?(id: string, error: unknown): void;
-  /** Called with the messages in a reply. */
+  /** Called with the messages in a reply, of which there may be none. */
   received(from: string, messages: readonly Message[]): void;
   /** Called when a server has replied to entries, or to a heartbeat if there are none. */
   replicated?(id: string, entries: number, tookMs: number): void;
   /** Monotonic milliseconds. */
   now(): number;
-  /** Returns the limits of both lanes to a server. */
-  limits(id: string): { readonly small: LaneLimits; readonly entries: LaneLimits };
+  pace(id: string): PeerPace;
 }
 
-/** The timeout of a call, and the time after which it counts as hanging. */
-export interface LaneLimits {
-  readonly timeoutMs: number;
+/** What to expect of a server. */
+export interface PeerPace {
+  /** How long it may work on a call of each lane. */
+  readonly controlMs: number;
+  readonly entriesMs: number;
+  /** After this time without a reply, a control call no longer holds up the next one. */
   readonly hangsMs: number;
 }
 
-/** The maximum number of calls in flight per lane. All but the newest are hanging. */
-const CALLS_MAX = 4;
-/** The limits of a lane double with each timeout, up to this many milliseconds for a call. */
-const STRETCHED_MAX_MS = 1000;
-
-/** The size limit of a batch. A larger message is sent alone. */
+/** The limits on a lane's calls in flight: of those that have left, and of those that hang. */
+const CALLS_MAX = 256;
+const HANGING_MAX = 4;
+/**
+ * The size limits of a batch. A larger message is sent alone. Small batches are acknowledged sooner, but a lane that
+ * waits for replies sends only one in each round trip.
+ */
+const PIPELINED_BYTES_MAX = 256 * 1024;
 const CALL_BYTES_MAX = 4 * 1024 * 1024;
 /** Queue limits per lane. Further messages are dropped, which Raft tolerates. */
 const LANE_BYTES_MAX = 64 * 1024 * 1024;
@@ -49,16 +51,22 @@ const LANE_MESSAGES_MAX = 4096;
 /** Queues and sends messages to all other servers. */
 export class MessageSender {
   readonly #options: MessageSenderOptions;
-  readonly #peers = new Map<string, PeerQueue>();
+  readonly #peers = new Map<string, { readonly control: Lane; readonly entries: Lane }>();
 
   constructor(options: MessageSenderOptions) {
     this.#options = options;
   }
 
-  send(to: string, message: Message): void {
-    let peer = this.#peers.get(to);
-    if (peer === undefined) this.#peers.set(to, (peer = new PeerQueue(this.#options, to)));
-    peer.push(message);
+  /** @param isInOrder it has entries, or would be refused if it overtook them (`Raft.isInOrder`). */
+  send(to: string, message: Message, isInOrder: boolean): void {
+    let lanes = this.#peers.get(to);
+    if (lanes === undefined) {
+      lanes = { control: new Lane(this.#options, to, "control"), entries: new Lane(this.#options, to, "bulk") };
+      this.#peers.set(to, lanes);
+    }
+    if (message.type !== "append-entries") lanes.control.push(message);
+    else if (isInOrder) lanes.entries.append(message);
+    else lanes.control.heartbeat(message);
   }
 
   /** Drops the queues of servers that are not in `ids`. */
@@ -68,41 +76,16 @@ export class MessageSender {
 
   /** Discards all queued messages. */
   stop(): void {
-    for (const peer of this.#peers.values()) peer.stop();
+    for (const { control, entries } of this.#peers.values()) {
+      control.stop();
+      entries.stop();
+    }
     this.#peers.clear();
   }
 }
 
-class PeerQueue {
-  readonly #small: Lane;
-  readonly #entries: Lane;
-
-  constructor(options: MessageSenderOptions, id: string) {
-    const { small, entries } = options.limits(id);
-    this.#small = new Lane(options, id, small);
-    this.#entries = new Lane(options, id, entries);
-  }
-
-  push(message: Message): void {
-    if (message.type !== "append-entries") this.#small.push(message);
-    else if (message.entries.length > 0) this.#entries.push(message);
-    // This heartbeat refers to entries still in flight. It would be rejected if it overtook them.
-    else if (message.prevIndex > this.#entries.startsAt) this.#entries.push(message);
-    else this.#small.heartbeat(message);
-  }
-
-  stop(): void {
-    this.#small.stop();
-    this.#entries.stop();
-  }
-}
-
-const startOf = (message: Message): number =>
-  message.type === "append-entries" ? message.prevIndex : Number.POSITIVE_INFINITY;
-
 interface Batch {
   readonly batch: readonly Uint8Array[];
-  readonly bytes: number;
   /** The number of log entries in it. Null if it has neither entries nor a heartbeat. */
   readonly entries: number | null;
 }
@@ -110,123 +93,138 @@ interface Batch {
 class Lane {
   readonly #options: MessageSenderOptions;
   readonly #id: string;
-  readonly #limits: LaneLimits;
+  readonly #kind: "control" | "bulk";
+  readonly #pace: PeerPace;
   #queue: Message[] = [];
   #bytes = 0;
-  /** The number of calls in flight, and when the newest started. */
   #calls = 0;
-  #startedMs = 0;
-  /** The newest call holds one oversized message, such as a restored state, and is expected to be slow. */
-  #isLarge = false;
-  /** The factor by which the limits have grown. */
-  #stretch = 1;
+  /** The newest call, until it has left or ended. */
+  #newest: { readonly startedMs: number } | null = null;
+  /** The transport has reported that the previous call left. */
+  #isPipelined = false;
+  #isDue = false;
+  /** The term and index at which the entries so far end. */
+  #end = { term: 0, index: 0 };
+  /** Counts how often the leader has started over. What becomes of earlier calls no longer matters then. */
+  #attempt = 0;
   #stopped = false;
-  /** The lowest `prevIndex` that is queued or in flight, or Infinity if there is none. */
-  startsAt: number = Number.POSITIVE_INFINITY;
 
-  constructor(options: MessageSenderOptions, id: string, limits: LaneLimits) {
+  constructor(options: MessageSenderOptions, id: string, kind: "control" | "bulk") {
     this.#options = options;
     this.#id = id;
-    this.#limits = limits;
+    this.#kind = kind;
+    this.#pace = options.pace(id);
   }
 
   push(message: Message): void {
     if (this.#stopped) return;
     if (this.#queue.length >= LANE_MESSAGES_MAX || this.#bytes >= LANE_BYTES_MAX) {
-      this.#options.unreachable(this.#id);
+      if (this.#kind === "bulk") this.#options.unreachable(this.#id);
       return;
     }
-    if (message.type === "append-entries") {
-      this.startsAt = Math.min(this.startsAt, message.prevIndex);
-      for (const { data } of message.entries) this.#bytes += data.length;
-    }
+    if (message.type === "append-entries") for (const { data } of message.entries) this.#bytes += data.length;
     this.#queue.push(message);
-    if (this.#calls === 0 || this.#isHanging) void this.#run();
+    this.#proceed();
   }
 
-  get #isHanging(): boolean {
-    if (this.#isLarge || this.#calls >= CALLS_MAX) return false;
-    return this.#options.now() - this.#startedMs >= this.#limits.hangsMs * this.#stretch;
+  /** Queues entries, or a probe for their loss. Any later message shows a loss as well as a queued probe would. */
+  append(message: AppendEntries): void {
+    const { term, prevIndex, entries } = message;
+    if (term !== this.#end.term || prevIndex < this.#end.index) this.#startOver();
+    this.#end = { term, index: prevIndex + entries.length };
+    if ((this.#queue.at(-1) as AppendEntries | undefined)?.entries.length === 0) this.#queue.pop();
+    this.push(message);
   }
 
   /** Queues a heartbeat, replacing a queued one with the same term and `prevIndex`. */
-  heartbeat(message: Extract<Message, { type: "append-entries" }>): void {
+  heartbeat(message: AppendEntries): void {
     const at = this.#queue.findIndex(
       (older) =>
         older.type === "append-entries" && older.term === message.term && older.prevIndex === message.prevIndex,
     );
-    if (at === -1) this.push(message);
-    else {
-      this.#queue[at] = message;
-      if (this.#isHanging) void this.#run();
-    }
+    if (at === -1) return this.push(message);
+    this.#queue[at] = message;
+    this.#proceed();
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#queue = [];
+    this.#startOver();
   }
 
-  async #run(): Promise<void> {
-    this.#calls += 1;
-    this.#startedMs = this.#options.now();
-    // Yield, so that messages sent in this turn share a batch.
-    await Promise.resolve();
-    while (this.#queue.length > 0) {
-      this.#startedMs = this.#options.now();
-      // Earlier batches have arrived. A heartbeat that refers only to them need not wait for this batch.
-      if (this.#calls === 1) this.startsAt = Math.min(...this.#queue.map(startOf));
-      await this.#call(this.#take());
-      this.#isLarge = false;
-    }
-    this.#calls -= 1;
-    if (this.#calls === 0) this.startsAt = Number.POSITIVE_INFINITY;
+  #startOver(): void {
+    this.#attempt += 1;
+    this.#queue = [];
+    this.#bytes = 0;
+  }
+
+  get #mayCall(): boolean {
+    if (this.#queue.length === 0) return false;
+    if (this.#newest === null) return this.#calls < CALLS_MAX;
+    const isHanging = this.#options.now() - this.#newest.startedMs >= this.#pace.hangsMs;
+    return this.#kind === "control" && isHanging && this.#calls < HANGING_MAX;
+  }
+
+  /** Yields first, so that the messages of this turn share a batch. */
+  #proceed(): void {
+    if (this.#isDue || !this.#mayCall) return;
+    this.#isDue = true;
+    void Promise.resolve().then(() => {
+      this.#isDue = false;
+      if (this.#mayCall) void this.#call(this.#take());
+    });
   }
 
   #take(): Batch {
+    const bytesMax = this.#isPipelined ? PIPELINED_BYTES_MAX : CALL_BYTES_MAX;
     const parts: Uint8Array[] = [];
     let bytes = 0;
     for (const message of this.#queue) {
       const encoded = encodeMessage(message);
-      if (parts.length > 0 && bytes + encoded.length > CALL_BYTES_MAX) break;
+      if (parts.length > 0 && bytes + encoded.length > bytesMax) break;
       parts.push(encoded);
       bytes += encoded.length;
     }
     let entries: number | null = null;
     for (const message of this.#queue.splice(0, parts.length))
       if (message.type === "append-entries") entries = (entries ?? 0) + message.entries.length;
-    this.#isLarge = bytes > CALL_BYTES_MAX;
-    this.#bytes = Math.max(0, this.#bytes - bytes);
-    if (this.#queue.length === 0) this.#bytes = 0;
-    return { batch: batchPieces(parts), bytes, entries };
+    this.#bytes = this.#queue.length === 0 ? 0 : Math.max(0, this.#bytes - bytes);
+    return { batch: batchPieces(parts), entries };
   }
 
-  async #call({ batch, bytes, entries }: Batch): Promise<void> {
-    const startedMs = this.#startedMs;
-    const { client, address, unreachable, received } = this.#options;
+  async #call({ batch, entries }: Batch): Promise<void> {
+    const { client, address, unreachable, received, now } = this.#options;
     const id = this.#id;
-    const at = address(id);
-    const timeoutMs = this.#limits.timeoutMs * Math.max(this.#stretch, bytes / CALL_BYTES_MAX);
-    let messages: readonly Message[] | null = null;
-    if (at !== null) {
-      try {
-        messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, timeoutMs));
-        const tookMs = this.#options.now() - startedMs;
-        if (tookMs < this.#limits.hangsMs) this.#stretch = Math.max(1, this.#stretch / 2);
-        if (entries !== null) this.#options.replicated?.(id, entries, tookMs);
-      } catch (error) {
-        const isTimeout = error instanceof OperationalError && error.code === "timeout";
-        if (isTimeout && 2 * this.#stretch * this.#limits.timeoutMs <= STRETCHED_MAX_MS) this.#stretch *= 2;
-        // After any error, treat the messages as lost.
-        if (!this.#stopped) this.#options.failed?.(id, error);
+    const kind = this.#kind;
+    const attempt = this.#attempt;
+    const call = (this.#newest = { startedMs: now() });
+    const release = (hasLeft: boolean): void => {
+      if (this.#newest === call) {
+        this.#newest = null;
+        this.#isPipelined = hasLeft;
       }
+      this.#proceed();
+    };
+    const workMs = kind === "control" ? this.#pace.controlMs : this.#pace.entriesMs;
+    const at = address(id);
+    let messages: readonly Message[] | null = null;
+    this.#calls += 1;
+    try {
+      const terms = { kind, workMs, sent: () => release(true) };
+      if (at !== null) messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, terms));
+    } catch (error) {
+      if (!this.#stopped) this.#options.failed?.(id, error);
     }
+    this.#calls -= 1;
+    release(false);
     if (this.#stopped) return;
-    if (messages === null) {
-      // The queued messages are about as old and would fail too.
-      this.#queue = [];
-      this.#bytes = 0;
-      unreachable(id);
-    } else if (messages.length > 0) received(id, messages);
+    if (messages !== null) {
+      if (entries !== null) this.#options.replicated?.(id, entries, now() - call.startedMs);
+      received(id, messages);
+    } else if (attempt === this.#attempt) {
+      // Queued entries would be refused, and other messages are about as old and would fail too.
+      this.#startOver();
+      if (kind === "bulk") unreachable(id);
+    }
   }
 }

@@ -1,5 +1,6 @@
 // The read replicas that a client agent asks first. It sticks to one, chosen at random, so agents spread over them. One
-// that fails or refuses gets a rest, and the read goes on to the next one or to a voter without a pause.
+// that fails or refuses gets a rest, and the read goes on to the next one or to a voter without a pause. One that is
+// much farther away than the agent's server, or than another replica, is passed over.
 //
 // Reads and writes now go to different servers. So after any other server has answered, the replica must first catch
 // up with the leader ("current"). A stale read there then shows this agent's own writes, and never goes back.
@@ -8,16 +9,25 @@ import { OperationalError } from "../types/error.ts";
 import { SILENT, whileUpstream } from "./forward-in-datacenter.ts";
 import type { Freshness } from "./forward-request.ts";
 import type { Peer } from "./peer-calls.ts";
-import type { ReadReplicas } from "./route-dependencies.ts";
+import type { ReadReplicas, Upstream } from "./route-dependencies.ts";
 import { ServerList, type ServerListOptions } from "./server-list.ts";
+import { isFarther, NEAR_MS } from "./server-search.ts";
 
 /** How long a read replica gets no reads after a failure. It must then answer a ping. */
 const REST_MS = 2000;
+
+/** Dependencies of `ReadReplicaList`. */
+export interface ReadReplicaListOptions extends ServerListOptions {
+  /** Where reads go otherwise. */
+  upstream?(): Pick<Upstream, "peer" | "doubt">;
+}
 
 /** The read replicas of one client agent. */
 export class ReadReplicaList implements ReadReplicas {
   readonly #timers: Timers;
   readonly #ping: ServerListOptions["ping"];
+  readonly #roundTripMs: (peer: Peer) => number | null;
+  readonly #upstream: ReadReplicaListOptions["upstream"];
   /** It keeps the order, and ends the calls to a replica that has stalled or left. */
   readonly #list: ServerList;
   readonly #resting = new Map<string, Timer>();
@@ -28,7 +38,9 @@ export class ReadReplicaList implements ReadReplicas {
   #isShuffled = false;
   #isStopped = false;
 
-  constructor({ timers, random, ping }: ServerListOptions) {
+  constructor({ timers, random, ping, roundTripMs = () => null, upstream }: ReadReplicaListOptions) {
+    this.#roundTripMs = roundTripMs;
+    this.#upstream = upstream;
     this.#timers = timers;
     this.#ping = ping;
     this.#list = new ServerList({ timers, random, ping });
@@ -50,14 +62,14 @@ export class ReadReplicaList implements ReadReplicas {
   }
 
   get isAny(): boolean {
-    return this.#list.peers.some(({ id }) => !this.#resting.has(id));
+    return this.#list.peers.some((peer) => this.#isFit(peer));
   }
 
   async read<T>(ask: (peer: Peer, onlyIf: Freshness) => Promise<T>, otherwise: () => Promise<T>): Promise<T> {
     // A rest may end during a slow read, so each is asked only once.
     const tried = new Set<string>();
     for (;;) {
-      const peer = this.#list.peers.find(({ id }) => !this.#resting.has(id) && !tried.has(id));
+      const peer = this.#list.peers.find((each) => this.#isFit(each) && !tried.has(each.id));
       if (peer === undefined) return await otherwise();
       tried.add(peer.id);
       try {
@@ -75,6 +87,18 @@ export class ReadReplicaList implements ReadReplicas {
     if (this.#list.peers.length === 0) return;
     const count = (): void => void (this.#answers += 1);
     reply.then(count, count);
+  }
+
+  #isFit(peer: Peer): boolean {
+    if (this.#resting.has(peer.id)) return false;
+    const roundTripMs = this.#roundTripMs(peer);
+    if ((roundTripMs ?? 0) <= NEAR_MS) return true;
+    const upstream = this.#upstream?.();
+    const voter = upstream?.peer ?? null;
+    // An agent that only reads would never measure its server.
+    if (voter !== null && this.#roundTripMs(voter) === null) upstream?.doubt(voter);
+    const others = [...this.#list.peers.filter(({ id }) => !this.#resting.has(id)), ...(voter === null ? [] : [voter])];
+    return !others.some((other) => isFarther(roundTripMs, this.#roundTripMs(other)));
   }
 
   async #readAt<T>(peer: Peer, ask: (peer: Peer, onlyIf: Freshness) => Promise<T>): Promise<T> {

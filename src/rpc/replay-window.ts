@@ -26,6 +26,30 @@ export class ReplayWindow {
   }
 }
 
+/** How many later large calls from the same sender may overtake a large call. */
+const LARGE_MAX = 1024;
+
+/**
+ * The record of one sender's large calls. A counter also counts what a sender sends to others, so a busy one passes
+ * the window while a large call is still crossing a thin link. This lists the highest counters instead.
+ */
+export class ReplayList {
+  /** In ascending order. */
+  readonly #seen: number[] = [];
+  /** The highest counter that is no longer listed. */
+  #floor = -1;
+
+  /** As `ReplayWindow.take`. */
+  take(counter: number): boolean {
+    const seen = this.#seen;
+    const before = seen.findLastIndex((each) => each <= counter);
+    if (counter <= this.#floor || seen[before] === counter) return false;
+    seen.splice(before + 1, 0, counter);
+    if (seen.length > LARGE_MAX) this.#floor = seen.shift()!;
+    return true;
+  }
+}
+
 class ReplayBits {
   readonly #bits = new Uint32Array(WORDS);
   #highest = -1;

@@ -14,6 +14,10 @@ export interface Upstream {
   isLost(peer: Peer): boolean;
   /** True if a lost peer still accepts connections, so that it may yet answer. */
   isStalled?(peer: Peer): boolean;
+  /** True if this agent has left the peer for a server that has a leader. The peer still answers what it holds. */
+  isLeft?(peer: Peer): boolean;
+  /** Reports that the peer has said that there is no leader. */
+  leaderless?(peer: Peer): void;
   /** Reports that a call to the peer got no reply. */
   failed(peer: Peer): void;
   /** Reports that a call to the peer is taking long, so that its health can be checked. */
@@ -53,6 +57,8 @@ export interface LocalServer {
   readonly readable: boolean;
   /** This server leads and has applied everything from earlier terms. */
   readonly leading: boolean;
+  /** The id of the leader, if this server knows one. */
+  readonly leader: string | null;
   /** This server is the only one in its group. */
   readonly alone: boolean;
   readonly reads: {

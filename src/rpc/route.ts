@@ -409,14 +409,13 @@ export class Route {
     const { isWrite, here, call } = handling;
     const { endpoint, read } = request;
     const { readReplicas } = options.upstream;
-    const failed = (peer: Peer, error: unknown): void => void (isHungUp(error) || options.callFailed?.(peer));
     const send = (peer: Peer): T | Promise<T> => {
       // A follower answers queries itself. It only needs to know a leader.
       if (server !== null && endpoint.kind === "query") return here(server);
       const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
       const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
       const reply = call({ client, peer, leaderOnly: server !== null, holdMs, timeoutMs }, request);
-      if (server === null) reply.catch((error: unknown) => failed(peer, error));
+      if (server === null) this.#observe(peer, reply, isRemote);
       if (!isRemote) readReplicas?.bypassed(reply);
       if (endpoint.kind === "action" && endpoint.endsWithServer) return whileUpstream(options, peer, isWrite, reply);
       // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
@@ -431,9 +430,25 @@ export class Route {
     const timeoutMs = options.limits.settings.rpcClientTimeoutMs;
     return readReplicas.read((peer, onlyIf) => {
       const reply = call({ client, peer, leaderOnly: false, holdMs: 0, timeoutMs, onlyIf }, request);
-      reply.catch((error: unknown) => failed(peer, error));
+      reply.catch((error: unknown) => this.#callFailed(peer, error));
       return reply;
     }, toUpstream);
+  }
+
+  /** Tells a client agent's upstream if a reply shows that its server has no leader. */
+  #observe(peer: Peer, reply: Promise<unknown>, isRemote: boolean): void {
+    const leaderless = (): void => void (isRemote || this.#options.upstream.leaderless?.(peer));
+    reply.then(
+      (answer) => (answer as Partial<Answer<unknown>> | null)?.knownLeader === false && leaderless(),
+      (error: unknown) => {
+        this.#callFailed(peer, error);
+        if (error instanceof OperationalError && error.code === "no-leader") leaderless();
+      },
+    );
+  }
+
+  #callFailed(peer: Peer, error: unknown): void {
+    if (!isHungUp(error)) this.#options.callFailed?.(peer);
   }
 
   async #deliverRemote<Q extends AnyRequest, T>(

@@ -12,7 +12,9 @@ import type { CipherKey, Platform } from "../platform.ts";
 import { assert } from "../util/assert.ts";
 import { concat, equal, hex, utf8 } from "../util/bytes.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
-import { ReplayWindow } from "./replay-window.ts";
+import { LOWEST_BYTES_PER_MS } from "./link/link.ts";
+import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
+import { ReplayList, ReplayWindow } from "./replay-window.ts";
 import {
   decodeSealed,
   encodeHead,
@@ -73,8 +75,8 @@ export const NOBODY: Uint8Array = new Uint8Array(BOOT_ID_BYTES);
 
 /** The maximum clock skew between two agents. */
 export const CLOCK_SKEW_MS = 60_000;
-/** The slowest transfer rate allowed for, since a large call takes longer to arrive. */
-const SLOWEST_BYTES_PER_MS = 1024;
+/** A large call may take longer to arrive, but not longer than this. */
+const TRANSFER_MS_MAX = 3_600_000;
 /**
  * The capacity of the cache of runs, of which the most recently seen half is retained. A run has an entry for each key
  * that it uses, so 5,000 agents need 10,000 during a rotation, and 15,000 if they all restart as well.
@@ -87,6 +89,7 @@ const BOOT_LABEL = utf8("proconsul life ");
 interface Boot {
   readonly key: CipherKey;
   window: ReplayWindow | null;
+  large: ReplayList | null;
 }
 
 /** A decrypted body, and the run that sealed it. */
@@ -227,7 +230,7 @@ export class Seal {
    */
   #bootOf({ cacheKey, bootKey: key }: Opened): Boot {
     let boot = this.#boots.get(cacheKey);
-    if (boot === undefined) this.#boots.set(cacheKey, (boot = { key, window: null }));
+    if (boot === undefined) this.#boots.set(cacheKey, (boot = { key, window: null, large: null }));
     return boot;
   }
 
@@ -235,11 +238,13 @@ export class Seal {
   #judge(message: SealedMessage, opened: Opened): OpenedRequest["outcome"] {
     if (!equal(message.to, this.bootId)) return "other-target";
     const lateMs = this.#platform.wall() - message.timeMs;
-    const latestMs = CLOCK_SKEW_MS + message.sealed.length / SLOWEST_BYTES_PER_MS;
-    if (lateMs < -CLOCK_SKEW_MS || lateMs > latestMs) return "clock";
+    const isLarge = message.sealed.length > SMALL_BYTES_MAX;
+    const transferMs = isLarge ? Math.min(TRANSFER_MS_MAX, message.sealed.length / LOWEST_BYTES_PER_MS) : 0;
+    if (lateMs < -CLOCK_SKEW_MS || lateMs > CLOCK_SKEW_MS + transferMs) return "clock";
     const boot = this.#bootOf(opened);
-    boot.window ??= new ReplayWindow();
-    return boot.window.take(message.counter) ? "opened" : "replay";
+    // The size is authenticated, so a replay meets the same record as its original.
+    const seen = isLarge ? (boot.large ??= new ReplayList()) : (boot.window ??= new ReplayWindow());
+    return seen.take(message.counter) ? "opened" : "replay";
   }
 }
 

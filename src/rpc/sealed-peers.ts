@@ -6,7 +6,7 @@
 //
 // A call that cannot be decrypted gets an unencrypted one-byte reason, the same for every decryption failure. A call
 // that is decrypted but refused (clock skew, replay) gets a sealed error. Both sides log refusals, with a rate limit.
-import type { Peers, Platform } from "../platform.ts";
+import type { CallTracker, Peers, Platform } from "../platform.ts";
 import { type ErrorSubcode, OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
@@ -64,6 +64,14 @@ interface Target {
   readonly version: number;
 }
 
+/** The call has not left when its probe has. */
+const forProbe = (tracker: CallTracker): CallTracker => ({
+  kind: tracker.kind,
+  link: tracker.link,
+  carriedBy: (carrier) => tracker.carriedBy(carrier),
+  sent: () => {},
+});
+
 /** Seals outgoing calls and opens their replies. */
 export class SealedPeers implements Peers {
   readonly #peers: Peers;
@@ -83,20 +91,24 @@ export class SealedPeers implements Peers {
     timeoutMs: number,
     sending?: () => void,
     datacenter?: string,
+    tracker?: CallTracker,
   ): Promise<Uint8Array> {
     const { seal, now } = this.#options;
     const endMs = now() + timeoutMs;
     /** How many of our keys the peer has rejected. */
     let lacking = 0;
     for (let tries = 0; tries < TRIES; tries += 1) {
-      const leftMs = endMs - now();
+      // A reply to a probe is progress, so a tracked call gets its whole time again.
+      const leftMs = tracker === undefined ? endMs - now() : timeoutMs;
       if (leftMs <= 0) break;
       const { ring, version } = seal;
       const known = this.#targets.get(address);
       const target = known?.version === version ? known : null;
       const key = target?.key ?? (ring[lacking % ring.length] as RingKey);
       const request = await seal.request(path, target?.bootId ?? NOBODY, target === null ? EMPTY : body, key);
-      const answer = await this.#exchange(address, path, request, target, leftMs, sending, datacenter);
+      const tracked = target === null && tracker !== undefined ? forProbe(tracker) : tracker;
+      const reply = this.#peers.call(address, path, request.bytes, leftMs, sending, datacenter, tracked);
+      const answer = await this.#open(address, path, request, target, reply);
       if (typeof answer === "number") {
         // During key rotation the peer may not have the newest key yet, so try the next one.
         lacking += 1;
@@ -119,18 +131,16 @@ export class SealedPeers implements Peers {
     );
   }
 
-  async #exchange(
+  async #open(
     address: string,
     path: string,
     request: SealedRequest,
     target: Target | null,
-    timeoutMs: number,
-    sending: (() => void) | undefined,
-    datacenter: string | undefined,
+    replying: Promise<Uint8Array>,
   ): Promise<OpenedAnswer | number> {
     let reply: Uint8Array;
     try {
-      reply = await this.#peers.call(address, path, request.bytes, timeoutMs, sending, datacenter);
+      reply = await replying;
     } catch (error) {
       // A probe has no effect, so the real call certainly did not arrive.
       if (target !== null || !(error instanceof OperationalError)) throw error;
@@ -180,6 +190,8 @@ export class SealedDispatcher {
   readonly #handle: CallHandler;
   readonly #options: SealedOptions;
   readonly #takesClear: boolean;
+  /** By sender, the newest call that is being opened. */
+  readonly #opening = new Map<string, Promise<unknown>>();
 
   /** @param takesClear whether to accept unencrypted calls too (`encrypt_verify_incoming` is false). */
   constructor(handle: CallHandler, options: SealedOptions, takesClear: boolean) {
@@ -198,7 +210,19 @@ export class SealedDispatcher {
 
   async #open(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     const { seal, refusals } = this.#options;
-    const request = await seal.openRequest(path, bytes);
+    // A large call takes longer to open. Raft would refuse the entries of a small one that overtook it.
+    const earlier = this.#opening.get(from);
+    const own = seal.openRequest(path, bytes);
+    const opening =
+      earlier === undefined
+        ? own
+        : earlier.then(
+            () => own,
+            () => own,
+          );
+    this.#opening.set(from, opening);
+    const request = await opening;
+    if (this.#opening.get(from) === opening) this.#opening.delete(from);
     if (request === "not-ours") {
       refusals.note(from, "No installed keys could decrypt the message: the caller has a different `encrypt` key");
       return encodeNotice(NOT_OURS);

@@ -14,11 +14,9 @@ import { type OpenAnswers, PAGE, PageReader } from "./forward-in-pages.ts";
 import {
   BATCH,
   type BatchOutcome,
-  BILLED,
   FORWARD_PATH,
   type Freshness,
   PAST_SUFFIX,
-  PING_PATH,
   unknownEndpoint,
   type WireReply,
   type WireRequest,
@@ -27,7 +25,9 @@ import { notLeader } from "./errors.ts";
 import type { Gate } from "./acl-gate.ts";
 import { HANG_UP, type OnGone, OpenQueries } from "./hang-up.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
+import type { CallTerms } from "./link/liveness.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
+import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH } from "./ping.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
 import {
   type ActionRequest,
@@ -44,8 +44,8 @@ import {
 import type { Route } from "./route.ts";
 import { answerIdleQueries, IDLE_QUERIES, type IdleQueryHost } from "./serve-idle-queries.ts";
 
-const PAGE_TIMEOUT_MS = 10_000;
-const PROBE_TIMEOUT_MS = 1000;
+const PAGE_CALL: CallTerms = { kind: "bulk", workMs: 10_000, isOpenEnded: true };
+const PROBE_CALL: CallTerms = { kind: "request" };
 
 /** Runs requests. */
 export interface Answerer {
@@ -80,7 +80,8 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   const open = new OpenQueries();
   dispatcher.serve(PING_PATH, () => {
     const { topology } = host.route;
-    return topology.sleeps?.(topology.datacenter) === true ? Uint8Array.of(BILLED) : new Uint8Array(0);
+    if (topology.sleeps?.(topology.datacenter) === true) return Uint8Array.of(BILLED);
+    return Uint8Array.of(host.server.leader === null ? NO_LEADER : HAS_LEADER);
   });
   dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
@@ -126,18 +127,18 @@ function answerPage(
   from: string,
 ): Uint8Array | Promise<Uint8Array> {
   if (others !== undefined && Array.isArray(args)) {
-    const ask = (peer: Peer, page: unknown, timeoutMs: number): Promise<Uint8Array> =>
-      others.client.call(peer, FORWARD_PATH, encode({ name: PAGE, args: page, token, agent: from }), timeoutMs);
+    const ask = (peer: Peer, page: unknown, terms: CallTerms): Promise<Uint8Array> =>
+      others.client.call(peer, FORWARD_PATH, encode({ name: PAGE, args: page, token, agent: from }), terms);
     // A server that knows pages refuses this id. A released one says that the call is unsupported.
     const knowsPages = (peer: Peer): Promise<boolean> =>
-      ask(peer, [""], PROBE_TIMEOUT_MS).then(
+      ask(peer, [""], PROBE_CALL).then(
         () => false,
         (error: OperationalError) => error.isAnswer && error.code === "refused",
       );
     if (args.length === 0)
       return Promise.all(others.servers().map(knowsPages)).then((all) => encode({ value: all.every(Boolean) }));
     const holder = others.servers().find(({ id }) => typeof args[0] === "string" && args[0].startsWith(`${id}/`));
-    if (holder !== undefined) return ask(holder, args, PAGE_TIMEOUT_MS);
+    if (holder !== undefined) return ask(holder, args, PAGE_CALL);
   }
   return answers.page(args, {
     agentId: admits === undefined && typeof agent === "string" ? agent : from,

@@ -2,24 +2,30 @@
 // reused and reads do not go back in time. A server that fails or stalls moves to the end; a ping detects a stall long
 // before gossip does. The list is shuffled every few minutes to spread the load as servers come and go
 // (https://developer.hashicorp.com/consul/docs/architecture/control-plane#client-agents).
+// The agent also leaves a server that has no leader or is far away, but only for one that it has found to be better.
 // Read replicas come last, so they get writes only while the voters fail. For reads, see read-replica-list.ts.
 import type { Timer, Timers } from "../host/timers.ts";
 import type { Random } from "../util/random.ts";
 import type { ReadReplicas, Upstream } from "./route-dependencies.ts";
 import { ChangeSignal } from "./change-signal.ts";
 import type { Peer } from "./peer-calls.ts";
+import { isFarther, NEAR_MS, ServerSearch } from "./server-search.ts";
 
 /** The interval between shuffles, plus up to 50% jitter. */
 const REBALANCE_MS = 120_000;
 /** How soon after a failure the voters come before the read replicas again. */
 const VOTERS_FIRST_MS = 2000;
+/** The longest pause in the search for a server with a leader. It lets a session with the shortest TTL survive. */
+const LED_SEARCH_MS = 5000;
 
 /** Dependencies of `ServerList`. */
 export interface ServerListOptions {
   readonly timers: Timers;
   readonly random: Random;
-  /** Resolves when the server replies. Rejects after a short timeout. */
+  /** As `ping` in ping.ts: resolves to whether the server has a leader, if it says so. */
   ping(peer: Peer): Promise<unknown>;
+  /** Null if it has not been measured lately. */
+  roundTripMs?(peer: Peer): number | null;
   /** As `Platform.knock`. */
   probe?(peer: Peer, told: (isOpen: boolean) => void): void;
   readonly readReplicas?: ReadReplicas;
@@ -33,8 +39,13 @@ export class ServerList implements Upstream {
   readonly #ping: (peer: Peer) => Promise<unknown>;
   readonly #probe: ServerListOptions["probe"];
   readonly #changed: ChangeSignal;
-  /** Ids of servers that are being pinged, each with whether it has replied to another call since. */
-  readonly #doubted = new Map<string, boolean>();
+  readonly #roundTripMs: (peer: Peer) => number | null;
+  readonly #ledSearch: ServerSearch;
+  readonly #nearSearch: ServerSearch;
+  /** Ids of servers that are being pinged. */
+  readonly #doubted = new Set<string>();
+  /** The id of the server that was last left for its lack of a leader. */
+  #leftId: string | null = null;
   /** Ids of servers that did not answer, each with whether it still accepts connections. */
   readonly #silent = new Map<string, boolean>();
   #peers: Peer[] = [];
@@ -42,12 +53,15 @@ export class ServerList implements Upstream {
   #returnTimer: Timer | null = null;
   #isStopped = false;
 
-  constructor({ timers, random, ping, probe, readReplicas }: ServerListOptions) {
+  constructor({ timers, random, ping, roundTripMs = () => null, probe, readReplicas }: ServerListOptions) {
     if (readReplicas !== undefined) this.readReplicas = readReplicas;
     this.#timers = timers;
     this.#random = random;
     this.#ping = ping;
     this.#probe = probe;
+    this.#roundTripMs = roundTripMs;
+    this.#ledSearch = new ServerSearch(timers, random, LED_SEARCH_MS);
+    this.#nearSearch = new ServerSearch(timers, random, REBALANCE_MS);
     this.#changed = new ChangeSignal(timers);
   }
 
@@ -98,20 +112,29 @@ export class ServerList implements Upstream {
     return this.#silent.get(id) === true;
   }
 
+  isLeft({ id }: Peer): boolean {
+    return id === this.#leftId && id !== this.peer?.id;
+  }
+
+  leaderless(peer: Peer): void {
+    // The server is asked last, since an election may have ended meanwhile.
+    const isBetter = async (other: Peer): Promise<boolean> =>
+      (await this.#ping(other)) === true && (await this.#ping(peer)) !== true;
+    this.#search(this.#ledSearch, peer, isBetter);
+  }
+
   doubt(peer: Peer): void {
     const { id } = peer;
     if (this.#doubted.has(id)) return;
-    this.#doubted.set(id, false);
+    this.#doubted.add(id);
     this.#ping(peer).then(
-      () => {
+      (hasLeader) => {
         this.#doubted.delete(id);
+        if (hasLeader === false) this.leaderless(peer);
         this.answered(peer);
       },
       () => {
-        const isBusy = this.#doubted.get(id) === true;
         this.#doubted.delete(id);
-        // Abandoned calls would come back as retries, and add to its load. But it may have frozen since that reply.
-        if (isBusy && !this.#isStopped) return this.doubt(peer);
         this.#silent.set(id, false);
         if (!this.#isStopped) this.#probe?.(peer, (isOpen) => this.#silent.has(id) && this.#silent.set(id, isOpen));
         this.failed(peer);
@@ -121,9 +144,12 @@ export class ServerList implements Upstream {
   }
 
   /** Reports that a server has replied to a ping or to another call. */
-  answered({ id }: Peer): void {
-    if (this.#doubted.has(id)) this.#doubted.set(id, true);
-    this.#silent.delete(id);
+  answered(peer: Peer): void {
+    this.#silent.delete(peer.id);
+    if ((this.#roundTripMs(peer) ?? 0) <= NEAR_MS) return;
+    const isBetter = async (other: Peer): Promise<boolean> =>
+      (await this.#ping(other)) !== false && isFarther(this.#roundTripMs(peer), this.#roundTripMs(other));
+    this.#search(this.#nearSearch, peer, isBetter);
   }
 
   failed(peer: Peer): void {
@@ -141,6 +167,25 @@ export class ServerList implements Upstream {
     return this.#changed.untilChange(timeoutMs);
   }
 
+  /** Moves from the server in use to another voter, if the search finds a better one. */
+  #search(search: ServerSearch, from: Peer, isBetter: (other: Peer) => Promise<boolean>): void {
+    if (this.#isStopped || !search.isDue || this.peer?.id !== from.id) return;
+    const others = this.#peers.filter(({ id, isReadReplica }) => id !== from.id && isReadReplica !== true);
+    const nearFirst = others.toSorted((a, b) => Number(this.#isFar(a)) - Number(this.#isFar(b)));
+    void search.next(nearFirst, isBetter).then((found) => {
+      const better = this.#peers.find(({ id }) => id === found?.id);
+      if (better === undefined || this.peer?.id !== from.id) return;
+      this.#peers = [better, ...this.#peers.filter((peer) => peer !== better)];
+      this.#silent.delete(better.id);
+      this.#leftId = search === this.#ledSearch ? from.id : null;
+      this.#changed.tell();
+    });
+  }
+
+  #isFar(peer: Peer): boolean {
+    return this.#peers.some((other) => isFarther(this.#roundTripMs(peer), this.#roundTripMs(other)));
+  }
+
   /** A read replica may have moved to the front, or be the only server that is not silent. */
   #returnToVoters(): void {
     if (this.#isStopped || this.#returnTimer?.pending === true) return;
@@ -153,11 +198,13 @@ export class ServerList implements Upstream {
   }
 
   #shuffle(): void {
+    const far = new Set(this.#peers.filter((peer) => this.#isFar(peer)));
     for (let at = this.#peers.length - 1; at > 0; at -= 1) {
       const other = this.#random.below(at + 1);
       [this.#peers[at], this.#peers[other]] = [this.#peers[other] as Peer, this.#peers[at] as Peer];
     }
-    this.#peers.sort(votersFirst);
+    this.#peers.sort((a, b) => votersFirst(a, b) || Number(far.has(a)) - Number(far.has(b)));
+    this.#leftId = null;
     // Unresponsive servers get no calls, so only a ping can show that they are back.
     for (const peer of this.#peers) if (this.#silent.has(peer.id)) this.doubt(peer);
     this.#changed.tell();

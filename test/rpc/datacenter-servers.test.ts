@@ -80,39 +80,19 @@ test("remote datacenter: a server's earlier failure does not abort a later reque
   assert.match(servers.lost(peer, 40_000) ?? "", /no answer in time/);
 });
 
-test("remote datacenter: a timeout does not count against a server that has responded since", async () => {
+test("remote datacenter: one call's timeout ends no other call, unless a ping fails too", async () => {
   let answers = true;
   const { servers, state } = makeServers([server("s1", true)], () => answers);
   const peer = (await servers.choose()) as Peer;
   state.nowMs = 10_000;
-  servers.answered(peer);
-  servers.failed(peer, "no answer in time", 5_000);
+  servers.late(peer, "no answer in time");
+  assert.equal(servers.lost(peer, 0), null);
   await settled();
   assert.equal(servers.lost(peer, 0), null);
   assert.equal(servers.isSilent, false);
   answers = false;
-  servers.failed(peer, "no answer in time", 5_000);
+  servers.late(peer, "no answer in time");
   await settled();
   assert.equal(servers.isSilent, true, "it was asked again, and did not answer");
-});
-
-test("remote datacenter: a lost ping does not count against a server that answered another call meanwhile", async () => {
-  let lose: (() => void) | null = null;
-  const known = [server("s1", true)];
-  let nowMs = 0;
-  const servers = new DatacenterServers({
-    timers: new Timers({ now: () => nowMs, wakeAt: () => {} }),
-    random: new Random(1),
-    now: () => nowMs,
-    ping: () => new Promise((_, reject) => (lose = () => reject(new Error("no answer in time")))),
-    known: () => known,
-  });
-  const peer = known[0]?.peer as Peer;
-  servers.failed(peer, "broken");
-  const chosen = servers.choose();
-  nowMs = 1;
-  servers.answered(peer);
-  (lose as (() => void) | null)?.();
-  assert.equal((await chosen).id, "s1");
-  assert.equal(servers.isSilent, false);
+  assert.notEqual(servers.lost(peer, 0), null);
 });

@@ -22,7 +22,7 @@ describe("long lists between agents", () => {
   let onCall: (call: WireRequest) => unknown = () => {};
 
   const text = async (node: Node, method: string, path: string, body?: string): Promise<string> => {
-    const reply = await cluster.run(node.fetch(method, `/v1/${path}`, body));
+    const reply = await cluster.run(node.fetch(method, `/v1/${path}`, body), 400_000);
     assert.equal(reply.status, 200, reply.text);
     return `${reply.header("x-consul-index")} ${reply.text}`;
   };
@@ -80,7 +80,7 @@ describe("long lists between agents", () => {
   test("paged RPC: a caller repeats the query if its pages expire, and gets a complete answer", async () => {
     betweenPages(async () => {
       await server!.fetch("PUT", "/v1/kv/k/0", "new");
-      await new Promise<void>((resolve) => cluster.at(cluster.nowMs + 16_000, resolve));
+      await new Promise<void>((resolve) => cluster.at(cluster.nowMs + 301_000, resolve));
     });
     const tree = JSON.stringify([{ KV: { Verb: "get-tree", Key: "k/" } }]);
     assert.equal(await text(client!, "PUT", "txn", tree), await text(server!, "PUT", "txn", tree));
@@ -121,9 +121,9 @@ describe("long lists between agents", () => {
     await assert.rejects(page(id), /not open/);
   });
 
-  test("paged RPC: a server holds at most 64 paged answers, and expires unread answers", async () => {
+  test("paged RPC: a server holds at most 64 paged answers, and expires unread answers if it needs room", async () => {
     onCall = () => {};
-    await cluster.advance(16_000);
+    await cluster.advance(301_000);
     // A caller that has read all pages leaves nothing open.
     await text(client!, "GET", "kv/k/?recurse");
     await cluster.advance(100);
@@ -134,8 +134,11 @@ describe("long lists between agents", () => {
     await page(ids[0]!);
     await cluster.advance(10_000);
     await page(ids[0]!);
-    await assert.rejects(page(ids[1]!), /not open/);
     assert.equal((await call(query)).value.length, TURN_ROWS);
+    await assert.rejects(page(ids[1]!), /not open/);
+    await page(ids[2]!);
+    await cluster.advance(301_000);
+    await assert.rejects(page(ids[2]!), /not open/);
   });
 });
 

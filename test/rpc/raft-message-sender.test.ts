@@ -1,8 +1,10 @@
-// Which Raft messages to a server must wait for earlier ones.
+// Which Raft messages to a server must wait for earlier ones, and which losses make the leader start over.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { decodeBatch, encodeBatch } from "../../src/codec/raft-message.ts";
 import type { AppendEntries } from "../../src/raft/types.ts";
+import type { CallTerms } from "../../src/rpc/link/liveness.ts";
 import { MessageSender } from "../../src/rpc/raft-message-sender.ts";
 import { join, listOf } from "../../src/util/pieces.ts";
 
@@ -13,53 +15,80 @@ function append(prevIndex: number, bytes: number | null): AppendEntries {
   return { type: "append-entries", term: 1, prevIndex, prevTerm: 1, commit: 0, round: 1, leaseMs: 0, entries };
 }
 
-test("Raft heartbeats are not delayed by a large entry that directly follows another entry", async () => {
-  const calls: { first: number; answer: () => void }[] = [];
-  const limits = { timeoutMs: 1000, hangsMs: 100 };
+/** A sender whose calls the test ends. `said` has the kind of each, and the `prevIndex` of its messages. */
+function start() {
+  const calls: { said: string; leave(): void; answer(): void; fail(): void }[] = [];
+  const lost = { count: 0 };
   const sender = new MessageSender({
     client: {
-      call: (_peer, _path, batch) =>
-        new Promise((resolve) => {
-          const [first] = decodeBatch(join(listOf(batch))) as AppendEntries[];
-          calls.push({ first: first!.prevIndex, answer: () => resolve(encodeBatch([])) });
+      call: (_peer, _path, batch, terms) =>
+        new Promise((resolve, reject) => {
+          const { kind, sent } = terms as CallTerms;
+          const indexes = (decodeBatch(join(listOf(batch))) as AppendEntries[]).map(({ prevIndex }) => prevIndex);
+          calls.push({
+            said: `${kind} ${indexes}`,
+            leave: sent!,
+            answer: () => resolve(encodeBatch([])),
+            fail: reject,
+          });
         }),
     },
     address: () => "s2:8300",
-    unreachable: () => assert.fail("nothing got lost"),
+    unreachable: () => (lost.count += 1),
     received: () => {},
     now: () => 0,
-    limits: () => ({ small: limits, entries: limits }),
+    pace: () => ({ controlMs: 1000, entriesMs: 2000, hangsMs: 100 }),
   });
-  const turn = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
+  const send = (prevIndex: number, bytes: number | null, isInOrder = bytes !== null) => {
+    sender.send("s2", append(prevIndex, bytes), isInOrder);
+    return turn();
+  };
+  return { calls, lost, send, said: () => turn().then(() => calls.map(({ said }) => said)) };
+}
 
-  sender.send("s2", append(5, 10));
-  await turn();
-  sender.send("s2", append(6, 5 * 1024 * 1024));
+test("Raft heartbeats are not delayed by a large entry that directly follows another entry", async () => {
+  const { calls, send, said } = start();
+  await send(5, 10);
+  await send(6, 5 * 1024 * 1024);
   calls[0]!.answer();
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6"]);
+  await send(6, null);
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6", "control 6"]);
+});
+
+test("entries follow as soon as the previous call has left, and otherwise wait for its reply", async () => {
+  const { calls, send, said } = start();
+  for (const index of [5, 6, 7]) await send(index, 10);
+  assert.deepEqual(await said(), ["bulk 5"]);
+  calls[0]!.leave();
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6,7"]);
+});
+
+test("a lost heartbeat does not make the leader send entries again, and lost entries do so once", async () => {
+  const { calls, lost, send, said } = start();
+  await send(5, 10);
+  calls[0]!.leave();
+  await send(6, 10);
+  await send(7, 10);
+  await send(5, null);
+  calls[2]!.fail();
   await turn();
-  assert.deepEqual(
-    calls.map(({ first }) => first),
-    [5, 6],
-  );
-  // The follower has confirmed entry 6 by now.
-  sender.send("s2", append(6, null));
-  await turn();
-  assert.equal(calls.length, 3, "the heartbeat is on its way beside the large entry");
-  sender.stop();
+  assert.equal(lost.count, 0);
+  calls[0]!.fail();
+  calls[1]!.fail();
+  assert.deepEqual([await said(), lost.count], [["bulk 5", "bulk 6", "control 5"], 1]);
+});
+
+test("queued entries are dropped when the leader starts over, and probes for their loss do not pile up", async () => {
+  const { calls, send, said } = start();
+  for (const index of [5, 6, 7, 5, 6]) await send(index, 10);
+  for (let i = 0; i < 100; i++) await send(7, null, true);
+  calls[0]!.leave();
+  assert.deepEqual(await said(), ["bulk 5", "bulk 5,6,7"]);
 });
 
 test("the queue of Raft messages for an unresponsive server has a byte limit", async () => {
-  const limits = { timeoutMs: 1000, hangsMs: 100 };
-  let refused = 0;
-  const sender = new MessageSender({
-    client: { call: () => new Promise(() => {}) },
-    address: () => "s2:8300",
-    unreachable: () => (refused += 1),
-    received: () => {},
-    now: () => 0,
-    limits: () => ({ small: limits, entries: limits }),
-  });
-  for (let i = 0; i < 200; i++) sender.send("s2", append(i, 1024 * 1024));
-  assert.ok(refused > 100, `${refused}`);
-  sender.stop();
+  const { lost, send } = start();
+  for (let i = 0; i < 200; i++) await send(i, 1024 * 1024);
+  assert.ok(lost.count > 100, `${lost.count}`);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReplayWindow } from "../../src/rpc/replay-window.ts";
+import { ReplayList, ReplayWindow } from "../../src/rpc/replay-window.ts";
 import { Random } from "../../src/util/random.ts";
 
 const WIDTH = 16_384;
@@ -62,4 +62,18 @@ test("replay protection holds for a rare sender, and when it becomes a frequent 
       if (expected) seen.push(counter);
     }
   }
+});
+
+test("a large call is accepted once, however many calls to others have overtaken it", () => {
+  const list = new ReplayList();
+  for (const isNew of [true, false])
+    for (const counter of [10 * WIDTH, 5, 7, 6]) assert.equal(list.take(counter), isNew, String(counter));
+  assert.equal(list.take(-1), false);
+});
+
+test("the list of large calls has a limit, and refuses what it has forgotten", () => {
+  const list = new ReplayList();
+  for (let counter = 2; counter <= 4000; counter += 2) assert.equal(list.take(counter), true);
+  for (let counter = 2; counter <= 4000; counter += 2) assert.equal(list.take(counter), false);
+  assert.deepEqual([list.take(3), list.take(3001)], [false, true]);
 });

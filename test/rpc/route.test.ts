@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { catalogNode } from "../../src/endpoint/catalog.ts";
 import { kvPut } from "../../src/endpoint/kv.ts";
 import type { LocalServer, Upstream } from "../../src/rpc/route-dependencies.ts";
-import { PING_PATH } from "../../src/rpc/forward-request.ts";
+import type { CallTerms } from "../../src/rpc/link/liveness.ts";
+import { PING_PATH } from "../../src/rpc/ping.ts";
 import { ChangeSignal } from "../../src/rpc/change-signal.ts";
 import { Gate } from "../../src/rpc/acl-gate.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-calls.ts";
@@ -22,10 +23,10 @@ test("RPC: a read times out if no server answers", async () => {
   const time = new VirtualTime();
   const { timers } = time;
   let calls = 0;
-  const call = async (_peer: Peer, path: string, _body: Uint8Array, timeoutMs: number): Promise<Uint8Array> => {
+  const call = async (_peer: Peer, path: string, _body: Uint8Array, { workMs }: CallTerms): Promise<Uint8Array> => {
     if (path === PING_PATH) return new Uint8Array(0);
     calls += 1;
-    await new Promise<void>((resolve) => void timers.after(timeoutMs, resolve));
+    await new Promise<void>((resolve) => void timers.after(workMs!, resolve));
     throw new OperationalError("timeout", "no answer in time");
   };
   const upstream = new ServerList({ timers, random: new Random(1), ping: async () => {} });

@@ -1,7 +1,8 @@
 // A server's routing to other datacenters, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PING_PATH } from "../../src/rpc/forward-request.ts";
+import { Link } from "../../src/rpc/link/link.ts";
+import { PING_PATH } from "../../src/rpc/ping.ts";
 import { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-calls.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -31,7 +32,7 @@ for (const [how, error] of ends)
     }));
     const router = new DatacenterRouter({
       datacenter: "dc1",
-      client: { call } as unknown as PeerClient,
+      client: { call, linkTo: () => new Link(() => time.now()) } as unknown as PeerClient,
       timers: time.timers,
       random: new Random(1),
       now: () => time.now(),

@@ -210,8 +210,10 @@ for (const [name, offMs, passes] of [
 test("encrypted RPC: a call delayed in transit is refused, with a longer limit for large calls", async () => {
   for (const [bytes, heldUpMs, passes] of [
     [10, 60_001, false],
-    [20_000_000, 75_000, true],
-    [20_000_000, 90_000, false],
+    [500_000, 305_000, true],
+    [500_000, 315_000, false],
+    [20_000_000, 3_655_000, true],
+    [20_000_000, 3_665_000, false],
   ] as const) {
     const { network, a, b } = pair();
     await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
@@ -220,7 +222,7 @@ test("encrypted RPC: a call delayed in transit is refused, with a longer limit f
       clock.nowMs += heldUpMs;
       return message;
     };
-    await a.peers.call("b", PATH, new Uint8Array(bytes), 10 * TIMEOUT_MS).catch(() => {});
+    await a.peers.call("b", PATH, new Uint8Array(bytes), 2 * heldUpMs).catch(() => {});
     assert.equal(b.handled.length, passes ? 1 : 0, `${bytes} bytes, ${heldUpMs} ms`);
   }
 });

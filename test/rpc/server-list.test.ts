@@ -1,7 +1,6 @@
 // A client agent sticks to one server, and switches when it fails. Different client agents spread across the servers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pingServer } from "../../src/agent/client-role.ts";
 import { Timers } from "../../src/host/timers.ts";
 import { whileUpstream } from "../../src/rpc/forward-in-datacenter.ts";
 import { ServerList } from "../../src/rpc/server-list.ts";
@@ -158,29 +157,100 @@ for (const [kind, reply] of [
   ["an answer", () => Promise.resolve()],
   ["a refusal", () => Promise.reject(new OperationalError("refused", "no", { isAnswer: true }))],
 ] as const)
-  test(`server list: ${kind} keeps a server that misses a ping, and the next silent second loses it`, async () => {
+  test(`server list: a failed ping loses a server and its calls, and ${kind} shows that it is back`, async () => {
     const now: Clock = { ms: 0, wakeAtMs: null };
-    const pings: (() => void)[] = [];
-    const { list, timers } = makeList(1, now, () => new Promise((_, reject) => pings.push(reject)));
+    const { list, timers } = makeList(1, now, () => Promise.reject(new Error("no answer")));
     list.update(three);
     const used = list.peer as Peer;
     const call = (reply: Promise<void>) =>
       whileUpstream({ timers, upstream: list }, used, false, reply).catch(() => "lost");
-    let outcome: unknown = "waiting";
-    void call(new Promise(() => {})).then((result) => (outcome = result));
+    const held = call(new Promise(() => {}));
     now.ms = 1000;
     timers.wake();
-    await call(reply());
-    pings[0]!();
-    await turn();
-    assert.deepEqual([outcome, list.peer, pings.length], ["waiting", used, 2]);
+    assert.deepEqual([await held, list.isLost(used)], ["lost", true]);
     await call(Promise.reject(new OperationalError("timeout", "no answer in time")));
-    pings[1]!();
-    await turn();
-    assert.deepEqual([outcome, list.isLost(used), pings.length], ["lost", true, 2]);
+    assert.equal(list.isLost(used), true);
     await call(reply());
-    assert.equal(list.isLost(used), false, "a late reply shows that it is back");
+    assert.equal(list.isLost(used), false);
   });
+
+/** A list of three servers, whose leaders and round trips the test decides. */
+function searching(hasLeader: (peer: Peer) => boolean | null, roundTripMs: (peer: Peer) => number = () => 1) {
+  const now = { ms: 0 };
+  const timers = new Timers({ now: () => now.ms, wakeAt: () => {} });
+  const pinged: string[] = [];
+  const ping = async (peer: Peer) => (pinged.push(peer.id), hasLeader(peer));
+  const list = new ServerList({ timers, random: new Random(1), ping, roundTripMs });
+  list.update(three);
+  const each100Ms = async (ms: number, report: (used: Peer) => void) => {
+    for (const endMs = now.ms + ms; now.ms < endMs; now.ms += 100) {
+      report(list.peer!);
+      timers.wake();
+      await turn();
+    }
+  };
+  return { list, timers, pinged, each100Ms, first: list.peer! };
+}
+
+test("a client agent leaves a server without a leader for one that has a leader, and takes its reads along", async () => {
+  const { list, timers, first } = searching((peer): boolean => peer.id !== first.id);
+  const outcomes: string[] = [];
+  for (const isWrite of [false, true])
+    whileUpstream({ timers, upstream: list }, first, isWrite, new Promise(() => {})).catch(({ code }) =>
+      outcomes.push(code),
+    );
+  list.doubt(first);
+  await turn();
+  assert.notEqual(list.peer?.id, first.id);
+  assert.deepEqual(outcomes, ["unreachable"], "the write awaits its refusal, which makes a retry safe");
+});
+
+for (const [what, others] of [
+  ["no server has a leader", false],
+  ["the others do not say", null],
+] as const)
+  test(`a client agent stays with its server, and asks others ever less often, if ${what}`, async () => {
+    const { list, pinged, each100Ms, first } = searching((peer): boolean | null => peer.id !== first.id && others);
+    await each100Ms(60_000, (used) => {
+      assert.equal(used.id, first.id);
+      list.leaderless(used);
+    });
+    assert.ok(pinged.length >= 8 && pinged.length <= 16, `${pinged.length}`);
+    assert.equal(new Set(pinged).size, 2);
+  });
+
+test("a client agent stays with its server if an election has ended during the search", async () => {
+  const { list, first } = searching(() => true);
+  list.leaderless(first);
+  await turn();
+  assert.equal(list.peer?.id, first.id);
+});
+
+test("a client agent moves to the near server, and stays there through every shuffle", async () => {
+  const { list, each100Ms, first } = searching(
+    () => true,
+    (peer): number => (peer.id === near ? 2 : 150),
+  );
+  const near = list.peers[2]!.id;
+  assert.notEqual(first.id, near);
+  list.start();
+  await each100Ms(3000, (used) => list.answered(used));
+  await each100Ms(1_000_000, (used) => assert.equal(used.id, near));
+});
+
+test("a client agent pings nobody while its server is near, and stays if all are about as far", async () => {
+  for (const [ownMs, pingsMax] of [
+    [20, 0],
+    [150, 8],
+  ] as const) {
+    const { list, pinged, each100Ms, first } = searching(
+      () => true,
+      (peer): number => (peer.id === first.id ? ownMs : ownMs / 2),
+    );
+    await each100Ms(60_000, (used) => list.answered(used));
+    assert.deepEqual([list.peer?.id, pinged.length <= pingsMax], [first.id, true]);
+  }
+});
 
 for (const [port, waitsMs] of [
   ["open", 3200],
@@ -210,19 +280,3 @@ for (const [port, waitsMs] of [
     assert.deepEqual([codes, nowMs], [["outcome-unknown"], 1000 + waitsMs]);
     assert.notEqual(list.peer, used, "new requests go to another server");
   });
-
-test("a client agent that was stalled itself pings once more", async () => {
-  for (const [tookMs, wanted] of [
-    [1010, 1],
-    [3000, 2],
-  ] as const) {
-    let nowMs = 0;
-    let pings = 0;
-    const call = async (): Promise<never> => {
-      [nowMs, pings] = [nowMs + tookMs, pings + 1];
-      throw new OperationalError("timeout", "no answer in time");
-    };
-    await assert.rejects(pingServer({ call }, () => nowMs, peer("s1")));
-    assert.equal(pings, wanted);
-  }
-});

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "../../src/codec/value.ts";
 import { kvGet, kvPut } from "../../src/endpoint/kv.ts";
+import { Timers } from "../../src/host/timers.ts";
 import type { Peers } from "../../src/platform.ts";
 import { callCommand, callQuery, type CallTarget, FORWARD_PATH } from "../../src/rpc/forward-request.ts";
 import { encodeAnswer } from "../../src/rpc/envelope.ts";
@@ -15,7 +16,12 @@ import { utf8 } from "../../src/util/bytes.ts";
 const identity = { id: "a", datacenter: "dc1", address: "10.0.0.1:8300" };
 
 function target(call: Peers["call"]): CallTarget {
-  const client = new PeerClient(identity, { call }, new RequestIds((length) => new Uint8Array(length)));
+  const client = new PeerClient(
+    identity,
+    { call },
+    new RequestIds((length) => new Uint8Array(length)),
+    new Timers({ now: () => 0, wakeAt: () => {} }),
+  );
   return { client, peer: { id: "b", address: "10.0.0.2:8300" }, leaderOnly: true, holdMs: 0 };
 }
 

@@ -7,13 +7,16 @@ import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { openCallListener } from "../../runtimes/node/peers/listener.ts";
 import { httpPeers, listenPeers } from "../../runtimes/node/peers.ts";
+import { BodyBudget } from "../../runtimes/peer-body-budget.ts";
 import { PeerLink } from "../../runtimes/peer-link.ts";
 import { serveStream } from "../../runtimes/peer-stream-server.ts";
 import { StreamPeers } from "../../runtimes/peer-streams.ts";
+import type { CallKind } from "../../src/platform.ts";
 import { concat } from "../../src/util/bytes.ts";
+import { tracked } from "./tracked-call.ts";
 
-/** Opens a stream for calls on `path`, whose two ends are joined in memory. */
-async function openStream(t: TestContext, path: string) {
+/** Opens a stream for this kind of call, whose two ends are joined in memory. */
+async function openStream(t: TestContext, kind: CallKind) {
   let nowMs = 0;
   t.mock.timers.enable({ apis: ["setInterval"] });
   t.mock.method(performance, "now", () => nowMs);
@@ -27,20 +30,20 @@ async function openStream(t: TestContext, path: string) {
     close() {},
   });
   const nothing = async () => new Uint8Array(0);
-  const peers = new StreamPeers({ call: nothing }, async (_, { take, ended }) => {
+  const peers = new StreamPeers({ call: nothing }, async (_, options) => {
     const link: PeerLink = new PeerLink(
       sinkTo(() => served),
-      take,
-      ended,
+      options,
+      { isPaced: true },
     );
     const served = serveStream(
       nothing,
-      "10.0.0.2",
+      { from: "10.0.0.2", isPaced: true, budget: new BodyBudget(1024) },
       sinkTo(() => link),
     );
     return { link, hold() {} };
   });
-  await peers.call("10.0.0.1:8300", path, new Uint8Array(0), 1000);
+  await tracked(peers, "10.0.0.1:8300", kind).call(new Uint8Array(0));
   await setImmediate();
   const pass = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
@@ -52,12 +55,12 @@ async function openStream(t: TestContext, path: string) {
   return { peers, wire, pass };
 }
 
-for (const [kind, path, beats, closedWithin] of [
-  ["requests", "/rpc/1/forward", 10, 12],
-  ["Raft", "/raft/1/message", 30, 4],
+for (const [name, kind, beats, closedWithin] of [
+  ["requests", "request", 10, 12],
+  ["Raft", "control", 30, 4],
 ] as const)
-  test(`an idle stream for ${kind} sends ${beats} heartbeats in 30 s, and closes ${closedWithin} s after a partition`, async (t) => {
-    const { peers, wire, pass } = await openStream(t, path);
+  test(`an idle stream for ${name} sends ${beats} heartbeats in 30 s, and closes ${closedWithin} s after a partition`, async (t) => {
+    const { peers, wire, pass } = await openStream(t, kind);
     await pass(30);
     assert.deepEqual([wire.writes / 2, peers.open], [beats, 1]);
     wire.isCut = true;

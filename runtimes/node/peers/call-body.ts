@@ -22,19 +22,19 @@ export interface IncomingCall {
 
 /** The calls that a process holds in memory. */
 export class CallBodies {
-  readonly #room: BodyBudget;
+  readonly budget: BodyBudget;
   readonly #largeBytesMax: number;
 
   /** @param largeBytesMax for all large calls together. Others have more room, so that Raft goes on. */
   constructor(largeBytesMax: number) {
     this.#largeBytesMax = largeBytesMax;
-    this.#room = new BodyBudget(largeBytesMax + 8 * LARGE_BYTES);
+    this.budget = new BodyBudget(largeBytesMax + 8 * LARGE_BYTES);
   }
 
   /** The status with which to refuse a call of this size, or null. */
   refusal({ path, bytes }: IncomingCall): number | null {
     if (bytes > callBytesMax(path)) return TOO_LARGE;
-    return bytes > LARGE_BYTES && this.#room.keptBytes + bytes > this.#largeBytesMax ? TOO_MANY : null;
+    return bytes > LARGE_BYTES && this.budget.keptBytes + bytes > this.#largeBytesMax ? TOO_MANY : null;
   }
 
   /**
@@ -49,7 +49,7 @@ export class CallBodies {
     const body = this.refusal(call) ?? (await this.#read(message, call));
     if (typeof body === "number") return body;
     if (body.length <= LARGE_BYTES) return handle(body);
-    return this.refusal({ ...call, bytes: body.length }) ?? this.#room.keep(body.length, () => handle(body));
+    return this.refusal({ ...call, bytes: body.length }) ?? this.budget.keep(body.length, () => handle(body));
   }
 
   async #read(message: Readable, { path, bytes, refuses }: IncomingCall): Promise<Uint8Array> {
@@ -59,7 +59,7 @@ export class CallBodies {
     const take = (chunk: Uint8Array): void => {
       if (isRefused) return;
       parts.add(chunk);
-      this.#room.grow(message, chunk.length);
+      this.budget.grow(message, chunk.length);
       // The agent gets only this start, and gives the same refusal as for the whole.
       if (total <= SMALL_CALL_BYTES_MAX && (total += chunk.length) > SMALL_CALL_BYTES_MAX)
         isRefused = refuses?.(parts.joined()) === true;
@@ -68,7 +68,7 @@ export class CallBodies {
       await eachChunk(message, callBytesMax(path), take);
       return parts.joined();
     } finally {
-      this.#room.release(message);
+      this.budget.release(message);
     }
   }
 }

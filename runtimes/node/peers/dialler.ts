@@ -12,6 +12,8 @@ export interface DialOptions {
   timeoutMs: number;
   /** The connection does not keep the process alive. */
   isBackground?: boolean;
+  /** Called with the time that TCP has needed to connect. */
+  measured?(roundTripMs: number): void;
 }
 
 /** Connects to `host:port`. @throws OperationalError if that fails, in which case no data was sent. */
@@ -25,6 +27,7 @@ export function dial(address: string, options: DialOptions, tls?: ConnectionOpti
   return new Promise((resolve, reject) => {
     const to = { ...splitAddress(address), autoSelectFamily: true, lookup };
     const socket = tls === undefined ? connect(to) : connectTls({ ...to, ...tls });
+    const startedMs = performance.now();
     let isConnected = false;
     const fail = (error: OperationalError): void => {
       clearTimeout(timer);
@@ -38,6 +41,7 @@ export function dial(address: string, options: DialOptions, tls?: ConnectionOpti
     socket.on("error", failed).on("close", closed);
     socket.once("connect", () => {
       isConnected = true;
+      options.measured?.(performance.now() - startedMs);
       socket.setNoDelay(true);
     });
     socket.once(tls === undefined ? "connect" : "secureConnect", () => {

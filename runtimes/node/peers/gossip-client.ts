@@ -24,10 +24,9 @@ const CLOSED_WITHOUT_REPLY =
 
 /** Sends calls under `/gossip/` on dedicated connections, and the rest through `others`. */
 export function withGossip(others: Peers): Peers {
-  const gossip = new GossipPeers();
+  const gossip: Peers = new GossipPeers();
   return {
-    call: (address, path, body, timeoutMs, sending) =>
-      (path.startsWith(GOSSIP_PREFIX) ? gossip : others).call(address, path, body, timeoutMs, sending),
+    call: (address, path, ...rest) => (path.startsWith(GOSSIP_PREFIX) ? gossip : others).call(address, path, ...rest),
   };
 }
 

@@ -4,7 +4,7 @@ import { concat } from "../../../src/util/bytes.ts";
 import { apiIsElsewhere, isForeignPage, isPeerPath, type PeerHandle } from "../../peer-call-limits.ts";
 import { CALL_BYTES_MAX } from "../../peer-frames.ts";
 import { type LinkSink, PeerLink } from "../../peer-link.ts";
-import { serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
+import { PACED_HEADER, serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
 import { callBodies, type IncomingCall } from "./call-body.ts";
 
 /** Answers a request from another agent at IP address `from`. */
@@ -21,7 +21,8 @@ export async function servePeer(
   if (isForeignPage(request.headers.get("origin"), request.headers.get("sec-fetch-site")))
     return new Response(null, { status: 403 });
   const path = new URL(request.url).pathname;
-  if (path === STREAM_PATH && request.body !== null) return streamed(handle, request.body, from);
+  if (path === STREAM_PATH && request.body !== null)
+    return streamed(handle, request.body, from, request.headers.has(PACED_HEADER));
   const call = { path, bytes: Number(request.headers.get("content-length") ?? Number.NaN), refuses };
   const answer = callBodies.refusal(call) ?? (await answerOf(request, call, (body) => handle(path, body, from)));
   if (typeof answer === "number") return new Response(null, { status: answer });
@@ -42,7 +43,7 @@ async function answerOf(
 const STREAM_BUFFER_BYTES = 64 * 1024;
 
 /** Serves a stream. Calls arrive in the request body, and replies go out in the response body. */
-function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from: string): Response {
+function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from: string, isPaced: boolean): Response {
   const reader = incoming.getReader();
   let outgoing: ReadableStreamDefaultController<Uint8Array> | null = null;
   const sink: LinkSink = {
@@ -59,7 +60,7 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
       }
     },
   };
-  const link: PeerLink = serveStream(handle, from, sink);
+  const link: PeerLink = serveStream(handle, { from, isPaced, budget: callBodies.budget }, sink);
   const body = new ReadableStream<Uint8Array>(
     {
       start(controller) {
@@ -85,6 +86,10 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
   // The caller is waiting for the headers, which are only sent with the first body bytes.
   link.beat();
   return new Response(body as ReadableStream<Uint8Array<ArrayBuffer>>, {
-    headers: { "Content-Type": STREAM_TYPE, "Cache-Control": "no-store, no-transform" },
+    headers: {
+      "Content-Type": STREAM_TYPE,
+      "Cache-Control": "no-store, no-transform",
+      ...(isPaced && { [PACED_HEADER]: "1" }),
+    },
   });
 }

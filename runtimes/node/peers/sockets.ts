@@ -5,13 +5,13 @@ import type { Socket } from "node:net";
 import { encodeError } from "../../../src/rpc/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { type LinkSink, PeerLink } from "../../peer-link.ts";
-import { serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
-import type { OpenPeerStream, OpenStream, StreamEvents } from "../../peer-streams.ts";
+import { PACED_HEADER, serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
+import type { OpenPeerStream, OpenStream, StreamOptions } from "../../peer-stream-client.ts";
 import type { PeerHandle } from "../../peer-call-limits.ts";
+import { callBodies } from "./call-body.ts";
 import type { CallSecurity } from "./listener.ts";
 import { type Dial, dial } from "./dialler.ts";
 
-const OPEN_MS = 3000;
 const LAST_REPLIES_MS = 500;
 const HEAD_BYTES_MAX = 8192;
 /** A chunk's length must have fewer hex digits than this. */
@@ -24,8 +24,9 @@ const LF = 10;
 const SEMICOLON = 59;
 const END_OF_HEAD = "\r\n\r\n";
 const STREAM_START: Buffer = Buffer.from(`POST ${STREAM_PATH} HTTP/1.1\r\n`);
+const PACED_LINE = `${PACED_HEADER}: 1\r\n`;
+const PACED = new RegExp(`\r\n${PACED_HEADER}:`, "i");
 const STREAM_HEADERS = `Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store, no-transform\r\nTransfer-Encoding: chunked\r\n`;
-const ACCEPTED: Buffer = Buffer.from(`HTTP/1.1 200 OK\r\n${STREAM_HEADERS}${"\r\n"}`);
 const REFUSED: Buffer = Buffer.from("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
 /** Decodes a chunked body. */
@@ -150,13 +151,15 @@ function connectLink(socket: Socket, link: PeerLink, rest: Uint8Array): void {
 /** Opens streams with `connect`, in the background. Calls use single requests until the stream is open. */
 export const peerSocketOpener =
   (connect: Dial): OpenPeerStream =>
-  async (address, events) =>
-    startStream(await connect(address, { timeoutMs: OPEN_MS, isBackground: true }), address, events);
+  async (address, options) => {
+    const { timeoutMs, measured } = options;
+    return startStream(await connect(address, { timeoutMs, measured, isBackground: true }), address, options);
+  };
 
 /** Opens a stream without TLS. */
 export const openPeerSocket: OpenPeerStream = peerSocketOpener(dial);
 
-const startStream = (socket: Socket, address: string, events: StreamEvents): Promise<OpenStream> =>
+const startStream = (socket: Socket, address: string, options: StreamOptions): Promise<OpenStream> =>
   new Promise((resolve, reject) => {
     let head: Buffer = Buffer.alloc(0);
     const fail = (why: string): void => {
@@ -164,7 +167,8 @@ const startStream = (socket: Socket, address: string, events: StreamEvents): Pro
       socket.destroy();
       reject(new OperationalError("unreachable", `${address}: ${why}`));
     };
-    const timer = setTimeout(() => fail("timed out opening a stream"), OPEN_MS);
+    const timer = setTimeout(() => fail("timed out opening a stream"), options.timeoutMs);
+    const startedMs = performance.now();
     const failed = (error: Error): void => fail(error.message);
     const closed = (): void => fail("the connection was closed");
     const headCame = (bytes: Buffer): void => {
@@ -178,12 +182,14 @@ const startStream = (socket: Socket, address: string, events: StreamEvents): Pro
       }
       clearTimeout(timer);
       socket.off("data", headCame).off("error", failed).off("close", closed);
-      const link = new PeerLink(new ChunkSink(socket), events.take, events.ended);
+      options.measured(performance.now() - startedMs);
+      const mode = { isPaced: PACED.test(said), isOrdered: options.isOrdered };
+      const link = new PeerLink(new ChunkSink(socket), options, mode);
       connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
       resolve({ link, hold: (isHeld) => void (isHeld ? socket.ref() : socket.unref()) });
     };
     socket.on("data", headCame).on("error", failed).on("close", closed);
-    socket.write(`${STREAM_START.toString("latin1")}Host: ${address}\r\n${STREAM_HEADERS}\r\n`);
+    socket.write(`${STREAM_START.toString("latin1")}Host: ${address}\r\n${PACED_LINE}${STREAM_HEADERS}\r\n`);
     timer.unref();
   });
 
@@ -222,20 +228,19 @@ export function takeStreams(
       return;
     }
     const isAllowed = security === undefined || security.refusal(socket, STREAM_PATH) === null;
-    if (
-      !isAllowed ||
-      end === -1 ||
-      !/\r\ntransfer-encoding: *chunked/i.test(head.subarray(0, end).toString("latin1"))
-    ) {
+    const said = head.subarray(0, Math.max(0, end)).toString("latin1");
+    if (!isAllowed || !/\r\ntransfer-encoding: *chunked/i.test(said)) {
       // A peer that never closes its side would otherwise keep the connection and the listener open forever.
       socket.on("error", failed).on("close", closed).end(REFUSED);
       socket.destroySoon();
       return;
     }
     socket.on("close", closed);
-    socket.write(ACCEPTED);
+    const isPaced = PACED.test(said);
+    socket.write(`HTTP/1.1 200 OK\r\n${isPaced ? PACED_LINE : ""}${STREAM_HEADERS}\r\n`, "latin1");
     const serve = security === undefined ? handle : guarded(handle, socket, security);
-    const link = serveStream(serve, socket.remoteAddress ?? "", new ChunkSink(socket));
+    const caller = { from: socket.remoteAddress ?? "", isPaced, budget: callBodies.budget };
+    const link = serveStream(serve, caller, new ChunkSink(socket));
     connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
   };
   socket.on("data", came).on("error", failed).on("close", closed);

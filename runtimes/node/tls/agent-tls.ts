@@ -42,8 +42,8 @@ export class NodeTls extends Certificates implements AgentTls {
     this.#failed = (address, why) => log.note(address, why);
     if (!usesTlsBetweenAgents(config)) return;
     this.peers = {
-      call: (address, path, body, timeoutMs, sending, datacenter) =>
-        this.#outgoing().peers(path, datacenter).call(address, path, body, timeoutMs, sending),
+      call: (address, path, body, timeoutMs, sending, datacenter, tracker) =>
+        this.#outgoing().peers(path, datacenter).call(address, path, body, timeoutMs, sending, datacenter, tracker),
     };
   }
 

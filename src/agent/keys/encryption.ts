@@ -76,9 +76,9 @@ export class Encryption {
       (message, fields) => logger.warn(message, fields),
     );
     this.peers = {
-      call: (address, path, body, timeoutMs, sending, datacenter) => {
+      call: (...args) => {
         assert(this.#isStarted, "keys must be loaded before the first call");
-        return this.#out.call(address, path, body, timeoutMs, sending, datacenter);
+        return this.#out.call(...args);
       },
     };
     this.sealed = { call: (...args) => this.#sealedOut.call(...args) };

@@ -4,7 +4,7 @@ import type { RetryJoin } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import { PING_PATH } from "../../rpc/forward-request.ts";
+import { PING_PATH } from "../../rpc/ping.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";

@@ -147,7 +147,10 @@ export function pulledSnapshot({ id, ...head }: DownloadOffer, { client, peer }:
 
 async function* pull(client: PeerClient, peer: Peer, id: string): AsyncGenerator<Uint8Array> {
   for (;;) {
-    const part = await client.call(peer, SNAPSHOT_PART_PATH, encode({ id }), DOWNLOAD_TIMEOUT_MS);
+    const part = await client.call(peer, SNAPSHOT_PART_PATH, encode({ id }), {
+      kind: "bulk",
+      workMs: DOWNLOAD_TIMEOUT_MS,
+    });
     if (part.length === 0) return;
     yield part;
   }

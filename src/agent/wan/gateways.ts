@@ -3,7 +3,7 @@
 // wrong name gets no requests. No pings are sent if either side hibernates. Requests then detect failures.
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { BILLED, PING_PATH } from "../../rpc/forward-request.ts";
+import { BILLED, PING_PATH } from "../../rpc/ping.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import { backoffMs } from "../../util/backoff.ts";

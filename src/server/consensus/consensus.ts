@@ -153,6 +153,11 @@ export class Consensus {
     this.#driver.dispatch({ type: "unreachable", peer });
   }
 
+  /** Reports the round trip to a peer. */
+  distance(peer: string, roundTripMs: number): void {
+    this.#driver.dispatch({ type: "distance", peer, roundTripMs });
+  }
+
   /** Reports a snapshot from a peer that is durable and ready for `install`. */
   snapshotReceived(from: string, term: number, snapshot: SnapshotPoint): void {
     this.#driver.dispatch({ type: "snapshot-received", from, term, snapshot });
@@ -337,7 +342,9 @@ export class Consensus {
 
   #send(to: string, message: Message): void {
     const held = this.#heldReply;
-    if (this.#answers?.to === to) this.#answers.say(message);
+    // In a reply, entries would overtake earlier ones, and hold up heartbeats.
+    if (this.#machine.isInOrder(to, message)) this.#host.send(to, message);
+    else if (this.#answers?.to === to) this.#answers.say(message);
     else if (held?.to === to && held.isHeld) held.say(message);
     else this.#host.send(to, message);
   }

@@ -1,5 +1,5 @@
 // Collects responses to a peer's Raft messages, to send them back in the call's reply. A reply to entries waits for the
-// disk, so that the acknowledgement needs no separate call. The wait is short, because it blocks the sender's lane.
+// disk, so that the acknowledgement needs no separate call. The wait is short, because it may block the sender's lane.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Message } from "../../raft/types.ts";
 

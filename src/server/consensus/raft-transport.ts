@@ -4,7 +4,7 @@ import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { findServer, isVoter, NO_SERVERS } from "../../raft/configuration.ts";
 import type { Message, SnapshotPoint } from "../../raft/types.ts";
-import { MESSAGE_PATH, MessageSender } from "../../rpc/raft-message-sender.ts";
+import { MESSAGE_PATH, MessageSender, type PeerPace } from "../../rpc/raft-message-sender.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -34,11 +34,13 @@ export interface RaftTransportOptions {
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
 }
 
-/** A hanging call blocks later ones, so it should time out before the followers start an election. */
-const SMALL_TIMEOUT_MIN_MS = 250;
-const ENTRIES_TIMEOUT_MIN_MS = 2000;
-/** A witness is far away, and may have to be woken. */
-const FAR = { small: { timeoutMs: 2000, hangsMs: 200 }, entries: { timeoutMs: 10_000, hangsMs: 1000 } };
+/** The least time that a server may be silent on a control call and on entries. A stalled one is not lost at once. */
+const CONTROL_MS_MIN = 1000;
+const ENTRIES_MS_MIN = 2000;
+/** A witness may have to be woken. */
+const WITNESS_PACE: PeerPace = { controlMs: 2000, entriesMs: 10_000, hangsMs: 200 };
+/** The machine hears of round trips in these steps, so that it hears nothing on a local network. */
+const DISTANCE_STEP_MS = 25;
 const CALLERS_MAX = 256;
 /** How often the same failure of a witness is logged. */
 const COMPLAINT_MS = 60_000;
@@ -51,6 +53,8 @@ export class RaftTransport {
   readonly #snapshotReceiver: SnapshotReceiver<StateStore>;
   readonly #witnessLink: WitnessLink;
   readonly #callers = new Map<string, string>();
+  /** The round trips that the machine knows, in steps. */
+  readonly #distances = new Map<string, number>();
   /** Decoded snapshots that the machine has not yet accepted or refused, by index. */
   readonly #stores = new Map<number, StateStore>();
   /** When each kind of failure of a witness was last logged. */
@@ -59,14 +63,15 @@ export class RaftTransport {
   constructor(options: RaftTransportOptions) {
     const { platform, timers, client, electionTimeoutMs, address, log, metrics } = options;
     this.#options = options;
-    const near = {
-      small: { timeoutMs: Math.max(SMALL_TIMEOUT_MIN_MS, electionTimeoutMs / 2), hangsMs: electionTimeoutMs / 8 },
-      entries: { timeoutMs: Math.max(ENTRIES_TIMEOUT_MIN_MS, electionTimeoutMs), hangsMs: electionTimeoutMs / 2 },
+    const pace: PeerPace = {
+      controlMs: Math.max(CONTROL_MS_MIN, electionTimeoutMs / 2),
+      entriesMs: Math.max(ENTRIES_MS_MIN, electionTimeoutMs),
+      hangsMs: electionTimeoutMs / 8,
     };
     // These messages arrived in a reply, so responses to them need a new call.
     const received = (from: string, messages: readonly Message[]): void => {
       void Promise.resolve(this.#received(from, messages)).then((answers) => {
-        for (const message of answers) this.#sender.send(from, message);
+        for (const message of answers) this.#sender.send(from, message, false);
       });
     };
     this.#sender = new MessageSender({
@@ -74,10 +79,13 @@ export class RaftTransport {
       address,
       unreachable: (id) => options.consensus()?.unreachable(id),
       failed: (id, error) => this.#failed(id, error),
-      received,
+      received: (from, messages) => {
+        this.#measured(from);
+        if (messages.length > 0) received(from, messages);
+      },
       replicated: (id, entries, tookMs) => metrics?.replicated(id, entries, tookMs),
       now: () => platform.now(),
-      limits: (id) => (this.witnessOf(id) === null ? near : FAR),
+      pace: (id) => (this.witnessOf(id) === null ? pace : WITNESS_PACE),
     });
     this.#witnessLink = new WitnessLink({
       client,
@@ -154,6 +162,16 @@ export class RaftTransport {
     log("warn", "a call to the witness failed", { error });
   }
 
+  /** Tells the machine when a server's round trip has changed. A witness has timings of its own. */
+  #measured(id: string): void {
+    const { client, address, consensus } = this.#options;
+    const { roundTripMs } = client.linkTo({ address: address(id) ?? "" });
+    const steps = Math.floor((roundTripMs ?? 0) / DISTANCE_STEP_MS);
+    if (steps === (this.#distances.get(id) ?? 0) || this.witnessOf(id) !== null) return;
+    this.#distances.set(id, steps);
+    consensus()?.distance(id, steps * DISTANCE_STEP_MS);
+  }
+
   #heard({ id, address }: Peer): void {
     if (this.#callers.get(id) === address) return;
     if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
@@ -161,7 +179,7 @@ export class RaftTransport {
   }
 
   send(to: string, message: Message): void {
-    this.#sender.send(to, message);
+    this.#sender.send(to, message, this.#options.consensus()?.raft.isInOrder(to, message) === true);
   }
 
   /** Sends the newest snapshot. */
@@ -214,7 +232,9 @@ export class RaftTransport {
 
   groupChanged(): void {
     const servers = this.#options.consensus()?.raft.configuration.servers ?? [];
-    this.#sender.keep(servers.map(({ id }) => id));
+    const ids = servers.map(({ id }) => id);
+    this.#sender.keep(ids);
+    for (const id of this.#distances.keys()) if (!ids.includes(id)) this.#distances.delete(id);
   }
 
   stop(): void {

@@ -6,7 +6,7 @@
 // cannot be mistaken for the current one (etcd #20418).
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { type Answer, type Consistency, currentAnswer } from "../../rpc/answer.ts";
+import { type Answer, type Consistency, currentAnswer, decidingIndex } from "../../rpc/answer.ts";
 import { callQuery } from "../../rpc/forward-request.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
@@ -18,9 +18,9 @@ import { type Blocking, confirmAfterWait } from "./blocking-queries.ts";
 /** The path on which a follower asks the leader for a read index. */
 const READ_INDEX_PATH = "/rpc/1/read-index";
 
-/** A call that hangs delays the reads behind it. After this timeout the route retries them. */
-const CALL_TIMEOUT_MAX_MS = 1000;
-/** How long a read waits for its index to be applied here. After that it is forwarded to the leader. */
+/** A near leader answers within this time. Reads do not wait longer than that for the call to a far one. */
+const GATHER_MS = 5;
+/** How long a read waits for its index to be applied here, beyond a round trip. It is then forwarded to the leader. */
 const CATCH_UP_MS = 250;
 /** After this many election timeouts without a leader, blocking queries go back to the route, which holds them. */
 const LEADERLESS_TIMEOUTS = 4;
@@ -59,7 +59,10 @@ export class FollowerReads {
     this.#host = host;
     const reached = (index: number): boolean | Promise<boolean> => {
       host.named(index);
-      return host.appliedIndex() >= index || this.#applied.until(index, host.timers);
+      if (host.appliedIndex() >= index) return true;
+      const leader = host.leaderPeer();
+      const roundTripMs = (leader && host.client.linkTo(leader).roundTripMs) ?? 0;
+      return this.#applied.until(index, host.timers, CATCH_UP_MS + roundTripMs);
     };
     this.#indexes = {
       default: new ReadIndexes(host, false, reached),
@@ -81,7 +84,11 @@ export class FollowerReads {
     const shared = this.#host.blocking.query(request);
     if (!(shared instanceof Promise)) return currentAnswer(shared);
     const late = await shared;
-    return this.#stopped ? currentAnswer(late) : await confirmAfterWait(request, late, (again) => this.query(again));
+    // A change was committed after the read index, and so during the request. Only the lack of one can be outdated.
+    const { consistency, index, asConsul } = request.read;
+    const isChange = consistency === "default" && decidingIndex(late.read, asConsul) > index;
+    if (this.#stopped || (isChange && index > 0)) return currentAnswer(late);
+    return await confirmAfterWait(request, late, (again) => this.query(again));
   }
 
   /**
@@ -140,13 +147,15 @@ export class FollowerReads {
 /** The reads that share one call. It resolves to whether the store has reached the read index. */
 type Batch = Deferred<boolean>;
 
-/** Fetches read indexes, one call at a time. A read that arrives after a call was sent waits for the next call. */
+/** Fetches read indexes. A read that arrives after a call was sent waits for the next call. */
 class ReadIndexes {
   readonly #host: FollowerReadsHost;
   readonly #call: Uint8Array;
   readonly #reached: (index: number) => boolean | Promise<boolean>;
   #waiting: Batch | null = null;
-  #underWay: Batch | null = null;
+  readonly #underWay = new Set<Batch>();
+  #sentMs = 0;
+  #timer: Timer | null = null;
 
   /** @param reached waits for an index to be applied here, and reports whether it was. */
   constructor(host: FollowerReadsHost, consistent: boolean, reached: (index: number) => boolean | Promise<boolean>) {
@@ -161,39 +170,37 @@ class ReadIndexes {
     if (this.#waiting !== null) return this.#waiting.promise;
     const batch: Batch = deferred();
     this.#waiting = batch;
-    if (this.#underWay === null) void Promise.resolve().then(() => this.#send());
+    if (this.#underWay.size === 0) void Promise.resolve().then(() => this.#send());
+    else this.#timer = this.#host.timers.at(this.#sentMs + GATHER_MS, () => void this.#send());
     return batch.promise;
   }
 
-  /** Fails the batch in flight and the waiting batch. */
+  /** Fails the batches in flight and the waiting batch. */
   fail(error: OperationalError): void {
-    const underWay = this.#underWay;
-    const waiting = this.#waiting;
-    this.#underWay = null;
+    const batches = [...this.#underWay, this.#waiting];
+    this.#underWay.clear();
     this.#waiting = null;
-    underWay?.reject(error);
-    waiting?.reject(error);
+    this.#host.timers.cancel(this.#timer);
+    for (const batch of batches) batch?.reject(error);
   }
 
   async #send(): Promise<void> {
+    const { client, timers } = this.#host;
     const batch = this.#waiting;
-    if (batch === null || this.#underWay !== null) return;
+    if (batch === null) return;
+    timers.cancel(this.#timer);
     this.#waiting = null;
-    this.#underWay = batch;
+    this.#underWay.add(batch);
+    this.#sentMs = timers.now;
     try {
-      const { client, electionTimeoutMs } = this.#host;
       const leaderPeer = this.#host.leaderPeer();
       if (leaderPeer === null) throw noLeader();
-      const timeoutMs = Math.min(CALL_TIMEOUT_MAX_MS, electionTimeoutMs);
-      const index = decode(await client.call(leaderPeer, READ_INDEX_PATH, this.#call, timeoutMs)) as number;
+      const index = decode(await client.call(leaderPeer, READ_INDEX_PATH, this.#call, { kind: "control" })) as number;
       batch.resolve(this.#reached(index));
     } catch (error) {
       batch.reject(error);
     }
-    // If this batch was failed, another call may be in flight already.
-    if (this.#underWay !== batch) return;
-    this.#underWay = null;
-    void this.#send();
+    if (this.#underWay.delete(batch) && this.#underWay.size === 0) void this.#send();
   }
 }
 
@@ -204,7 +211,7 @@ class AppliedWaiters {
   lowest: number = Number.POSITIVE_INFINITY;
 
   /** Resolves to true when the index is applied, or to false after a timeout. */
-  until(index: number, timers: Timers): Promise<boolean> {
+  until(index: number, timers: Timers, timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const waiter = {
         index,
@@ -213,7 +220,7 @@ class AppliedWaiters {
           resolve(isApplied);
         },
       };
-      const timer = timers.after(CATCH_UP_MS, () => {
+      const timer = timers.after(timeoutMs, () => {
         this.#waiting = this.#waiting.filter((other) => other !== waiter);
         this.#settle();
         resolve(false);

@@ -1,11 +1,12 @@
 // Transfers the leader's newest snapshot to a server that is too far behind to catch up from the log (thesis §5). The
-// blob is sent in sequential parts, each with an offset and a checksum. The SHA-256 of codec/snapshot-frame.ts covers
+// blob is sent in a series of parts, each with an offset and a checksum. The SHA-256 of codec/snapshot-frame.ts covers
 // the whole file. The receiver replies with the next offset that it wants, so an interrupted transfer can resume.
 import { decode, encode } from "../../codec/value.ts";
 import { pacer, pushInTurns } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { BlobWriter, Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
+import type { CallTerms } from "../../rpc/link/liveness.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Parts, partsOf } from "../../util/chunks.ts";
@@ -17,12 +18,11 @@ import { blobPath } from "../../host/blob-path.ts";
 export const SNAPSHOT_PATH = "/raft/1/snapshot";
 
 const PART_BYTES = 1024 * 1024;
-/**
- * Resend a lost part quickly, because the quorum may depend on the receiver. On a slow link the timeout grows to 8 s,
- * which is enough for 1 Mbit/s.
- */
-const PART_TIMEOUT_MS = { first: 2000, max: 8000 };
-/** Attempts per part. They allow about a minute, since the last part makes the receiver commit the whole file. */
+/** How many parts may await their reply. The receiver holds them in memory until its disk has taken them. */
+const PARTS_AHEAD = 4;
+/** A lost part is resent quickly, because the quorum may depend on the receiver. Its disk may take longer. */
+const PART_CALL: CallTerms = { kind: "bulk", workMs: 2000, isOpenEnded: true };
+/** Attempts per part. The last part makes the receiver commit the whole file, which may stall it. */
 const FAILURES_MAX = 10;
 const RETRY_MS = 200;
 
@@ -43,6 +43,14 @@ export interface Part {
 /** The next offset that the receiver wants. */
 interface PartReply {
   offset: number;
+}
+
+/** A part that is not confirmed yet, and the offset that the receiver will reply with. */
+interface SentPart {
+  readonly part: Part;
+  readonly wanted: Promise<number>;
+  /** Its call had ended before the transport reported that it left. */
+  readonly hasEnded: boolean;
 }
 
 export interface SnapshotSenderOptions {
@@ -106,48 +114,74 @@ export class SnapshotSender {
   }
 
   async #transfer(to: string, term: number, name: string): Promise<void> {
-    let offset = 0;
-    let failures = 0;
-    let timeoutMs = PART_TIMEOUT_MS.first;
-    for (;;) {
-      for await (const { data, isLast } of readParts(this.#options.blobs, name, offset)) {
-        if (this.#stopped) throw new OperationalError("shutting-down", "The agent is shutting down");
-        const toVoter = this.#options.isVoter(to);
-        const part: Part = { name, term, toVoter, offset, isLast, checksum: crc32c(data), data };
-        let wanted: number | null = null;
-        while (wanted === null) {
-          try {
-            wanted = await this.#call(to, part, timeoutMs);
-          } catch (error) {
-            failures += 1;
-            if (failures >= FAILURES_MAX || this.#stopped) throw error;
-            if ((error as OperationalError).code === "timeout")
-              timeoutMs = Math.min(2 * timeoutMs, PART_TIMEOUT_MS.max);
-            await this.#options.timers.sleep(RETRY_MS);
-          }
-        }
-        const next = offset + data.length;
-        if (wanted === next) {
-          if (isLast) return;
-          offset = next;
-          failures = 0;
-          continue;
-        }
-        offset = wanted;
-        failures += 1;
-        if (failures >= FAILURES_MAX)
-          throw new OperationalError("refused", "the receiver does not take the snapshot's parts in order");
-        break;
+    let offset: number | null = 0;
+    let furthest = 0;
+    for (let failures = 0; failures < FAILURES_MAX; failures += 1) {
+      offset = await this.#sendFrom(to, term, name, offset);
+      if (offset === null) return;
+      if (offset > furthest) [furthest, failures] = [offset, 0];
+    }
+    throw new OperationalError("refused", "the receiver does not take the snapshot's parts in order");
+  }
+
+  /** Returns null once the receiver has all parts, or the other offset that it wants. */
+  async #sendFrom(to: string, term: number, name: string, offset: number): Promise<number | null> {
+    const ahead: SentPart[] = [];
+    /** Waits until at most `count` parts are unconfirmed, unless the receiver wants another offset. */
+    const confirm = async (count: number): Promise<number | null> => {
+      while (ahead.length > count) {
+        const wanted = await this.#replyToOldest(to, ahead);
+        const { part } = ahead.shift()!;
+        // After a lost reply, the receiver may have later parts too.
+        if (wanted < part.offset + part.data.length || wanted > offset) return wanted;
       }
+      return null;
+    };
+    for await (const { data, isLast } of readParts(this.#options.blobs, name, offset)) {
+      // Once it has the last part, the receiver would take an earlier one that is resent for a new transfer.
+      // If the previous call has ended, it is confirmed now, so that no part follows a lost one.
+      const wanted = await confirm(isLast || ahead.at(-1)?.hasEnded === true ? 0 : PARTS_AHEAD - 1);
+      if (wanted !== null) return wanted;
+      if (this.#stopped) throw new OperationalError("shutting-down", "The agent is shutting down");
+      const toVoter = this.#options.isVoter(to);
+      ahead.push(await this.#start(to, { name, term, toVoter, offset, isLast, checksum: crc32c(data), data }));
+      offset += data.length;
+    }
+    return await confirm(0);
+  }
+
+  /** Resolves when the part has left, or its call has ended. */
+  #start(to: string, part: Part): Promise<SentPart> {
+    return new Promise((resolve) => {
+      const ended = (): void => resolve({ part, wanted, hasEnded: true });
+      // A transport may report that before `wanted` is set.
+      const sent = (): void => void Promise.resolve().then(() => resolve({ part, wanted, hasEnded: false }));
+      const wanted: Promise<number> = this.#call(to, part, sent);
+      wanted.then(ended, ended);
+    });
+  }
+
+  /** After a failure it sends all unconfirmed parts again, since the receiver takes them only in order. */
+  async #replyToOldest(to: string, ahead: SentPart[]): Promise<number> {
+    for (let failures = 1; ; failures += 1) {
+      try {
+        return await ahead[0]!.wanted;
+      } catch (error) {
+        if (failures >= FAILURES_MAX || this.#stopped) throw error;
+      }
+      await this.#options.timers.sleep(RETRY_MS);
+      for (const [at, { part }] of ahead.entries()) ahead[at] = await this.#start(to, part);
     }
   }
 
-  async #call(to: string, part: Part, timeoutMs: number): Promise<number> {
+  async #call(to: string, part: Part, sent: () => void): Promise<number> {
     const { client, address } = this.#options;
     const at = address(to);
     if (at === null) throw new OperationalError("unreachable", `the address of ${to} is unknown`);
     const peer: Peer = { id: to, address: at };
-    const { offset } = decode(await client.call(peer, SNAPSHOT_PATH, encode(part), timeoutMs)) as PartReply;
+    const { offset } = decode(
+      await client.call(peer, SNAPSHOT_PATH, encode(part), { ...PART_CALL, sent }),
+    ) as PartReply;
     if (!Number.isSafeInteger(offset) || offset < 0)
       throw new OperationalError("invalid-request", "a snapshot's receiver returned an invalid offset");
     return offset;

@@ -21,8 +21,8 @@ export interface WitnessLinkOptions {
 
 const POLL_MS = 100;
 const TIMEOUT_MS = 2000;
-/** A lost call stalls the group for this long. It is enough for one part at 1 Mbit/s. */
-const PART_TIMEOUT_MS = 8000;
+/** A lost call stalls the group for this long. */
+const PART_CALL = { kind: "bulk", workMs: 8000 } as const;
 const NO_MESSAGES = encodeBatch([]);
 
 /** Polls a witness while it is leader. */
@@ -86,7 +86,7 @@ export class WitnessLink {
   }
 
   async #order(to: Peer, order: WitnessOrder): Promise<WitnessAnswer> {
-    const timeoutMs = order.type === "read" ? PART_TIMEOUT_MS : TIMEOUT_MS;
-    return decode(await this.#options.client.call(to, WITNESS_PATH, encode(order), timeoutMs)) as WitnessAnswer;
+    const terms = order.type === "read" ? PART_CALL : TIMEOUT_MS;
+    return decode(await this.#options.client.call(to, WITNESS_PATH, encode(order), terms)) as WitnessAnswer;
   }
 }

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { decode, encode } from "../../../src/codec/value.ts";
+import { Timers } from "../../../src/host/timers.ts";
 import type { Peers } from "../../../src/platform.ts";
 import { PeerClient } from "../../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
@@ -52,6 +53,7 @@ test("a Worker acts as a witness only for listed datacenters with its secret, an
     { id: "a", datacenter: "dc1", address: "" },
     peers,
     new RequestIds(() => new Uint8Array(16)),
+    new Timers({ now: () => 0, wakeAt: () => {} }),
   );
   const enlist = async (cluster: string): Promise<string> => {
     const order: WitnessOrder = { type: "enlist", cluster };

@@ -6,8 +6,10 @@ import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { BodyBudget } from "../../../runtimes/peer-body-budget.ts";
 import { readBody } from "../../../runtimes/node/peers/call-body.ts";
+import type { CallKind } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { BEFORE_IDLE_MS, eventually } from "../../support/eventually.ts";
+import { tracked } from "../tracked-call.ts";
 
 declare const Bun: unknown;
 declare const Deno: unknown;
@@ -187,9 +189,9 @@ const nothing = new Uint8Array(0);
 type TestPeers = ReturnType<typeof httpPeers>;
 
 /** Keeps calling until a stream is open for the next call. */
-async function untilOpen(peers: TestPeers, address: string, path = "/rpc/1/call", count = 1): Promise<void> {
+async function untilOpen(peers: TestPeers, address: string, kind: CallKind = "request", count = 1): Promise<void> {
   await eventually("a stream is open", async () => {
-    if (peers.open < count) await peers.call(address, path, nothing, TIMEOUT_MS);
+    if (peers.open < count) await tracked(peers, address, kind).call(nothing);
     return peers.open >= count;
   });
 }
@@ -222,7 +224,7 @@ test("RPC transport: a stream carries calls and replies of any size, with the ca
   );
 });
 
-test("RPC transport: a slow call does not block its stream, and Raft has its own stream", async () => {
+test("RPC transport: a slow call does not block its stream, and each kind of call has its own stream", async () => {
   let release: () => void = () => {};
   const slow = new Promise<void>((resolve) => {
     release = resolve;
@@ -235,13 +237,14 @@ test("RPC transport: a slow call does not block its stream, and Raft has its own
     async (address) => {
       const peers = httpPeers();
       await untilOpen(peers, address);
-      await untilOpen(peers, address, "/raft/1/message", 2);
+      await untilOpen(peers, address, "control", 2);
+      await untilOpen(peers, address, "bulk", 3);
       const first = peers.call(address, "/rpc/1/call", Uint8Array.of(1), TIMEOUT_MS);
       const second = await peers.call(address, "/rpc/1/call", Uint8Array.of(2), TIMEOUT_MS);
       assert.deepEqual([...second], [2]);
       release();
       assert.deepEqual([...(await first)], [1]);
-      assert.equal(peers.open, 2);
+      assert.equal(peers.open, 3);
     },
   );
 });
@@ -328,6 +331,7 @@ const BROKEN: readonly (readonly [what: string, bytes: string])[] = [
   ["a frame of an unknown kind", "9\r\n\0\0\0\x05\x09\0\0\0\x01\r\n"],
   ["a reply in place of a call", "9\r\n\0\0\0\x05\x02\0\0\0\x01\r\n"],
   ["a path longer than its call", "a\r\n\0\0\0\x06\x01\0\0\0\x01\x7f\r\n"],
+  ["a piece of a call on a stream that is not paced", "9\r\n\0\0\0\x05\x03\0\0\0\x01\r\n"],
   ["a malformed chunk", "zz\r\nabc\r\n"],
   ["the last chunk", "0\r\n\r\n"],
 ];

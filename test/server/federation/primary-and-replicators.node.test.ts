@@ -142,6 +142,8 @@ test("a secondary datacenter serves only reads while the primary is down, and ca
     await cluster.until(() => cluster.datacenters.every((name) => cluster.leaderOf(name) !== null), "leaders", 60_000);
     cluster.heal();
     await untilEntries(cluster, "dc2", "b http");
+    // Each link has its own backoff, and the new leader's have failed once at most.
+    await cluster.advance(2000);
     const healed = await status(cluster, "dc2");
     assert.deepEqual(
       healed.Links.filter(({ State }) => State !== "following"),

@@ -52,6 +52,7 @@ class Follower {
           }),
       },
       new RequestIds((length) => new Uint8Array(length)),
+      this.timers,
     );
     this.reads = new FollowerReads({
       timers: this.timers,
@@ -90,7 +91,7 @@ test("a follower's reads share a read index request only if they arrive before t
   assert.equal(follower.calls.length, 1);
   const late = follower.get("a");
   await settle();
-  assert.equal(follower.calls.length, 1, "one call is under way at a time");
+  assert.equal(follower.calls.length, 1, "a near leader gets one call at a time");
   follower.calls[0]?.answer(5);
   assert.deepEqual(await Promise.all(early), ["1", "1", null]);
   await settle();
@@ -155,16 +156,56 @@ test("a follower passes the leader's error to the reader, and tries again on the
   await assert.rejects(follower.get("a"), { code: "no-leader" });
 });
 
-test("a follower runs a blocking query locally, and fetches a new read index when the query wakes", async () => {
+test("a follower does not make a read wait for the call to a far leader", async () => {
   const follower = new Follower();
   follower.apply(5, "a", "1");
-  const read = follower.get("a", { consistency: "default", index: 5, waitMs: 60_000 });
+  const first = follower.get("a");
+  await settle();
+  const second = follower.get("a");
+  follower.clock.advance(5);
+  await settle();
+  assert.equal(follower.calls.length, 2);
+  follower.calls[0]?.answer(5);
+  assert.equal(await first, "1");
+  follower.calls[1]?.answer(6);
+  await settle();
+  follower.apply(6, "a", "2");
+  assert.equal(await second, "2");
+});
+
+/** Starts a blocking query of a key, and lets the leader confirm its start. */
+async function blocked(consistency: QueryOptions["consistency"]) {
+  const follower = new Follower();
+  follower.apply(5, "a", "1");
+  const read = follower.get("a", { consistency, index: 5, waitMs: 60_000 });
   await settle();
   follower.calls[0]?.answer(5);
   await settle();
   follower.apply(6, "b", "x");
   await settle();
   assert.equal(follower.calls.length, 1);
+  return { follower, read };
+}
+
+test("a follower answers a blocking query with a change as soon as it has applied that", async () => {
+  const { follower, read } = await blocked("default");
+  follower.apply(7, "a", "2");
+  assert.equal(await read, "2");
+  assert.equal(follower.calls.length, 1);
+});
+
+test("a follower fetches a new read index before it says that nothing has changed", async () => {
+  const { follower, read } = await blocked("default");
+  follower.clock.advance(70_000);
+  await settle();
+  follower.calls[1]?.answer(7);
+  await settle();
+  follower.apply(7, "a", "2");
+  assert.equal(await read, "2");
+});
+
+test("a follower runs a consistent blocking query locally, and fetches a new read index when it wakes", async () => {
+  const { follower, read } = await blocked("consistent");
   follower.apply(7, "a", "2");
   await settle();
   assert.equal(follower.calls.length, 2);
@@ -342,6 +383,7 @@ test("a follower refuses a forwarded read that is meant only for the leader", as
         call: (address, path, body, timeoutMs) => cluster.carry(leader, address, path, body, timeoutMs),
       },
       new RequestIds((length) => new Uint8Array(length)),
+      new Timers(new VirtualClock()),
     );
     const asked = client.call({ id: follower.id, address: follower.address }, "/rpc/1/call", encode(call), 5000);
     await assert.rejects(cluster.run(asked), { code: "not-leader" });

@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { encode } from "../../../src/codec/value.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
+import type { CallTerms } from "../../../src/rpc/link/liveness.ts";
 import { PeerClient, PeerDispatcher } from "../../../src/rpc/peer-calls.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import type { Consensus } from "../../../src/server/consensus/consensus.ts";
@@ -22,6 +23,7 @@ const client = new PeerClient(
   identityOf("a"),
   { call: (_address, path, bytes) => dispatcher.handle(path, bytes, "10.0.0.1") },
   new RequestIds((length) => new Uint8Array(length)),
+  new Timers(new VirtualClock()),
 );
 
 test("a multi-part snapshot can be received a second time", async () => {
@@ -113,6 +115,7 @@ test("a snapshot part that is lost in a partition is resent soon", async () => {
       },
     },
     new RequestIds((length) => new Uint8Array(length)),
+    timers,
   );
   const sent: boolean[] = [];
   const sender = new SnapshotSender({
@@ -130,7 +133,7 @@ test("a snapshot part that is lost in a partition is resent soon", async () => {
     clock.advance(200);
   }
   assert.deepEqual(sent, [false]);
-  assert.deepEqual(timeouts, [2000, 2000, 4000, 8000, 8000, 8000, 8000, 8000, 8000, 8000]);
+  assert.deepEqual(timeouts, Array(10).fill(2000));
 });
 
 test("an empty non-voter accepts a snapshot, but a voter that lost its disk refuses it", async () => {
@@ -200,3 +203,54 @@ test("a server that refuses a redundant snapshot keeps its own snapshot of the s
   await setImmediate();
   assert.deepEqual(await blobs.list(""), [NAME]);
 });
+
+for (const [what, loses] of [
+  ["nothing is lost", null],
+  ["a part is lost", "call"],
+  ["a reply is lost", "reply"],
+] as const)
+  test(`a snapshot's parts do not wait for replies, and it arrives whole if ${what}`, async () => {
+    const here = new MemoryBlobs();
+    const there = new MemoryBlobs();
+    const bytes = Uint8Array.from({ length: 7 * 1024 * 1024 }, (_, at) => at >> 12);
+    await here.write(NAME, bytes);
+    const receiver = new SnapshotReceiver({
+      blobs: there,
+      isEmpty: () => true,
+      decoder: () => ({ push: () => {}, finish: () => ({ point: POINT, store: null }) }),
+      received: () => {},
+    });
+    const clock = new VirtualClock();
+    const timers = new Timers(clock);
+    clock.wake = () => timers.wake();
+    let calls = 0;
+    let inFlight = 0;
+    let most = 0;
+    const call: PeerClient["call"] = async (_peer, _path, body, terms) => {
+      const lost = ++calls === 2 ? loses : null;
+      most = Math.max(most, ++inFlight);
+      (terms as CallTerms).sent?.();
+      const reply = lost === "call" ? null : receiver.handle("a", body as Uint8Array);
+      await timers.sleep(300);
+      inFlight -= 1;
+      if (reply === null || lost !== null) throw new OperationalError("timeout", "no answer");
+      return reply;
+    };
+    const sent: boolean[] = [];
+    new SnapshotSender({
+      client: { call } as PeerClient,
+      blobs: here,
+      timers,
+      address: () => "b:8300",
+      isVoter: () => false,
+      sent: (_to, _index, ok) => sent.push(ok),
+      log: () => {},
+    }).send("b", 3);
+    while (sent.length === 0) {
+      await setImmediate();
+      clock.advance(10);
+    }
+    assert.deepEqual([sent, calls], [[true], loses === null ? 7 : 11]);
+    assert.ok(most >= 4, `${most}`);
+    assert.equal(Buffer.compare((await there.read(NAME))!, bytes), 0);
+  });

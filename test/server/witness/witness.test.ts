@@ -33,7 +33,12 @@ async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => num
   const call = (from: string, path: string, body: Uint8Array): Promise<Uint8Array> => {
     const peers = { call: (_at: string, at: string, bytes: Uint8Array) => witness.handle(at, bytes, "10.0.0.1") };
     const identity = { id: from, datacenter: "dc1", address: `${from}:8300` };
-    const client = new PeerClient(identity, peers, new RequestIds((length) => new Uint8Array(length)));
+    const client = new PeerClient(
+      identity,
+      peers,
+      new RequestIds((length) => new Uint8Array(length)),
+      new Timers({ now: () => 0, wakeAt: () => {} }),
+    );
     return client.call({ id: "", address: "" }, path, body, 0);
   };
   return {

@@ -13,7 +13,7 @@ import { type Boundary, decodeSegment, parseSegmentName, type Segment } from "./
 
 const PATH = "/raft/1/journal";
 const PART_BYTES = 4 * 1024 * 1024;
-const TIMEOUT_MS = 10_000;
+const PART_CALL = { kind: "bulk", workMs: 10_000 } as const;
 const RETRY_MIN_MS = 500;
 const RETRY_MAX_MS = 30_000;
 
@@ -146,7 +146,7 @@ export class JournalTransfer implements GapFiller {
       part =
         peer === null
           ? await this.#part(start.index, offset)
-          : (decode(await client.call(peer, PATH, encode({ index: start.index, offset }), TIMEOUT_MS)) as Part);
+          : (decode(await client.call(peer, PATH, encode({ index: start.index, offset }), PART_CALL)) as Part);
       if (part === null) return false;
       parts.push(part.bytes);
       offset += part.bytes.length;

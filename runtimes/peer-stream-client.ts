@@ -1,0 +1,284 @@
+// The caller's end of a stream. It reports the progress of its calls, and their trackers decide when they have failed.
+// A silent stream is closed, and its pending calls have an unknown outcome, as on a broken connection.
+import type { CallCarrier, CallKind, CallTracker, LinkMeter } from "../src/platform.ts";
+import { OperationalError } from "../src/types/error.ts";
+import { backoffMs } from "../src/util/backoff.ts";
+import { concat } from "../src/util/bytes.ts";
+import { PEER_BODY_BYTES_MAX } from "./peer-call-limits.ts";
+import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, kept, PACED_CALL_BYTES_MAX, PART } from "./peer-frames.ts";
+import type { LinkEvents, PeerLink } from "./peer-link.ts";
+
+/** What a stream is opened with. */
+export interface StreamOptions extends LinkEvents {
+  readonly isOrdered: boolean;
+  /** The limit on connecting, and again on the reply to the request. */
+  readonly timeoutMs: number;
+  /** Called with the time that a step of the opening has taken, which is one round trip. */
+  measured(roundTripMs: number): void;
+}
+
+/** An open stream. */
+export interface OpenStream {
+  readonly link: PeerLink;
+  /** Sets whether the stream keeps the process alive. It should while a call is in flight. */
+  hold(isHeld: boolean): void;
+}
+
+/** Opens a stream to an address. Rejects if the peer is unreachable or does not support streams. */
+export type OpenPeerStream = (address: string, options: StreamOptions) => Promise<OpenStream>;
+
+/** The arguments of `Peers.call` that a stream needs. */
+export interface StreamCall {
+  readonly path: string;
+  readonly body: Uint8Array;
+  readonly timeoutMs: number;
+  readonly tracker: CallTracker | undefined;
+}
+
+/**
+ * The interval between heartbeats, and the silence that closes a stream on a link without delay. Every client agent has
+ * a stream for requests, so its heartbeats are much of what it costs an idle server.
+ */
+const PULSES: Record<CallKind, { readonly beatMs: number; readonly silenceMs: number }> = {
+  control: { beatMs: 1000, silenceMs: 3500 },
+  request: { beatMs: 3000, silenceMs: 10_000 },
+  bulk: { beatMs: 1000, silenceMs: 10_000 },
+};
+const OPEN_MS = 3000;
+/** A stream without calls is closed after this long. */
+const IDLE_MS = 60_000;
+/** Initial and maximum backoff after a stream fails to open. */
+const RETRY_MIN_MS = 100;
+const RETRY_MAX_MS = 10_000;
+
+const encoder = new TextEncoder();
+const pathBytes = new Map<string, Uint8Array>();
+
+/** Returns the length-prefixed bytes of a path. Cached, since there are few paths. */
+function bytesOf(path: string): Uint8Array {
+  let bytes = pathBytes.get(path);
+  if (bytes === undefined) {
+    const text = encoder.encode(path);
+    bytes = new Uint8Array(1 + text.length);
+    bytes[0] = text.length;
+    bytes.set(text, 1);
+    if (pathBytes.size < 256) pathBytes.set(path, bytes);
+  }
+  return bytes;
+}
+
+/** A call that awaits its reply. */
+class Pending implements CallCarrier {
+  readonly tracker: CallTracker | undefined;
+  readonly timeOut: () => void;
+  readonly #link: PeerLink;
+  resolve!: (answer: Uint8Array) => void;
+  reject!: (error: OperationalError) => void;
+  readonly reply = new Promise<Uint8Array>((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+  /** Only a call without a tracker has one. */
+  timer: ReturnType<typeof setTimeout> | undefined;
+  /** The call has left once the link's write count exceeds this. */
+  writes = Infinity;
+  parts: Uint8Array[] | null = null;
+  replyBytes = 0;
+
+  constructor(link: PeerLink, tracker: CallTracker | undefined, timeOut: () => void) {
+    this.#link = link;
+    this.tracker = tracker;
+    this.timeOut = timeOut;
+  }
+
+  get quietMs(): number {
+    return performance.now() - this.#link.heardMs;
+  }
+
+  get isConfirmed(): boolean {
+    return this.#link.isPaced;
+  }
+}
+
+/** The stream for one kind of call to one address. It is opened again when it is needed. */
+export class Stream {
+  readonly #address: string;
+  readonly #kind: CallKind;
+  readonly #openStream: OpenPeerStream;
+  readonly #pending = new Map<number, Pending>();
+  #stream: OpenStream | null = null;
+  #meter: LinkMeter | undefined;
+  #isOpening = false;
+  #failures = 0;
+  #retryAtMs = 0;
+  #beats: ReturnType<typeof setInterval> | undefined;
+  /** The number of the newest heartbeat, and when it was sent. */
+  #beat = 0;
+  #beatMs = 0;
+  #usedMs = 0;
+  #id = 0;
+  readonly #waiting = new Set<() => void>();
+  /** The calls in flight as separate requests. */
+  requests = 0;
+
+  constructor(address: string, kind: CallKind, open: OpenPeerStream) {
+    this.#address = address;
+    this.#kind = kind;
+    this.#openStream = open;
+  }
+
+  get isOpen(): boolean {
+    return this.#stream !== null;
+  }
+
+  /** It is opening, and the peer is not known to refuse streams. */
+  get isExpected(): boolean {
+    return this.#isOpening && this.#failures === 0;
+  }
+
+  /** Whether the open stream can carry this call. */
+  takes(body: Uint8Array): boolean {
+    return body.length <= (this.#stream?.link.isPaced === true ? PACED_CALL_BYTES_MAX : CALL_BYTES_MAX);
+  }
+
+  /** Resolves when the opening has succeeded or failed, or after `ms`. */
+  untilOpened(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const done = (): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(done);
+        resolve();
+      };
+      const timer = setTimeout(done, ms);
+      this.#waiting.add(done);
+    });
+  }
+
+  /** Forgets the failures to open, since the peer is down altogether. When it is back, it gets a stream at once. */
+  excuse(): void {
+    this.#failures = 0;
+    this.#retryAtMs = 0;
+  }
+
+  /** Starts opening the stream, unless it is already opening or backing off. */
+  open(meter: LinkMeter | undefined): void {
+    this.#meter = meter ?? this.#meter;
+    if (this.#isOpening || performance.now() < this.#retryAtMs) return;
+    this.#isOpening = true;
+    this.#openStream(this.#address, {
+      isOrdered: this.#kind === "bulk",
+      timeoutMs: this.#meter?.silenceMs(OPEN_MS, 0) ?? OPEN_MS,
+      measured: (roundTripMs) => this.#meter?.measured(roundTripMs),
+      heard: () => this.#meter?.heard(),
+      sent: (id) => this.#sent(id),
+      take: (frame) => this.#take(frame),
+      ended: (why) => this.#ended(why),
+    }).then(
+      (stream) => this.#opened(stream),
+      () => this.#opened(null),
+    );
+  }
+
+  #opened(stream: OpenStream | null): void {
+    this.#isOpening = false;
+    for (const done of this.#waiting) done();
+    if (stream === null || stream.link.isClosed) {
+      this.#retryAtMs = performance.now() + backoffMs(this.#failures++, RETRY_MIN_MS, RETRY_MAX_MS);
+      return;
+    }
+    this.#stream = stream;
+    this.#failures = 0;
+    this.#usedMs = performance.now();
+    stream.hold(false);
+    this.#beats = setInterval(() => this.#pulse(stream.link), PULSES[this.#kind].beatMs);
+    this.#beats.unref();
+  }
+
+  call({ path, body, timeoutMs, tracker }: StreamCall): Promise<Uint8Array> {
+    const { link, hold } = this.#stream as OpenStream;
+    const id = (this.#id = (this.#id + 1) >>> 0);
+    this.#usedMs = performance.now();
+    const pending = new Pending(link, tracker, () => this.#timedOut(id, link));
+    if (this.#pending.size === 0) hold(true);
+    this.#pending.set(id, pending);
+    this.#meter = tracker?.link ?? this.#meter;
+    if (tracker === undefined) pending.timer = setTimeout(pending.timeOut, timeoutMs);
+    else tracker.carriedBy(pending);
+    if (!link.call(id, bytesOf(path), body)) this.#sent(id);
+    return pending.reply;
+  }
+
+  #sent(id: number): void {
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    pending.writes = this.#stream!.link.writes;
+    // An earlier version does not confirm pieces, so only a reply shows that the link has room for more.
+    if (pending.isConfirmed || this.#kind === "control") pending.tracker?.sent();
+  }
+
+  #take({ kind, id, payload }: Frame): void {
+    if (kind === BEAT) {
+      // An earlier version echoes no number, and a report of progress has none.
+      if (id !== 0 && id === this.#beat) this.#meter?.measured(performance.now() - this.#beatMs);
+      return;
+    }
+    if (kind !== ANSWER && kind !== PART && kind !== FAILED) throw new Error(`a frame of kind ${kind}`);
+    const pending = this.#pending.get(id);
+    // The call has timed out.
+    if (pending === undefined) return;
+    if (kind === PART) {
+      (pending.parts ??= []).push(kept(payload));
+      pending.replyBytes += payload.length;
+      if (pending.replyBytes > PEER_BODY_BYTES_MAX) throw new Error("the reply is too large");
+      return;
+    }
+    this.#end(id, pending);
+    if (kind === ANSWER) pending.resolve(pending.parts === null ? payload : concat([...pending.parts, payload]));
+    else pending.reject(this.#error("outcome-unknown", "the call was not answered"));
+  }
+
+  #end(id: number, pending: Pending): void {
+    clearTimeout(pending.timer);
+    this.#pending.delete(id);
+    if (this.#pending.size === 0) this.#stream?.hold(false);
+  }
+
+  #timedOut(id: number, link: PeerLink): void {
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    this.#end(id, pending);
+    link.cancel(id);
+    pending.reject(this.#error("timeout", "no answer in time"));
+    // If nothing arrives, packets are being lost and a new connection may do better. Requests would not survive that,
+    // while the other kinds are repeated.
+    if (this.#kind !== "request" && pending.quietMs >= (this.#meter?.silenceMs(undefined, 0) ?? 0))
+      link.close("a call timed out and the stream was silent");
+  }
+
+  #pulse(link: PeerLink): void {
+    const nowMs = performance.now();
+    const { silenceMs } = PULSES[this.#kind];
+    if (nowMs - link.heardMs > (this.#meter?.silenceMs(silenceMs, link.isPaced ? 0 : undefined) ?? silenceMs))
+      return link.close("the peer was silent for too long");
+    if (this.#pending.size === 0 && nowMs - this.#usedMs > IDLE_MS) return link.close("idle timeout");
+    this.#beatMs = nowMs;
+    link.say(BEAT, (this.#beat = (this.#beat + 1) >>> 0));
+  }
+
+  #ended(why: string): void {
+    const link = this.#stream?.link;
+    this.#stream = null;
+    clearInterval(this.#beats);
+    if (link === undefined) return;
+    const all = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const { timer, reject, writes } of all) {
+      clearTimeout(timer);
+      reject(this.#error(link.writes > writes ? "outcome-unknown" : "unreachable", why));
+    }
+  }
+
+  #error(code: "timeout" | "outcome-unknown" | "unreachable", why: string): OperationalError {
+    return new OperationalError(code, `${this.#address}: ${why}`);
+  }
+}

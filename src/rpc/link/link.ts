@@ -1,0 +1,61 @@
+// What an agent has measured of its link to one address, and how much patience follows from that.
+import type { LinkMeter } from "../../platform.ts";
+
+/** A peer that trickles is given up below this rate, which is 16 kbit/s. */
+export const LOWEST_BYTES_PER_MS = 2;
+/** A transfer whose progress nobody reports must reach this rate, which is 128 kbit/s. */
+const UNSEEN_BYTES_PER_MS = 16;
+/** How long a peer that answers at once may be silent, on a link without delay. */
+const SILENCE_MS = 1000;
+/** The same on a link to elsewhere that is not measured yet. The first call there needs several handshakes. */
+export const FIRST_SILENCE_MS = 2500;
+/** The limit on what round trips add to a wait. */
+const SLACK_MS_MAX = 15_000;
+/** The round trip is the shortest of the recent samples, because queues and stalls only ever add to one. */
+const SAMPLES_MAX = 8;
+const RECENT_MS = 7000;
+
+/** The link to one address. */
+export class Link implements LinkMeter {
+  readonly #now: () => number;
+  readonly #isRemote: boolean;
+  readonly #samples: { readonly atMs: number; readonly roundTripMs: number }[] = [];
+  #latestMs = 0;
+  /** Null until it has been measured. */
+  roundTripMs: number | null = null;
+  /** When the last sample was taken, and when bytes last arrived, in monotonic milliseconds. */
+  measuredMs: number = -Infinity;
+  heardMs: number = -Infinity;
+  /** The size of the large calls that have not ended. */
+  largeBytes = 0;
+
+  /** @param isRemote the address is outside this datacenter's network */
+  constructor(now: () => number, isRemote = false) {
+    this.#isRemote = isRemote;
+    this.#now = now;
+  }
+
+  measured(roundTripMs: number): void {
+    const samples = this.#samples;
+    const atMs = this.#now();
+    samples.push({ atMs, roundTripMs });
+    while (samples.length > SAMPLES_MAX || atMs - samples[0]!.atMs > RECENT_MS) samples.shift();
+    this.roundTripMs = samples.reduce((least, each) => Math.min(least, each.roundTripMs), roundTripMs);
+    this.#latestMs = roundTripMs;
+    this.measuredMs = atMs;
+  }
+
+  heard(): void {
+    this.heardMs = this.#now();
+  }
+
+  /**
+   * Eight round trips let TCP resend a packet three times. Two of them are the latest sample, so that patience grows
+   * at once with a queue, while one stall of the peer adds little.
+   */
+  silenceMs(workMs?: number, unseenBytes: number = this.largeBytes): number {
+    const slackMs = Math.min(SLACK_MS_MAX, 6 * (this.roundTripMs ?? 0) + 2 * this.#latestMs);
+    const leastMs = workMs ?? (this.#isRemote && this.roundTripMs === null ? FIRST_SILENCE_MS : SILENCE_MS);
+    return leastMs + slackMs + unseenBytes / UNSEEN_BYTES_PER_MS;
+  }
+}

@@ -1,0 +1,103 @@
+// The one rule that decides when a call has failed (DESIGN.md, "Links"). A call fails when its connection has been
+// silent for longer than the link allows, or when it moves at less than the lowest rate. Its size is never a reason.
+import type { Timer, Timers } from "../../host/timers.ts";
+import type { CallCarrier, CallKind, CallTracker } from "../../platform.ts";
+import { FIRST_SILENCE_MS, type Link, LOWEST_BYTES_PER_MS } from "./link.ts";
+
+/** What a caller knows about its call. The link knows the rest. */
+export interface CallTerms {
+  readonly kind: CallKind;
+  /** How long the peer may work on it, once it has arrived. Absent if the peer answers at once. */
+  readonly workMs?: number;
+  /** The peer may itself wait for a slow link or disk. While it shows that it lives, it gets more than `workMs`. */
+  readonly isOpenEnded?: boolean;
+  /** Called when the call has left, if the next one of its kind cannot overtake it. Not every transport can tell. */
+  readonly sent?: () => void;
+}
+
+/** The further time of an open-ended call. It lets a page cross another link at the lowest rate. */
+const OPEN_ENDED_MS = 300_000;
+/** Smaller calls delay nothing on any usable link. */
+const LARGE_BYTES = 16 * 1024;
+/** After a stall of this agent, the time in which it reads what has arrived meanwhile. */
+const LISTEN_MS_MAX = 1000;
+
+/** One call, from its start until `end`. */
+export class TrackedCall implements CallTracker {
+  readonly kind: CallKind;
+  readonly link: Link;
+  readonly #terms: CallTerms;
+  readonly #timers: Timers;
+  readonly #startedMs: number;
+  readonly #largeBytes: number;
+  /** Its own size, and that of the large calls that it may wait behind. */
+  readonly #queuedBytes: number;
+  #carrier: CallCarrier | null = null;
+  #carriedMs = 0;
+  #timer: Timer | null = null;
+  #hasListened = false;
+
+  constructor(link: Link, timers: Timers, terms: CallTerms, bytes: number) {
+    this.kind = terms.kind;
+    this.link = link;
+    this.#terms = terms;
+    this.#timers = timers;
+    this.#startedMs = timers.now;
+    this.#largeBytes = bytes > LARGE_BYTES ? bytes : 0;
+    this.#queuedBytes = link.largeBytes += this.#largeBytes;
+  }
+
+  /** The limit for a transport that reports no progress. */
+  get timeoutMs(): number {
+    return this.link.silenceMs(this.#terms.workMs);
+  }
+
+  carriedBy(carrier: CallCarrier): void {
+    this.#carrier = carrier;
+    this.#carriedMs = this.#timers.now;
+    this.#timers.cancel(this.#timer);
+    this.#timer = this.#timers.after(this.#leftMs(), () => this.#check());
+  }
+
+  sent(): void {
+    this.#terms.sent?.();
+  }
+
+  /** Records that the peer has replied. */
+  answered(): void {
+    const { link } = this;
+    link.heard();
+    const tookMs = link.heardMs - this.#startedMs;
+    // Any other call may include the peer's work, so it shows only that the round trip is not longer.
+    const isPrompt = this.kind === "control" || this.#terms.workMs === undefined;
+    if (isPrompt || tookMs < (link.roundTripMs ?? FIRST_SILENCE_MS)) link.measured(tookMs);
+  }
+
+  end(): void {
+    this.#timers.cancel(this.#timer);
+    this.link.largeBytes -= this.#largeBytes;
+  }
+
+  #leftMs(): number {
+    const { quietMs, isConfirmed, replyBytes } = this.#carrier!;
+    const { workMs, isOpenEnded } = this.#terms;
+    const { link } = this;
+    const silenceMs = link.silenceMs(workMs, isConfirmed ? 0 : Math.max(this.#queuedBytes, link.largeBytes));
+    const ageMs = this.#timers.now - this.#carriedMs;
+    const earnedMs = (this.#queuedBytes + replyBytes) / LOWEST_BYTES_PER_MS + (isOpenEnded ? OPEN_ENDED_MS : 0);
+    return silenceMs - Math.max(Math.min(quietMs, ageMs), ageMs - earnedMs);
+  }
+
+  #check(): void {
+    const timers = this.#timers;
+    let leftMs = this.#leftMs();
+    if (leftMs >= 1) this.#hasListened = false;
+    else if (this.#hasListened) return this.#carrier!.timeOut();
+    else {
+      // A timer fires before the sockets are read, so the silence may be this agent's own.
+      this.#hasListened = true;
+      leftMs = Math.min(LISTEN_MS_MAX, Math.max(1, timers.now - this.#timer!.at));
+    }
+    this.#timer = timers.after(leftMs, () => this.#check());
+  }
+}

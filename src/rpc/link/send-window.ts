@@ -1,0 +1,111 @@
+// How many bytes of large messages may be in flight on one connection. TCP alone fills the queue of a thin link, and
+// heartbeats then wait in it. This window is steered by delay instead, like FAST TCP and LEDBAT (RFC 6817): it grows
+// until a round trip takes twice as long as on the idle link, plus `QUEUE_MS`, and shrinks above that.
+//
+// The sender puts a numbered mark behind its bytes, and the receiver echoes the newest mark that it has read.
+
+const QUEUE_MS = 40;
+const BYTES_MIN = 8 * 1024;
+const BYTES_FIRST = 16 * 1024;
+const BYTES_MAX = 16 * 1024 * 1024;
+/** A window has this many pieces, so that the echoes come while it is still in flight. */
+const PIECES = 4;
+const PIECE_BYTES_MIN = BYTES_MIN / PIECES;
+const PIECE_BYTES_MAX = 256 * 1024;
+/** The limits on the window's change in one round trip, as a share of its size. */
+const SHRINK_MAX = 1 / 2;
+const GROWTH_MAX = 3;
+/** After this pause, the window keeps only what the rate below needs. So it starts small where that is cheap. */
+const IDLE_MS = 1000;
+const RESTART_BYTES_PER_MS = 8 * 1024;
+/**
+ * The idle round trip is measured again in each such period, since routes change. All connections of an agent pause for
+ * that at the same moment, or each would take the queue of the others for distance.
+ */
+const PERIOD_MS = 15_000;
+
+interface Mark {
+  readonly sentMs: number;
+  /** The bytes between the previous mark and this one. */
+  readonly bytes: number;
+  /** All that was in flight with it. */
+  readonly flightBytes: number;
+}
+
+/** One direction of one connection. Times are monotonic milliseconds. */
+export class SendWindow {
+  #bytes = BYTES_FIRST;
+  /** The marks that await their echo, oldest first. */
+  readonly #marks: Mark[] = [];
+  #markedBytes = 0;
+  #unmarkedBytes = 0;
+  #echoed = 0;
+  #echoedMs = -Infinity;
+  /** The round trip without a queue, and the period in which it was measured. */
+  #baseMs = Infinity;
+  #period = -1;
+  /** The next piece measures `baseMs`, so it should be small and travel alone. */
+  isProbing = false;
+  /** Nothing follows that piece until its echo. After a pause, a far link does not spend a round trip on that. */
+  #isPaused = false;
+
+  /** The number of the newest mark. */
+  get lastMark(): number {
+    return this.#echoed + this.#marks.length;
+  }
+
+  /** The size of the piece that may be sent now, or 0 if it must wait for an echo. */
+  room(now: number): number {
+    const period = Math.floor(now / PERIOD_MS);
+    if (this.#marks.length > 0) {
+      const isFull = this.#markedBytes + this.#unmarkedBytes >= this.#bytes;
+      return isFull || this.#isPaused || period !== this.#period ? 0 : this.#pieceBytes;
+    }
+    const isIdle = now - this.#echoedMs > IDLE_MS;
+    if (!this.isProbing && (isIdle || period !== this.#period)) {
+      // Half of a window that was in use is its queue, which must not come back in one burst.
+      const keptBytes = isIdle ? Math.min(this.#bytes, this.#baseMs * RESTART_BYTES_PER_MS) : this.#bytes / 2;
+      this.#bytes = Math.max(BYTES_MIN, keptBytes);
+      this.isProbing = true;
+      this.#isPaused = !isIdle || this.#baseMs < QUEUE_MS;
+      this.#baseMs = Infinity;
+    }
+    this.#period = period;
+    return this.isProbing ? PIECE_BYTES_MIN : this.#pieceBytes;
+  }
+
+  /** Records a piece. Returns true if a mark must follow it, whose number is then `lastMark`. */
+  sent(now: number, bytes: number): boolean {
+    this.#unmarkedBytes += bytes;
+    if (this.#unmarkedBytes < (this.isProbing ? PIECE_BYTES_MIN : this.#pieceBytes)) return false;
+    this.#markedBytes += this.#unmarkedBytes;
+    this.#marks.push({ sentMs: now, bytes: this.#unmarkedBytes, flightBytes: this.#markedBytes });
+    this.#unmarkedBytes = 0;
+    this.isProbing = false;
+    return true;
+  }
+
+  /** Records that the receiver has read up to this mark. One that is old, or was never sent, is ignored. */
+  echoed(now: number, mark: number): void {
+    if (mark <= this.#echoed || mark > this.lastMark) return;
+    const marks = this.#marks.splice(0, mark - this.#echoed);
+    const bytes = marks.reduce((sum, each) => sum + each.bytes, 0);
+    const { sentMs, flightBytes } = marks.at(-1)!;
+    const roundTripMs = Math.max(now - sentMs, Number.EPSILON);
+    this.#echoed = mark;
+    this.#echoedMs = now;
+    this.#isPaused = false;
+    this.#markedBytes -= bytes;
+    this.#baseMs = Math.min(this.#baseMs, roundTripMs);
+    // A thin link delivers piece by piece. If a whole window arrives at once, a busy process has caused the delay.
+    const least = this.#marks.length === 0 && marks.length >= PIECES ? 1 : -SHRINK_MAX;
+    const gain = Math.max(least, Math.min(GROWTH_MAX, (2 * this.#baseMs + QUEUE_MS) / roundTripMs - 1));
+    // The round trip speaks only for what was in flight then, so a window that is not used does not grow.
+    const provenBytes = Math.max(this.#bytes, flightBytes * (1 + gain));
+    this.#bytes = Math.max(BYTES_MIN, Math.min(BYTES_MAX, provenBytes, this.#bytes + bytes * gain));
+  }
+
+  get #pieceBytes(): number {
+    return Math.min(PIECE_BYTES_MAX, Math.floor(this.#bytes / PIECES));
+  }
+}

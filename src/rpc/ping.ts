@@ -1,0 +1,35 @@
+// Asks a server whether it is there, and whether it can serve.
+import { OperationalError } from "../types/error.ts";
+import type { CallTerms } from "./link/liveness.ts";
+import type { Peer, PeerClient } from "./peer-calls.ts";
+
+/** A server replies to this path at once, with one of the bytes below. Earlier versions may send an empty body. */
+export const PING_PATH = "/rpc/1/ping";
+/** The server is a Worker. Version 0.4.0 neither sends nor reads this. */
+export const BILLED = 1;
+/** The server leads or knows its leader, or it does not. Versions up to 0.5.0 neither send nor read these. */
+export const HAS_LEADER = 2;
+export const NO_LEADER = 3;
+
+const NOTHING = new Uint8Array(0);
+/** It goes the way of the requests that it asks about, so it may wait behind them. */
+const PING: CallTerms = { kind: "request", isOpenEnded: true };
+
+/**
+ * Returns whether the server has a leader, or null if it does not say.
+ * @throws as `PeerClient.call`, but a timeout only if nothing at all has come from the server meanwhile.
+ */
+export async function ping(client: Pick<PeerClient, "call" | "linkTo">, peer: Peer): Promise<boolean | null> {
+  const link = client.linkTo(peer);
+  for (;;) {
+    const { heardMs } = link;
+    try {
+      const [said] = await client.call(peer, PING_PATH, NOTHING, PING);
+      return said === HAS_LEADER ? true : said === NO_LEADER ? false : null;
+    } catch (error) {
+      const isLate =
+        error instanceof OperationalError && (error.code === "timeout" || error.anySubcode === "no-answer");
+      if (!isLate || link.heardMs === heardMs) throw error;
+    }
+  }
+}
