@@ -32,6 +32,7 @@ const USAGE = `npm run sim -- [options]
   --apps              copies of an application register, lead and count, with the real client
   --forming           servers with mixed values of bootstrap_expect form the cluster under faults
   --expiring          clients use expiring keys, counters and one-time codes
+  --slow-links        large values, lists and snapshots cross thin and far links
   --wide              long lists are read during writes, in tiny turns and pages
   --read-replicas     one to three more servers are read replicas, and servers change their roles
   --setup             init and invitations set the machines up, and certificates are renewed
@@ -78,6 +79,7 @@ const { values: flags } = parseArgs({
     apps: { type: "boolean" },
     forming: { type: "boolean" },
     expiring: { type: "boolean" },
+    "slow-links": { type: "boolean" },
     wide: { type: "boolean" },
     "read-replicas": { type: "boolean" },
     setup: { type: "boolean" },
@@ -222,6 +224,7 @@ function wishesOf(): ScenarioWishes {
   if (flags.apps === true) wishes.apps = true;
   if (flags.forming === true) wishes.forming = true;
   if (flags.expiring === true) wishes.expiring = true;
+  if (flags["slow-links"] === true) wishes.slowLinks = true;
   if (flags.wide === true) wishes.wide = true;
   if (flags["read-replicas"] === true) wishes.readReplicas = true;
   if (flags.setup === true || flags.restores === true) wishes.setup = true;

@@ -9,6 +9,7 @@ import { createFormingSuite } from "./forming/suite.ts";
 import type { Scenario } from "./scenario.ts";
 import { createSetupSuite } from "./setup/suite.ts";
 import type { Parties } from "./simulate.ts";
+import { createSlowLinksSuite } from "./slow-links/suite.ts";
 import { createSuite } from "./suite.ts";
 import type { World } from "./world.ts";
 import { Access } from "./check/access.ts";
@@ -26,10 +27,11 @@ export function parties(scenario: Scenario, worlds: readonly World[]): Parties {
 }
 
 function usualParties(
-  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, expiring, expects, backup, turnRows }: Scenario,
+  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, expiring, expects, backup, turnRows, slowLinks }: Scenario,
   worlds: readonly World[],
 ): Parties {
   const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
+  if (slowLinks !== undefined) return createSlowLinksSuite(worlds, slowLinks, options);
   if (worlds.length > 1) return createFederationSuite(worlds, options);
   const [first] = worlds as [World];
   if (first.setup !== null) return createSetupSuite(first, first.setup, options);

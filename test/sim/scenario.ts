@@ -5,6 +5,7 @@ import { Random } from "../../src/util/random.ts";
 import { type AlertTimes, makeAlertTimes } from "./alerts/receivers.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
 import { FORMING_SERVERS, isFormingFault, makeExpects } from "./forming/mixes.ts";
+import { makeSlowLinks, type SlowLinks, slowSettings } from "./slow-links/plan.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
@@ -38,6 +39,8 @@ export interface Settings {
   wanStretch?: number;
   /** Servers find each other by `retry_join` and `bootstrap_expect`; else they are given their group. */
   joining: boolean;
+  /** Calls go over streams. Otherwise each is a message with a deadline, which may be lost or overtaken on its own. */
+  hasStreams?: boolean;
   /** Extra one-way latency between datacenters, for the pairs 1-2, 1-3 and 2-3. */
   linkMs?: readonly number[];
   /** Configuration entries and some keys are replicated. */
@@ -73,6 +76,8 @@ export interface Scenario {
   expiring?: true;
   /** Each server's `bootstrap_expect`. The servers then start at different times, under faults. */
   expects?: readonly number[];
+  /** Absent: the links have no rate. */
+  slowLinks?: SlowLinks;
   /** Absent: no backups. */
   backup?: BackupConfig;
   /** How many rows the agents handle in one turn. Absent: the usual number, which no answer of a run reaches. */
@@ -109,6 +114,8 @@ export interface ScenarioWishes {
   expiring?: true;
   /** Servers with mixed values of `bootstrap_expect` form the cluster under faults. */
   forming?: true;
+  /** Large data crosses thin and far links. */
+  slowLinks?: true;
   /** Turns are tiny, and clients read long lists. */
   wide?: true;
   /** `init` and invitations set the machines up. */
@@ -160,6 +167,8 @@ const FAR_RATES = [20, 20, 20, 20, 20, 40, 40, 80];
 const SETUP = { chaosMs: 120_000, rates: [10], gossipStretch: 10, electionTimeouts: [1000, 2000, 3000] };
 /** Runs with `--forming` are about their first moments. */
 const FORMING = { chaosMs: 45_000, opsPerSecond: 10, clients: 0 };
+/** Most runs with `--slow-links` have no faults, because only then must every request succeed. */
+const SLOW_LINKS = { faultyShare: 0.25, chaosMs: 120_000, opsPerSecond: 10, clients: 1, datacenters: [1, 1, 2] };
 const SERVERS = [3, 3, 3, 5];
 /** The possible numbers of client agents. */
 const CLIENTS = [0, 0, 1, 2];
@@ -178,6 +187,8 @@ const GOSSIP_STRETCHES = [1, 4, 10, 10, 10, 10, 10, 10];
 const WAN_STRETCHES = [2, 5, 10, 10, 10, 10, 10, 10];
 /** The possible limits for the extra one-way latency between datacenters. */
 const LINKS_MS = [5, 40, 150];
+/** The other runs stand for transports that report no progress. */
+const STREAMS_SHARE = 0.75;
 /** No faults are injected before this time. */
 const QUIET_MS = 3000;
 /** The minimum and maximum share of fault kinds that are enabled. */
@@ -187,6 +198,8 @@ const PACES = [0.5, 1, 1, 2];
 
 /** Generates the scenario for a seed. */
 export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: ScenarioWishes = {}): Scenario {
+  const { slowLinks, ...usual } = wishes;
+  if (slowLinks === true) return makeSlowLinksScenario(seed, rhythms, usual);
   const { forming, ...others } = wishes;
   if (forming === true) return makeFormingScenario(seed, rhythms, others);
   const streams = new Streams(seed);
@@ -292,6 +305,22 @@ function makeFormingScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
   return { ...usual, expects: makeExpects(random, servers), settings: { ...usual.settings, joining: true } };
 }
 
+function makeSlowLinksScenario(seed: number, rhythms: readonly Rhythm[], wishes: ScenarioWishes): Scenario {
+  if (Object.values(wishes).includes(true))
+    throw new Error("--slow-links can be combined only with --datacenters and --servers");
+  const random = new Streams(seed).of("slow links");
+  const { chaosMs, opsPerSecond, clients } = SLOW_LINKS;
+  const isFaulty = chance(random, SLOW_LINKS.faultyShare) || wishes.kinds !== undefined;
+  const datacenters = pick(random, SLOW_LINKS.datacenters);
+  const usual = makeScenario(seed, isFaulty ? rhythms : [], { chaosMs, opsPerSecond, clients, datacenters, ...wishes });
+  return {
+    ...usual,
+    chaosMs: usual.faults.length === 0 ? 0 : usual.chaosMs,
+    settings: { ...usual.settings, ...slowSettings(random) },
+    slowLinks: makeSlowLinks(random, (usual.datacenters ?? 1) * (usual.servers + usual.clients)),
+  };
+}
+
 /** The probability that a kind of fault is enabled, and the multiplier for its rate. */
 interface Climate {
   share: number;
@@ -348,5 +377,6 @@ function makeSettings(random: Random): Settings {
     gossipStretch: pick(random, GOSSIP_STRETCHES),
     joining,
     patience: pick(random, PATIENCES),
+    hasStreams: chance(random, STREAMS_SHARE),
   };
 }

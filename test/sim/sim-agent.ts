@@ -20,6 +20,7 @@ import type { Random } from "../../src/util/random.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EventQueue } from "./event-queue.ts";
+import { StreamPeers } from "./links/stream-peers.ts";
 import { copyOf, type Network, type OpenCall } from "./network.ts";
 import { NodeClock } from "./node-clock.ts";
 import { agentMaker, forReleased } from "./releases.ts";
@@ -51,6 +52,8 @@ export interface SimAgentOptions {
   readonly network: Network;
   readonly random: Random;
   readonly turnRows?: number | undefined;
+  /** Its transport has streams, and reports the progress of calls. */
+  readonly hasStreams: boolean;
   /** Called whenever the agent runs. */
   touched(agent: SimAgent): void;
   /** Returns the configuration for the next start. */
@@ -99,6 +102,8 @@ export class SimAgent implements SeamNode {
   isReadReplica = false;
   /** It is leaving gracefully. */
   departing = false;
+  /** The streams that it serves. */
+  readonly connections: Set<OpenCall> = new Set();
   readonly #options: SimAgentOptions;
   /** Callbacks that are queued while the process is frozen. */
   #frozen: (() => void)[] | null = null;
@@ -222,7 +227,8 @@ export class SimAgent implements SeamNode {
     this.#frozen = null;
     this.clock.wakeAt(null);
     this.disk.crash();
-    for (const call of this.#calls) call.broken();
+    for (const call of [...this.connections, ...this.#calls]) call.broken();
+    this.connections.clear();
     this.#calls.clear();
   }
 
@@ -377,7 +383,7 @@ class LifePlatform implements Platform {
   constructor(
     agent: SimAgent,
     life: number,
-    { network, random, archive, turnRows, http }: SimAgentOptions,
+    { network, random, archive, turnRows, http, hasStreams }: SimAgentOptions,
     stores: Pick<Platform, "log" | "blobs">,
   ) {
     this.#agent = agent;
@@ -392,10 +398,14 @@ class LifePlatform implements Platform {
     this.knock = (address, holdMs, told) => {
       if (agent.life === life) network.knock(agent, address, holdMs, told);
     };
+    const streams = hasStreams ? new StreamPeers(network, agent, life) : null;
     this.peers = own({
-      call: (address, path, body, timeoutMs) =>
+      call(address, path, body, timeoutMs, _sending, _datacenter, tracker) {
         // A dead process neither sends nor receives.
-        agent.life === life ? network.call(agent, address, path, body, timeoutMs) : new Promise(() => {}),
+        if (agent.life !== life) return new Promise(() => {});
+        if (streams === null || tracker === undefined) return network.call(agent, address, path, body, timeoutMs);
+        return streams.call(address, path, body, timeoutMs, tracker);
+      },
     });
   }
 

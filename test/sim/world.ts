@@ -13,6 +13,7 @@ import { EventQueue } from "./event-queue.ts";
 import { Network } from "./network.ts";
 import { Operator } from "./operator.ts";
 import type { Scenario } from "./scenario.ts";
+import { RemoteEntryPoint } from "./remote-entry-point.ts";
 import { SecureSite } from "./setup/site.ts";
 import { SimAgent, WAN_PORT } from "./sim-agent.ts";
 import { Streams } from "./streams.ts";
@@ -113,6 +114,7 @@ export class World implements Sim {
         trace: this.record,
         latencyMs: scenario.settings.latencyMs,
         linkMs: scenario.settings.linkMs ?? [],
+        hostLinks: scenario.slowLinks?.links,
         agentAt: (host) => this.#byHost.get(host),
         fired: (kind) => this.fire(kind),
       });
@@ -318,6 +320,7 @@ export class World implements Sim {
       network: this.network,
       random: this.random(`agent ${name}`),
       turnRows: this.scenario.turnRows,
+      hasStreams: settings.hasStreams === true,
       touched: (which) => this.touched.add(which),
       archive: () => this.bucket.placeOf(agent),
       http: this.scenario.alerts && ((life, asked) => this.receivers.request(agent, life, asked)),
@@ -327,6 +330,7 @@ export class World implements Sim {
       bug: (which, text) => this.found("no bug reported", `${which.name}: ${text}`),
     });
     this.#byHost.set(agent.host, agent);
+    this.network.links?.add(agent.host);
     return agent;
   }
 
@@ -487,26 +491,3 @@ const stretched = (pool: AgentConfig["gossipLan"], times: number): AgentConfig["
   probeIntervalMs: pool.probeIntervalMs * times,
   probeTimeoutMs: pool.probeTimeoutMs * times,
 });
-
-/** Sends requests to a datacenter through an agent in another one. The server that answers is unknown. */
-class RemoteEntryPoint implements SimNode {
-  readonly name: string;
-  readonly server = null;
-  readonly isFar = true;
-  readonly #agent: SimAgent;
-  readonly #datacenter: string;
-
-  constructor(agent: SimAgent, datacenter: string) {
-    this.#agent = agent;
-    this.#datacenter = datacenter;
-    this.name = `${agent.name} for ${datacenter}`;
-  }
-
-  get up(): boolean {
-    return this.#agent.up;
-  }
-
-  request(method: string, target: string, body?: string): ReturnType<SimNode["request"]> {
-    return this.#agent.request(method, `${target}${target.includes("?") ? "&" : "?"}dc=${this.#datacenter}`, body);
-  }
-}

@@ -37,6 +37,8 @@ export interface Bug {
   readonly setup?: true;
   /** With `setup`: it shows only when snapshots are restored or tokens deleted. */
   readonly restores?: true;
+  /** It shows only on thin or far links. */
+  readonly slowLinks?: true;
   /** It shows only with read replicas. */
   readonly readReplicas?: true;
 }

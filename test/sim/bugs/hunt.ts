@@ -73,8 +73,14 @@ for (let round = 1; found === null && hasTime(); round += 1) {
   if (
     round <= SCRIPT_SEEDS &&
     flags.scripts !== "none" &&
-    (bug?.alerts ?? bug?.apps ?? bug?.expiring ?? bug?.forming ?? bug?.backup ?? bug?.setup ?? bug?.readReplicas) !==
-      true
+    (bug?.alerts ??
+      bug?.apps ??
+      bug?.expiring ??
+      bug?.forming ??
+      bug?.backup ??
+      bug?.setup ??
+      bug?.readReplicas ??
+      bug?.slowLinks) !== true
   )
     await runScripts(round);
   for (let i = 0; i < RUNS_A_ROUND && found === null && hasTime(); i += 1, seed += 1) {
@@ -92,6 +98,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.backup === true ? { backup: true } : {}),
       ...(bug?.setup === true ? { setup: true, opsPerSecond: 10 } : {}),
       ...(bug?.readReplicas === true ? { readReplicas: true } : {}),
+      ...(bug?.slowLinks === true ? { slowLinks: true, opsPerSecond: 10 } : {}),
       ...(flags.kinds === undefined ? {} : { kinds: flags.kinds.split(",") }),
     });
     scenario.chaosMs /= PRESSED;

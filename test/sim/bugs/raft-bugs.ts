@@ -218,8 +218,8 @@ export const RAFT_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "read-index.ts",
-        "if (reading === null || lead.reached(core, lead.rounds.current, ackedRoundOf) < reading.round) return;",
-        "if (reading === null) return;",
+        "const round = lead.reached(core, lead.rounds.current, ackedRoundOf);",
+        "const round = lead.rounds.current;",
       ),
     ],
   },
@@ -229,8 +229,8 @@ export const RAFT_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "read-index.ts",
-        "if (reading === null || lead.reached(core, lead.rounds.current, ackedRoundOf) < reading.round) return;",
-        "if (reading === null || lead.reached(core, lead.rounds.current, ackedRoundOf) < reading.round - 3) return;",
+        "const round = lead.reached(core, lead.rounds.current, ackedRoundOf);",
+        "const round = lead.reached(core, lead.rounds.current, ackedRoundOf) + 3;",
       ),
     ],
   },

@@ -9,6 +9,7 @@ import { EXPIRY_BUGS } from "./expiry-bugs.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { FORMING_BUGS } from "./forming-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
+import { LINK_BUGS } from "./link-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
 import { READ_REPLICA_BUGS } from "./read-replica-bugs.ts";
 import { SERVER_BUGS } from "./server-bugs.ts";
@@ -30,6 +31,7 @@ export const BUGS: readonly Bug[] = [
   ...CLIENT_BUGS,
   ...EXPIRY_BUGS,
   ...FORMING_BUGS,
+  ...LINK_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {

@@ -48,7 +48,7 @@ export function createFederationSuite(
 }
 
 /** Binds a workload to one datacenter. */
-function boundWorkload(world: World, workload: Workload): Workload {
+export function boundWorkload(world: World, workload: Workload): Workload {
   return {
     name: workload.name,
     start: () => workload.start(world),
@@ -59,7 +59,7 @@ function boundWorkload(world: World, workload: Workload): Workload {
 }
 
 /** Binds a checker to one datacenter. A per-event checker runs only if something happened there. */
-function boundChecker(world: World, checker: Checker): Checker {
+export function boundChecker(world: World, checker: Checker): Checker {
   const { name, everyMs = 0 } = checker;
   return {
     name,
