@@ -10,6 +10,7 @@ import { toolFile } from "../../support/built.ts";
 import { pace } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
+import { buildRelease } from "./build-release.ts";
 import { releasedTool, type Version } from "./released.ts";
 
 const CURRENT = [...runtimeCommand("node"), toolFile()];
@@ -19,11 +20,13 @@ for (const [version, shownAs, level] of [
   ["fbef0ca0", "0.2.0", "3"],
   ["0.3.0", "0.3.0", "3"],
   ["0.4.0", "0.4.0", "4"],
+  ["55e9c99d", "0.5.0", "4"],
 ] as const)
   test(`servers of ${version} keep writes, invitations and alerts through an upgrade and a downgrade`, (t) =>
     upgrade(t, version, shownAs, level));
 
 async function upgrade(t: TestContext, version: Version, shownAs: string, level: string): Promise<void> {
+  await buildRelease(version);
   const earlier = [...runtimeCommand("node"), releasedTool(version)];
   const hook = await WebhookReceiver.start(t);
   const settings = {

@@ -13,6 +13,7 @@ import { bundle, LocalWorker, type LocalWorkerOptions } from "../../runtimes/clo
 import { eventuallyWorks } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { GroupProcesses } from "../clusters/group.ts";
+import { buildRelease } from "./build-release.ts";
 import { releasedWorker } from "./released-worker.ts";
 import { releasedTool } from "./released.ts";
 import { answers, assertAnswers, fill, VARIABLES } from "./worker-data.ts";
@@ -49,8 +50,9 @@ test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgra
   assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.1.0");
 });
 
-for (const version of ["fbef0ca0", "0.3.0", "0.4.0"])
+for (const version of ["fbef0ca0", "0.3.0", "0.4.0", "55e9c99d"] as const)
   test(`a Worker of ${version} keeps all its data at level 3 through an upgrade and a downgrade`, async (t) => {
+    await buildRelease(version);
     const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
     t.after(() => rmSync(dir, { recursive: true, force: true }));
     const options = { bindings: { ...VARIABLES }, dir };
