@@ -38,8 +38,6 @@ export interface ReplicatorTimings {
   retryMaxMs: number;
   /** The minimum interval between blocking queries. Shorter adds load to both sides when data changes often. */
   paceMs: number;
-  /** The timeout of a call, which must exceed the time that a query may block. Absent if the host ends every call. */
-  answerMs?: number;
   /** Once caught up, query again only on `hurry`. Used if either datacenter sleeps when idle. */
   rests?: boolean;
 }
@@ -145,7 +143,7 @@ export class Replicator<Q, R, B> {
         return this.#state === "waiting" ? this.#ask(now) : [];
       case "timeout":
         if (this.#deadline === null || now < this.#deadline) return [];
-        return this.#state === "waiting" ? this.#ask(now) : this.#fail(now, "no answer in time");
+        return this.#ask(now);
       case "answer":
         if (!this.#isAwaited(input.call, "asking")) return [];
         this.#answer = input.answer;
@@ -173,11 +171,6 @@ export class Replicator<Q, R, B> {
     return [];
   }
 
-  #answerBy(now: number): number | null {
-    const { answerMs } = this.#timings;
-    return answerMs === undefined ? null : now + answerMs;
-  }
-
   #forget(): void {
     this.#answer = null;
     this.#plan = null;
@@ -187,7 +180,7 @@ export class Replicator<Q, R, B> {
     this.#forget();
     this.#state = "asking";
     this.#askedAt = now;
-    this.#deadline = this.#answerBy(now);
+    this.#deadline = null;
     this.#call += 1;
     return [{ type: "ask", call: this.#call, question: this.#kind.question() }];
   }
@@ -200,7 +193,7 @@ export class Replicator<Q, R, B> {
     if (plan.batch === null) return this.#done(now);
     this.#isCaughtUp = false;
     this.#state = "writing";
-    this.#deadline = this.#answerBy(now);
+    this.#deadline = null;
     this.#call += 1;
     return [{ type: "write", call: this.#call, batch: plan.batch }];
   }

@@ -123,9 +123,11 @@ export class RequestOutcomes {
   /**
    * Runs `act` once per id, and returns the same outcome for duplicates.
    * @param caller a digest of the call's credentials. A duplicate is not authorized again, so it must have the same.
+   * @param mayBeLate it is a large write with a name. Later calls may long have overtaken it, and the log recognizes a
+   * duplicate.
    * @throws OperationalError if the outcome may already have been evicted.
    */
-  once<T>([bootId, number]: RequestId, act: () => T | Promise<T>, caller: string = ""): Promise<T> {
+  once<T>([bootId, number]: RequestId, act: () => T | Promise<T>, caller: string = "", mayBeLate = false): Promise<T> {
     this.#forget();
     const key = `${bootId} ${number}`;
     const known = this.#kept.get(key);
@@ -136,7 +138,7 @@ export class RequestOutcomes {
       return known.answer as Promise<T>;
     }
     // Numbers arrive roughly in order, so one this late is a duplicate or was abandoned by its sender.
-    if (number <= (this.#forgotten.get(bootId) ?? 0))
+    if (!mayBeLate && number <= (this.#forgotten.get(bootId) ?? 0))
       return Promise.reject(
         new OperationalError("outcome-unknown", "a request arrived too late to determine its outcome"),
       );

@@ -12,8 +12,6 @@ const BACKOFF_MIN_MS = 10;
 const BACKOFF_MAX_MS = 250;
 /** How long to wait for the result of a write after its leader has stepped down. */
 const STEPPED_DOWN_MS = 200;
-/** How long to wait after contact with the same leader was lost and regained. The connection may be dead. */
-const REGAINED_MS = 1000;
 /** The extra wait of a write at a stalled server. The total is about 5 s, as long as followers wait for a leader. */
 const STALLED_MS = 3000;
 /** If a server has not replied after this long, check that it is alive. */
@@ -109,17 +107,20 @@ export function whileUpstream<T>(
     let timer: Timer | null = null;
     let wasLeaderless = false;
     const forget = upstream.onChange(() => {
-      if (upstream.peer === null) wasLeaderless = true;
       const isRegained = wasLeaderless && upstream.peer?.id === peer.id;
-      const isLeft = !isWrite && upstream.isLeft?.(peer) === true;
-      if (timer !== null || !(isRegained || isLeft || upstream.isLost(peer))) return;
+      wasLeaderless = upstream.peer === null;
+      const isLost = upstream.isLost(peer) || (!isWrite && upstream.isLeft?.(peer) === true);
+      if (timer !== null || !(isRegained || isLost)) return;
       const error = new OperationalError(
         isWrite ? "outcome-unknown" : "unreachable",
         "leadership lost while waiting for an answer",
       );
-      // A former leader still reports the results of its writes, so wait for them. A read is simply retried.
+      // A read is simply retried.
       if (!isWrite) return giveUp(error);
-      timer = timers.after(isRegained ? REGAINED_MS : STEPPED_DOWN_MS, () => {
+      // Contact with the same leader was lost and regained. The write goes on unless its connection has died.
+      if (!isLost) return void upstream.ping?.(peer).catch(() => giveUp(error));
+      // A former leader still reports the results of its writes, so wait for them.
+      timer = timers.after(STEPPED_DOWN_MS, () => {
         if (upstream.isStalled?.(peer) === true) timer = timers.after(STALLED_MS, () => giveUp(error));
         else giveUp(error);
       });

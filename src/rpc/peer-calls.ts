@@ -142,11 +142,9 @@ export class PeerClient {
   }
 
   /** What is known of the link to an agent. */
-  linkTo({ address, datacenter }: Omit<Peer, "id">): Link {
-    let link = this.#links.get(address);
-    if (link !== undefined) return link;
-    link = new Link(() => this.#timers.now, datacenter !== undefined || address.includes("://"));
-    this.#links.set(address, link);
+  linkTo(peer: Omit<Peer, "id">): Link {
+    let link = this.#links.get(peer.address);
+    if (link === undefined) this.#links.set(peer.address, (link = new Link(() => this.#timers.now, peer)));
     return link;
   }
 

@@ -15,6 +15,10 @@ const NOTHING = new Uint8Array(0);
 /** It goes the way of the requests that it asks about, so it may wait behind them. */
 const PING: CallTerms = { kind: "request", isOpenEnded: true };
 
+/** Returns the server's reply. @throws as `PeerClient.call`. */
+export const pingOnce = (client: Pick<PeerClient, "call">, peer: Peer): Promise<Uint8Array> =>
+  client.call(peer, PING_PATH, NOTHING, PING);
+
 /**
  * Returns whether the server has a leader, or null if it does not say.
  * @throws as `PeerClient.call`, but a timeout only if nothing at all has come from the server meanwhile.
@@ -24,7 +28,7 @@ export async function ping(client: Pick<PeerClient, "call" | "linkTo">, peer: Pe
   for (;;) {
     const { heardMs } = link;
     try {
-      const [said] = await client.call(peer, PING_PATH, NOTHING, PING);
+      const [said] = await pingOnce(client, peer);
       return said === HAS_LEADER ? true : said === NO_LEADER ? false : null;
     } catch (error) {
       const isLate =

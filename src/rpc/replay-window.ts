@@ -26,12 +26,12 @@ export class ReplayWindow {
   }
 }
 
-/** How many later large calls from the same sender may overtake a large call. */
-const LARGE_MAX = 1024;
+/** How many later large calls from the same sender may overtake a large call that the window has passed. */
+const LARGE_MAX = 256;
 
 /**
  * The record of one sender's large calls. A counter also counts what a sender sends to others, so a busy one passes
- * the window while a large call is still crossing a thin link. This lists the highest counters instead.
+ * the window while a large call is still crossing a thin link. So these calls are also listed.
  */
 export class ReplayList {
   /** In ascending order. */

@@ -22,6 +22,8 @@ export interface Upstream {
   failed(peer: Peer): void;
   /** Reports that a call to the peer is taking long, so that its health can be checked. */
   doubt(peer: Peer): void;
+  /** Rejects if the connection for requests to the peer is silent. Only a server's upstream has it. */
+  ping?(peer: Peer): Promise<unknown>;
   /** Reports that the peer has replied to a call. */
   answered?(peer: Peer): void;
   /** Only a client agent has them. */

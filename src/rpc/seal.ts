@@ -242,9 +242,10 @@ export class Seal {
     const transferMs = isLarge ? Math.min(TRANSFER_MS_MAX, message.sealed.length / LOWEST_BYTES_PER_MS) : 0;
     if (lateMs < -CLOCK_SKEW_MS || lateMs > CLOCK_SKEW_MS + transferMs) return "clock";
     const boot = this.#bootOf(opened);
-    // The size is authenticated, so a replay meets the same record as its original.
-    const seen = isLarge ? (boot.large ??= new ReplayList()) : (boot.window ??= new ReplayWindow());
-    return seen.take(message.counter) ? "opened" : "replay";
+    const isNew = (boot.window ??= new ReplayWindow()).take(message.counter);
+    // The size is authenticated, so a replay meets the same records as its original.
+    const isNewLarge = isLarge && (boot.large ??= new ReplayList()).take(message.counter);
+    return isNew || isNewLarge ? "opened" : "replay";
   }
 }
 

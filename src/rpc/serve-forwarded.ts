@@ -26,6 +26,7 @@ import type { Gate } from "./acl-gate.ts";
 import { HANG_UP, type OnGone, OpenQueries } from "./hang-up.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
 import type { CallTerms } from "./link/liveness.ts";
+import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
 import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH } from "./ping.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
@@ -44,6 +45,8 @@ import {
 import type { Route } from "./route.ts";
 import { answerIdleQueries, IDLE_QUERIES, type IdleQueryHost } from "./serve-idle-queries.ts";
 
+/** A call with a larger body may have been sent in pieces, once its envelope and seal are added. */
+const LARGE_BYTES = SMALL_BYTES_MAX / 2;
 const PAGE_CALL: CallTerms = { kind: "bulk", workMs: 10_000, isOpenEnded: true };
 const PROBE_CALL: CallTerms = { kind: "request" };
 
@@ -86,13 +89,14 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
     if (call.name === PAGE) return answerPage(host, call, from.id);
-    if (call.name === BATCH) return answerBatch(dispatcher, host, call);
+    const isLarge = body.length > LARGE_BYTES;
+    if (call.name === BATCH) return answerBatch(dispatcher, host, call, isLarge);
     if (call.name === IDLE_QUERIES) return answerIdleQueries(idleQueryHost(host, open), from.id, call);
     if (call.name === HANG_UP) {
       open.hangUp(from.id, call.args);
       return encode({ value: null });
     }
-    const answer = (onGone?: OnGone): Promise<Uint8Array> => answerCall(host, call, encode, from.id, onGone);
+    const answer = (onGone?: OnGone): Promise<Uint8Array> => answerCall(host, call, encode, from.id, onGone, isLarge);
     const id = call.options === undefined ? call.readId : call.id;
     return isRequestId(id) ? open.run(from.id, id, answer) : answer();
   });
@@ -169,6 +173,7 @@ function answerBatch(
   dispatcher: PeerDispatcher,
   host: CallServer,
   { id, args: items }: WireRequest,
+  isLarge: boolean,
 ): Promise<Uint8Array> {
   const { server, gate, outcomes, drain } = host;
   if (!isRequestId(id) || !Array.isArray(items)) throw malformedCall();
@@ -194,7 +199,7 @@ function answerBatch(
   };
   const writes = items.map(fieldsOf);
   const caller = gate.isOn ? digest([BATCH, ...new Set(writes.map(([, , token = null]) => token))]) : "";
-  return outcomes.once(id, async () => encode(await drain.run(() => Promise.all(writes.map(run)))), caller);
+  return outcomes.once(id, async () => encode(await drain.run(() => Promise.all(writes.map(run)))), caller, isLarge);
 }
 
 /** Identifies what authorizes a call. An endpoint that needs no token has its credential in the arguments. */
@@ -223,6 +228,7 @@ async function answerCall(
   write: (reply: WireReply) => Uint8Array,
   agentId: string = "",
   onGone?: OnGone,
+  isLarge = false,
 ): Promise<Uint8Array> {
   const { route, server, outcomes, drain } = host;
   const { name, id } = call;
@@ -250,7 +256,7 @@ async function answerCall(
     const run = (): unknown => drain.run(() => answerer.command(admitted() as CommandRequest<unknown, unknown>));
     if (call.local === true) return write({ value: pack(await run()) });
     if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
-    const value = pack(await outcomes.once(id, run, callerOf(host, request)));
+    const value = pack(await outcomes.once(id, run, callerOf(host, request), isLarge && request.write !== null));
     // A write cannot be repeated if a page is lost, so its result travels in one reply.
     return endpoint.list === undefined ? write({ value }) : host.answers.reply({ value }, endpoint.list, reader, false);
   }

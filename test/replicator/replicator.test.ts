@@ -5,7 +5,7 @@ import type { Kind, ReplicationPlan, ReplicationProblem } from "../../src/replic
 import { Replicator, type ReplicatorInput, type ReplicatorTimings } from "../../src/replicator/replicator.ts";
 import { Random } from "../../src/util/random.ts";
 
-const TIMINGS: ReplicatorTimings = { retryMinMs: 100, retryMaxMs: 1000, paceMs: 50, answerMs: 5000 };
+const TIMINGS: ReplicatorTimings = { retryMinMs: 100, retryMaxMs: 1000, paceMs: 50 };
 
 /** Replicates the source's numbers, two at a time. */
 class Numbers implements Kind<number, readonly number[], readonly number[]> {
@@ -123,13 +123,14 @@ test("the replicator retries forever, and keeps reporting a persistent failure",
   const play = new Play().step({ type: "start" });
   for (let i = 0; i < 40; i += 1) play.fail("down").wait();
   assert.equal(play.take().filter((line) => line.startsWith("warn")).length, 3);
-  assert.notEqual(play.machine.deadline, null);
+  assert.equal(play.machine.status.state, "asking");
 });
 
-test("the replicator times out an unanswered query, and drops its late answer", () => {
+test("the replicator leaves it to the link to end a query, and drops an answer that follows the failure", () => {
   const play = new Play().step({ type: "start" });
   const late = play.call;
-  play.wait();
+  assert.equal(play.machine.deadline, null);
+  play.fail("no answer in time");
   assert.deepEqual(play.take(), ["ask from 0", "warn: replication failed (no answer in time)"]);
   play.step({ type: "answer", call: late, answer: [1] });
   assert.deepEqual(play.take(), []);

@@ -124,3 +124,17 @@ test("RPC deduplication keeps a limited number of results, and may evict calls s
     { code: "outcome-unknown" },
   );
 });
+
+test("a large write that later calls have overtaken still runs, and only once", async () => {
+  let nowMs = 0;
+  const outcomes = new RequestOutcomes(() => nowMs);
+  const bootId = "0".repeat(24);
+  await outcomes.once([bootId, 3], () => 0);
+  nowMs = 70_000;
+  let runs = 0;
+  for (let copies = 0; copies < 2; copies++) assert.equal(await outcomes.once([bootId, 1], () => ++runs, "", true), 1);
+  await assert.rejects(
+    outcomes.once([bootId, 2], () => ++runs),
+    { code: "outcome-unknown" },
+  );
+});

@@ -1,8 +1,11 @@
 // The result of a gateway call for each possible outcome of its HTTP request.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { Timers } from "../../src/host/timers.ts";
 import { GatewayPeers } from "../../src/rpc/gateway-outgoing.ts";
+import { Link } from "../../src/rpc/link/link.ts";
+import { TrackedCall } from "../../src/rpc/link/liveness.ts";
 import type { ErrorCode } from "../../src/types/error.ts";
 
 const EDGE = "https://edge.example";
@@ -43,6 +46,34 @@ test("gateway transport: a call is a POST with the token, and other addresses by
   await peers.call("https://other.example", "/p", Uint8Array.of(), 1000);
   assert.deepEqual(others, ["10.0.0.1:8300", "https://other.example"]);
   assert.equal(timers.pending, 0);
+});
+
+test("gateway transport: a reply may take any time while it keeps arriving, and fails once it stops", async () => {
+  for (const ends of [true, false]) {
+    let body: ReadableStreamDefaultController<Uint8Array>;
+    const { peers, clock, timers } = make(
+      async () => new Response(new ReadableStream({ start: (c) => void (body = c) })),
+    );
+    const pass = (ms: number): void => {
+      clock.now += ms;
+      timers.wake();
+    };
+    const tracker = new TrackedCall(new Link(() => timers.now), timers, { kind: "bulk", workMs: 1000 }, 2);
+    const reply = peers.call(EDGE, "/rpc/1/forward", Uint8Array.of(1, 2), 1000, undefined, undefined, tracker);
+    const outcome = reply.then(
+      ({ length }) => length,
+      ({ code }) => code,
+    );
+    for (let step = 0; step < 40; step++) {
+      await setImmediate();
+      body!.enqueue(new Uint8Array(10_000));
+      await setImmediate();
+      pass(500);
+    }
+    if (ends) body!.close();
+    else for (const ms of [600, 100]) pass(ms);
+    assert.equal(await outcome, ends ? 400_000 : "timeout");
+  }
 });
 
 test("gateway transport: an error says whether the request may have arrived", async () => {

@@ -75,5 +75,5 @@ test("the list of large calls has a limit, and refuses what it has forgotten", (
   const list = new ReplayList();
   for (let counter = 2; counter <= 4000; counter += 2) assert.equal(list.take(counter), true);
   for (let counter = 2; counter <= 4000; counter += 2) assert.equal(list.take(counter), false);
-  assert.deepEqual([list.take(3), list.take(3001)], [false, true]);
+  assert.deepEqual([list.take(3), list.take(3901)], [false, true]);
 });

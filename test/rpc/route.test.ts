@@ -62,12 +62,14 @@ test("a server abandons calls lost in a partition when it reconnects to the same
   const time = new VirtualTime();
   const { timers } = time;
   const leader: Peer = { id: "b", address: "b:8300" };
+  let isSilent = false;
   const changed = new ChangeSignal(timers);
   const upstream: Upstream & { peer: Peer | null } = {
     peer: leader,
     isLost: () => false,
     failed: () => {},
     doubt: () => {},
+    ping: () => (isSilent ? timers.sleep(1000).then(() => Promise.reject(new Error("no answer"))) : Promise.resolve()),
     onChange: (listener) => changed.onChange(listener),
     untilChange: (timeoutMs) => changed.untilChange(timeoutMs),
   };
@@ -109,6 +111,11 @@ test("a server abandons calls lost in a partition when it reconnects to the same
   see(leader);
   await time.advance(3000);
   assert.equal(ended, "", "it was there all the time");
+  see(null);
+  see(leader);
+  await time.advance(3000);
+  assert.equal(ended, "", "its connection has survived");
+  isSilent = true;
   see(null);
   await time.advance(100);
   see(leader);

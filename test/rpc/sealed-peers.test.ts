@@ -227,6 +227,33 @@ test("encrypted RPC: a call delayed in transit is refused, with a longer limit f
   }
 });
 
+test("encrypted RPC: calls are handled in the order of their arrival, though a large one takes longer to open", async () => {
+  const { a, b } = pair();
+  const sizes = [500_000, 10, 100_000, 20];
+  const calls = [];
+  for (const size of sizes)
+    calls.push(await a.seal.request(PATH, b.seal.bootId, new Uint8Array(size), a.seal.ring[0]!));
+  await Promise.all(calls.map(({ bytes }) => b.dispatcher(PATH, bytes, "192.0.2.1")));
+  assert.deepEqual(
+    b.handled.map(({ body }) => body.length),
+    sizes,
+  );
+});
+
+test("encrypted RPC: a large call is accepted once, though a busy sender's later calls have long overtaken it", async () => {
+  const network = new Network();
+  const [a, b] = ["a", "b"].map((name) => new SealedAgent(network, name, { cipher: NO_CIPHER }));
+  const seal = (size: number) => a!.seal.request(PATH, b!.seal.bootId, new Uint8Array(size), a!.seal.ring[0]!);
+  const [early, large, small] = [await seal(100_001), await seal(100_000), await seal(10)];
+  await b!.dispatcher(PATH, early.bytes, "192.0.2.1");
+  for (let calls = 0; calls < 17_000; calls++) await seal(0);
+  for (const { bytes } of [await seal(1), large, small, large, early]) await b!.dispatcher(PATH, bytes, "192.0.2.1");
+  assert.deepEqual(
+    b!.handled.map(({ body }) => body.length),
+    [100_001, 1, 100_000],
+  );
+});
+
 test("encrypted RPC: agents with different keys refuse each other, and both explain the fix", async () => {
   const { network, b } = pair();
   const stranger = new SealedAgent(network, "x", { keys: [OTHER_KEY] });

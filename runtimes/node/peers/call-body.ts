@@ -83,7 +83,8 @@ export async function readBody(message: Readable): Promise<Uint8Array> {
   return parts.joined();
 }
 
-function eachChunk(message: Readable, bytesMax: number, take: (chunk: Uint8Array) => void): Promise<void> {
+/** Passes on a body as it arrives. @throws if it is cut short or too large. */
+export function eachChunk(message: Readable, bytesMax: number, take: (chunk: Uint8Array) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     let total = 0;
     message.on("data", (chunk: Uint8Array) => {

@@ -11,15 +11,19 @@ import {
   serverRefusal,
 } from "../../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { PEER_BODY_BYTES_MAX } from "../../peer-call-limits.ts";
 import { handshakeByProxy } from "../checks/http-proxy.ts";
 import { proxyFor } from "../checks/proxy-environment.ts";
 import { type Dial, dial, type DialOptions, HandshakeError, splitAddress } from "../peers/dialler.ts";
 import { GossipPeers } from "../peers/gossip-client.ts";
-import { readBody } from "../peers/call-body.ts";
+import { eachChunk } from "../peers/call-body.ts";
 import { connectionPool, dialledPeers } from "../peers.ts";
 import type { TlsState } from "./certificate-holder.ts";
 import { connectToUrl, inTime } from "./outside-connections.ts";
 import { credentialOf } from "./peer-identity.ts";
+
+/** A `Response` with one of these statuses must have no body. */
+const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
 
 /**
  * The outgoing connections of one `TlsState`. When the state is replaced, calls in flight finish on these connections,
@@ -65,10 +69,16 @@ export class Outgoing {
       };
       httpRequest(options, resolve).on("error", reject).end(body);
     });
-    const bytes = (await readBody(reply)) as Uint8Array<ArrayBuffer>;
-    // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.
-    request.signal.throwIfAborted();
-    return new Response(bytes.length === 0 ? null : bytes, { status: reply.statusCode as number });
+    const status = reply.statusCode as number;
+    // The body is passed on as it arrives, which shows the caller that it moves.
+    const start = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      await eachChunk(reply, PEER_BODY_BYTES_MAX, (chunk) => controller.enqueue(chunk));
+      // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.
+      request.signal.throwIfAborted();
+      controller.close();
+    };
+    const chunks = new ReadableStream({ start });
+    return new Response(WITHOUT_BODY.has(status) ? null : chunks, { status });
   }
 
   /** Unless TLS is required, falls back to plain text for a peer that does not speak it. */

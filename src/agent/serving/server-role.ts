@@ -3,6 +3,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Configuration } from "../../raft/types.ts";
 import { notLeader } from "../../rpc/errors.ts";
+import { pingOnce } from "../../rpc/ping.ts";
 import type { Upstream } from "../../rpc/route-dependencies.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
@@ -147,6 +148,7 @@ export class ServerRole implements Role {
       // Raft already detects a failed leader.
       failed: () => {},
       doubt: () => {},
+      ping: (peer) => pingOnce(this.#agent.network.client, peer),
       onChange: (listener) => server.onChange(listener),
       untilChange: (timeoutMs) => server.untilChange(timeoutMs),
     };

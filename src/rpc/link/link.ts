@@ -17,6 +17,8 @@ const RECENT_MS = 7000;
 
 /** The link to one address. */
 export class Link implements LinkMeter {
+  /** The address is a URL, which may lead to several servers. */
+  readonly isGateway: boolean;
   readonly #now: () => number;
   readonly #isRemote: boolean;
   readonly #samples: { readonly atMs: number; readonly roundTripMs: number }[] = [];
@@ -29,9 +31,9 @@ export class Link implements LinkMeter {
   /** The size of the large calls that have not ended. */
   largeBytes = 0;
 
-  /** @param isRemote the address is outside this datacenter's network */
-  constructor(now: () => number, isRemote = false) {
-    this.#isRemote = isRemote;
+  constructor(now: () => number, { address = "", datacenter }: { address?: string; datacenter?: string } = {}) {
+    this.isGateway = address.includes("://");
+    this.#isRemote = this.isGateway || datacenter !== undefined;
     this.#now = now;
   }
 

@@ -85,7 +85,10 @@ export class TrackedCall implements CallTracker {
     const silenceMs = link.silenceMs(workMs, isConfirmed ? 0 : Math.max(this.#queuedBytes, link.largeBytes));
     const ageMs = this.#timers.now - this.#carriedMs;
     const earnedMs = (this.#queuedBytes + replyBytes) / LOWEST_BYTES_PER_MS + (isOpenEnded ? OPEN_ENDED_MS : 0);
-    return silenceMs - Math.max(Math.min(quietMs, ageMs), ageMs - earnedMs);
+    // A web request has no heartbeats, so the streams beside it show that its peer lives.
+    const isBeside = isOpenEnded === true && !isConfirmed && !link.isGateway;
+    const silentMs = Math.min(quietMs, ageMs, isBeside ? this.#timers.now - link.heardMs : Infinity);
+    return silenceMs - Math.max(silentMs, ageMs - earnedMs);
   }
 
   #check(): void {

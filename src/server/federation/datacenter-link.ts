@@ -70,7 +70,6 @@ export interface Link {
 }
 
 const NO_COUNTS = { written: 0, deleted: 0, conflicts: 0 };
-/** An answer may be long and the link thin, so only the link decides when a query has failed. */
 const TIMINGS = { retryMinMs: 500, retryMaxMs: 15_000, paceMs: 50 };
 
 /** Replicates one kind of data from one datacenter. */

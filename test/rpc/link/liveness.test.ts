@@ -92,6 +92,15 @@ test("without reports of progress the limit grows with the size, also for the ca
   assert.deepEqual([beside(), timers.pending], [1000, 0]);
 });
 
+test("an open-ended web request lasts while the streams beside it hear its peer", () => {
+  const { run, link } = start({ kind: "request", workMs: 3000, isOpenEnded: true }, { isConfirmed: false });
+  assert.equal(
+    run(60_000, () => (link.heard(), false)),
+    null,
+  );
+  assert.equal(run(60_000), 62.9);
+});
+
 test("an agent that was stalled itself reads what has arrived before it gives up", () => {
   for (const hasArrived of [true, false]) {
     const { clock, timers, run, hear } = start({ kind: "request", isOpenEnded: true });
