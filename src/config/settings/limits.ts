@@ -60,8 +60,8 @@ class LimitsBlockRows {
     shown: "HTTPSHandshakeTimeout",
   });
   /**
-   * How long a client agent waits for a read or write, on top of `?wait`. Default: `rpc_hold_timeout` plus 10 s for
-   * reads and 15 s for writes.
+   * How long a client agent waits for a read or write, on top of `?wait` and of its transfer. By default it waits
+   * while the server shows that it is alive, for about five minutes at most.
    */
   rpcClientTimeoutMs: Row<number> = duration("limits.rpc_client_timeout", {
     reload,
