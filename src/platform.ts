@@ -54,8 +54,8 @@ export interface Platform {
   readonly peers: Peers;
   /**
    * A TCP probe: opens a new connection to another server, sends nothing, and closes it after `holdMs`. Until then,
-   * `told` gets true when it is accepted, and false when it fails or the peer closes it. Absent without sockets: a
-   * stalled server then counts as dead.
+   * `told` gets true when it is accepted or other bytes come from that machine, and false when it fails or the peer
+   * closes it. Absent without sockets: a stalled server then counts as dead.
    */
   knock?(address: string, holdMs: number, told: (isOpen: boolean) => void): void;
   /** Sends outbound HTTP requests, for HTTP checks and watch handlers. */

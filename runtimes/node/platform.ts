@@ -37,7 +37,7 @@ import { dialError, dialTimeout } from "./sockets/dial-error.ts";
 import { withGossip } from "./peers/gossip-client.ts";
 import { http2ProbeBy } from "./checks/http2-transport.ts";
 import { httpProbeBy } from "./checks/http-transport.ts";
-import { knock } from "./peers/dialler.ts";
+import { knock } from "./peers/knock.ts";
 import { descriptorLimit } from "./sockets/descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./host/forwarding-addresses.ts";

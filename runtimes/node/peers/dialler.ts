@@ -55,33 +55,6 @@ export function dial(address: string, options: DialOptions, tls?: ConnectionOpti
   });
 }
 
-/** `Platform.knock`. The connection is held, because a proxy accepts it before it finds that the server is gone. */
-export function knock(address: string, holdMs: number, told: (isOpen: boolean) => void): void {
-  let socket: Socket;
-  try {
-    socket = connect({ ...splitAddress(address), autoSelectFamily: true, lookup });
-  } catch {
-    // The port is not valid.
-    return told(false);
-  }
-  let isOver = false;
-  const end = (): void => {
-    isOver = true;
-    clearTimeout(timer);
-    socket.destroy();
-  };
-  const closed = (): void => {
-    if (isOver) return;
-    end();
-    told(false);
-  };
-  // After a stall of this process, the timer fires before the connection's events are read.
-  const timer = setTimeout(() => setImmediate(end), holdMs);
-  socket.on("connect", () => isOver || told(true));
-  socket.on("error", closed).on("end", closed).on("close", closed).resume().unref();
-  timer.unref();
-}
-
 /** The readable part of a TLS library's error. */
 export const tlsReason = (error: Error): string => (error as { reason?: string }).reason ?? error.message;
 

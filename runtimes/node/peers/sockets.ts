@@ -11,6 +11,7 @@ import type { PeerHandle } from "../../peer-call-limits.ts";
 import { callBodies } from "./call-body.ts";
 import type { CallSecurity } from "./listener.ts";
 import { type Dial, dial } from "./dialler.ts";
+import { heardFrom } from "./knock.ts";
 
 const LAST_REPLIES_MS = 500;
 const HEAD_BYTES_MAX = 8192;
@@ -131,7 +132,9 @@ class ChunkSink implements LinkSink {
 /** Feeds a socket's data to its link until either closes. @param rest bytes already read after the headers */
 function connectLink(socket: Socket, link: PeerLink, rest: Uint8Array): void {
   const chunks = new ChunkReader((bytes) => link.chunk(bytes));
+  const { remoteAddress = "" } = socket;
   const took = (bytes: Uint8Array): void => {
+    heardFrom(remoteAddress);
     try {
       chunks.push(bytes);
     } catch (error) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { knock } from "../../../runtimes/node/peers/dialler.ts";
+import { knock } from "../../../runtimes/node/peers/knock.ts";
 
 const LONG_MS = 60_000;
 
