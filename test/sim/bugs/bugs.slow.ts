@@ -31,6 +31,7 @@ const QUICK: readonly [string, RegExp][] = [
   ["read-replica-promoted", /a read replica never votes or leads/],
   ["renewal-without-token", /a deleted token renews nothing/],
   ["founded-without-agreement", /one cluster/],
+  ["fixed-deadline", /every transfer ends|twice its payload/],
   ["vote-not-durable", /before it is durable/],
   ["level-rises-without-asking", /no server stops by itself|no bug reported/],
 ];

@@ -84,8 +84,8 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "a write of another datacenter that comes twice is carried out twice",
     edit(
       "rpc/serve-forwarded.ts",
-      "await outcomes.once(id, run, callerOf(host, request))",
-      "await (request.hops > 0 ? answerer.command({ ...request, write: null }) : outcomes.once(id, run))",
+      "await outcomes.once(id, run, callerOf(",
+      "request.hops > 0 ? await answerer.command({ ...request, write: null }) : await outcomes.once(id, run, callerOf(",
     ),
   ),
   bug(

@@ -6,6 +6,7 @@ export const LINK_BUGS: readonly Bug[] = [
     name: "fixed-deadline",
     what: "a batch of entries fails after two seconds whatever its progress, as in version 0.5.0",
     slowLinks: true,
+    scenario: "large-values-on-thin-links.json",
     edits: [
       {
         file: "src/rpc/link/liveness.ts",

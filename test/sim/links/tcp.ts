@@ -17,23 +17,24 @@ export interface Route {
 /** What a full packet carries. */
 export const PAYLOAD_BYTES = 1448;
 const HEADER_BYTES = 52;
-/** These are Linux's, with CUBIC. */
-const FIRST_WINDOW_BYTES = 10 * (PAYLOAD_BYTES + HEADER_BYTES);
-const LEAST_WINDOW_BYTES = 2 * (PAYLOAD_BYTES + HEADER_BYTES);
+const PACKET_BYTES = PAYLOAD_BYTES + HEADER_BYTES;
+/** These are Linux's, with CUBIC. Windows are in packets. */
+const FIRST_WINDOW = 10;
+const LEAST_WINDOW = 2;
 const AFTER_LOSS = 0.7;
 const RESEND_MS = 200;
 /** In each round trip, the window grows by this share or by a packet. CUBIC's curve would need a cube root. */
 const GROWTH = 0.05;
-/** A packet is given up after this many timeouts, which take over 12 s. Its stream is closed by then, or soon. */
+/** The connection falls silent after this many timeouts in a row, which take over 12 s. Its stream is closed by then. */
 const TIMEOUTS_MAX = 6;
 
 interface Segment extends Packet {
-  /** Null unless it ends a write. */
-  readonly read: (() => void) | null;
+  bytes: number;
+  /** One for each write that ends in it. */
+  readonly reads: (() => void)[];
   next: Segment | null;
   hasArrived: boolean;
   sentMs: number;
-  timeouts: number;
 }
 
 export class Tcp {
@@ -43,12 +44,14 @@ export class Tcp {
   #unread: Segment | null = null;
   #unsent: Segment | null = null;
   #last: Segment | null = null;
-  /** Lost segments, with their timeouts until the sender has noticed, and then until the window has room. */
-  readonly #missing = new Map<Segment, EventHandle>();
+  /** Lost segments, until the sender has noticed, and then until the window has room. */
+  #missing: Segment[] = [];
   readonly #again: Segment[] = [];
-  #flyingBytes = 0;
-  #windowBytes = FIRST_WINDOW_BYTES;
-  #thresholdBytes = Infinity;
+  #timeout: EventHandle | null = null;
+  #timeouts = 0;
+  #flying = 0;
+  #window = FIRST_WINDOW;
+  #threshold = Infinity;
   #sentMs = 0;
   #shrunkMs = -1;
   #isDead = false;
@@ -62,11 +65,18 @@ export class Tcp {
   write(path: string, bytes: number, isLarge: boolean, read: () => void): void {
     if (this.#isDead) return;
     const { hasRate, events } = this.#route;
-    if (hasRate && this.#flyingBytes === 0 && events.now - this.#sentMs > 2 * this.#roundTripMs + RESEND_MS)
-      this.#windowBytes = Math.min(this.#windowBytes, FIRST_WINDOW_BYTES);
+    if (hasRate && this.#flying === 0 && events.now - this.#sentMs > 2 * this.#roundTripMs + RESEND_MS)
+      this.#window = Math.min(this.#window, FIRST_WINDOW);
     let left = bytes;
-    if (hasRate) for (; left > PAYLOAD_BYTES; left -= PAYLOAD_BYTES) this.#add(path, PAYLOAD_BYTES, isLarge, null);
-    this.#add(path, left, isLarge, read);
+    do {
+      // Writes that wait for the window share their packets.
+      const last = this.#unsent === null ? null : this.#last;
+      const segment = last?.isLarge === isLarge && last.bytes < PACKET_BYTES ? last : this.#add(path, isLarge);
+      const taken = hasRate ? Math.min(left, PACKET_BYTES - segment.bytes) : left;
+      segment.bytes += taken;
+      left -= taken;
+    } while (left > 0);
+    this.#last!.reads.push(read);
     this.#send();
   }
 
@@ -74,31 +84,30 @@ export class Tcp {
     return this.#route.thereMs() + this.#route.backMs();
   }
 
-  #add(path: string, bytes: number, isLarge: boolean, read: Segment["read"]): void {
+  #add(path: string, isLarge: boolean): Segment {
     const segment: Segment = {
       path,
-      bytes: bytes + HEADER_BYTES,
+      bytes: HEADER_BYTES,
       isLarge,
-      read,
+      reads: [],
       next: null,
       hasArrived: false,
       sentMs: 0,
-      timeouts: 0,
       arrived: () => this.#arrived(segment),
       lost: () => this.#lost(segment),
     };
     if (this.#last !== null) this.#last.next = segment;
-    this.#last = segment;
     this.#unread ??= segment;
     this.#unsent ??= segment;
+    return (this.#last = segment);
   }
 
   #send(): void {
-    while (!this.#isDead && (!this.#route.hasRate || this.#flyingBytes < this.#windowBytes)) {
+    while (!this.#isDead && (!this.#route.hasRate || this.#flying < Math.floor(this.#window))) {
       const segment = this.#again.shift() ?? this.#unsent;
       if (segment === null) return;
       if (segment === this.#unsent) this.#unsent = segment.next;
-      this.#flyingBytes += segment.bytes;
+      this.#flying += 1;
       this.#sentMs = segment.sentMs = this.#route.events.now;
       this.#route.transmit(segment);
     }
@@ -107,43 +116,50 @@ export class Tcp {
   #arrived(segment: Segment): void {
     const route = this.#route;
     segment.hasArrived = true;
-    if (route.hasRate || this.#missing.size > 0) route.events.after(route.backMs(), () => this.#acknowledged(segment));
+    this.#timeouts = 0;
+    if (route.hasRate || this.#missing.length > 0)
+      route.events.after(route.backMs(), () => this.#acknowledged(segment));
     for (let first = this.#unread; first?.hasArrived === true; first = this.#unread) {
       this.#unread = first.next;
-      (first.read ?? this.#heardPart)?.();
+      if (first.reads.length === 0) this.#heardPart?.();
+      for (const read of first.reads) read();
     }
   }
 
-  #acknowledged({ bytes, sentMs }: Segment): void {
-    const window = this.#windowBytes;
-    const isUsed = 2 * this.#flyingBytes >= window;
-    this.#flyingBytes -= bytes;
+  #acknowledged({ sentMs }: Segment): void {
+    const window = this.#window;
+    if (2 * this.#flying >= window && sentMs >= this.#shrunkMs)
+      this.#window += window < this.#threshold ? 1 : Math.max(GROWTH, 1 / window);
+    this.#flying -= 1;
     // As with RACK (RFC 8985), the arrival of a later packet shows a loss.
-    for (const lost of this.#missing.keys()) if (lost.sentMs <= sentMs) this.#noticed(lost);
-    if (isUsed && sentMs > this.#shrunkMs)
-      this.#windowBytes += bytes * (window < this.#thresholdBytes ? 1 : Math.max(GROWTH, PAYLOAD_BYTES / window));
+    if (this.#missing.length > 0) this.#notice(sentMs);
     this.#send();
   }
 
   #lost(segment: Segment): void {
-    const timeoutMs = (RESEND_MS + this.#roundTripMs) * (1 << segment.timeouts);
-    const timeout = this.#route.events.at(segment.sentMs + timeoutMs, () => {
-      this.#isDead ||= ++segment.timeouts > TIMEOUTS_MAX;
-      this.#noticed(segment);
+    this.#missing.push(segment);
+    this.#timeout ??= this.#route.events.after((RESEND_MS + this.#roundTripMs) * (1 << this.#timeouts), () => {
+      this.#isDead ||= ++this.#timeouts > TIMEOUTS_MAX;
+      this.#notice(Infinity);
+      this.#window = 1;
       this.#send();
     });
-    this.#missing.set(segment, timeout);
   }
 
-  #noticed(segment: Segment): void {
-    this.#route.events.cancel(this.#missing.get(segment)!);
-    this.#missing.delete(segment);
-    this.#flyingBytes -= segment.bytes;
-    this.#again.push(segment);
-    // The losses of one round trip count once.
-    if (segment.sentMs > this.#shrunkMs) {
-      this.#shrunkMs = this.#route.events.now;
-      this.#thresholdBytes = this.#windowBytes = Math.max(LEAST_WINDOW_BYTES, this.#windowBytes * AFTER_LOSS);
+  /** Queues the lost segments again that were sent until then. */
+  #notice(untilMs: number): void {
+    const { events } = this.#route;
+    const noticed = this.#missing.filter(({ sentMs }) => sentMs <= untilMs);
+    this.#missing = this.#missing.filter(({ sentMs }) => sentMs > untilMs);
+    this.#flying -= noticed.length;
+    this.#again.push(...noticed);
+    if (this.#missing.length === 0) {
+      events.cancel(this.#timeout);
+      this.#timeout = null;
     }
+    // The losses of one round trip count once.
+    if (!noticed.some(({ sentMs }) => sentMs > this.#shrunkMs)) return;
+    this.#shrunkMs = events.now;
+    this.#threshold = this.#window = Math.max(LEAST_WINDOW, this.#window * AFTER_LOSS);
   }
 }
