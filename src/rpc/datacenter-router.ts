@@ -177,9 +177,17 @@ export class DatacenterRouter implements Topology {
     const silenceMs = peer.id === "" ? BILLED_SILENCE_MS : SOCKET_SILENCE_MS;
     const trustedMs = isBlocking && isBilled?.(datacenter) === true ? silenceMs : undefined;
     return unlessLost(call, (giveUp) => {
+      let isAsking = false;
       const forget = servers.onChange(() => {
         const why = servers.lost(peer, askedMs);
-        if (why !== null) giveUp(new OperationalError(isWrite ? "outcome-unknown" : "unreachable", why));
+        if (why === null || isAsking) return;
+        if (!isWrite) return giveUp(new OperationalError("unreachable", why));
+        // No other server can take a write over, and a lossy link may have held up one ping.
+        isAsking = true;
+        void servers.answers(peer).then((isThere) => {
+          isAsking = false;
+          if (!isThere) giveUp(new OperationalError("outcome-unknown", why));
+        });
       });
       const doubt = (): void => {
         timer = timers.after(servers.doubt(peer, trustedMs) ? DOUBT_AGAIN_MS : DOUBT_MS, doubt);

@@ -36,8 +36,9 @@ export interface DatacenterServersOptions {
 
 /** How long an unresponsive server ranks below all responsive ones. */
 const DEMOTED_MS = 30_000;
-/** The minimum interval between pings to an unresponsive server. */
+/** The minimum time from the start of one ping to an unresponsive server to the next, and from its end. */
 const RETRY_MS = 2000;
+const REST_MS = 500;
 /** `doubt` ignores a server that has replied within this time. */
 const TRUSTED_MS = 500;
 /** The interval between shuffles of the order, plus up to 50% jitter. */
@@ -55,7 +56,8 @@ interface Entry {
   why: string;
   /** It was demoted for a refusal, so it may still answer the calls in flight. */
   hasRefused: boolean;
-  askedMs: number;
+  /** When `#seek` may ping it again. */
+  dueMs: number;
   answeredMs: number;
   ping: Promise<boolean> | null;
 }
@@ -169,6 +171,12 @@ export class DatacenterServers {
     return entry.hasRefused || entry.silentSinceMs === null || entry.silentSinceMs < askedMs ? null : entry.why;
   }
 
+  /** Pings a server. Resolves to whether it has replied. */
+  async answers(peer: Peer): Promise<boolean> {
+    const entry = this.#entry(peer);
+    return entry !== null && (await this.#ping(entry));
+  }
+
   /** Calls `listener` whenever a server's state may have changed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     return this.#changed.onChange(listener);
@@ -201,7 +209,7 @@ export class DatacenterServers {
   /** Returns the first server that replies to a ping. */
   async #seek(): Promise<Peer> {
     const now = this.#options.now();
-    const due = this.#entries.filter(({ ping, askedMs }) => ping !== null || now - askedMs >= RETRY_MS);
+    const due = this.#entries.filter(({ ping, dueMs }) => ping !== null || now >= dueMs);
     const pings = due.map(async (entry) => {
       if (await this.#ping(entry)) return entry.known.peer;
       throw new Error(entry.why);
@@ -218,7 +226,7 @@ export class DatacenterServers {
   #ping(entry: Entry): Promise<boolean> {
     const { now, ping } = this.#options;
     if (entry.ping !== null) return entry.ping;
-    entry.askedMs = now();
+    const askedMs = now();
     const asked = ping(entry.known.peer).then(
       () => {
         entry.silentSinceMs = null;
@@ -232,6 +240,7 @@ export class DatacenterServers {
     );
     entry.ping = asked.then((isThere) => {
       entry.ping = null;
+      entry.dueMs = Math.max(askedMs + RETRY_MS, now() + REST_MS);
       this.#changed.tell();
       return isThere;
     });
@@ -269,7 +278,7 @@ function fresh(known: KnownServer): Entry {
     silentSinceMs: null,
     why: "",
     hasRefused: false,
-    askedMs: Number.NEGATIVE_INFINITY,
+    dueMs: Number.NEGATIVE_INFINITY,
     answeredMs: Number.NEGATIVE_INFINITY,
     ping: null,
   };

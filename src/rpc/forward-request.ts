@@ -314,11 +314,10 @@ function onWire(
 }
 
 /** The server may pass a request on over a slow link, so only the operator's setting limits a server that lives. */
-const termsOf = ({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number, blockedMs = 0): CallTerms => ({
-  kind: "request",
-  workMs: blockedMs + (timeoutMs > 0 ? timeoutMs : usualMs + holdMs),
-  isOpenEnded: timeoutMs <= 0,
-});
+function termsOf({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number, blockedMs = 0): CallTerms {
+  const workMs = blockedMs + (timeoutMs > 0 ? timeoutMs : usualMs + holdMs);
+  return timeoutMs > 0 ? { kind: "request", workMs, limitMs: workMs } : { kind: "request", workMs, isOpenEnded: true };
+}
 
 function send({ client, peer }: CallTarget, call: WireRequest, terms: CallTerms): Promise<Uint8Array> {
   return client.call(peer, FORWARD_PATH, encode(call), terms);

@@ -49,3 +49,33 @@ for (const [how, error] of ends)
     assert.deepEqual(await answer, Uint8Array.of(7));
     assert.equal(new Set(asked).size, 2);
   });
+
+for (const [lostPings, outcome] of [
+  [1, "written"],
+  [2, "outcome-unknown"],
+] as const)
+  test(`RPC: a slow write to another datacenter ends as ${outcome} if ${lostPings} pings in a row fail`, async () => {
+    const time = new VirtualTime();
+    let pings = 0;
+    const call = async (): Promise<Uint8Array> => {
+      await time.timers.sleep(1000);
+      if (++pings <= lostPings) throw new OperationalError("timeout", "no answer in time");
+      return new Uint8Array(0);
+    };
+    const peer = { id: "a", address: "a:8300", datacenter: "dc2" };
+    const router = new DatacenterRouter({
+      datacenter: "dc1",
+      client: { call, linkTo: () => new Link(() => time.now()) } as unknown as PeerClient,
+      timers: time.timers,
+      random: new Random(1),
+      now: () => time.now(),
+      asked: () => {},
+      others: () => [{ name: "dc2", servers: [{ peer, name: "a.dc2", isAlive: true, distanceMs: null }] }],
+    });
+    const send = () => time.timers.sleep(20_000).then(() => "written");
+    const ended = router
+      .deliver("dc2", { isWrite: true, isBlocking: false, holdMs: 7000, send })
+      .catch(({ code }) => code);
+    await time.advance(30_000);
+    assert.equal(await ended, outcome);
+  });

@@ -88,7 +88,7 @@ test("only one window of a large call leaves before the receiver confirms it", a
   const { call, seen } = start();
   const reply = call(bytesOf(2000 * KIB));
   for (let turns = 0; turns < 10; turns++) await step(0);
-  assert.ok(waiting() > 4 * KIB && waiting() < 20 * KIB, `${waiting()}`);
+  assert.ok(waiting() > 2 * KIB && waiting() < 6 * KIB, `${waiting()}`);
   assert.deepEqual([seen.isSent, seen.carrier?.isConfirmed], [false, true]);
   await until(reply);
   assert.equal(seen.isSent, true);

@@ -60,7 +60,7 @@ class LimitsBlockRows {
     shown: "HTTPSHandshakeTimeout",
   });
   /**
-   * How long a client agent waits for a read or write, on top of `?wait` and of its transfer. By default it waits
+   * How long a client agent waits for a read or write, on top of `?wait`. By default it waits
    * while the server shows that it is alive, for about five minutes at most.
    */
   rpcClientTimeoutMs: Row<number> = duration("limits.rpc_client_timeout", {

@@ -8,7 +8,7 @@ const UNSEEN_BYTES_PER_MS = 16;
 /** How long a peer that answers at once may be silent, on a link without delay. */
 const SILENCE_MS = 1000;
 /** The same on a link to elsewhere that is not measured yet. The first call there needs several handshakes. */
-export const FIRST_SILENCE_MS = 2500;
+export const FIRST_SILENCE_MS = 2000;
 /** The limit on what round trips add to a wait. */
 const SLACK_MS_MAX = 15_000;
 /** The round trip is the shortest of the recent samples, because queues and stalls only ever add to one. */

@@ -11,6 +11,8 @@ export interface CallTerms {
   readonly workMs?: number;
   /** The peer may itself wait for a slow link or disk. While it shows that it lives, it gets more than `workMs`. */
   readonly isOpenEnded?: boolean;
+  /** The caller gives up after this time, whatever the link says. Only an operator's setting should decide that. */
+  readonly limitMs?: number;
   /** Called when the call has left, if the next one of its kind cannot overtake it. Not every transport can tell. */
   readonly sent?: () => void;
 }
@@ -49,7 +51,8 @@ export class TrackedCall implements CallTracker {
 
   /** The limit for a transport that reports no progress. */
   get timeoutMs(): number {
-    return this.link.silenceMs(this.#terms.workMs);
+    const { workMs, limitMs = Infinity } = this.#terms;
+    return Math.min(limitMs, this.link.silenceMs(workMs));
   }
 
   carriedBy(carrier: CallCarrier): void {
@@ -80,7 +83,7 @@ export class TrackedCall implements CallTracker {
 
   #leftMs(): number {
     const { quietMs, isConfirmed, replyBytes } = this.#carrier!;
-    const { workMs, isOpenEnded } = this.#terms;
+    const { workMs, isOpenEnded, limitMs = Infinity } = this.#terms;
     const { link } = this;
     const silenceMs = link.silenceMs(workMs, isConfirmed ? 0 : Math.max(this.#queuedBytes, link.largeBytes));
     const ageMs = this.#timers.now - this.#carriedMs;
@@ -88,7 +91,8 @@ export class TrackedCall implements CallTracker {
     // A web request has no heartbeats, so the streams beside it show that its peer lives.
     const isBeside = isOpenEnded === true && !isConfirmed && !link.isGateway;
     const silentMs = Math.min(quietMs, ageMs, isBeside ? this.#timers.now - link.heardMs : Infinity);
-    return silenceMs - Math.max(silentMs, ageMs - earnedMs);
+    const leftMs = silenceMs - Math.max(silentMs, ageMs - earnedMs);
+    return Math.min(leftMs, this.#startedMs + limitMs - this.#timers.now);
   }
 
   #check(): void {

@@ -5,19 +5,22 @@
 // The sender puts a numbered mark behind its bytes, and the receiver echoes the newest mark that it has read.
 
 const QUEUE_MS = 40;
-const BYTES_MIN = 8 * 1024;
-const BYTES_FIRST = 16 * 1024;
+/** The queue of the thinnest links holds only a few packets. */
+const BYTES_MIN = 2 * 1024;
+const BYTES_FIRST = 4 * 1024;
+/** Up to this size, a window that causes next to no delay grows as fast as it may, to catch up with TCP's. */
+const BYTES_SMALL = 16 * 1024;
 const BYTES_MAX = 16 * 1024 * 1024;
 /** A window has this many pieces, so that the echoes come while it is still in flight. */
 const PIECES = 4;
-const PIECE_BYTES_MIN = BYTES_MIN / PIECES;
+const PIECE_BYTES_MIN = 1024;
 const PIECE_BYTES_MAX = 256 * 1024;
 /** The limits on the window's change in one round trip, as a share of its size. */
 const SHRINK_MAX = 1 / 2;
 const GROWTH_MAX = 3;
-/** After this pause, the window keeps only what the rate below needs. So it starts small where that is cheap. */
+/** After this pause, a large window keeps only what the rate below needs. So it starts small where that is cheap. */
 const IDLE_MS = 1000;
-const RESTART_BYTES_PER_MS = 8 * 1024;
+const RESTART_BYTES_PER_MS = 32 * 1024;
 /**
  * The idle round trip is measured again in each such period, since routes change. All connections of an agent pause for
  * that at the same moment, or each would take the queue of the others for distance.
@@ -46,7 +49,7 @@ export class SendWindow {
   #period = -1;
   /** The next piece measures `baseMs`, so it should be small and travel alone. */
   isProbing = false;
-  /** Nothing follows that piece until its echo. After a pause, a far link does not spend a round trip on that. */
+  /** Nothing follows that piece until its echo, so that the queue stays empty for the other connections too. */
   #isPaused = false;
 
   /** The number of the newest mark. */
@@ -64,10 +67,10 @@ export class SendWindow {
     const isIdle = now - this.#echoedMs > IDLE_MS;
     if (!this.isProbing && (isIdle || period !== this.#period)) {
       // Half of a window that was in use is its queue, which must not come back in one burst.
-      const keptBytes = isIdle ? Math.min(this.#bytes, this.#baseMs * RESTART_BYTES_PER_MS) : this.#bytes / 2;
-      this.#bytes = Math.max(BYTES_MIN, keptBytes);
+      const keptBytes = isIdle ? Math.max(BYTES_SMALL, this.#baseMs * RESTART_BYTES_PER_MS) : this.#bytes / 2;
+      this.#bytes = Math.max(BYTES_MIN, Math.min(this.#bytes, keptBytes));
       this.isProbing = true;
-      this.#isPaused = !isIdle || this.#baseMs < QUEUE_MS;
+      this.#isPaused = !isIdle;
       this.#baseMs = Infinity;
     }
     this.#period = period;
@@ -98,7 +101,9 @@ export class SendWindow {
     this.#markedBytes -= bytes;
     this.#baseMs = Math.min(this.#baseMs, roundTripMs);
     // A thin link delivers piece by piece. If a whole window arrives at once, a busy process has caused the delay.
-    const least = this.#marks.length === 0 && marks.length >= PIECES ? 1 : -SHRINK_MAX;
+    const isWhole = this.#marks.length === 0 && marks.length >= PIECES;
+    const isStarting = this.#bytes < BYTES_SMALL && roundTripMs < this.#baseMs * (9 / 8);
+    const least = isStarting ? GROWTH_MAX : isWhole ? 1 : -SHRINK_MAX;
     const gain = Math.max(least, Math.min(GROWTH_MAX, (2 * this.#baseMs + QUEUE_MS) / roundTripMs - 1));
     // The round trip speaks only for what was in flight then, so a window that is not used does not grow.
     const provenBytes = Math.max(this.#bytes, flightBytes * (1 + gain));
@@ -106,6 +111,6 @@ export class SendWindow {
   }
 
   get #pieceBytes(): number {
-    return Math.min(PIECE_BYTES_MAX, Math.floor(this.#bytes / PIECES));
+    return Math.max(PIECE_BYTES_MIN, Math.min(PIECE_BYTES_MAX, Math.floor(this.#bytes / PIECES)));
   }
 }

@@ -50,7 +50,7 @@ for (const kbits of [256, 2000, 20_000, 100_000])
         assert.ok(tookMs < 1.2 * idealMs, `${tookMs}`);
         // Until both have paused, the second transfer takes the queue of the first for distance.
         const aimMs = (flows === 1 ? 1 : 3) * (roundTripMs + 40);
-        const firstWindowsMs = (flows * 16 * 1024 * 8) / kbits;
+        const firstWindowsMs = (flows * 4 * 1024 * 8) / kbits;
         assert.ok(queuedMs < 1.25 * aimMs + firstWindowsMs, `${queuedMs}`);
       });
 
