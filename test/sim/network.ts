@@ -67,6 +67,8 @@ const REPEATABLE = /^\/(raft|gossip)\//;
 const SNAPSHOT_PATH = "/raft/1/snapshot";
 /** What rules see as the path of a TCP probe. */
 const KNOCK = "knock";
+/** Until then, a knock waits for a refusal. */
+const REFUSAL_MS = 50;
 const GARBAGE = 0x7f;
 /** The size of the head of a request or response. */
 const HTTP_BYTES = 150;
@@ -74,6 +76,14 @@ const HTTP_BYTES = 150;
 /** A call that an agent is serving. It breaks if the agent dies. */
 export interface OpenCall {
   broken(): void;
+}
+
+/** A knock that has had no answer. Between the two times, any bytes from its host count as one. */
+export interface Knock {
+  readonly host: string;
+  readonly fromMs: number;
+  readonly untilMs: number;
+  told(isOpen: boolean): void;
 }
 
 /** The ways in which the recipient of a call can end it. */
@@ -248,18 +258,30 @@ export class Network {
     };
   }
 
-  /** `Platform.knock`. The kernel accepts a connection for a process that is frozen. */
+  /** `Platform.knock`, as in runtimes/node/peers/knock.ts. The kernel accepts a connection for a frozen process. */
   knock(from: SimAgent, address: string, holdMs: number, told: (isOpen: boolean) => void): void {
     const { events, agentAt } = this.#options;
     const { life } = from;
     const host = hostOf(address);
     const untilMs = events.now + holdMs;
+    const knock: Knock = { host, fromMs: events.now + REFUSAL_MS, untilMs, told };
+    from.knocks.add(knock);
     this.#send(from.host, host, false, KNOCK, 0, () => {
       const isOpen = agentAt(host)?.listens(address) === true;
       this.#send(host, from.host, true, KNOCK, 0, () => {
-        if (events.now <= untilMs) from.run(life, () => told(isOpen));
+        const isUnanswered = from.knocks.delete(knock);
+        if (events.now <= untilMs && (isUnanswered || !isOpen)) from.run(life, () => told(isOpen));
       });
     });
+  }
+
+  /** Reports that an agent has read bytes on a stream with this host. That answers its knocks there. */
+  heard({ knocks }: SimAgent, host: string): void {
+    const { now } = this.events;
+    for (const knock of knocks) {
+      if (now > knock.untilMs) knocks.delete(knock);
+      else if (knock.host === host && now >= knock.fromMs && knocks.delete(knock)) knock.told(true);
+    }
   }
 
   /** A client's HTTP request. */

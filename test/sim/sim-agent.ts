@@ -21,7 +21,7 @@ import { loadAllLazy } from "../../src/util/lazy.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { StreamPeers } from "./links/stream-peers.ts";
-import { copyOf, type Network, type OpenCall } from "./network.ts";
+import { copyOf, type Knock, type Network, type OpenCall } from "./network.ts";
 import { NodeClock } from "./node-clock.ts";
 import { agentMaker, forReleased } from "./releases.ts";
 import { SimWitness } from "./sim-witness.ts";
@@ -104,6 +104,7 @@ export class SimAgent implements SeamNode {
   departing = false;
   /** The streams that it serves. */
   readonly connections: Set<OpenCall> = new Set();
+  readonly knocks: Set<Knock> = new Set();
   readonly #options: SimAgentOptions;
   /** Callbacks that are queued while the process is frozen. */
   #frozen: (() => void)[] | null = null;
@@ -229,6 +230,7 @@ export class SimAgent implements SeamNode {
     this.disk.crash();
     for (const call of [...this.connections, ...this.#calls]) call.broken();
     this.connections.clear();
+    this.knocks.clear();
     this.#calls.clear();
   }
 

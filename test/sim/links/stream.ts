@@ -166,8 +166,14 @@ export class Stream {
     this.#usedMs = from.clock.now();
     const there = network.route(from.host, to.host, false);
     const back = network.route(to.host, from.host, true);
-    this.#caller = new End(from, from.life, there, kind === "bulk", () => meter.heard());
-    this.#listener = new End(to, toLife, back, false, (isPartial) => this.#reportProgress(isPartial));
+    this.#caller = new End(from, from.life, there, kind === "bulk", () => {
+      meter.heard();
+      network.heard(from, to.host);
+    });
+    this.#listener = new End(to, toLife, back, false, (isPartial) => {
+      this.#reportProgress(isPartial);
+      network.heard(to, from.host);
+    });
     this.#caller.other = this.#listener;
     this.#listener.other = this.#caller;
     if (to.life === toLife) to.connections.add(this.#connection);
