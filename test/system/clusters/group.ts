@@ -36,6 +36,8 @@ export interface GroupOptions {
   canSicken?: boolean;
   /** The tool's entry file at first start, such as an earlier version's. The default is the current version. */
   tool?: string;
+  /** The same for each server, in a group of mixed versions. */
+  tools?: readonly string[];
 }
 
 export interface Ports {
@@ -211,7 +213,7 @@ export class GroupProcesses {
     const ports = runtimes.map((_, i) => portsOf(places[i] as Place, free.slice(i * 3)));
     // The gossip addresses that each server joins.
     const seeds = ports.map(({ serf }, i) => `${(places[i] as Place).address}:${serf}`);
-    const make = (name: string, runtime: RuntimeName, at: Place, own: Ports): ServerProcess =>
+    const make = (name: string, runtime: RuntimeName, at: Place, own: Ports, tool = options.tool): ServerProcess =>
       new ServerProcess(
         name,
         runtime,
@@ -219,9 +221,11 @@ export class GroupProcesses {
         own,
         serverWords(name, at, own, runtimes.length, join(dir, name), seeds, options),
         options.canSicken === true ? join(dir, `${name}.sickness`) : null,
-        options.tool,
+        tool,
       );
-    const servers = runtimes.map((runtime, i) => make(`s${i + 1}`, runtime, places[i] as Place, ports[i] as Ports));
+    const servers = runtimes.map((runtime, i) =>
+      make(`s${i + 1}`, runtime, places[i] as Place, ports[i] as Ports, options.tools?.[i]),
+    );
     const group = new GroupProcesses(servers, dir, async (name, runtime, at) =>
       make(name, runtime, at, portsOf(at, await freePorts(3))),
     );

@@ -23,16 +23,22 @@ import {
 import type { Row, Scene } from "./scene.ts";
 
 /** Starts dc1, and waits until it can write. */
-async function startFirst(scene: Scene, config = {}): Promise<ServerProcess> {
-  const dc1 = await scene.datacenter("dc1", config);
+export async function startFirst(scene: Scene, config = {}, tool?: string): Promise<ServerProcess> {
+  const dc1 = await scene.datacenter("dc1", config, tool);
   await eventuallyWorks("dc1 can write", () => put(dc1, "ready", "x"));
   return dc1;
 }
 
 /** Starts dc2, which joins over the link. */
-async function startSecond(scene: Scene, dc1: ServerProcess, link: Link, config = {}): Promise<ServerProcess> {
+async function startSecond(
+  scene: Scene,
+  dc1: ServerProcess,
+  link: Link,
+  config = {},
+  tool?: string,
+): Promise<ServerProcess> {
   await scene.links.between([dc1], [scene.next], link);
-  return scene.datacenter("dc2", { retry_join_wan: [`${dc1.host}:8302`], ...config });
+  return scene.datacenter("dc2", { retry_join_wan: [`${dc1.host}:8302`], ...config }, tool);
 }
 
 const TOKENS = 200;
@@ -88,10 +94,10 @@ const firstCopy = (where: string, policies: number, link: Link): Row => ({
 });
 
 /** Starts dc2, and returns the small calls that its users make to dc1. Each has worked once. */
-async function withSmallCalls(scene: Scene, dc1: ServerProcess, link: Link) {
+export async function withSmallCalls(scene: Scene, dc1: ServerProcess, link: Link, tool?: string) {
   const web = { Node: "web-1", Address: "10.2.0.1", Service: { Service: "web", Port: 80 } };
   await send(dc1, "catalog/register", web);
-  const dc2 = await startSecond(scene, dc1, link);
+  const dc2 = await startSecond(scene, dc1, link, {}, tool);
   const query = { Name: "web", Service: { Service: "web", Failover: { Datacenters: ["dc1"] } } };
   await eventuallyWorks("dc2 has the query", () => send(dc2, "query", query, "POST"));
   const calls = [

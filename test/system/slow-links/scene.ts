@@ -1,5 +1,5 @@
 // The agents of one test, each in its own network namespace, and the links between them. They run the current version,
-// unless PROCONSUL_TEST_TOOL names the entry file of another build, such as a release's dist/cli.js.
+// unless a test or PROCONSUL_TEST_TOOL names the entry file of another build, such as a release's dist/cli.js.
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,8 @@ import type { RuntimeName } from "../conformance/agent-process.ts";
 import { type Link, Links } from "./links.ts";
 import { DNS_PORT, put } from "./requests.ts";
 
-const TOOL = process.env.PROCONSUL_TEST_TOOL ?? toolFile();
+/** The entry file of the build under test. */
+export const TOOL = process.env.PROCONSUL_TEST_TOOL ?? toolFile();
 const PLACES = 4;
 const LOG_CHARS = 4000;
 const KEY = randomBytes(32).toString("base64");
@@ -88,24 +89,24 @@ export class Scene {
   }
 
   /** Starts dc1 with three servers. Each pair has such a link from the start. */
-  async threeServers(link: Link = {}): Promise<Servers> {
+  async threeServers(link: Link = {}, tools = [TOOL, TOOL, TOOL]): Promise<Servers> {
     await this.links.among(
       this.#free.slice(0, 3).map(({ address }) => ({ host: address })),
       link,
     );
-    const group = await this.#group(3, "dc1", {});
+    const group = await this.#group(tools, "dc1", {});
     const leader = await group.settled();
     const followers = group.servers.filter((server) => server !== leader) as [ServerProcess, ServerProcess];
     return { all: group.servers, leader, followers };
   }
 
   /** Starts a datacenter with one server. */
-  async datacenter(name: string, config: Config = {}): Promise<ServerProcess> {
-    return (await this.#group(1, name, config)).servers[0]!;
+  async datacenter(name: string, config: Config = {}, tool = TOOL): Promise<ServerProcess> {
+    return (await this.#group([tool], name, config)).servers[0]!;
   }
 
   /** Starts a client agent in dc1, and waits until it can write. */
-  async clientAgent({ leader }: Servers): Promise<ServerProcess> {
+  async clientAgent({ leader }: Servers, tool = TOOL): Promise<ServerProcess> {
     const place = this.#free.shift()!;
     const file = await this.#configFile("client", "dc1", {
       node_name: "client",
@@ -116,7 +117,7 @@ export class Scene {
     });
     const ports = { http: 8500, server: 8300, serf: 8301 };
     const words = ["agent", `-config-file=${file}`];
-    const client = new ServerProcess("client", this.#setup.runtime, place, ports, words, null, TOOL);
+    const client = new ServerProcess("client", this.#setup.runtime, place, ports, words, null, tool);
     this.#clients.push(client);
     client.start();
     await eventuallyWorks("the client agent can write", () => put(client, "ready", "x"));
@@ -134,12 +135,13 @@ export class Scene {
     await Promise.all(this.#groups.map((group) => group.stop()));
   }
 
-  async #group(size: number, datacenter: string, config: Config): Promise<GroupProcesses> {
+  async #group(tools: readonly string[], datacenter: string, config: Config): Promise<GroupProcesses> {
+    const size = tools.length;
     const places = this.#free.splice(0, size);
     const file = await this.#configFile("server", datacenter, config);
     const words = [`-config-file=${file}`, `-dns-port=${DNS_PORT}`, ...(size === 1 ? ["-serf-wan-port=8302"] : [])];
     const runtimes = places.map(() => this.#setup.runtime);
-    const group = await GroupProcesses.start(runtimes, { places, words, tool: TOOL });
+    const group = await GroupProcesses.start(runtimes, { places, words, tools });
     this.#groups.push(group);
     return group;
   }

@@ -1,0 +1,36 @@
+// Agents of release 0.5.0 beside those of this version, on a moderate link. That release paces no stream, has one Raft
+// call in flight at a time, and says nothing of a leader in its pings. No request may fail, and no election may happen.
+// It needs the git history.
+// Runner: alone
+import { before, describe, test } from "node:test";
+import { HUNG_MS } from "../../support/eventually.ts";
+import { buildRelease } from "../upgrades/build-release.ts";
+import { releasedTool } from "../upgrades/released.ts";
+import { skipWithoutLinks } from "./links.ts";
+import { leaderAndFollowers, serversAndClientAgent, SHORT_LOG, twoDatacenters } from "./mixed-versions.ts";
+import { inScene, type Setup, TOOL } from "./scene.ts";
+
+const RELEASE = "55e9c99d";
+const PLAIN: Setup = { runtime: "node" };
+const SECURED: Setup = { runtime: "node", isSecured: true };
+const WITH_SHORT_LOG: Setup = { runtime: "node", config: SHORT_LOG };
+
+const CASES = [
+  ["a new leader with old followers", WITH_SHORT_LOG, leaderAndFollowers, "new", "old"],
+  ["an old leader with new followers", WITH_SHORT_LOG, leaderAndFollowers, "old", "new"],
+  ["new servers with an old client agent", PLAIN, serversAndClientAgent, "new", "old"],
+  ["old servers with a new client agent", PLAIN, serversAndClientAgent, "old", "new"],
+  ["an old datacenter with a new one", PLAIN, twoDatacenters, "old", "new"],
+  ["a new datacenter with an old one, secured", SECURED, twoDatacenters, "new", "old"],
+] as const;
+
+describe("large values, long lists and snapshots pass between 0.5.0 and this version", () => {
+  const options = { skip: skipWithoutLinks(), timeout: HUNG_MS };
+  before(() => buildRelease(RELEASE));
+
+  for (const [title, setup, play, first, second] of CASES)
+    test(title, options, () => {
+      const tools = { old: releasedTool(RELEASE), new: TOOL };
+      return inScene(setup, (scene) => play(scene, tools[first], tools[second]));
+    });
+});
