@@ -38,6 +38,8 @@ export const FEDERATION_BUGS: readonly Bug[] = [
       "else if (!server.isAlive && wasAlive && entry.silentSinceMs === null) void this.#ping(entry);",
       'else if (!server.isAlive && wasAlive) this.#silent(entry, "the WAN pool holds it for failed");',
     ),
+    // A write otherwise survives, because its server answers one more ping.
+    edit("rpc/datacenter-router.ts", "servers.answers(peer)", "Promise.resolve(false)"),
   ),
   bug(
     "one-link-for-all",
