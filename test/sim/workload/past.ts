@@ -127,9 +127,12 @@ export class Past extends Clients {
     rule = "the past does not change",
   ): Promise<void> {
     const node = this.anyNode();
+    const hasTokens = this.#reference.state.aclTokens().value.length > 0;
     const reply = await this.ask(node, "GET", `/v1/${target}`);
     // An agent of version 0.1.0 ignores the parameter.
     if (typeof reply === "string" || !reply.headers.has("x-proconsul-at")) return;
+    // Until ACLs are set up, the default policy hides rows even from the management token.
+    if (!hasTokens && reply.headers.has("x-consul-results-filtered-by-acls")) return;
     if (shown(reply) !== wanted) this.sim.fail(rule, `${node.name}: ${target} gave ${shown(reply)}, not ${wanted}`);
   }
 
