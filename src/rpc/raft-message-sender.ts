@@ -39,11 +39,10 @@ export interface PeerPace {
 const CALLS_MAX = 256;
 const HANGING_MAX = 4;
 /**
- * The size limits of a batch. A larger message is sent alone. Small batches are acknowledged sooner, but a lane that
- * waits for replies sends only one in each round trip.
+ * The size limit of a batch. A larger message is sent alone. It fits a frame that earlier versions take, because a
+ * second connection for large batches would keep going back to TCP's slow start.
  */
-const PIPELINED_BYTES_MAX = 256 * 1024;
-const CALL_BYTES_MAX = 4 * 1024 * 1024;
+const CALL_BYTES_MAX = 1_000_000;
 /** Queue limits per lane. Further messages are dropped, which Raft tolerates. */
 const LANE_BYTES_MAX = 64 * 1024 * 1024;
 const LANE_MESSAGES_MAX = 4096;
@@ -100,8 +99,6 @@ class Lane {
   #calls = 0;
   /** The newest call, until it has left or ended. */
   #newest: { readonly startedMs: number } | null = null;
-  /** The transport has reported that the previous call left. */
-  #isPipelined = false;
   #isDue = false;
   /** The term and index at which the entries so far end. */
   #end = { term: 0, index: 0 };
@@ -176,12 +173,11 @@ class Lane {
   }
 
   #take(): Batch {
-    const bytesMax = this.#isPipelined ? PIPELINED_BYTES_MAX : CALL_BYTES_MAX;
     const parts: Uint8Array[] = [];
     let bytes = 0;
     for (const message of this.#queue) {
       const encoded = encodeMessage(message);
-      if (parts.length > 0 && bytes + encoded.length > bytesMax) break;
+      if (parts.length > 0 && bytes + encoded.length > CALL_BYTES_MAX) break;
       parts.push(encoded);
       bytes += encoded.length;
     }
@@ -198,11 +194,8 @@ class Lane {
     const kind = this.#kind;
     const attempt = this.#attempt;
     const call = (this.#newest = { startedMs: now() });
-    const release = (hasLeft: boolean): void => {
-      if (this.#newest === call) {
-        this.#newest = null;
-        this.#isPipelined = hasLeft;
-      }
+    const release = (): void => {
+      if (this.#newest === call) this.#newest = null;
       this.#proceed();
     };
     const workMs = kind === "control" ? this.#pace.controlMs : this.#pace.entriesMs;
@@ -210,13 +203,13 @@ class Lane {
     let messages: readonly Message[] | null = null;
     this.#calls += 1;
     try {
-      const terms = { kind, workMs, sent: () => release(true) };
+      const terms = { kind, workMs, sent: release };
       if (at !== null) messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, terms));
     } catch (error) {
       if (!this.#stopped) this.#options.failed?.(id, error);
     }
     this.#calls -= 1;
-    release(false);
+    release();
     if (this.#stopped) return;
     if (messages !== null) {
       if (entries !== null) this.#options.replicated?.(id, entries, now() - call.startedMs);
