@@ -35,10 +35,10 @@ function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void 
     requestSnapshot(core, progress);
     return;
   }
-  let { message, bytes } = appendMessage(core, lead, next, prevTerm);
+  const whole = appendMessage(core, lead, next, prevTerm);
   // The entries of a probe are often sent twice, because the reply to a heartbeat overtakes them.
-  if (progress.state === "probe" && bytes > PROBE_BYTES_MAX)
-    [message, bytes] = [{ ...message, entries: NO_ENTRIES }, 0];
+  const isEmpty = progress.state === "probe" && whole.bytes > PROBE_BYTES_MAX;
+  const { message, bytes } = isEmpty ? { message: { ...whole.message, entries: NO_ENTRIES }, bytes: 0 } : whole;
   const last = next - 1 + message.entries.length;
   progress.sent(last, bytes, lead.rounds.current);
   progress.sentCommit = Math.max(progress.sentCommit, Math.min(core.commitIndex, last));

@@ -214,7 +214,7 @@ function* joined(fields: object, pages: readonly Page[], field?: string): Work<U
 }
 
 /** Makes a `PAGE` call. */
-type Ask = (args: PageArgs) => Promise<Uint8Array>;
+type Ask = (args: PageArgs, signal?: AbortSignal) => Promise<Uint8Array>;
 
 /** Reads the pages that follow the first, in order and a few ahead of its caller. */
 export class PageReader implements Rest {
@@ -227,7 +227,7 @@ export class PageReader implements Rest {
   #at: number;
   /** About how many rows a page has. */
   #pageRows: number;
-  #isClosed = false;
+  readonly #closed = new AbortController();
 
   /** @throws OperationalError `outcome-unknown` if the first reply is malformed. */
   constructor(first: unknown, more: More, ask: Ask) {
@@ -261,13 +261,14 @@ export class PageReader implements Rest {
 
   /** The reply to one `PAGE` call. */
   page(from: number, to: number): Promise<Uint8Array> {
-    return this.#ask([this.#id, from, to]);
+    return this.#ask([this.#id, from, to], this.#closed.signal);
   }
 
   close(): void {
+    if (this.#closed.signal.aborted) return;
+    this.#closed.abort();
     // If this call is lost, the answer expires.
-    if (!this.#isClosed) this.#ask([this.#id]).catch(() => {});
-    this.#isClosed = true;
+    this.#ask([this.#id]).catch(() => {});
   }
 
   #askFor(position: number, from: number, to: number): void {

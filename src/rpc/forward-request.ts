@@ -124,8 +124,8 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   // A gateway's address may lead to another server each time, or to a Worker that forgets its versions.
   const base = target.peer.address.includes("://") ? undefined : target.lists?.baseFor(request);
   if (base !== undefined) call.known = base.versions;
-  const ask = (args: unknown): Promise<Uint8Array> =>
-    send(target, { name: PAGE, args, token: call.token }, { ...termsOf(target, usualMs), kind: "bulk" });
+  const ask = (args: unknown, signal?: AbortSignal): Promise<Uint8Array> =>
+    send(target, { name: PAGE, args, token: call.token }, { ...termsOf(target, usualMs), kind: "bulk", signal });
   const onGone = onGoneIfLong(request as AnyRequest, target.timers);
   let reply = replyOf(await sendRead(target, call, termsOf(target, usualMs, blockedMs), onGone));
   const again = (): Promise<Uint8Array> => send(target, inOneReply(call), termsOf(target, usualMs));

@@ -15,7 +15,7 @@ import { isFarther, NEAR_MS, ServerSearch } from "./server-search.ts";
 const REBALANCE_MS = 120_000;
 /** How soon after a failure the voters come before the read replicas again. */
 const VOTERS_FIRST_MS = 2000;
-/** The longest pause in the search for a server with a leader. It lets a session with the shortest TTL survive. */
+/** The longest pause in the search for a server with a leader. It is well below the shortest TTL of a session. */
 const LED_SEARCH_MS = 5000;
 
 /** Dependencies of `ServerList`. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { decode, encode } from "../../src/codec/value.ts";
 import { kvList } from "../../src/endpoint/kv.ts";
-import { type More, PAGE, readPages } from "../../src/rpc/forward-in-pages.ts";
+import { type More, PAGE, PageReader, readPages } from "../../src/rpc/forward-in-pages.ts";
 import { FORWARD_PATH, type WireReply, type WireRequest } from "../../src/rpc/forward-request.ts";
 import { decodeReply, decodeRequest, encodeRequestHead } from "../../src/rpc/envelope.ts";
 import { concat } from "../../src/util/bytes.ts";
@@ -149,4 +149,15 @@ test("paged RPC: an empty, oversized or malformed page fails the query instead o
       readPages([0], more, async () => encode({ value })),
       { code: "outcome-unknown" },
     );
+});
+
+test("paged RPC: closing an answer gives up the pages that are on their way", () => {
+  const signals: (AbortSignal | undefined)[] = [];
+  const reader = new PageReader([0], ["id", 100], (_args, signal) => new Promise(() => signals.push(signal)));
+  void reader.next();
+  reader.close();
+  assert.deepEqual(
+    signals.map((signal) => signal?.aborted),
+    [true, true, true, true, undefined],
+  );
 });

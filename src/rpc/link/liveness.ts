@@ -13,6 +13,8 @@ export interface CallTerms {
   readonly isOpenEnded?: boolean;
   /** The caller gives up after this time, whatever the link says. Only an operator's setting should decide that. */
   readonly limitMs?: number;
+  /** Gives the call up, so that what is left of it does not take up the link. It then fails as after a timeout. */
+  readonly signal?: AbortSignal | undefined;
   /** Called when the call has left, if the next one of its kind cannot overtake it. Not every transport can tell. */
   readonly sent?: () => void;
 }
@@ -47,6 +49,7 @@ export class TrackedCall implements CallTracker {
     this.#startedMs = timers.now;
     this.#largeBytes = bytes > LARGE_BYTES ? bytes : 0;
     this.#queuedBytes = link.largeBytes += this.#largeBytes;
+    terms.signal?.addEventListener("abort", this);
   }
 
   /** The limit for a transport that reports no progress. */
@@ -76,14 +79,21 @@ export class TrackedCall implements CallTracker {
     if (isPrompt || tookMs < (link.roundTripMs ?? FIRST_SILENCE_MS)) link.measured(tookMs);
   }
 
+  /** The listener for `signal`. */
+  handleEvent(): void {
+    this.#carrier?.timeOut();
+  }
+
   end(): void {
+    this.#terms.signal?.removeEventListener("abort", this);
     this.#timers.cancel(this.#timer);
     this.link.largeBytes -= this.#largeBytes;
   }
 
   #leftMs(): number {
     const { quietMs, isConfirmed, replyBytes } = this.#carrier!;
-    const { workMs, isOpenEnded, limitMs = Infinity } = this.#terms;
+    const { workMs, isOpenEnded, limitMs = Infinity, signal } = this.#terms;
+    if (signal?.aborted === true) return 0;
     const { link } = this;
     const silenceMs = link.silenceMs(workMs, isConfirmed ? 0 : Math.max(this.#queuedBytes, link.largeBytes));
     const ageMs = this.#timers.now - this.#carriedMs;

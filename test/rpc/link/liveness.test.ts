@@ -101,6 +101,15 @@ test("an open-ended web request lasts while the streams beside it hear its peer"
   assert.equal(run(60_000), 62.9);
 });
 
+test("a call ends when its caller gives it up, also if it was still waiting for its connection", () => {
+  const controller = new AbortController();
+  const terms = { kind: "bulk", workMs: 60_000, signal: controller.signal } as const;
+  const { run } = start(terms);
+  assert.equal(run(1000), null);
+  controller.abort();
+  assert.deepEqual([run(1000), start(terms).run(1000)], [1, 0]);
+});
+
 test("an agent that was stalled itself reads what has arrived before it gives up", () => {
   for (const hasArrived of [true, false]) {
     const { clock, timers, run, hear } = start({ kind: "request", isOpenEnded: true });
