@@ -5,6 +5,9 @@ import { SendWindow } from "./send-window.ts";
 /** A message up to this size is never cut, and waits only if its order matters. */
 export const SMALL_BYTES_MAX: number = 8 * 1024;
 
+/** With arguments above this size, a call may be large, once its envelope and seal are added. */
+export const SMALL_BODY_BYTES_MAX: number = SMALL_BYTES_MAX / 2;
+
 /** The bytes of a message from `from` to `to`. */
 export interface Piece<T> {
   readonly message: T;

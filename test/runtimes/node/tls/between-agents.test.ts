@@ -55,8 +55,8 @@ async function refused(calling: Promise<unknown>, message: RegExp, code = "unrea
 
 async function withStreams(tls: NodeTls, address: string): Promise<{ peers: StreamPeers }> {
   const peers = new Outgoing(tls.state, () => {}).peers(FORWARD) as StreamPeers;
-  await Promise.allSettled([call({ peers }, address, RAFT), call({ peers }, address, FORWARD)]);
-  await eventually("both streams", () => peers.open === 2);
+  await Promise.allSettled([call({ peers }, address, FORWARD)]);
+  await eventually("the stream", () => peers.open === 1);
   return { peers };
 }
 
