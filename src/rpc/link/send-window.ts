@@ -8,15 +8,19 @@ const QUEUE_MS = 40;
 /** The queue of the thinnest links holds only a few packets. */
 const BYTES_MIN = 2 * 1024;
 const BYTES_FIRST = 4 * 1024;
-/** Up to this size, a window that causes next to no delay grows as fast as it may, to catch up with TCP's. */
+/** Up to this size, a new window that causes next to no delay grows as fast as it may, to catch up with TCP's. */
 const BYTES_SMALL = 16 * 1024;
 const BYTES_MAX = 16 * 1024 * 1024;
-/** A window has this many pieces, so that the echoes come while it is still in flight. */
+/**
+ * A window has at least this many pieces, so that the echoes come while it is still in flight. A piece leaves in one
+ * burst, which a short queue must hold, so it also takes no longer than `PIECE_MS` on the link.
+ */
 const PIECES = 4;
+const PIECE_MS = 25;
 const PIECE_BYTES_MIN = 1024;
 const PIECE_BYTES_MAX = 256 * 1024;
 /** The limits on the window's change in one round trip, as a share of its size. */
-const SHRINK_MAX = 1 / 2;
+const SHRINK_MAX = 1 / 4;
 const GROWTH_MAX = 3;
 /** After this pause, a large window keeps only what the rate below needs. So it starts small where that is cheap. */
 const IDLE_MS = 1000;
@@ -25,7 +29,7 @@ const RESTART_BYTES_PER_MS = 32 * 1024;
  * The idle round trip is measured again in each such period, since routes change. All connections of an agent pause for
  * that at the same moment, or each would take the queue of the others for distance.
  */
-const PERIOD_MS = 15_000;
+const PERIOD_MS = 30_000;
 
 interface Mark {
   readonly sentMs: number;
@@ -47,10 +51,13 @@ export class SendWindow {
   /** The round trip without a queue, and the period in which it was measured. */
   #baseMs = Infinity;
   #period = -1;
+  /** The round trip that the window aims at. */
+  #aimMs = QUEUE_MS;
   /** The next piece measures `baseMs`, so it should be small and travel alone. */
   isProbing = false;
   /** Nothing follows that piece until its echo, so that the queue stays empty for the other connections too. */
   #isPaused = false;
+  #isStarting = true;
 
   /** The number of the newest mark. */
   get lastMark(): number {
@@ -60,12 +67,13 @@ export class SendWindow {
   /** The size of the piece that may be sent now, or 0 if it must wait for an echo. */
   room(now: number): number {
     const period = Math.floor(now / PERIOD_MS);
+    const isDue = period !== this.#period;
     if (this.#marks.length > 0) {
       const isFull = this.#markedBytes + this.#unmarkedBytes >= this.#bytes;
-      return isFull || this.#isPaused || period !== this.#period ? 0 : this.#pieceBytes;
+      return isFull || this.#isPaused || isDue ? 0 : this.#pieceBytes;
     }
     const isIdle = now - this.#echoedMs > IDLE_MS;
-    if (!this.isProbing && (isIdle || period !== this.#period)) {
+    if (!this.isProbing && (isIdle || isDue)) {
       // Half of a window that was in use is its queue, which must not come back in one burst.
       const keptBytes = isIdle ? Math.max(BYTES_SMALL, this.#baseMs * RESTART_BYTES_PER_MS) : this.#bytes / 2;
       this.#bytes = Math.max(BYTES_MIN, Math.min(this.#bytes, keptBytes));
@@ -100,17 +108,19 @@ export class SendWindow {
     this.#isPaused = false;
     this.#markedBytes -= bytes;
     this.#baseMs = Math.min(this.#baseMs, roundTripMs);
+    this.#aimMs = 2 * this.#baseMs + QUEUE_MS;
     // A thin link delivers piece by piece. If a whole window arrives at once, a busy process has caused the delay.
     const isWhole = this.#marks.length === 0 && marks.length >= PIECES;
-    const isStarting = this.#bytes < BYTES_SMALL && roundTripMs < this.#baseMs * (9 / 8);
-    const least = isStarting ? GROWTH_MAX : isWhole ? 1 : -SHRINK_MAX;
-    const gain = Math.max(least, Math.min(GROWTH_MAX, (2 * this.#baseMs + QUEUE_MS) / roundTripMs - 1));
+    this.#isStarting &&= this.#bytes < BYTES_SMALL && roundTripMs < this.#baseMs * (9 / 8);
+    const least = this.#isStarting ? GROWTH_MAX : isWhole ? 1 : -SHRINK_MAX;
+    const gain = Math.max(least, Math.min(GROWTH_MAX, this.#aimMs / roundTripMs - 1));
     // The round trip speaks only for what was in flight then, so a window that is not used does not grow.
     const provenBytes = Math.max(this.#bytes, flightBytes * (1 + gain));
     this.#bytes = Math.max(BYTES_MIN, Math.min(BYTES_MAX, provenBytes, this.#bytes + bytes * gain));
   }
 
   get #pieceBytes(): number {
-    return Math.max(PIECE_BYTES_MIN, Math.min(PIECE_BYTES_MAX, Math.floor(this.#bytes / PIECES)));
+    const pieces = Math.max(PIECES, this.#aimMs / PIECE_MS);
+    return Math.max(PIECE_BYTES_MIN, Math.min(PIECE_BYTES_MAX, Math.floor(this.#bytes / pieces)));
   }
 }

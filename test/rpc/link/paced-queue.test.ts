@@ -56,7 +56,8 @@ for (const kbits of [256, 2000, 20_000, 100_000])
 
 test("a transfer regains its rate when its route becomes longer", () => {
   const { tookMs } = transfer((nowMs) => ({ kbits: 8000, roundTripMs: nowMs < 2000 ? 1 : 300 }), 60_000_000);
-  assert.ok(tookMs < 80_000, `${tookMs}`);
+  // It crawls until the next pause, at 30 s. Without that, it would take hours.
+  assert.ok(tookMs < 95_000, `${tookMs}`);
 });
 
 /** The order in which messages of these sizes end. `more` may add one after each. */
