@@ -104,6 +104,8 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   };
   /** The command changes nothing, so any server may answer a `stale` request for it. */
   readonly allowsStale?: true;
+  /** Running it twice does no harm, so it is retried like a read if there is no reply. */
+  readonly isRepeatable?: true;
   /**
    * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that
    * depends on time or randomness is decided here, so that all servers apply the same thing.

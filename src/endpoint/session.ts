@@ -91,6 +91,7 @@ export const sessionDestroy: CommandEndpoint<string, true> = {
 export const sessionRenew: CommandEndpoint<string, Session | null> = {
   kind: "command",
   name: "session.renew",
+  isRepeatable: true,
   gateway: { route: "/v1/session/renew/*", subject: itself, isWrite: true, values: null },
   needs: sessionNeeds,
   prepare(context, id): Prepared<Session | null> {

@@ -16,6 +16,8 @@ const STEPPED_DOWN_MS = 200;
 const STALLED_MS = 3000;
 /** If a server has not replied after this long, check that it is alive. */
 const DOUBT_MS = 1000;
+/** The check is repeated for a request that should not block, and that another server could take over. */
+const DOUBT_AGAIN_MS = 3000;
 
 /**
  * After these errors a request certainly was not carried out. A client agent leaves it to its server to wait for a
@@ -98,6 +100,7 @@ export function whileUpstream<T>(
   peer: Peer,
   isWrite: boolean,
   call: Promise<T>,
+  isBlocking = true,
 ): Promise<T> {
   if (upstream.answered !== undefined) {
     const answered = (): void => upstream.answered?.(peer);
@@ -125,7 +128,11 @@ export function whileUpstream<T>(
         else giveUp(error);
       });
     });
-    const doubt = timers.after(DOUBT_MS, () => upstream.doubt(peer));
+    const check = (): void => {
+      upstream.doubt(peer);
+      if (!isWrite && !isBlocking) doubt = timers.after(DOUBT_AGAIN_MS, check);
+    };
+    let doubt = timers.after(DOUBT_MS, check);
     return () => {
       forget();
       timers.cancel(timer);

@@ -361,7 +361,7 @@ export class Route {
     // `Promise.finally` takes a different number of turns on each runtime, which would change a simulation's course.
     try {
       return await this.#deliver(request, {
-        isWrite: true,
+        isWrite: request.endpoint.isRepeatable !== true,
         here: (leader) => leader.requests.command(write === request.write ? request : { ...request, write }),
         call: (target, sent) => {
           ended ??= this.#abandoned.watch(request);
@@ -428,13 +428,16 @@ export class Route {
       if (endpoint.kind === "action" && endpoint.endsWithServer) return whileUpstream(options, peer, isWrite, reply);
       // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
       // restore can keep a healthy server busy for so long that it seems lost.
-      return server !== null || endpoint.kind === "action" ? reply : whileUpstream(options, peer, isWrite, reply);
+      return server !== null || endpoint.kind === "action"
+        ? reply
+        : whileUpstream(options, peer, isWrite, reply, read.index > 0);
     };
     const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, send };
     if (server !== null && options.gate.isOn && endpoint.kind !== "query")
       delivery.send = (peer) => options.gate.toLeader(request, options.agent, async () => send(peer));
     const toUpstream = (): Promise<T> => retry(new UpstreamLink(options, delivery, here), delivery, options.now);
-    if (readReplicas?.isAny !== true || isWrite || isRemote || endpoint.kind === "action") return toUpstream();
+    const isRead = endpoint.kind === "query" || (endpoint.kind === "command" && read.consistency === "stale");
+    if (readReplicas?.isAny !== true || !isRead || isRemote) return toUpstream();
     const timeoutMs = options.limits.settings.rpcClientTimeoutMs;
     return readReplicas.read((peer, onlyIf) => {
       const reply = call({ client, peer, leaderOnly: false, holdMs: 0, timeoutMs, onlyIf }, request);
