@@ -147,8 +147,10 @@ export class ServerList implements Upstream {
   answered(peer: Peer): void {
     this.#silent.delete(peer.id);
     if ((this.#roundTripMs(peer) ?? 0) <= NEAR_MS) return;
+    const isNearer = (other: Peer): boolean => isFarther(this.#roundTripMs(peer), this.#roundTripMs(other));
+    // A ping opens a stream, so a server that is known to be no nearer gets none.
     const isBetter = async (other: Peer): Promise<boolean> =>
-      (await this.#ping(other)) !== false && isFarther(this.#roundTripMs(peer), this.#roundTripMs(other));
+      (this.#roundTripMs(other) === null || isNearer(other)) && (await this.#ping(other)) !== false && isNearer(other);
     this.#search(this.#nearSearch, peer, isBetter);
   }
 

@@ -180,8 +180,10 @@ function searching(hasLeader: (peer: Peer) => boolean | null, roundTripMs: (peer
   const timers = new Timers({ now: () => now.ms, wakeAt: () => {} });
   const pinged: string[] = [];
   const ping = async (peer: Peer) => (pinged.push(peer.id), hasLeader(peer));
-  const list = new ServerList({ timers, random: new Random(1), ping, roundTripMs });
+  const measured = (peer: Peer) => (peer.id === first.id || pinged.includes(peer.id) ? roundTripMs(peer) : null);
+  const list: ServerList = new ServerList({ timers, random: new Random(1), ping, roundTripMs: measured });
   list.update(three);
+  const first = list.peer!;
   const each100Ms = async (ms: number, report: (used: Peer) => void) => {
     for (const endMs = now.ms + ms; now.ms < endMs; now.ms += 100) {
       report(list.peer!);
@@ -189,7 +191,7 @@ function searching(hasLeader: (peer: Peer) => boolean | null, roundTripMs: (peer
       await turn();
     }
   };
-  return { list, timers, pinged, each100Ms, first: list.peer! };
+  return { list, timers, pinged, each100Ms, first };
 }
 
 test("a client agent leaves a server without a leader for one that has a leader, and takes its reads along", async () => {
@@ -241,7 +243,7 @@ test("a client agent moves to the near server, and stays there through every shu
 test("a client agent pings nobody while its server is near, and stays if all are about as far", async () => {
   for (const [ownMs, pingsMax] of [
     [20, 0],
-    [150, 8],
+    [150, 2],
   ] as const) {
     const { list, pinged, each100Ms, first } = searching(
       () => true,
