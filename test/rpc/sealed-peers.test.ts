@@ -244,7 +244,9 @@ test("encrypted RPC: a large call is accepted once, though a busy sender's later
   const network = new Network();
   const [a, b] = ["a", "b"].map((name) => new SealedAgent(network, name, { cipher: NO_CIPHER }));
   const seal = (size: number) => a!.seal.request(PATH, b!.seal.bootId, new Uint8Array(size), a!.seal.ring[0]!);
-  const [early, large, small] = [await seal(100_001), await seal(100_000), await seal(10)];
+  const early = await seal(100_001);
+  const large = await seal(100_000);
+  const small = await seal(10);
   await b!.dispatcher(PATH, early.bytes, "192.0.2.1");
   for (let calls = 0; calls < 17_000; calls++) await seal(0);
   for (const { bytes } of [await seal(1), large, small, large, early]) await b!.dispatcher(PATH, bytes, "192.0.2.1");
