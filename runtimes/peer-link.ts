@@ -55,7 +55,14 @@ interface Message {
   readonly id: number;
   readonly path: Uint8Array;
   readonly body: Uint8Array;
+  readonly subject?: string | undefined;
 }
+
+/** Picks the calls that one with this subject must not overtake. */
+const overlapping =
+  (own: string) =>
+  ({ subject }: Message): boolean =>
+    subject !== undefined && (own.startsWith(subject) || subject.startsWith(own));
 
 /** One end of a stream. */
 export class PeerLink {
@@ -96,10 +103,13 @@ export class PeerLink {
   /**
    * Returns true if the call was queued. Otherwise it leaves with the next write.
    * @param path the length-prefixed path
+   * @param subject as `CallTracker.subject`
    */
-  call(id: number, path: Uint8Array, body: Uint8Array): boolean {
-    const isQueued = this.isPaced && (this.#isOrdered || body.length > SMALL_BYTES_MAX);
-    if (isQueued) this.#queue.add({ id, path, body }, body.length);
+  call(id: number, path: Uint8Array, body: Uint8Array, subject?: string): boolean {
+    const follows = subject === undefined || this.#queue.isEmpty ? undefined : overlapping(subject);
+    const isBehind = follows !== undefined && this.#queue.has(follows);
+    const isQueued = this.isPaced && (this.#isOrdered || isBehind || body.length > SMALL_BYTES_MAX);
+    if (isQueued) this.#queue.add({ id, path, body, subject }, body.length, follows);
     else this.#frame(CALL, id, path, body);
     this.#arm();
     return isQueued;

@@ -204,7 +204,7 @@ export class Stream {
     this.#meter = tracker?.link ?? this.#meter;
     if (tracker === undefined) pending.timer = setTimeout(pending.timeOut, timeoutMs);
     else tracker.carriedBy(pending);
-    if (!link.call(id, bytesOf(path), body)) this.#sent(id);
+    if (!link.call(id, bytesOf(path), body, tracker?.subject)) this.#sent(id);
     return pending.reply;
   }
 

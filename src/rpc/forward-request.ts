@@ -233,8 +233,21 @@ export async function callCommand<A, R>(target: CallTarget, request: CommandRequ
       call.agent = request.source.agentName ?? "";
     }
   }
-  const bytes = await send(target, call, termsOf(target, COMMAND_TIMEOUT_MS));
+  const bytes = await send(target, call, { ...termsOf(target, COMMAND_TIMEOUT_MS), subject: subjectOf(request) });
   return readable(() => valueForm(call.name).unpack((decode(bytes) as WireReply).value) as R);
+}
+
+/**
+ * The kind of record that a write is about, and its key if it has just one. A client that gives up a large write may
+ * write the key again. If that write overtook the first, the older value would win.
+ */
+function subjectOf({ endpoint, args, write }: AnyRequest): string | undefined {
+  if (write === null || endpoint.kind !== "command" || endpoint.isRepeatable === true) return undefined;
+  const { subject = "" } = endpoint.gateway;
+  const key = typeof subject === "function" ? subject(args) : (args as Record<string, unknown> | null)?.[subject];
+  const [kind] = endpoint.name.split(".");
+  // A transaction may write anything.
+  return kind === "txn" ? "" : `${kind} ${typeof key === "string" ? key : ""}`;
 }
 
 /** The name of a call whose arguments are a list of encoded writes. */
@@ -251,7 +264,7 @@ export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest):
 export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {
   const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
   try {
-    const bytes = await send(target, call, termsOf(target, COMMAND_TIMEOUT_MS));
+    const bytes = await send(target, call, { ...termsOf(target, COMMAND_TIMEOUT_MS), subject: "" });
     return readable(() => {
       const outcomes = decode(bytes);
       assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");

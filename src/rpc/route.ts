@@ -11,7 +11,6 @@ import type { Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import type { Counter } from "../util/metric-instruments.ts";
-import { AbandonedWrites } from "./abandoned-writes.ts";
 import { AnswerCache } from "./answer-cache.ts";
 import { type Answer, type Consistency, decidingIndex, type SharedRead } from "./answer.ts";
 import { KnownLists } from "./known-lists.ts";
@@ -101,7 +100,6 @@ export class Route {
   /** Only a client agent has them. */
   readonly #lists: KnownLists | undefined;
   readonly #batcher: WriteBatcher;
-  readonly #abandoned: AbandonedWrites;
   readonly #idle: IdleLinks;
   readonly #turns: TurnScheduler;
 
@@ -109,7 +107,6 @@ export class Route {
     this.#options = options;
     this.#server = options.server;
     this.#batcher = new WriteBatcher(options);
-    this.#abandoned = new AbandonedWrites(options.timers);
     this.#idle = new IdleLinks(options);
     const { timers, topology } = options;
     this.#turns = turnsOf(timers);
@@ -355,22 +352,17 @@ export class Route {
   async #write<A, R>(request: CommandRequest<A, R>): Promise<R> {
     const { requestIds } = this.#options.client;
     let { write } = request;
-    let ended: (() => void) | undefined;
-    const earlier = this.#abandoned.before(request);
-    if (earlier !== null) await earlier;
     // `Promise.finally` takes a different number of turns on each runtime, which would change a simulation's course.
     try {
       return await this.#deliver(request, {
         isWrite: request.endpoint.isRepeatable !== true,
         here: (leader) => leader.requests.command(write === request.write ? request : { ...request, write }),
         call: (target, sent) => {
-          ended ??= this.#abandoned.watch(request);
           const named = { ...sent, source: this.#sourceOf(sent), write: (write ??= requestIds.nameWrite()) };
           return target.leaderOnly ? this.#batcher.send(target, named) : callCommand(target, named);
         },
       });
     } finally {
-      ended?.();
       if (request.write === null && write !== null) requestIds.writeEnded(write);
     }
   }

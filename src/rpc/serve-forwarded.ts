@@ -26,7 +26,7 @@ import type { Gate } from "./acl-gate.ts";
 import { HANG_UP, type OnGone, OpenQueries } from "./hang-up.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
 import type { CallTerms } from "./link/liveness.ts";
-import { SMALL_BODY_BYTES_MAX } from "./link/paced-queue.ts";
+import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
 import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH } from "./ping.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
@@ -45,6 +45,8 @@ import {
 import type { Route } from "./route.ts";
 import { answerIdleQueries, IDLE_QUERIES, type IdleQueryHost } from "./serve-idle-queries.ts";
 
+/** A call with a larger body may have been sent in pieces, once its envelope and seal are added. */
+const LARGE_BYTES = SMALL_BYTES_MAX / 2;
 const PAGE_CALL: CallTerms = { kind: "bulk", workMs: 10_000, isOpenEnded: true };
 const PROBE_CALL: CallTerms = { kind: "request" };
 
@@ -87,7 +89,7 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
     if (call.name === PAGE) return answerPage(host, call, from.id);
-    const isLarge = body.length > SMALL_BODY_BYTES_MAX;
+    const isLarge = body.length > LARGE_BYTES;
     if (call.name === BATCH) return answerBatch(dispatcher, host, call, isLarge);
     if (call.name === IDLE_QUERIES) return answerIdleQueries(idleQueryHost(host, open), from.id, call);
     if (call.name === HANG_UP) {

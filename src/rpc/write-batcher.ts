@@ -45,7 +45,10 @@ export class WriteBatcher {
 
   /** Forwards a named write to the leader. @throws as `callCommand` and `whileUpstream`. */
   send<A, R>(target: CallTarget, request: CommandRequest<A, R>): Promise<R> {
-    if (this.#isLeaderOld || !mayBatch(request.endpoint, request.args)) return this.#sendAlone(target, request);
+    const { endpoint, args } = request;
+    // A renewal must not wait behind the large values of a batch.
+    if (this.#isLeaderOld || endpoint.isRepeatable === true || !mayBatch(endpoint, args))
+      return this.#sendAlone(target, request);
     const bytes = batchItem(request);
     let batch = this.#open;
     if (batch === null || batch.target.peer.id !== target.peer.id || batch.bytes + bytes.length > BATCH_BYTES_MAX)

@@ -30,6 +30,8 @@ export type CallKind = "control" | "request" | "bulk";
 /** Follows the progress of one call, and decides when it has failed. */
 export interface CallTracker {
   readonly kind: CallKind;
+  /** What a write is about. It must not overtake a call whose subject starts with this one, or is the start of it. */
+  readonly subject?: string | undefined;
   readonly link: LinkMeter;
   /** Says what carries the call. From then on the tracker ends it, and `timeoutMs` does not count. */
   carriedBy(carrier: CallCarrier): void;

@@ -44,7 +44,7 @@ async function open(t: TestContext, kind: CallKind, { isPaced = true, budgetByte
     );
     return { link, hold() {} };
   });
-  const start = () => tracked(peers, "10.0.0.1:8300", kind);
+  const start = (subject?: string) => tracked(peers, "10.0.0.1:8300", kind, subject);
   /** Delivers at most this many bytes in each direction. */
   const step = async (bytes = Infinity) => {
     await setImmediate();
@@ -82,6 +82,22 @@ for (const [kind, isPaced] of [
     const large = sizes.filter((size) => size > 8 * KIB).sort((a, b) => a - b);
     assert.deepEqual(arrived, kind === "bulk" ? sizes : [...small, ...large]);
   });
+
+test("a write overtakes large ones, unless they may be about its key", async (t) => {
+  const { start, until, arrived } = await open(t, "request");
+  const calls = [
+    ["kv a/b", 300_000],
+    ["kv c", 200_000],
+    ["kv a/b", 1],
+    ["kv a/", 2],
+    ["kv d", 3],
+    ["kv c", 20_000],
+    [undefined, 4],
+    ["", 5],
+  ] as const;
+  await until(Promise.all(calls.map(([subject, size]) => start(subject).call(bytesOf(size)))));
+  assert.deepEqual(arrived, [3, 4, 200_000, 20_000, 300_000, 1, 2, 5]);
+});
 
 test("only one window of a large call leaves before the receiver confirms it", async (t) => {
   const { start, step, until, waiting } = await open(t, "request");

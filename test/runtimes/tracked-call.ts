@@ -4,10 +4,11 @@ import { Link } from "../../src/rpc/link/link.ts";
 import { BEFORE_IDLE_MS } from "../support/eventually.ts";
 
 /** One call, and what the transport has reported of it. */
-export function tracked(peers: Peers, address: string, kind: CallKind) {
+export function tracked(peers: Peers, address: string, kind: CallKind, subject?: string) {
   const seen = { carrier: null as CallCarrier | null, isSent: false };
   const tracker: CallTracker = {
     kind,
+    subject,
     link: new Link(() => performance.now()),
     carriedBy: (carrier) => void (seen.carrier = carrier),
     sent: () => void (seen.isSent = true),

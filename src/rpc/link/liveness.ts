@@ -7,6 +7,8 @@ import { FIRST_SILENCE_MS, type Link, LOWEST_BYTES_PER_MS } from "./link.ts";
 /** What a caller knows about its call. The link knows the rest. */
 export interface CallTerms {
   readonly kind: CallKind;
+  /** As `CallTracker.subject`. */
+  readonly subject?: string | undefined;
   /** How long the peer may work on it, once it has arrived. Absent if the peer answers at once. */
   readonly workMs?: number;
   /** The peer may itself wait for a slow link or disk. While it shows that it lives, it gets more than `workMs`. */
@@ -29,6 +31,7 @@ const LISTEN_MS_MAX = 1000;
 /** One call, from its start until `end`. */
 export class TrackedCall implements CallTracker {
   readonly kind: CallKind;
+  readonly subject: string | undefined;
   readonly link: Link;
   readonly #terms: CallTerms;
   readonly #timers: Timers;
@@ -43,6 +46,7 @@ export class TrackedCall implements CallTracker {
 
   constructor(link: Link, timers: Timers, terms: CallTerms, bytes: number) {
     this.kind = terms.kind;
+    this.subject = terms.subject;
     this.link = link;
     this.#terms = terms;
     this.#timers = timers;

@@ -5,9 +5,6 @@ import { SendWindow } from "./send-window.ts";
 /** A message up to this size is never cut, and waits only if its order matters. */
 export const SMALL_BYTES_MAX: number = 8 * 1024;
 
-/** With arguments above this size, a call may be large, once its envelope and seal are added. */
-export const SMALL_BODY_BYTES_MAX: number = SMALL_BYTES_MAX / 2;
-
 /** The bytes of a message from `from` to `to`. */
 export interface Piece<T> {
   readonly message: T;
@@ -43,11 +40,17 @@ export class PacedQueue<T> {
     return this.#waiting.length === 0;
   }
 
-  add(message: T, bytes: number): void {
+  /** @param follows picks the messages that it must not overtake */
+  add(message: T, bytes: number, follows?: (earlier: T) => boolean): void {
     // As in fair queuing, the rank is where the message would end if it were alone. So a long one does not starve.
-    const rank = this.#isOrdered ? 0 : this.#sentBytes + bytes;
+    const ownRank = this.#isOrdered ? 0 : this.#sentBytes + bytes;
+    const rank = Math.max(ownRank, (follows && this.#waiting.findLast((other) => follows(other.message))?.rank) ?? 0);
     const before = this.#waiting.findLastIndex((other) => other.rank <= rank);
     this.#waiting.splice(before + 1, 0, { message, bytes, rank, at: 0 });
+  }
+
+  has(matches: (message: T) => boolean): boolean {
+    return this.#waiting.some(({ message }) => matches(message));
   }
 
   /** Drops what is left of the messages that match. */
