@@ -46,6 +46,8 @@ function endLeadership(core: RaftCore): void {
   const lead = core.leadership;
   if (lead === null) return;
   core.leadership = null;
+  // Its store was current until now. Otherwise one that has always led would seem too stale for any read.
+  core.lastHeardMs = core.now;
   const refs = [...lead.readings.flatMap((reading) => reading.refs), ...lead.waitingReads];
   if (refs.length > 0) core.emit({ type: "read-failed", refs, leader: null });
 }

@@ -80,3 +80,9 @@ test("a probe leaves out large entries, and only entries and probes for their lo
     (sent(effects, "b") as AppendEntries[]).map((message) => message.entries.length);
   assert.deepEqual([sizes(machine.from("b", refusal)), sizes(machine.from("b", ok(2)))], [[0], [1]]);
 });
+
+test("a leader that is cut off counts its last contact from the moment when it steps down", () => {
+  const machine = leader();
+  untilRoleChanges(machine);
+  assert.equal(machine.raft.lastContact(machine.now + 70), 70);
+});
