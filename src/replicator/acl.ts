@@ -47,7 +47,8 @@ export class AclKind implements Kind<Question, QuestionAnswer, AclBatch> {
     const datacenter = this.#source;
     const [range] = this.#due;
     if (range !== undefined) return { datacenter, endpoint: aclPageGet, args: range, index: 0 };
-    return { datacenter, endpoint: aclDigestList, args: { withTokens: this.#withTokens }, index: this.#index };
+    const args = { withTokens: this.#withTokens };
+    return { datacenter, endpoint: aclDigestList, args, index: this.#index, isWholeList: true };
   }
 
   plan({ value, index }: QuestionAnswer): ReplicationPlan<AclBatch> {

@@ -94,6 +94,7 @@ export class ConfigEntriesKind implements Kind<Question, QuestionAnswer, Entries
       endpoint: configEntryList,
       args: ALL,
       index: this.#index,
+      isWholeList: true,
     };
     return question as Question;
   }

@@ -11,6 +11,8 @@ export interface Question<A = unknown, R = unknown> {
   readonly args: A;
   /** Block until the answer is newer than this index. 0 returns immediately. */
   readonly index: number;
+  /** The answer is a whole list, and the same for the same index. So it need not be sent again. */
+  readonly isWholeList?: true;
 }
 
 /** The result of a query. */

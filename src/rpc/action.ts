@@ -28,8 +28,10 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly withoutCatalog?: R;
   /** Other datacenters cannot call it through a gateway. */
   readonly isClosedAtGateway?: true;
-  /** How long a forwarded call may take. By default as long as a command. */
+  /** How long a server may work on a forwarded call, once it has arrived. By default as long as on a command. */
   readonly timeoutMs?: number;
+  /** As in `CallTerms`. `timeoutMs` then limits only the server's silence. */
+  readonly isUnlimited?: true;
   /** A forwarded call ends as soon as its server seems lost, instead of waiting for the timeout. */
   readonly endsWithServer?: true;
   /** Converts a result that is not plain data for a call between agents. */

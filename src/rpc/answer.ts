@@ -45,6 +45,8 @@ export interface QueryOptions {
   readonly holdMs?: number;
   /** The caller has other servers to ask, so even a stale query stops blocking if this one loses its leader. */
   readonly needsLeader?: boolean;
+  /** The caller needs no value if the wait ends without news. See `Answer.isUnchanged`. */
+  readonly onlyNews?: boolean;
 }
 
 /** The limits of `Cache-Control`: https://developer.hashicorp.com/consul/api-docs/features/caching */
@@ -117,7 +119,17 @@ export interface Answer<R> {
   readonly consistency?: Consistency;
   /** The age of a cached answer. */
   readonly ageMs?: number;
+  /** The query had `onlyNews`, and another server has left out the value. */
+  readonly isUnchanged?: boolean;
 }
+
+/** False if a blocking query has only timed out. A lower index is news too, because it follows a restore. */
+export const isNews = ({ shared, index }: Answer<unknown>, asked: QueryOptions): boolean =>
+  shared.replaced === true || index < asked.index || waitIndexOf({ shared, index }, asked.asConsul) > asked.index;
+
+/** The index of an answer that ends a blocking query of this sort. */
+export const waitIndexOf = ({ shared, index }: Pick<Answer<unknown>, "shared" | "index">, kind?: WaitKind): number =>
+  shared.read.waits === undefined ? index : decidingIndex(shared.read, kind);
 
 /** An answer from the leader, or one that is just as current. */
 export function currentAnswer<R>(shared: SharedRead<R>): Answer<R> {

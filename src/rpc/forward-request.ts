@@ -86,6 +86,8 @@ export interface WireRequest {
   pages?: Paging;
   /** The rows that the caller of a query has already. */
   known?: Versions;
+  /** As `QueryOptions.onlyNews`. */
+  onlyNews?: true;
 }
 
 /** A reply on the wire. Only queries have more than a value. */
@@ -103,6 +105,8 @@ export interface WireReply {
   more?: More;
   /** Set if the value leaves out the `known` rows. */
   versions?: Versions;
+  /** Set if there is no news, and so no value. */
+  unchanged?: true;
 }
 
 /** Has another server answer a query. @throws as `PeerClient.call`. */
@@ -112,6 +116,7 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   call.options =
     fingerprint === undefined ? { consistency, index, waitMs } : { consistency, index, waitMs, fingerprint };
   if (asConsul !== undefined) call.options = { ...call.options, asConsul };
+  if (request.read.onlyNews === true) call.onlyNews = true;
   const blockedMs = index === 0 ? 0 : waitMs * (1 + JITTER_SHARE);
   if (at !== undefined) {
     call.name += PAST_SUFFIX;
@@ -153,8 +158,9 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
 /** Null if the reply builds on rows that this agent no longer has. */
 function answerOf<R>(name: string, reply: WireReply, rest?: PageReader, base?: ListBase): Answer<R> | null {
   return readable(() => {
+    const isUnchanged = reply.unchanged === true;
     const read = {
-      value: valueForm(name).unpack(reply.value) as R,
+      value: (isUnchanged ? null : valueForm(name).unpack(reply.value)) as R,
       index: reply.index as number,
       topics: [],
       ...(rest && { rest }),
@@ -163,7 +169,7 @@ function answerOf<R>(name: string, reply: WireReply, rest?: PageReader, base?: L
       }),
     };
     const sent = unshared(read, reply.filtered === true);
-    let shared = base === undefined ? sent : base.complete(sent, reply.versions);
+    let shared = base === undefined || isUnchanged ? sent : base.complete(sent, reply.versions);
     if (shared === null) return null;
     if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
     return {
@@ -171,6 +177,7 @@ function answerOf<R>(name: string, reply: WireReply, rest?: PageReader, base?: L
       index: read.index,
       knownLeader: reply.knownLeader === true,
       lastContactMs: reply.lastContactMs ?? 0,
+      ...(isUnchanged && { isUnchanged }),
     };
   });
 }
@@ -209,7 +216,7 @@ const replyOf = (bytes: Uint8Array): WireReply =>
   });
 
 /** The query has already done its waiting. */
-const inOneReply = ({ known: _known, ...call }: WireRequest): WireRequest => ({
+const inOneReply = ({ known: _known, onlyNews: _onlyNews, ...call }: WireRequest): WireRequest => ({
   ...call,
   pages: false,
   options: { ...call.options!, index: 0 },
@@ -282,14 +289,15 @@ export const batchResult = (outcome: NonNullable<BatchOutcome>): unknown =>
 
 /** Has another server run an action. @throws as `PeerClient.call`. */
 export async function callAction<A, R>(target: CallTarget, request: ActionRequest<A, R>): Promise<R> {
-  const { name, isWrite, wire, timeoutMs = COMMAND_TIMEOUT_MS } = request.endpoint;
+  const { name, isWrite, wire, isUnlimited = false, timeoutMs = COMMAND_TIMEOUT_MS } = request.endpoint;
   const call = onWire(target, request);
   if (isWrite) call.id = target.client.requestIds.next();
   else call.local = true;
   let value: unknown;
   try {
     const onGone = onGoneIfLong(request as AnyRequest, target.timers);
-    const bytes = await sendRead(target, call, { kind: "request", workMs: timeoutMs + target.holdMs }, onGone);
+    const terms: CallTerms = { kind: "request", workMs: timeoutMs + target.holdMs, isUnlimited };
+    const bytes = await sendRead(target, call, terms, onGone);
     value = readable(() => (decode(bytes) as WireReply).value);
   } catch (error) {
     const legacy = isUnknownEndpoint(error, name) ? legacyCallOf(name, target.leaderOnly) : undefined;

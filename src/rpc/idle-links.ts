@@ -41,7 +41,9 @@ export class IdleLinks {
     const datacenter = request.datacenter || topology.datacenter;
     if (!this.#isBilled(datacenter)) return forward(request);
     const token = router !== null && gate.isLocal(asker) ? gate.standInFor(asker, datacenter) : asker;
-    return (this.#links.get(datacenter) ?? this.#add(datacenter)).read(request, token, forward);
+    // The answer is kept for the query's renewals, which may need its value.
+    const whole = { ...request, read: { ...request.read, onlyNews: false } };
+    return (this.#links.get(datacenter) ?? this.#add(datacenter)).read(whole, token, forward);
   }
 
   stop(): void {

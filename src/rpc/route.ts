@@ -12,7 +12,7 @@ import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import type { Counter } from "../util/metric-instruments.ts";
 import { AnswerCache } from "./answer-cache.ts";
-import { type Answer, type Consistency, decidingIndex, type SharedRead } from "./answer.ts";
+import { type Answer, type Consistency, type SharedRead } from "./answer.ts";
 import { KnownLists } from "./known-lists.ts";
 import type { LocalServer, Topology } from "./route-dependencies.ts";
 import { untilCaughtUp } from "./before-catch-up.ts";
@@ -34,6 +34,7 @@ import {
   type QueryRequest,
   type Source,
 } from "./request.ts";
+import { inSlices } from "./query-slices.ts";
 import { retry } from "./retry-loop.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
 import { WriteBatcher } from "./write-batcher.ts";
@@ -66,11 +67,6 @@ export interface Detour {
   command<A, R>(request: CommandRequest<A, R>, here: () => R | Promise<R>): R | Promise<R>;
 }
 
-/**
- * Except on the leader, a query blocks for at most this long at a time. Repeating the query detects a server that no
- * longer gets updates.
- */
-const SLICE_MS = 30_000;
 /** The pause between attempts while the primary moves. */
 const PRIMARY_RETRY_MS = 250;
 /** A request from a client agent to another datacenter can be held this many times on its way. */
@@ -128,6 +124,11 @@ export class Route {
 
   get topology(): Topology {
     return this.#options.topology;
+  }
+
+  /** True on the leader. */
+  get isLeading(): boolean {
+    return this.#server?.leading === true;
   }
 
   /** True while a fresh answer can be reused without asking another server. */
@@ -250,41 +251,14 @@ export class Route {
     return andThen(again, (current): Answer<R> => ({ ...current, consistency: "default" }));
   }
 
-  /** Repeats a blocking query until its index moves or its time is up. Each slice may go to another server. */
-  async #inSlices<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
-    const { now } = this.#options;
-    const { read } = request;
-    const until = now() + read.waitMs;
-    let { fingerprint, asConsul } = read;
-    let isGone = false;
-    const forget = read.onGone?.(() => {
-      isGone = true;
+  #inSlices<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+    const read = (sent: QueryRequest<A, R>): Promise<Answer<R>> => this.#read(sent);
+    return inSlices(request, {
+      now: this.#options.now,
+      isLeader: () => this.isLeading && !this.#isRemote(request),
+      isEnding: () => this.isEnding,
+      read: mayIdle(request) ? (slice) => this.#idle.read(slice, read) : read,
     });
-    try {
-      for (;;) {
-        const leftMs = Math.max(0, until - now());
-        const waitMs = this.#server?.leading === true && !this.#isRemote(request) ? leftMs : Math.min(leftMs, SLICE_MS);
-        const sliceEndMs = now() + waitMs;
-        const slice = { ...request, read: { ...read, waitMs, fingerprint, asConsul } };
-        const answer = await (mayIdle(request)
-          ? this.#idle.read(slice, (sent) => this.#read(sent))
-          : this.#read(slice));
-        ({ fingerprint } = answer.shared);
-        // A query that has waited for a whole slice is no new arrival in the next.
-        if (asConsul === "arriving" && now() >= sliceEndMs) asConsul = "held";
-        const index =
-          answer.shared.read.waits === undefined ? answer.index : decidingIndex(answer.shared.read, asConsul);
-        if (this.isEnding) return answer;
-        if (isGone || index > read.index || answer.shared.replaced === true || now() >= until) return answer;
-        answer.shared.read.rest?.close();
-      }
-    } catch (error) {
-      // As at the server itself, a caller that has left gets no answer.
-      if (isGone && isHungUp(error)) return new Promise(() => {});
-      throw error;
-    } finally {
-      forget?.();
-    }
   }
 
   #read<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {

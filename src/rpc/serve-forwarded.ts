@@ -7,7 +7,7 @@ import { valueForm } from "../endpoint/endpoint-list.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { fromNewerVersion, LEVELS } from "../version.ts";
-import type { Answer } from "./answer.ts";
+import { type Answer, isNews } from "./answer.ts";
 import type { LocalServer } from "./route-dependencies.ts";
 import type { CallDrain } from "./drain-forwarded.ts";
 import { type OpenAnswers, PAGE, PageReader } from "./forward-in-pages.ts";
@@ -262,13 +262,19 @@ async function answerCall(
   }
   drain.admit();
   route.limits.admit(request);
-  const { shared, index, knownLeader, lastContactMs } = await answerer.query(request as QueryRequest<unknown, unknown>);
-  const reply: WireReply = { value: pack(shared.read.value), index, knownLeader, lastContactMs };
+  const answer = await answerer.query(request as QueryRequest<unknown, unknown>);
+  const { shared, index, knownLeader, lastContactMs } = answer;
+  const isUnchanged = answer.isUnchanged === true || (call.onlyNews === true && !isNews(answer, request.read));
+  const reply: WireReply = { value: isUnchanged ? null : pack(shared.read.value), index, knownLeader, lastContactMs };
   if (shared.replaced === true) reply.replaced = true;
   if (shared.isFiltered === true) reply.filtered = true;
   if (shared.fingerprint !== undefined) reply.fingerprint = shared.fingerprint;
   const { rest, waits } = shared.read;
   if (waits !== undefined) reply.waits = [waits.quiet, waits.held, waits.arriving];
+  if (isUnchanged) {
+    rest?.close();
+    return write({ ...reply, unchanged: true });
+  }
   if (rest instanceof PageReader) return host.answers.relay(reply, endpoint.list, reader, rest);
   const changes = call.known && endpoint.recordOf && host.answers.changes(reply.value, endpoint.recordOf, call.known);
   if (changes) return write({ ...reply, ...changes });
@@ -293,6 +299,7 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest, onGone?
     if (asConsul === "quiet" || asConsul === "held" || asConsul === "arriving") read = { ...read, asConsul };
     if (onGone !== undefined) read = { ...read, onGone };
     if (at !== undefined) read = { ...read, at };
+    if (call.onlyNews === true) read = { ...read, onlyNews: true };
     if (call.pages === "paced") read = { ...read, takesRest: "relayed" };
     if (call.onlyIf !== undefined) read = { ...read, holdMs: 0, needsLeader: true };
   }

@@ -28,13 +28,13 @@ export class Querier {
     this.#options = maxStaleMs === undefined ? { consistency } : { consistency, maxStaleMs };
   }
 
-  /** @param takesRest see `QueryOptions`. */
+  /** @param needs see `QueryOptions`. */
   async ask<A, R>(
     endpoint: QueryEndpoint<A, R>,
     args: A,
     index: number,
     signal: AbortSignal,
-    takesRest = false,
+    needs: Pick<QueryOptions, "takesRest" | "onlyNews"> = {},
   ): Promise<Answer<R>> {
     // A state may take many queries, and nobody reads the next one.
     signal.throwIfAborted();
@@ -44,7 +44,7 @@ export class Querier {
       waitMs: PROGRESS_MS,
       fingerprint: this.#fingerprint,
       onGone: onAbort(signal),
-      takesRest,
+      ...needs,
     };
     let answer: Answer<R>;
     try {

@@ -23,6 +23,8 @@ import { Difference, type Digests, type Row, rowOf, UNSEEN } from "./diff.ts";
 import { continues, ensureHistoryId, Querier } from "./querier.ts";
 import { batches, CHARS_A_ROW, textsOf, worked } from "./rows.ts";
 
+const IN_PAGES = { takesRest: true };
+
 /** A key, or the keys below a prefix. */
 export function keysOf(c: Context): Followed {
   const recurse = c.query.has("recurse");
@@ -46,10 +48,10 @@ export function keysOf(c: Context): Followed {
     },
     async state(signal) {
       const all = { key, recurse, index: 0 };
-      let answer = await querier.ask(kvSince, all, 0, signal, true);
+      let answer = await querier.ask(kvSince, all, 0, signal, IN_PAGES);
       if (answer.shared.read.value.Identity === "" && (await ensureHistoryId(c))) {
         answer.shared.read.rest?.close();
-        answer = await querier.ask(kvSince, all, 0, signal, true);
+        answer = await querier.ask(kvSince, all, 0, signal, IN_PAGES);
       }
       const { shared } = answer;
       const { Identity, Index, Changes } = shared.read.value;
@@ -159,7 +161,7 @@ export function followList<A, R>(
     async state(signal) {
       let name = await identity(signal);
       if (name === "" && (await ensureHistoryId(c))) name = await identity(signal);
-      const answer = await querier.ask(endpoint, args, 0, signal, true);
+      const answer = await querier.ask(endpoint, args, 0, signal, IN_PAGES);
       requireRoomForItems(answer);
       return {
         place: { identity: name, index: answer.index, fingerprint: answer.shared.fingerprint },
@@ -170,7 +172,7 @@ export function followList<A, R>(
     async resume(place, signal) {
       if ((await identity(signal)) !== place.identity) return unknown(place);
       // Wait for a lagging server to catch up.
-      const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal, true);
+      const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal, IN_PAGES);
       try {
         if (answer.index !== place.index || !continues(answer, place)) return unknown(place);
         return { place, rows: await changes(UNSEEN, answer, signal), fields: querier.filteredField(answer, "list") };
@@ -179,7 +181,7 @@ export function followList<A, R>(
       }
     },
     async next(place, signal) {
-      const answer = await querier.ask(endpoint, args, place.index, signal, true);
+      const answer = await querier.ask(endpoint, args, place.index, signal, { ...IN_PAGES, onlyNews: true });
       try {
         if (!continues(answer, place)) return unknown(place);
         if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);

@@ -13,6 +13,8 @@ export interface CallTerms {
   readonly workMs?: number;
   /** The peer may itself wait for a slow link or disk. While it shows that it lives, it gets more than `workMs`. */
   readonly isOpenEnded?: boolean;
+  /** The peer's work is a transfer of any size, which ends if it stalls. So only the peer's silence ends the call. */
+  readonly isUnlimited?: boolean;
   /** The caller gives up after this time, whatever the link says. Only an operator's setting should decide that. */
   readonly limitMs?: number;
   /** Gives the call up, so that what is left of it does not take up the link. It then fails as after a timeout. */
@@ -96,12 +98,13 @@ export class TrackedCall implements CallTracker {
 
   #leftMs(): number {
     const { quietMs, isConfirmed, replyBytes } = this.#carrier!;
-    const { workMs, isOpenEnded, limitMs = Infinity, signal } = this.#terms;
+    const { workMs, isUnlimited, isOpenEnded = isUnlimited, limitMs = Infinity, signal } = this.#terms;
     if (signal?.aborted === true) return 0;
     const { link } = this;
     const silenceMs = link.silenceMs(workMs, isConfirmed ? 0 : Math.max(this.#queuedBytes, link.largeBytes));
     const ageMs = this.#timers.now - this.#carriedMs;
-    const earnedMs = (this.#queuedBytes + replyBytes) / LOWEST_BYTES_PER_MS + (isOpenEnded ? OPEN_ENDED_MS : 0);
+    const grantedMs = isUnlimited ? Infinity : isOpenEnded ? OPEN_ENDED_MS : 0;
+    const earnedMs = (this.#queuedBytes + replyBytes) / LOWEST_BYTES_PER_MS + grantedMs;
     // A web request has no heartbeats, so the streams beside it show that its peer lives.
     const isBeside = isOpenEnded === true && !isConfirmed && !link.isGateway;
     const silentMs = Math.min(quietMs, ageMs, isBeside ? this.#timers.now - link.heardMs : Infinity);

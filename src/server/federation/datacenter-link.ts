@@ -71,6 +71,8 @@ export interface Link {
 
 const NO_COUNTS = { written: 0, deleted: 0, conflicts: 0 };
 const TIMINGS = { retryMinMs: 500, retryMaxMs: 15_000, paceMs: 50 };
+/** An unchanged list is fetched this often. A restore between two queries may have given another one the same index. */
+const LIST_KEPT_MS = 3_600_000;
 
 /** Replicates one kind of data from one datacenter. */
 export class DatacenterLink<B> implements Link {
@@ -80,6 +82,8 @@ export class DatacenterLink<B> implements Link {
   readonly #machine: MachineHost<ReplicatorInput<QuestionAnswer>, ReplicatorEffect<Question, B>>;
   /** The baseline for `behindMs` until the link first catches up. */
   readonly #startedAt: number;
+  /** The last answer that was a whole list. Each expired wait compares it with the store again. */
+  #list: { readonly answer: QuestionAnswer; readonly atMs: number } | null = null;
 
   constructor(host: LinkHost, options: LinkOptions<B>) {
     this.#host = host;
@@ -139,13 +143,19 @@ export class DatacenterLink<B> implements Link {
 
   async #ask(question: Question): Promise<QuestionAnswer> {
     await this.#options.prepare?.(this.isFailing);
+    const { platform } = this.#host;
     const isHeld = !this.rests;
-    const options: QueryOptions = {
+    const keepsList = isHeld && question.isWholeList === true;
+    const list = keepsList && this.#list?.answer.index === question.index ? this.#list : null;
+    const answer = await askSource(this.#host, question, {
       consistency: "default",
       index: isHeld ? question.index : 0,
       waitMs: isHeld ? QUESTION_WAIT_MS : 0,
-    };
-    return await askSource(this.#host, question, options);
+      onlyNews: list !== null && platform.now() - list.atMs < LIST_KEPT_MS,
+    });
+    if (answer.isUnchanged) return list!.answer;
+    if (keepsList) this.#list = { answer, atMs: platform.now() };
+    return answer;
   }
 
   /** The replication lag in milliseconds, or null if the link has never caught up. */
@@ -212,15 +222,17 @@ export async function askSource<A, R>(
   host: LinkHost,
   { datacenter, endpoint, args }: Omit<Question<A, R>, "index">,
   options: QueryOptions,
-): Promise<QuestionAnswer<R>> {
-  const { shared, index } = await host
-    .remote()
-    .query(newRequest(endpoint, args, replicationOrigin(host, datacenter), options));
+): Promise<QuestionAnswer<R> & { readonly isUnchanged: boolean }> {
+  const {
+    shared,
+    index,
+    isUnchanged = false,
+  } = await host.remote().query(newRequest(endpoint, args, replicationOrigin(host, datacenter), options));
   if (shared.isFiltered === true)
     throw new OperationalError(
       "permission-denied",
       `ACLs in ${datacenter} hide some of the data: set a replication token that can read all of it`,
       { subcode: "data-hidden" },
     );
-  return { value: shared.read.value, index };
+  return { value: shared.read.value, index, isUnchanged };
 }
