@@ -7,8 +7,9 @@ import type { Peer, PeerClient, PeerDispatcher } from "../../../rpc/peer-calls.t
 import { OperationalError } from "../../../types/error.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { concat } from "../../../util/bytes.ts";
+import { messageOf } from "../../../util/error-reason.ts";
 import type { JournalHost } from "./host.ts";
-import type { GapFiller, Journal } from "./journal.ts";
+import type { FetchFailure, GapFiller, Journal } from "./journal.ts";
 import { type Boundary, decodeSegment, parseSegmentName, type Segment } from "./segment.ts";
 
 const PATH = "/raft/1/journal";
@@ -16,6 +17,9 @@ const PART_BYTES = 4 * 1024 * 1024;
 const PART_CALL = { kind: "bulk", workMs: 10_000 } as const;
 const RETRY_MIN_MS = 500;
 const RETRY_MAX_MS = 30_000;
+/** The first failures are normal, because the others may not have written their files yet. */
+const FAILING_MS = 30_000;
+const COMPLAINT_MS = 600_000;
 
 /** Part of the file that covers an index. Null if the server has none. */
 type Part = { readonly name: string; readonly size: number; readonly bytes: Uint8Array } | null;
@@ -32,11 +36,15 @@ export interface TransferHost extends JournalHost {
 /** Both ends of the transfer. */
 export class JournalTransfer implements GapFiller {
   isSearching = false;
+  failure: FetchFailure | null = null;
   readonly #host: TransferHost;
   readonly #journal: Journal;
   #timer: Timer | null = null;
   #isRunning = false;
   #failures = 0;
+  /** When the first attempt began that has failed since the last progress. */
+  #failingSinceMs: number | null = null;
+  #complainedMs = -Infinity;
   /** Segments behind a gap that are known to be of this history. No other server may have their rows. */
   #aside: readonly Segment[] = [];
 
@@ -97,6 +105,7 @@ export class JournalTransfer implements GapFiller {
 
   async #run(): Promise<void> {
     const { files } = this.#journal;
+    let startedMs = this.#host.timers.now;
     this.#isRunning = true;
     try {
       await files.load();
@@ -104,15 +113,35 @@ export class JournalTransfer implements GapFiller {
       for (let tried = -1, start = this.#start; start.index !== tried && !files.isStopped; start = this.#start) {
         tried = start.index;
         if (start.index > 0) await this.#extend(start);
+        startedMs = this.#host.timers.now;
+        this.#progressed();
       }
       this.isSearching = false;
     } catch (error) {
-      this.#host.log("debug", "failed to fetch the journal from other servers; will retry", { error });
-      this.#failures += 1;
+      this.#failed(error, startedMs);
       this.#schedule();
     }
     this.#isRunning = false;
     void this.#journal.upkeep();
+  }
+
+  #progressed(): void {
+    if (this.failure !== null) this.#host.log("info", "fetching the journal from other servers works again", {});
+    this.failure = null;
+    this.#failingSinceMs = null;
+    this.#complainedMs = -Infinity;
+  }
+
+  #failed(error: unknown, startedMs: number): void {
+    const { now } = this.#host.timers;
+    this.#failures += 1;
+    this.#failingSinceMs ??= startedMs;
+    const keepsFailing = this.#failures > 1 && now - this.#failingSinceMs >= FAILING_MS;
+    if (keepsFailing) this.failure = { index: this.#start.index, why: messageOf(error) };
+    const isDue = this.failure !== null && now - this.#complainedMs >= COMPLAINT_MS;
+    if (isDue) this.#complainedMs = now;
+    const fields = { missingBefore: this.#start.index, error };
+    this.#host.log(isDue ? "warn" : "debug", "failed to fetch the journal from other servers; will retry", fields);
   }
 
   get #start(): Boundary {

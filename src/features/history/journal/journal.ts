@@ -27,8 +27,16 @@ const SLICE_BYTES = 1024 * 1024;
 /** A write with more changes is encoded in turns, and ends its segment. */
 const CHANGES_AT_ONCE = 4096;
 
+/** The history before `index` cannot be fetched. */
+export interface FetchFailure {
+  readonly index: number;
+  readonly why: string;
+}
+
 /** Fills gaps from other servers. */
 export interface GapFiller {
+  /** Set while the attempts keep failing. */
+  readonly failure: FetchFailure | null;
   /** True while another server may still have what is missing. */
   readonly isSearching: boolean;
   search(): void;
@@ -77,6 +85,10 @@ export class Journal {
   /** True while other servers may still supply older segments. */
   get isSearching(): boolean {
     return this.#filler()?.isSearching === true;
+  }
+
+  get fetchFailure(): FetchFailure | null {
+    return this.#filler()?.failure ?? null;
   }
 
   /** Starts at the loaded store. @param saved the mark from table storage, if the last entry was saved with one. */
