@@ -1,6 +1,7 @@
 // One end of a stream between two agents. Frames sent in one turn of the event loop share one write. Small frames go at
 // once. Large calls and answers go in pieces, as fast as the other end confirms them.
 import { PacedQueue, SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
+import type { Carried } from "../src/rpc/link/send-window.ts";
 import {
   ANSWER,
   BEAT,
@@ -33,6 +34,8 @@ export interface LinkEvents {
   heard?(isPartial: boolean): void;
   /** Called when a call that was queued has left. */
   sent?(id: number): void;
+  /** Called when the other end has confirmed bytes that had to wait. */
+  readonly carried?: Carried;
 }
 
 /** What the two ends have agreed on. */
@@ -200,7 +203,7 @@ export class PeerLink {
     this.#isArmed = false;
     if (this.isClosed) return;
     if (this.#mark !== 0) this.#frame(ECHO, this.#mark, NOTHING, NOTHING);
-    if (this.#echo !== 0) this.#queue.echoed(performance.now(), this.#echo);
+    if (this.#echo !== 0) this.#queue.echoed(performance.now(), this.#echo, this.#events.carried);
     this.#mark = 0;
     this.#echo = 0;
     const hasMore = this.isPaced ? !this.#queue.isEmpty && this.#addPaced() : this.#addUnpaced();

@@ -84,6 +84,8 @@ class Pending implements CallCarrier {
   writes = Infinity;
   parts: Uint8Array[] | null = null;
   replyBytes = 0;
+  /** When the last of `parts` arrived. */
+  partMs = 0;
 
   constructor(link: PeerLink, tracker: CallTracker | undefined, timeOut: () => void) {
     this.#link = link;
@@ -171,6 +173,7 @@ export class Stream {
       measured: (roundTripMs) => this.#meter?.measured(roundTripMs),
       heard: () => this.#meter?.heard(),
       sent: (id) => this.#sent(id),
+      carried: (bytes, tookMs) => this.#meter?.carried("sent", bytes, tookMs),
       take: (frame) => this.#take(frame),
       ended: (why) => this.#ended(why),
     }).then(
@@ -226,7 +229,9 @@ export class Stream {
     const pending = this.#pending.get(id);
     // The call has timed out.
     if (pending === undefined) return;
+    if (pending.parts !== null) this.#meter?.carried("received", payload.length, performance.now() - pending.partMs);
     if (kind === PART) {
+      pending.partMs = performance.now();
       (pending.parts ??= []).push(kept(payload));
       pending.replyBytes += payload.length;
       if (pending.replyBytes > PEER_BODY_BYTES_MAX) throw new Error("the reply is too large");

@@ -45,6 +45,7 @@ const AGENT_ORDER: readonly string[] = [
   "watch",
   "actions",
   "agent.ts",
+  "link-report.ts",
   "dns",
   "serving",
   "pool-events.ts",

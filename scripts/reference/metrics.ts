@@ -37,14 +37,21 @@ interface Metric {
 
 /** Renders the page. */
 export async function metricsPage(): Promise<string> {
-  const all = [
-    ...(await metricsOf(SETTINGS, populateWithCa)),
-    ...(await metricsOf(SECONDARY, (server) => server.advance(10_000))),
-  ].map((metric) => ({ ...metric, name: metric.name.replace(/(?<=^fsm\.config_entry\.).*/, "<kind>") }));
+  const all = [...(await metricsOf(SETTINGS, populateWithCa)), ...(await metricsOf(SECONDARY, measureLink))].map(
+    (metric) => ({ ...metric, name: metric.name.replace(/(?<=^fsm\.config_entry\.).*/, "<kind>") }),
+  );
   const rows = [...new Map(all.map((metric) => [metric.name, metric])).values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map(({ name, kind, labels, help }) => [code(name), kind, codeList(labels.map(([label]) => label)), plain(help)]);
   return page("Metrics", INTRODUCTION, table(["name", "type", "labels", "meaning"], rows));
+}
+
+/** A link has metrics once it has been measured. */
+async function measureLink(server: TestAgent): Promise<void> {
+  const link = server.agent.network.client.linkTo(SECONDARY.remote_datacenters[0]!);
+  link.distance.roundTripMs = 1;
+  link.heard();
+  await server.advance(10_000);
 }
 
 async function populateWithCa(server: TestAgent): Promise<void> {

@@ -23,6 +23,7 @@ import { AgentDns } from "./dns/agent-dns.ts";
 import { Events } from "./recent-user-events.ts";
 import type { Encryption } from "./keys/encryption.ts";
 import { Keyring } from "./keys/keyring.ts";
+import { LinkReport } from "./link-report.ts";
 import { LocalAgent } from "./local/local-agent.ts";
 import type { Part } from "./agent-part.ts";
 import { PeerNetwork } from "./peer-network.ts";
@@ -35,7 +36,7 @@ import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, type Role } from "./role.ts";
 import type { ServerRole } from "./serving/server-role.ts";
 import { agentGauges } from "./telemetry/agent-gauges.ts";
-import { agentInstruments, type AgentInstruments, reportSlowTurns } from "./telemetry/agent-metrics.ts";
+import { agentInstruments, type AgentInstruments, reportSlowTurns, STALL_MS } from "./telemetry/agent-metrics.ts";
 import { type Logger, Logs } from "./telemetry/logger.ts";
 import { Metrics } from "./telemetry/metrics.ts";
 import { Telemetry } from "./telemetry/telemetry.ts";
@@ -84,6 +85,7 @@ export class Agent implements Topology {
   readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
   readonly #parts: Part[];
   readonly instruments: AgentInstruments;
+  readonly links: LinkReport;
 
   /** A part that gets `this` may use only the fields that are set above it, until the constructor has ended. */
   constructor(options: CoreOptions, pools: PoolConstructors | null, roleOf: (agent: Agent) => Role) {
@@ -130,6 +132,7 @@ export class Agent implements Topology {
     this.keyring = new Keyring({ ...shared, route, encryption: this.encryption, lan, wan: wan?.pool ?? null });
     this.dns = new AgentDns(this);
     this.metrics.gauges(agentGauges(this));
+    this.links = new LinkReport(this);
     const syncing = { ...shared, route, clusterSize: () => this.lan.size };
     this.local = new LocalAgent({ ...syncing, server, failed: (error) => this.failed(error) });
     this.#parts = [new Telemetry(this), this.network, this.role, route, this.dns];
@@ -265,6 +268,7 @@ export class Agent implements Topology {
     if (due !== null) {
       const lateMs = Math.max(0, this.platform.now() - due);
       this.instruments.loopDelay.add(lateMs);
+      if (lateMs >= STALL_MS) this.instruments.stalls.add(this.platform.now(), lateMs);
       this.lan.pool.loopDelay(lateMs);
       this.wan?.loopDelay(lateMs);
     }

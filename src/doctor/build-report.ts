@@ -19,7 +19,7 @@ import { clocks, failureTolerance, serverCount, versions } from "./datacenter-ch
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 import { firstCauses, isLeaderless } from "./first-causes.ts";
-import { crowdedHistory } from "./history-check.ts";
+import { history } from "./history-check.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { otherAgents } from "./other-agents-check.ts";
@@ -28,6 +28,7 @@ import { quotas, usageSummary } from "./quota-checks.ts";
 import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
 import { routes } from "./route-checks.ts";
+import { speed } from "./speed-check.ts";
 
 /** The output of `doctor -format=json`. */
 export interface Report {
@@ -58,6 +59,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   heap: ofAgent(heap),
   memory: ({ agent }) => (agent instanceof Unknown ? null : heldMemory(agent)),
   certificates: ofAgent((agent) => [...lockOut(agent), ...certificates(agent)]),
+  speed: ({ agent }) => (agent instanceof Unknown ? null : speed(agent)),
   "failure-tolerance": failureTolerance,
   "agent-token": ofAgent(agentToken),
   "dns-token": ofAgent(dnsToken),
@@ -68,7 +70,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   alerts,
   backup: backups,
   "recovery-file": ({ recovery }) => recoveryFile(recovery),
-  history: ({ agent }) => (agent instanceof Unknown ? null : crowdedHistory(agent)),
+  history: ({ agent }) => (agent instanceof Unknown ? null : history(agent)),
   clocks,
   "open-files": ofAgent(openFiles),
   "read-replicas": readReplicas,
@@ -77,8 +79,8 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "mesh-rules": meshRules,
 };
 
-/** These are about the agent alone. The others need a leader. */
-const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files"];
+/** These need no leader. */
+const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files", "speed"];
 /** These fail under another datacenter's name, and their remedies would only entrench it. */
 const NAMED_CHECKS = ["agent-token", "dns-token", "registrations", "backup", "recovery-file"];
 const FOLDED = "The finding above must be fixed first";

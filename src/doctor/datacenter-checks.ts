@@ -2,6 +2,7 @@
 import { means } from "../types/error-phrases.ts";
 import { type Facts, type GroupFacts, type ServerClock, Unknown } from "./facts.ts";
 import { type Finding, forShell, RESTART, SET_CLOCK, some, type Verdict } from "./finding.ts";
+import { isExplainedBySpeed } from "./speed-check.ts";
 
 const SKEW_MS = 2000;
 /** Half of what agents with a gossip key accept. */
@@ -58,6 +59,11 @@ export const failureTolerance = (facts: Facts): Verdict =>
     const sick = voters.filter(({ Healthy }) => !Healthy).map(({ Name, Address }) => Name || Address);
     if (sick.length > 0 && voters.length >= SERVERS_MIN) {
       const Problem = `One more failed server stops the datacenter. Not healthy: ${some(sick)}.`;
+      const { agent } = facts;
+      if (!(agent instanceof Unknown) && sick.every((name) => isExplainedBySpeed(agent, name))) {
+        const Remedy = 'Those servers are running, but slow. The findings of "speed" say why.';
+        return [{ Severity: "critical", Problem, Remedy, Commands: [] }];
+      }
       // A restart fixes neither a lost log nor a full disk, and only that server knows of them.
       if (sick.every((name) => answers(facts, name))) {
         const Remedy = "Each of those servers is running. Run this there for the cause.";

@@ -6,6 +6,7 @@ import type { BrokenLink, RefusedCluster } from "../types/broken-link.ts";
 import type { RouteHealth } from "../types/route-health.ts";
 import type { QuotaReport } from "../types/usage.ts";
 import type { XdsUnobeyedLists } from "../types/xds.ts";
+import type { LinkFigures } from "../types/link-figures.ts";
 import type { HeldMemory } from "../types/held-memory.ts";
 
 /**
@@ -45,6 +46,28 @@ export interface ServerSettings {
   /** Why not, or "". */
   Error: string;
   /** The error's full code. Agents before 0.5.0 do not say. */
+  Code?: string;
+}
+
+/** What may make an agent slow, as it has measured that itself. */
+export interface Pace {
+  Links: LinkFigures[];
+  /** The time in which its process did not get to its timers, within the last `PeriodMs`. Absent on a Worker. */
+  Stalls?: { PeriodMs: number; TotalMs: number; LongestMs: number };
+  /** The writes of its Raft log in the last minute, and for how long one has been waiting. Only on a server. */
+  Disk?: { Writes: number; TotalMs: number; LongestMs: number; StuckMs: number };
+  /** Set while it keeps failing to fetch the history before this index from the other servers. */
+  MissingHistory?: { Index: number; Error: string };
+}
+
+/** What an agent said of that. */
+export interface AgentPace {
+  Node: string;
+  /** Null if the agent did not say. */
+  Pace: Pace | null;
+  /** Why not, or "". */
+  Error: string;
+  /** The error's full code. */
   Code?: string;
 }
 
@@ -177,6 +200,8 @@ export interface AgentFacts {
   Clocks: ServerClock[];
   /** Older agents do not say. */
   Servers?: ServerSettings[];
+  /** The agent itself, and the servers that it believes to be alive. Agents before 0.6.0 do not say. */
+  Paces?: AgentPace[];
   /** Absent from older agents, and without gossip. */
   Reach?: Reach;
   LostAddress?: LostAddress;

@@ -4,6 +4,7 @@ import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
 import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
+import { isSlowToAnswer } from "./speed-check.ts";
 
 /** A finding, and the check under which it is listed. */
 export type Cause = Finding & { Check: string };
@@ -41,7 +42,7 @@ function faultOf(server: ServerProbe, agent: AgentFacts): Fault | "blocked" | ""
   const isExpiry = server.Ports.some(({ Detail }) => Detail.includes("HAS_EXPIRED"));
   if (agent.Managed && isExpiry && (fault === "expired" || agent.Server)) return "clock";
   if (fault !== undefined) return fault;
-  const isShut = has(server, "refused") || has(server, "silent");
+  const isShut = has(server, "refused") || (has(server, "silent") && !isSlowToAnswer(agent, server.Name));
   if (has(server, "")) return isShut ? "blocked" : "";
   return server.Ports[0]?.Fault ?? "";
 }

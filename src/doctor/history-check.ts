@@ -1,6 +1,6 @@
-// The check that large values do not crowd a server's journal.
+// The check that servers have their history, and that large values do not crowd it.
 import type { AgentFacts } from "./facts.ts";
-import { RESTART, some, type Verdict } from "./finding.ts";
+import { type Finding, RESTART, some, type Verdict } from "./finding.ts";
 
 function nameOf(folder: string | null): string {
   if (folder === null) return "a folder that this token may not list (see the server's log)";
@@ -19,4 +19,17 @@ export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdi
       Commands: OnWorkers ? [] : [RESTART],
     },
   ];
+}
+
+/** Null unless something is wrong. */
+export function history(agent: AgentFacts): Verdict | null {
+  const missing = (agent.Paces ?? []).flatMap(({ Node, Pace }): Finding[] => {
+    if (Pace?.MissingHistory === undefined) return [];
+    const { Index, Error } = Pace.MissingHistory;
+    const Problem = `${Node} keeps failing to fetch the history before index ${Index} from the other servers, so it cannot read or restore that past. Its error: ${Error}`;
+    const Remedy = "It keeps trying. Start or remove the server that the error names, or mend the link to it.";
+    return [{ Severity: "warning", Problem, Remedy, Commands: [] }];
+  });
+  const crowded = crowdedHistory(agent);
+  return missing.length === 0 ? crowded : [...missing, ...(crowded ?? [])];
 }

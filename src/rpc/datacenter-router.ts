@@ -32,6 +32,8 @@ export interface RouterOptions {
   asked(datacenter: string, isAnswered: boolean): void;
   /** All other known datacenters. */
   others(): readonly KnownDatacenter[];
+  /** Describes the link to an address if it is slow. Otherwise null. */
+  readonly slowLink?: ((address: string) => string | null) | undefined;
   /** True if either end of the link is a Worker, which pays for calls. */
   isBilled?(datacenter: string): boolean;
   /** Waits briefly if the datacenter has no server now, but one is about to connect. */
@@ -220,6 +222,9 @@ export class DatacenterRouter implements Topology {
 
   #advice(datacenter: string): string {
     const { servers = [], advice } = this.#options.others().find(({ name }) => name === datacenter) ?? {};
+    const slow = servers.flatMap(({ peer }) => this.#options.slowLink?.(peer.address) ?? [])[0];
+    // Its ports have worked a moment ago.
+    if (slow !== undefined) return `${slow} It may be overloaded or down: run doctor here`;
     if (advice !== undefined) return advice;
     // A gateway has no server id.
     return servers.some(({ peer }) => peer.id !== "")

@@ -113,6 +113,8 @@ export class PeerClient {
   readonly #heads = new Map<string, Map<string, Uint8Array>>();
   readonly #links = new TwoGenerationCache<string, Link>(LINKS_MAX);
   readonly #timers: Timers;
+  /** Called when the link to this address has new figures for operators. */
+  remeasured: (address: string) => void = () => {};
 
   constructor(identity: PeerIdentity, peers: Peers, requestIds: RequestIds, timers: Timers) {
     this.#timers = timers;
@@ -141,10 +143,22 @@ export class PeerClient {
     }
   }
 
+  /** Monotonic milliseconds. */
+  get now(): number {
+    return this.#timers.now;
+  }
+
   /** What is known of the link to an agent. */
   linkTo(peer: Omit<Peer, "id">): Link {
     let link = this.#links.get(peer.address);
-    if (link === undefined) this.#links.set(peer.address, (link = new Link(() => this.#timers.now, peer)));
+    if (link !== undefined) return link;
+    const { address } = peer;
+    link = new Link(
+      () => this.#timers.now,
+      peer,
+      () => this.remeasured(address),
+    );
+    this.#links.set(address, link);
     return link;
   }
 

@@ -105,6 +105,7 @@ export class SealedPeers implements Peers {
       const known = this.#targets.get(address);
       const target = known?.version === version ? known : null;
       const key = target?.key ?? (ring[lacking % ring.length] as RingKey);
+      const sealedMs = now();
       const request = await seal.request(path, target?.bootId ?? NOBODY, target === null ? EMPTY : body, key);
       const tracked = target === null && tracker !== undefined ? forProbe(tracker) : tracker;
       const reply = this.#peers.call(address, path, request.bytes, leftMs, sending, datacenter, tracked);
@@ -122,7 +123,7 @@ export class SealedPeers implements Peers {
       }
       if (answer.kind === OTHER_TARGET) this.#targets.set(address, { bootId: answer.from, key, version });
       else if (answer.kind === ANSWER && target !== null) return answer.body;
-      else throw this.#refused(address, answer);
+      else throw this.#refused(address, answer, now() - sealedMs);
     }
     throw new OperationalError(
       "unreachable",
@@ -166,13 +167,15 @@ export class SealedPeers implements Peers {
     return new OperationalError("refused", `${address}: ${why}`, { subcode });
   }
 
-  #refused(address: string, { kind, body, name }: OpenedAnswer): OperationalError {
+  #refused(address: string, { kind, body, name }: OpenedAnswer, tookMs: number): OperationalError {
     let why = "it sent an unexpected reply";
     if (kind === REFUSAL) {
       try {
         decodeReply(body);
       } catch (error) {
         if (error instanceof OperationalError) {
+          const lateMs = error.offsetMs ?? 0;
+          if (lateMs > 0 && lateMs - tookMs < CLOCK_SKEW_MS / 2) return tooLate(address, name, tookMs);
           this.#options.refusals.note(address, error.message);
           return new OperationalError(error.code, `${address} (${name}): ${error.message}`, {
             subcode: error.anySubcode,
@@ -184,6 +187,14 @@ export class SealedPeers implements Peers {
     return new OperationalError("refused", `${address} (${name}): ${why}`);
   }
 }
+
+/** The caller's own clock shows that the call was slow, so the clocks are not to blame. */
+const tooLate = (address: string, name: string, tookMs: number): OperationalError =>
+  new OperationalError(
+    "refused",
+    `${address} (${name}): the call was refused as too old, after ${Math.round(tookMs / 1000)} s on its way: ` +
+      "the link is overloaded, or that agent was stalled. Nothing was done, so you can repeat it",
+  );
 
 /** Opens incoming calls and seals their replies. */
 export class SealedDispatcher {

@@ -16,7 +16,7 @@ import type { ServerOptions } from "./server-options.ts";
 /** What the log is connected to. */
 export interface LogHost extends Pick<
   ServerOptions,
-  "id" | "platform" | "timers" | "timings" | "trailingEntries" | "log" | "failed"
+  "id" | "platform" | "timers" | "timings" | "trailingEntries" | "log" | "slowLink" | "failed"
 > {
   readonly server: {
     readonly store: AppliedStore;

@@ -59,6 +59,8 @@ export interface ServerOptions extends ServerSettings {
   /** Where the server's metrics go. */
   meter: Meter;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
+  /** Describes the link to an address if it is slow. Otherwise null. */
+  slowLink?(address: string): string | null;
   /** Called when the server has stopped on a fatal error. */
   failed(error: unknown): void;
 }

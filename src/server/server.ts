@@ -19,6 +19,7 @@ import type { Room } from "../util/byte-pool.ts";
 import { AppliedStore } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { valueOf } from "./consensus/proposal-errors.ts";
+import type { DiskWrites } from "./consensus/disk-writes.ts";
 import { RaftMetrics } from "./consensus/raft-metrics.ts";
 import { RaftTransport } from "./consensus/raft-transport.ts";
 import { Federation } from "./federation/primary-and-replicators.ts";
@@ -128,6 +129,11 @@ export class Server implements LocalServer {
   /** The getters of the Raft machine. */
   get raft(): Omit<Raft, "step"> {
     return this.#running.raft;
+  }
+
+  /** How long the log's writes have taken lately. */
+  get disk(): DiskWrites {
+    return this.#raftMetrics.disk;
   }
 
   get appliedIndex(): number {

@@ -51,9 +51,14 @@ export interface CallCarrier {
   timeOut(): void;
 }
 
+/** The way that bytes take, as the caller sees it. */
+export type Direction = "sent" | "received";
+
 /** Takes what a transport observes on the link to one address. */
 export interface LinkMeter {
   measured(roundTripMs: number): void;
+  /** Says that these bytes have just crossed the link, `tookMs` after the bytes that they waited behind. */
+  carried(direction: Direction, bytes: number, tookMs: number): void;
   /** Says that bytes have arrived. */
   heard(): void;
   /**

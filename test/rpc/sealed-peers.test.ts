@@ -133,6 +133,13 @@ test("encrypted RPC: a flood of old calls from other agents does not disable rep
   assert.equal(b.handled.length, 0);
 });
 
+test("encrypted RPC: a call that was on its way for too long blames the link, and not the clocks", async () => {
+  const { network, a, b } = await acquainted();
+  network.onRequest = (bytes) => ((clock.nowMs += 70_000), bytes);
+  await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /after 70 s .*the link/));
+  assert.equal(b.handled.length, 0);
+});
+
 test("encrypted RPC: a call overtaken by its replay runs once, and the sender gets an unknown outcome", async () => {
   const { network, a, b } = await acquainted();
   network.onRequest = (bytes) => {

@@ -38,7 +38,7 @@ import { failoverOf } from "./prepared-query-failover.ts";
 import { serverSettings } from "./server-settings.ts";
 import { SnapshotDownloads } from "./snapshot-downloads.ts";
 
-/** The parts of the agent that the role uses. `route` and `local` are built after it. */
+/** The parts of the agent that the role uses. `route`, `local` and `links` are built after it. */
 export interface ServingAgent extends CalledAgent {
   readonly random: Random;
   readonly moreTags: ReadonlyMap<string, string>;
@@ -47,6 +47,7 @@ export interface ServingAgent extends CalledAgent {
   readonly logs: Logs;
   readonly log: Logger;
   readonly local: { serverUp(): void };
+  readonly links: { slowness(address: string): string | null };
   stopped(exitCode: number): void;
   failed(error: unknown): void;
 }
@@ -85,9 +86,11 @@ export class ServerRole implements Role {
     const logger = (this.#logger = logs.logger("agent.server"));
     const log: ServerOptions["log"] = (level, message, fields) => logger[level](message, fields);
     const shared = { config, platform, timers, client, meter, log, failed: (error: unknown) => agent.failed(error) };
+    const slowLink = (address: string): string | null => agent.links.slowness(address);
     this.#agent = agent;
     this.wan = new Wan({
       ...shared,
+      slowLink,
       ways: pools,
       peers: network.encryption.peers,
       random,
@@ -99,6 +102,7 @@ export class ServerRole implements Role {
     const server = (this.server = new Server({
       ...shared,
       ...serverSettings(config, bootstrap),
+      slowLink,
       dispatcher,
       gate,
       remote: () => agent.route,

@@ -2,16 +2,22 @@
 import type { Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
 import type { Counter, Meter, Sample } from "../../util/metric-instruments.ts";
+import { RecentDurations } from "../../util/recent-durations.ts";
 import type { Logger } from "./logger.ts";
 
 const SERVERS_MAX = 64;
 const LISTENERS_MAX = 16;
 const SLOW_LOG_INTERVAL_MS = 10_000;
+/** A timer that is this late shows a stall. */
+export const STALL_MS = 50;
+/** How long stalls are remembered. */
+export const STALLS_PERIOD_MS = 30_000;
 
 /** What an agent records about its event loop and its requests. */
 export interface AgentInstruments {
   /** Event loop delay, measured by how late the agent's timer fires. */
   readonly loopDelay: Sample;
+  readonly stalls: RecentDurations;
   readonly requests: Counter;
   /** A call to the server at this address has failed. */
   callFailed(server: string): void;
@@ -33,6 +39,7 @@ export function agentInstruments(meter: Meter, isServer: boolean): AgentInstrume
   ]);
   return {
     loopDelay: meter.sample("runtime.event_loop_delay", "Event loop delay, measured by how late timers fire"),
+    stalls: new RecentDurations(STALLS_PERIOD_MS),
     requests: meter.counter("client.rpc", "Counts requests to the servers that started at this agent"),
     callFailed: (server) => failed.incrementer([server], SERVERS_MAX)(),
     connectionRefused: (listener) => refused.incrementer([listener], LISTENERS_MAX)(),

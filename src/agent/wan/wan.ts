@@ -7,7 +7,7 @@ import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Peers } from "../../platform.ts";
-import { DatacenterRouter, type KnownDatacenter } from "../../rpc/datacenter-router.ts";
+import { DatacenterRouter, type RouterOptions, type KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import type { KnownServer } from "../../rpc/datacenter-servers.ts";
 import type { PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -36,6 +36,7 @@ export interface WanOptions extends AgentBasics {
   readonly random: Random;
   readonly logs: Logs;
   readonly meter: Meter;
+  readonly slowLink?: RouterOptions["slowLink"];
   /** The members of the LAN pool. */
   lanMembers(): readonly MemberView[];
   /** Called when the known datacenters or their servers change. */
@@ -100,6 +101,7 @@ export class Wan {
       now: () => platform.now(),
       asked: (datacenter, isAnswered) => this.#counters(datacenter)[isAnswered ? "answered" : "failed"].add(1),
       others: () => this.others(),
+      slowLink: options.slowLink,
       isBilled: (datacenter) => this.sleeps(datacenter) || this.#gateways.isBilled(datacenter),
       untilConnected: (datacenter) => this.#reconnect?.until(datacenter),
     });

@@ -1,5 +1,6 @@
 // The feature's routes and endpoints.
 import type { Api } from "../../http/feature.ts";
+import { serverPace } from "./doctor/ask-paces.ts";
 import { quotaRoutes, quotaUsage } from "./doctor/quotas.ts";
 import { doctorRoutes, serverClock } from "./doctor/routes.ts";
 import { serverSettings } from "./doctor/server-settings.ts";
@@ -28,6 +29,7 @@ export const setupApi: Api = {
     replicationTokenShare,
     serverClock,
     serverSettings,
+    serverPace,
     quotaUsage,
     rotationStep,
     rotationSurvey,

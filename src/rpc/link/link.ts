@@ -1,10 +1,12 @@
 // What an agent has measured of its link to one address, and how much patience follows from that.
-import type { LinkMeter } from "../../platform.ts";
+import type { Direction, LinkMeter } from "../../platform.ts";
+import { DistanceMeter } from "./distance-meter.ts";
+import { RateMeter } from "./rate-meter.ts";
 
 /** A peer that trickles is given up below this rate, which is 16 kbit/s. */
 export const LOWEST_BYTES_PER_MS = 2;
 /** A transfer whose progress nobody reports must reach this rate, which is 128 kbit/s. */
-const UNSEEN_BYTES_PER_MS = 16;
+export const UNSEEN_BYTES_PER_MS = 16;
 /** How long a peer that answers at once may be silent, on a link without delay. */
 const SILENCE_MS = 1000;
 /** The same on a link to elsewhere that is not measured yet. The first call there needs several handshakes. */
@@ -14,6 +16,9 @@ const SLACK_MS_MAX = 15_000;
 /** The round trip is the shortest of the recent samples, because queues and stalls only ever add to one. */
 const SAMPLES_MAX = 8;
 const RECENT_MS = 7000;
+
+/** A transfer counts as under way for this long after its last bytes. */
+const TRANSFERRING_MS = 2000;
 
 /** The link to one address. */
 export class Link implements LinkMeter {
@@ -30,8 +35,18 @@ export class Link implements LinkMeter {
   heardMs: number = -Infinity;
   /** The size of the large calls that have not ended. */
   largeBytes = 0;
+  /** No patience depends on these two. */
+  readonly distance: DistanceMeter = new DistanceMeter();
+  readonly rates: Readonly<Record<Direction, RateMeter>> = { sent: new RateMeter(), received: new RateMeter() };
+  readonly #remeasured: (() => void) | undefined;
 
-  constructor(now: () => number, { address = "", datacenter }: { address?: string; datacenter?: string } = {}) {
+  /** @param remeasured called when `distance` or `rates` has a new figure, at most every few seconds or megabytes */
+  constructor(
+    now: () => number,
+    { address = "", datacenter }: { address?: string; datacenter?: string } = {},
+    remeasured?: () => void,
+  ) {
+    this.#remeasured = remeasured;
     this.isGateway = address.includes("://");
     this.#isRemote = this.isGateway || datacenter !== undefined;
     this.#now = now;
@@ -45,6 +60,18 @@ export class Link implements LinkMeter {
     this.roundTripMs = samples.reduce((least, each) => Math.min(least, each.roundTripMs), roundTripMs);
     this.#latestMs = roundTripMs;
     this.measuredMs = atMs;
+    if (this.distance.add(atMs, roundTripMs, this.isTransferring)) this.#remeasured?.();
+  }
+
+  carried(direction: Direction, bytes: number, tookMs: number): void {
+    const roundTripMs = this.distance.roundTripMs ?? this.roundTripMs ?? 0;
+    if (this.rates[direction].add(this.#now(), bytes, tookMs, roundTripMs)) this.#remeasured?.();
+  }
+
+  /** True while large messages are waiting for the link. */
+  get isTransferring(): boolean {
+    const { sent, received } = this.rates;
+    return this.#now() - Math.max(sent.countedMs, received.countedMs) < TRANSFERRING_MS;
   }
 
   heard(): void {

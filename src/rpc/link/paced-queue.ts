@@ -1,6 +1,6 @@
 // The large messages that wait for one connection. They leave in pieces, as the window allows. Small messages do not
 // queue here, so they wait behind one window at most.
-import { SendWindow } from "./send-window.ts";
+import { type Carried, SendWindow } from "./send-window.ts";
 
 /** A message up to this size is never cut, and waits only if its order matters. */
 export const SMALL_BYTES_MAX: number = 8 * 1024;
@@ -70,12 +70,12 @@ export class PacedQueue<T> {
     if (to === bytes) this.#waiting.shift();
     this.#sentBytes += to - from;
     const { isProbing } = window;
-    const isMarked = window.sent(now, to - from);
+    const isMarked = window.sent(now, to - from, !this.isEmpty);
     return { message, from, to, mark: isMarked ? window.lastMark : null, isProbe: isProbing && isMarked };
   }
 
   /** Records that the receiver has read up to this mark. */
-  echoed(now: number, mark: number): void {
-    this.#window.echoed(now, mark);
+  echoed(now: number, mark: number, carried?: Carried): void {
+    this.#window.echoed(now, mark, carried);
   }
 }

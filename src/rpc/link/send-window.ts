@@ -37,7 +37,12 @@ interface Mark {
   readonly bytes: number;
   /** All that was in flight with it. */
   readonly flightBytes: number;
+  /** Its bytes were waiting when the previous mark left, so the time between their echoes shows the link's rate. */
+  readonly isGapless: boolean;
 }
+
+/** Hears of bytes that have crossed the link in this time. */
+export type Carried = (bytes: number, tookMs: number) => void;
 
 /** One direction of one connection. Times are monotonic milliseconds. */
 export class SendWindow {
@@ -58,6 +63,8 @@ export class SendWindow {
   /** Nothing follows that piece until its echo, so that the queue stays empty for the other connections too. */
   #isPaused = false;
   #isStarting = true;
+  /** The sender has had nothing to send at some time since the last mark. */
+  #hasRunDry = true;
 
   /** The number of the newest mark. */
   get lastMark(): number {
@@ -86,23 +93,27 @@ export class SendWindow {
   }
 
   /** Records a piece. Returns true if a mark must follow it, whose number is then `lastMark`. */
-  sent(now: number, bytes: number): boolean {
+  sent(now: number, bytes: number, hasMore: boolean = true): boolean {
+    const isGapless = !this.#hasRunDry;
+    this.#hasRunDry ||= !hasMore;
     this.#unmarkedBytes += bytes;
     if (this.#unmarkedBytes < (this.isProbing ? PIECE_BYTES_MIN : this.#pieceBytes)) return false;
     this.#markedBytes += this.#unmarkedBytes;
-    this.#marks.push({ sentMs: now, bytes: this.#unmarkedBytes, flightBytes: this.#markedBytes });
+    this.#marks.push({ sentMs: now, bytes: this.#unmarkedBytes, flightBytes: this.#markedBytes, isGapless });
+    this.#hasRunDry = !hasMore;
     this.#unmarkedBytes = 0;
     this.isProbing = false;
     return true;
   }
 
   /** Records that the receiver has read up to this mark. One that is old, or was never sent, is ignored. */
-  echoed(now: number, mark: number): void {
+  echoed(now: number, mark: number, carried?: Carried): void {
     if (mark <= this.#echoed || mark > this.lastMark) return;
     const marks = this.#marks.splice(0, mark - this.#echoed);
     const bytes = marks.reduce((sum, each) => sum + each.bytes, 0);
     const { sentMs, flightBytes } = marks.at(-1)!;
     const roundTripMs = Math.max(now - sentMs, Number.EPSILON);
+    if (marks.every(({ isGapless }) => isGapless)) carried?.(bytes, now - this.#echoedMs);
     this.#echoed = mark;
     this.#echoedMs = now;
     this.#isPaused = false;

@@ -25,6 +25,7 @@ export class SingleCall implements CallCarrier {
 
   /** Records more bytes of the reply. */
   received(bytes: number): void {
+    if (this.replyBytes > 0) this.#tracker?.link.carried("received", bytes, this.quietMs);
     this.replyBytes += bytes;
     this.#heardMs = this.#now();
     this.#tracker?.link.heard();

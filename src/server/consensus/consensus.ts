@@ -419,15 +419,19 @@ export class Consensus {
     const startedMs = platform.now();
     const isLeader = this.#machine.role === "leader";
     if (isLeader && effect.entries.length > 0) this.#commits.writing();
+    metrics?.disk.began(startedMs);
     this.#write(
       () => this.#log.append(effect, this.#machine.configuration.servers.length > 1),
       () => {
-        if (isLeader) metrics?.dispatched(effect.entries.length, platform.now() - startedMs);
+        const now = platform.now();
+        metrics?.disk.ended(now, now - startedMs);
+        if (isLeader) metrics?.dispatched(effect.entries.length, now - startedMs);
         if (this.isDiskFull && effect.entries.length > 0) this.#spaceChanged(null);
         this.#driver.dispatch({ type: "persisted", token });
         if (effect.then.length > 0) this.#sendAll(effect.then);
       },
       () => {
+        metrics?.disk.ended(platform.now(), 0);
         this.#driver.dispatch({ type: "persist-refused", token });
         this.#commits.release();
       },

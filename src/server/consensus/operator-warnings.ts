@@ -17,7 +17,7 @@ interface OperatorLog extends Pick<ConsensusHost, "spaceChanged" | "peerLostData
 
 /** @param addressOf returns a server's address, or null if it is unknown. */
 export function operatorLog(
-  { log, timers }: Pick<ServerOptions, "log" | "timers">,
+  { log, timers, slowLink }: Pick<ServerOptions, "log" | "timers" | "slowLink">,
   group: Pick<RaftMembers, "nameOf" | "isLost">,
   addressOf: (id: string) => string | null,
 ): OperatorLog {
@@ -27,8 +27,10 @@ export function operatorLog(
     peerStalled(id: string): void {
       if (timers.now < (warnedAtMs.get(id) ?? -Infinity) + STALL_REPEAT_MS) return;
       warnedAtMs.set(id, timers.now);
+      const link = slowLink?.(addressOf(id) ?? "") ?? null;
+      if (link !== null) log("warn", "a server answers late because of its link", { ...about(id), link });
       // The silence may be this server's own stall.
-      log("warn", "a server seems slow: check CPU time and memory on both machines", about(id));
+      else log("warn", "a server seems slow: check CPU time and memory on both machines", about(id));
     },
     spaceChanged(error: OperationalError | null): void {
       if (error === null) log("info", "the log has space again");

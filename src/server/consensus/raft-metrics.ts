@@ -3,6 +3,7 @@
 import { findServer } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Counter, GaugeSource, Labels, Meter, Sample } from "../../util/metric-instruments.ts";
+import { DiskWrites } from "./disk-writes.ts";
 
 type RaftStatus = Omit<Raft, "step">;
 
@@ -19,6 +20,7 @@ interface PeerInstruments {
 export class RaftMetrics {
   readonly compaction: Sample;
   readonly appendReceived: Sample;
+  readonly disk: DiskWrites = new DiskWrites();
   /** The number of entries in the latest commit. */
   lastCommitted = 0;
   /** How long it last took to load the store, at startup or from the leader. */

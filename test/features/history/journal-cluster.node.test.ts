@@ -5,6 +5,8 @@ import { type Client, createClient, type JournalRow } from "../../../src/client/
 import type { Journal } from "../../../src/features/history/journal/journal.ts";
 import { aclOn, type Api, manage, newToken, ROOT } from "../../agent/acl/fixture.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { examine, found } from "../setup/doctor-support.ts";
 
 const api = (node: Node): Api => ({ fetch: (...request) => node.cluster.run(node.fetch(...request)) });
 const clientOf = ({ running }: Node, token = ROOT): Client =>
@@ -64,6 +66,32 @@ test("a server that gets a snapshot keeps the history that only it has, and pass
   await cluster.until(() => cluster.nodes.every((node) => !journalOf(node).isSearching), "all have searched", 120_000);
   for (const node of cluster.nodes) assert.deepEqual(await rowsAt(node), rows, node.name);
   await cluster.stop();
+});
+
+test("a fetch of the history that keeps failing is reported once, until it works", async (t) => {
+  const cluster = await Cluster.start(3, { raft: { snapshotThreshold: 8, snapshotIntervalMs: 500, trailingLogs: 2 } });
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  for (let i = 0; i < 20; i += 1) await manage(api(leader), "PUT", `kv/${i}`, "1");
+  await cluster.until(() => leader.server.raft.baseIndex > 10, "the log is cut");
+  const carry = cluster.carry.bind(cluster);
+  cluster.carry = (sender, address, path, ...rest) =>
+    path === "/raft/1/journal"
+      ? Promise.reject(new OperationalError("timeout", `${address}: no answer in time`))
+      : carry(sender, address, path, ...rest);
+  const fresh = await cluster.join();
+  const logged = (level: string) =>
+    fresh.logs.filter((line) => line.level === level && line.message.includes("the journal from other servers")).length;
+  await cluster.advance(20_000);
+  assert.equal(logged("warn"), 0);
+  await cluster.advance(200_000);
+  assert.equal(logged("warn"), 1);
+  const { Problem } = await found(leader, "history");
+  assert.match(Problem, new RegExp(`^${fresh.name} keeps failing to fetch the history.*:\\d+: no answer in time`));
+
+  cluster.carry = carry;
+  await cluster.until(() => logged("info") === 1, "it works again", 60_000);
+  assert.ok((await examine(leader)).Findings.every(({ Check }) => Check !== "history"));
 });
 
 test("a client agent reads another datacenter's journal, and sets maintenance mode on an agent there", async () => {

@@ -19,6 +19,7 @@ import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
 import { addressFacts } from "./address-facts.ts";
 import { askBrokenLinks } from "./ask-broken-links.ts";
+import { askPaces } from "./ask-paces.ts";
 import { askWorkers } from "./ask-workers.ts";
 import { lostDatacenters } from "./lost-datacenters.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
@@ -123,18 +124,20 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks, Workers] = await Promise.all([
-      stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
-      stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
-      agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
-      clocksOf(agent, asker),
-      settingsOf(agent, asker),
-      host?.usage?.(config.dataDir),
-      reachOf(agent),
-      addressFacts(agent),
-      askBrokenLinks(agent, asker),
-      askWorkers(agent),
-    ]);
+    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks, Workers, Paces] =
+      await Promise.all([
+        stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
+        stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
+        agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
+        clocksOf(agent, asker),
+        settingsOf(agent, asker),
+        host?.usage?.(config.dataDir),
+        reachOf(agent),
+        addressFacts(agent),
+        askBrokenLinks(agent, asker),
+        askWorkers(agent),
+        askPaces(agent, asker),
+      ]);
     const SetUpFor = await firstDatacenter(agent);
     const CrowdedFolders = await crowdedFolders(agent, asker);
     const { caFile } = config.tls.internalRpc;
@@ -169,6 +172,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       ...(LockOut && { LockOut }),
       Clocks,
       Servers,
+      Paces,
       ...(Reach && { Reach }),
       ...addresses,
       ...(LostDatacenters.length > 0 && { LostDatacenters }),

@@ -1,0 +1,138 @@
+// The check of what makes a datacenter slow. It tells a starved process, a slow disk and a slow link apart. A
+// starved process makes its disk and its links seem slow too, so it is judged first.
+import {
+  isDistantLink,
+  isSlowLink,
+  isThinLink,
+  type LinkFigures,
+  slowLinkEffect,
+  slowLinkText,
+} from "../types/link-figures.ts";
+import { type AgentFacts, type Pace, Unknown } from "./facts.ts";
+import type { Finding, Verdict } from "./finding.ts";
+
+const STARVED_SHARE = 0.25;
+const SLOW_WRITE_MS = 100;
+/** A few slow writes may be chance. */
+const WRITES_MIN = 4;
+const STUCK_MS = 2000;
+const LINKS_MAX = 8;
+
+type Measured = Pace & { readonly Node: string };
+
+const measured = ({ Paces = [] }: AgentFacts): Measured[] =>
+  Paces.flatMap(({ Node, Pace }) => (Pace === null ? [] : [{ Node, ...Pace }]));
+
+const isStarved = ({ Stalls }: Pace): boolean =>
+  Stalls !== undefined && Stalls.TotalMs >= STARVED_SHARE * Stalls.PeriodMs;
+
+const hasSlowDisk = ({ Disk }: Pace): boolean =>
+  Disk !== undefined &&
+  (Disk.StuckMs >= STUCK_MS || (Disk.Writes >= WRITES_MIN && Disk.TotalMs / Disk.Writes >= SLOW_WRITE_MS));
+
+const timeText = (ms: number): string => (ms < 1000 ? `${Math.round(ms)} ms` : `${Math.round(ms / 100) / 10} s`);
+
+/** Each slow link once. Both ends may have measured it, and the leader knows more. */
+function slowLinks(agent: AgentFacts): LinkFigures[] {
+  const all = measured(agent);
+  const starved = new Set(all.filter(isStarved).flatMap(({ Node }) => [Node, `${Node}.${agent.Datacenter}`]));
+  const isSilent = (name: string): boolean =>
+    agent.Paces!.some(({ Node, Pace, Code }) => Node === name && Pace === null && Code === "timeout");
+  const byEnds = new Map<string, LinkFigures>();
+  for (const link of all.flatMap(({ Links }) => Links)) {
+    // A server that has not answered may be starved too, which looks like distance.
+    if (starved.has(link.From) || starved.has(link.To) || (!isThinLink(link) && isSilent(link.To))) continue;
+    const ends = JSON.stringify([link.From, link.To].sort());
+    const other = byEnds.get(ends);
+    byEnds.set(
+      ends,
+      other === undefined ? link : link.EntriesBehind === undefined ? merged(other, link) : merged(link, other),
+    );
+  }
+  const slow = [...byEnds.values()].filter(isSlowLink);
+  // The servers of two datacenters share their way, so one finding stands for all.
+  slow.sort(
+    (a, b) => Number(isThinLink(b)) - Number(isThinLink(a)) || (b.ReplicationLagMs ?? -1) - (a.ReplicationLagMs ?? -1),
+  );
+  return slow.filter(
+    ({ Datacenter }, at) => Datacenter === undefined || at === slow.findIndex((each) => each.Datacenter === Datacenter),
+  );
+}
+
+/** One end takes the queue of the other's transfer for distance, so the shorter round trip counts. */
+function merged(link: LinkFigures, back: LinkFigures): LinkFigures {
+  const later = (a: LinkFigures["Sent"], b: LinkFigures["Sent"]): LinkFigures["Sent"] =>
+    a === null || (b !== null && b.AgoMs < a.AgoMs) ? b : a;
+  const trips = [link, back].flatMap(({ RoundTripMs }) => RoundTripMs ?? []);
+  return {
+    ...link,
+    RoundTripMs: trips.length === 0 ? null : Math.min(...trips),
+    Sent: later(link.Sent, back.Received),
+    Received: later(link.Received, back.Sent),
+  };
+}
+
+/** True if a probe of this server's ports may time out although they are open. A distance alone does not do that. */
+export const isSlowToAnswer = (agent: AgentFacts, name: string): boolean =>
+  slowLinks(agent).some(
+    (link) => isThinLink(link) && [link.From, link.To].some((end) => end === name || end === agent.Node),
+  ) || measured(agent).some((each) => each.Node === name && isStarved(each));
+
+/** True if this server has answered, and a finding of this check explains why it lags. */
+export const isExplainedBySpeed = (agent: AgentFacts, name: string): boolean =>
+  measured(agent).some(
+    (each) =>
+      each.Node === name &&
+      (isStarved(each) || hasSlowDisk(each) || slowLinks(agent).some(({ From, To }) => From === name || To === name)),
+  );
+
+function ofProcess({ Node, Stalls }: Measured): Finding {
+  const { TotalMs, PeriodMs, LongestMs } = Stalls!;
+  return {
+    Severity: "warning",
+    Problem: `${Node} is starved: its process was held up for ${timeText(TotalMs)} of the last ${timeText(PeriodMs)}, for up to ${timeText(LongestMs)} at a time. Everything that it answers is late.`,
+    Remedy: `Look at the CPU load, CPU limits and swapping on ${Node}. If the agent itself is busy, its log names long requests. Its disk and its links cannot be judged meanwhile.`,
+    Commands: [],
+  };
+}
+
+function ofDisk({ Node, Disk }: Measured): Finding {
+  const { Writes, TotalMs, LongestMs, StuckMs } = Disk!;
+  const figures =
+    StuckMs >= STUCK_MS
+      ? `a write of its log has been waiting for ${timeText(StuckMs)}`
+      : `in the last minute, a write of its log took ${timeText(TotalMs / Writes)} on average, and up to ${timeText(LongestMs)}`;
+  return {
+    Severity: "warning",
+    Problem: `The disk of ${Node} is slow: ${figures}. Writes wait for it whenever a majority needs ${Node}.`,
+    Remedy: "Move its data directory to a faster disk, or find what else keeps that disk busy.",
+    Commands: [],
+  };
+}
+
+function ofLink(link: LinkFigures): Finding {
+  const thin =
+    "Give the link more bandwidth, or send less over it. Transfers still finish. This finding ends five minutes after the last one.";
+  const distant = link.BetweenVoters
+    ? "Keep voters closer together, and make a distant server a read replica. Otherwise set performance.raft_multiplier to 10 on all servers."
+    : "If the two ends are not that far apart, other traffic fills the link's queue. Otherwise use stale or cached reads at a server nearby.";
+  return {
+    Severity: "warning",
+    Problem: `${slowLinkText(link)} ${slowLinkEffect(link)}`,
+    Remedy: [...(isThinLink(link) ? [thin] : []), ...(isDistantLink(link) ? [distant] : [])].join(" "),
+    Commands: [],
+  };
+}
+
+/** Null for an agent before version 0.6.0. */
+export function speed(agent: AgentFacts): Verdict | null {
+  if (agent.Paces === undefined) return null;
+  const all = measured(agent);
+  const silent = agent.Paces.filter(({ Pace }) => Pace === null);
+  return [
+    ...all.filter(isStarved).map(ofProcess),
+    ...all.filter((each) => !isStarved(each) && hasSlowDisk(each)).map(ofDisk),
+    ...slowLinks(agent).slice(0, LINKS_MAX).map(ofLink),
+    ...silent.map(({ Node, Error, Code }) => new Unknown(`${Node} did not report its speed: ${Error}`, Code)),
+  ];
+}

@@ -1,0 +1,55 @@
+// The rate of one direction of a link. It is measured from real transfers, and only while more bytes were waiting. A
+// short transfer says little, because on a far link it ends before the windows have grown.
+
+/** In this time the windows grow to at least 10 Mbit/s, so it is not measured. */
+const START_ROUND_TRIPS = 6;
+/** A transfer that then has bytes waiting for this long has filled the link. */
+const FULL_MS = 2000;
+const FULL_ROUND_TRIPS = 3;
+/** A transfer of this size is measured however fast it is. */
+const SAMPLE_BYTES = 4 * 1024 * 1024;
+/** After a round trip and this time without data, TCP starts slowly again. */
+const RESTART_MS = 200;
+/** A thin link delivers steadily. A longer pause is a stalled process or an outage, and says nothing of the rate. */
+const STALL_MS = 500;
+const STALL_ROUND_TRIPS = 4;
+
+/** Times are monotonic milliseconds. */
+export class RateMeter {
+  /** The latest measurement, or null. */
+  bytesPerMs: number | null = null;
+  measuredMs: number = -Infinity;
+  /** When bytes were last counted. */
+  countedMs: number = -Infinity;
+  #bytes = 0;
+  #busyMs = 0;
+  /** What is left of the start of this transfer. */
+  #startingMs = 0;
+
+  /** Counts bytes that have taken `tookMs` until now. Returns true if that completes a measurement. */
+  add(now: number, bytes: number, tookMs: number, roundTripMs: number): boolean {
+    const isStalled = tookMs > STALL_MS + STALL_ROUND_TRIPS * roundTripMs;
+    if (isStalled || now - tookMs - this.countedMs > roundTripMs + RESTART_MS) {
+      this.#bytes = this.#busyMs = 0;
+      this.#startingMs = START_ROUND_TRIPS * roundTripMs;
+    }
+    if (isStalled) return false;
+    // Several connections may report the same time.
+    const busyMs = Math.min(tookMs, now - this.countedMs);
+    this.countedMs = now;
+    if (this.#startingMs > 0) {
+      this.#startingMs -= busyMs;
+      return false;
+    }
+    this.#busyMs += busyMs;
+    this.#bytes += bytes;
+    const fullMs = Math.max(FULL_MS, FULL_ROUND_TRIPS * roundTripMs);
+    // Twice as much as the known rate allows shows that the link has become faster.
+    const enoughBytes = Math.min(SAMPLE_BYTES, 2 * fullMs * (this.bytesPerMs ?? Infinity));
+    if (this.#busyMs < fullMs && this.#bytes < enoughBytes) return false;
+    this.bytesPerMs = this.#bytes / Math.max(1, this.#busyMs);
+    this.measuredMs = now;
+    this.#bytes = this.#busyMs = 0;
+    return true;
+  }
+}
