@@ -1,15 +1,19 @@
 // Takes a large snapshot to the leader in parts. The leader keeps them in a file, and restores from there. So no agent
-// holds the whole upload in memory.
+// holds the whole upload in memory. The parts are those of the compressed file, or of the state in it.
 import { toWrite } from "../../acl/rights.ts";
+import { ownTurn } from "../../host/async-turns.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { BlobWriter } from "../../platform.ts";
 import { unknownEndpoint } from "../../rpc/forward-request.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { type OpenSnapshotFile, openSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { STAGED_PREFIX } from "../../server/snapshots/staged-snapshot.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
+import type { Chunks } from "../../util/chunks.ts";
+import type { Agent } from "../agent.ts";
 import type { AgentAction } from "./action.ts";
-import { modeIn, RESTORE_TIMEOUT_MS } from "./snapshots.ts";
+import { modeIn, RESTORE_TIMEOUT_MS, restoreAny, type RestoreResult } from "./snapshots.ts";
 
 /** One step of an upload, with the number of bytes that came before. The uploader chooses a random id. */
 export interface UploadStep {
@@ -19,7 +23,12 @@ export interface UploadStep {
   /** For "restore-access", which an older leader refuses instead of ignoring them. */
   readonly access?: AccessMode | "";
   readonly isDryRun?: boolean;
+  /** The parts are those of the file. The leader confirms that at the start, unless it runs version 0.5.0 or older. */
+  readonly isFile?: boolean;
 }
+
+/** The result of "start" and of the restore for a file, and of the restore for a state. */
+export type UploadResult = "takes-file" | RestoreResult | AccessReport | null | void;
 
 interface Upload {
   readonly id: string;
@@ -32,7 +41,7 @@ interface Upload {
 const uploads = new WeakMap<object, Upload>();
 
 /** A Worker refuses it like a released version, and then gets the snapshot in one call. */
-export const snapshotUpload: AgentAction<UploadStep, AccessReport | null | void> = {
+export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
   kind: "action",
   at: "leader",
   isWrite: true,
@@ -40,7 +49,8 @@ export const snapshotUpload: AgentAction<UploadStep, AccessReport | null | void>
   gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
-  async run(agent, { id, offset, step, access = "", isDryRun }, origin) {
+  isUnlimited: true,
+  async run(agent, { id, offset, step, access = "", isDryRun, isFile }, origin) {
     const { serverRole, timers, platform } = agent;
     const { blobs } = platform;
     if (platform.tables !== undefined) throw unknownEndpoint(snapshotUpload.name);
@@ -67,25 +77,50 @@ export const snapshotUpload: AgentAction<UploadStep, AccessReport | null | void>
       throw new OperationalError("refused", "the upload was interrupted by another restore or a new leader: try again");
     timers.cancel(upload.timer);
     upload.timer = timers.after(RESTORE_TIMEOUT_MS, drop);
-    if (step === "start") return;
+    if (step === "start") return isFile === true ? "takes-file" : undefined;
     if (step instanceof Uint8Array) {
       upload.length += step.length;
       return await upload.file.write(step);
     }
     if (step !== "restore" && step !== "restore-access") throw malformedCall();
     take();
-    const state = {
-      length: offset,
-      async *[Symbol.asyncIterator]() {
-        yield* (await blobs.open(name)) ?? [];
-      },
-    };
+    async function* stored(): AsyncGenerator<Uint8Array> {
+      yield* (await blobs.open(name)) ?? [];
+    }
     try {
       await upload.file.commit();
-      return await serverRole.restore(state, origin, { mode: modeIn(access), isDryRun: isDryRun === true });
+      const options = { mode: modeIn(access), isDryRun: isDryRun === true };
+      if (isFile === true) return await restoreAny(agent, await stateIn(agent, stored), origin, options);
+      const state = { length: offset, [Symbol.asyncIterator]: stored };
+      return await serverRole.restore(state, origin, options);
     } finally {
       // What stays is deleted at the next start.
       await blobs.delete(name).catch(() => {});
     }
   },
 };
+
+/** The state in a stored file, which can be read more than once. Its first reading verifies the file. */
+async function stateIn({ timers, platform }: Agent, stored: () => AsyncGenerator<Uint8Array>): Promise<Chunks> {
+  const open = (file: Chunks): Promise<OpenSnapshotFile> =>
+    openSnapshotFile(file, () => ownTurn(timers), platform.gzipStreams);
+  const first = stored();
+  try {
+    const { size, isConsul, whole } = await open(first);
+    if (isConsul) return (await whole()).state;
+    const state = {
+      length: size,
+      async *[Symbol.asyncIterator]() {
+        const file = stored();
+        try {
+          yield* (await open(file)).state;
+        } finally {
+          await file.return(undefined);
+        }
+      },
+    };
+    return state;
+  } finally {
+    await first.return(undefined);
+  }
+}

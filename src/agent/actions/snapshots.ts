@@ -11,17 +11,14 @@ import {
   type RestoreOptions,
 } from "../../types/restore-access.ts";
 import type { Chunks } from "../../util/chunks.ts";
-import {
-  DOWNLOAD_TIMEOUT_MS,
-  type DownloadOffer,
-  type SnapshotDownload,
-  pulledSnapshot,
-} from "../serving/snapshot-downloads.ts";
+import { type DownloadOffer, type SnapshotDownload, pulledSnapshot } from "../serving/snapshot-downloads.ts";
 import type { Agent } from "../agent.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { AgentAction } from "./action.ts";
 
-/** How long a forwarded restore may take. */
+/** How long staging a snapshot may take. */
+const STAGING_MS = 5 * 60_000;
+/** How long a leader may be silent on a restore. */
 export const RESTORE_TIMEOUT_MS: number = 10 * 60_000;
 
 /** A mode as calls carry it, where "" is the datacenter's default. @throws OperationalError */
@@ -31,8 +28,11 @@ export function modeIn(access: unknown): AccessMode | undefined {
   return mode;
 }
 
-/** Stages a snapshot on a server. With `stale`, that server's store need not be current. */
-export const snapshotSave: AgentAction<{ stale: boolean }, SnapshotDownload> = {
+/**
+ * Stages a snapshot on a server. With `stale`, that server's store need not be current. With `packed`, it compresses
+ * the snapshot, unless it runs version 0.5.0 or older.
+ */
+export const snapshotSave: AgentAction<{ stale: boolean; packed?: boolean }, SnapshotDownload> = {
   kind: "action",
   at: "server",
   isWrite: false,
@@ -40,12 +40,12 @@ export const snapshotSave: AgentAction<{ stale: boolean }, SnapshotDownload> = {
   name: "snapshot.save",
   gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
-  timeoutMs: DOWNLOAD_TIMEOUT_MS,
+  timeoutMs: STAGING_MS,
   wire: {
     pack: (snapshot, { serverRole }) => serverRole.downloads.offer(snapshot),
     unpack: (offer, from) => pulledSnapshot(offer as DownloadOffer, from),
   },
-  run: ({ serverRole }, { stale }) => serverRole.downloads.open(stale === true),
+  run: ({ serverRole }, { stale, packed }) => serverRole.downloads.open(stale === true, packed === true),
 };
 
 /**
@@ -60,6 +60,7 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
   gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
+  isUnlimited: true,
   async run(agent, snapshot, origin) {
     const { LeftOut } = await restoreAny(agent, snapshot, origin, {});
     return LeftOut === null ? undefined : { LeftOut };
@@ -78,6 +79,7 @@ export const snapshotRestoreAccess: AgentAction<
   gateway: { route: "/v1/snapshot", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
+  isUnlimited: true,
   async run(agent, args, origin) {
     if (typeof args?.isDryRun !== "boolean") throw malformedCall();
     const options = { mode: modeIn(args.access), isDryRun: args.isDryRun };
@@ -86,13 +88,19 @@ export const snapshotRestoreAccess: AgentAction<
   },
 };
 
-/** `LeftOut` is null for a snapshot in our own format. */
-async function restoreAny(
+/** What a restore did. `LeftOut` is null for a snapshot in our own format. */
+export interface RestoreResult {
+  readonly LeftOut: LeftOut[] | null;
+  readonly Access: AccessReport | null;
+}
+
+/** Restores a state in our format, or one in another that is held whole. */
+export async function restoreAny(
   { serverRole }: Agent,
   snapshot: Chunks,
   origin: Origin,
   options: RestoreOptions,
-): Promise<{ LeftOut: LeftOut[] | null; Access: AccessReport | null }> {
+): Promise<RestoreResult> {
   const isWhole = snapshot instanceof Uint8Array;
   if (!isWhole && snapshot?.[Symbol.asyncIterator] === undefined) throw malformedCall();
   const foreign = isWhole ? serverRole.restoreForeign?.(snapshot, origin, options) : null;

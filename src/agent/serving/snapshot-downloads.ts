@@ -6,19 +6,26 @@ import type { Platform } from "../../platform.ts";
 import type { Callee } from "../../rpc/action.ts";
 import { SNAPSHOT_PART_PATH } from "../../rpc/forward-request.ts";
 import { noLeader } from "../../rpc/errors.ts";
-import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import { UNSEEN_BYTES_PER_MS } from "../../rpc/link/link.ts";
+import type { CallTerms } from "../../rpc/link/liveness.ts";
+import { nextPartBytes, PART_BYTES_MAX, PART_BYTES_MIN } from "../../rpc/link/part-size.ts";
+import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { checkFence } from "../../server/source-of-truth-fence.ts";
 import type { Server } from "../../server/server.ts";
+import { gzipChunks } from "../../server/snapshots/gzip-chunks.ts";
 import { type StagedSnapshot, stageSnapshot } from "../../server/snapshots/staged-snapshot.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat, uuid } from "../../util/bytes.ts";
+import { type Chunks, slicesOf } from "../../util/chunks.ts";
 
 /** A snapshot that is ready to be read. */
 export interface SnapshotDownload {
   readonly index: number;
   readonly knownLeader: boolean;
   readonly lastContactMs: number;
-  /** The uncompressed tar. It can be read once. */
+  /** The tar is compressed with gzip. */
+  readonly isPacked?: boolean;
+  /** It can be read once. */
   tar(): AsyncGenerator<Uint8Array>;
   /** Deletes the staged data. Always call it, even if reading fails. */
   discard(): Promise<void>;
@@ -29,11 +36,9 @@ export interface DownloadOffer extends Omit<SnapshotDownload, "tar" | "discard">
   readonly id: string;
 }
 
-/** How long staging a snapshot, or pulling one part, may take. */
-export const DOWNLOAD_TIMEOUT_MS: number = 5 * 60_000;
-/** A snapshot that is not pulled for this long is discarded. */
+/** A snapshot is discarded if it is not pulled for this long, or for as long as its last part may be on its way. */
 const IDLE_MS = 60_000;
-const PART_BYTES = 4 * 1024 * 1024;
+const PART_CALL: CallTerms = { kind: "bulk", workMs: 60_000, isOpenEnded: true };
 /** How many snapshots can be pulled at the same time. */
 const PULLED_MAX = 8;
 
@@ -47,10 +52,24 @@ export interface SnapshotDownloadsOptions {
   failed(error: unknown): void;
 }
 
+interface Pulled {
+  readonly slices: AsyncGenerator<Uint8Array>;
+  end(): void;
+  timer: Timer;
+  /** When it was last asked for. */
+  askedMs: number;
+}
+
+/** Asks for about `bytes` more of a snapshot, or discards it with 0. Versions up to 0.5.0 send only the id. */
+interface PartRequest {
+  readonly id: string;
+  readonly bytes?: number;
+}
+
 /** The snapshot downloads of one server. */
 export class SnapshotDownloads {
   readonly #options: SnapshotDownloadsOptions;
-  readonly #pulled = new Map<string, { tar: AsyncGenerator<Uint8Array>; end(): void; timer: Timer }>();
+  readonly #pulled = new Map<string, Pulled>();
 
   constructor(options: SnapshotDownloadsOptions) {
     this.#options = options;
@@ -58,11 +77,11 @@ export class SnapshotDownloads {
 
   /** Registers the handler through which other agents pull a snapshot. */
   serve(dispatcher: PeerDispatcher): void {
-    dispatcher.serve(SNAPSHOT_PART_PATH, (_from, body) => this.#part((decode(body) as { id: string }).id));
+    dispatcher.serve(SNAPSHOT_PART_PATH, (_from, body) => this.#part(decode(body) as PartRequest));
   }
 
   /** Stages a snapshot. @throws OperationalError `no-leader` if it must be current and that cannot be confirmed. */
-  async open(stale: boolean): Promise<SnapshotDownload> {
+  async open(stale: boolean, isPacked: boolean): Promise<SnapshotDownload> {
     const { server, platform, holdMs } = this.#options;
     if (!stale && !(await server.reads.untilCurrent(holdMs))) throw noLeader();
     // In front of Consul the store is an old copy, which must not pass for a snapshot.
@@ -85,14 +104,17 @@ export class SnapshotDownloads {
       index: point.index,
       knownLeader: server.leader !== null,
       lastContactMs: server.leading ? 0 : server.raft.lastContact(platform.now()),
-      tar: () => staged.tar(),
+      isPacked,
+      tar: () => (isPacked ? packed(platform, staged.tar()) : staged.tar()),
       discard: () => staged.discard(),
     };
   }
 
   /** Keeps a snapshot for another agent to pull. @throws OperationalError `rate-limited` if too many are kept. */
   offer({ tar, discard, ...head }: SnapshotDownload): DownloadOffer {
-    const { platform, failed } = this.#options;
+    const { platform, timers, failed } = this.#options;
+    for (const { askedMs, end } of this.#pulled.values())
+      if (this.#pulled.size >= PULLED_MAX && timers.now - askedMs > IDLE_MS) end();
     if (this.#pulled.size >= PULLED_MAX) {
       discard().catch(failed);
       throw new OperationalError("rate-limited", `${PULLED_MAX} snapshots are being saved here, try again later`);
@@ -104,28 +126,31 @@ export class SnapshotDownloads {
 
   #keep(id: string, tar: AsyncGenerator<Uint8Array>, discard: () => Promise<void>): void {
     const { timers, failed } = this.#options;
+    const slices = slicesOf(tar, PART_BYTES_MIN);
     const end = (): void => {
       const pulled = this.#pulled.get(id);
       if (pulled === undefined) return;
       this.#pulled.delete(id);
       timers.cancel(pulled.timer);
       // A half-read tar would keep its file open, and its disk space in use, until the agent stops.
-      Promise.all([tar.return(undefined), discard()]).catch(failed);
+      Promise.all([slices.return(undefined), discard()]).catch(failed);
     };
-    this.#pulled.set(id, { tar, end, timer: timers.after(IDLE_MS, end) });
+    this.#pulled.set(id, { slices, end, timer: timers.after(IDLE_MS, end), askedMs: timers.now });
   }
 
   /** The next part. It is empty at the end. */
-  async #part(id: string): Promise<Uint8Array> {
+  async #part({ id, bytes: wanted = PART_BYTES_MAX }: PartRequest): Promise<Uint8Array> {
     const pulled = this.#pulled.get(id);
     if (pulled === undefined)
       throw new OperationalError("not-found", "the snapshot was discarded because it was not fetched for a minute");
     const { timers } = this.#options;
     timers.cancel(pulled.timer);
+    pulled.askedMs = timers.now;
     const pieces: Uint8Array[] = [];
+    let bytes = 0;
     try {
-      for (let bytes = 0; bytes < PART_BYTES;) {
-        const next = await pulled.tar.next();
+      while (bytes < Math.min(wanted, PART_BYTES_MAX)) {
+        const next = await pulled.slices.next();
         if (next.done === true) break;
         pieces.push(next.value);
         bytes += next.value.length;
@@ -134,24 +159,40 @@ export class SnapshotDownloads {
       pulled.end();
       throw error;
     }
-    if (pieces.length === 0) pulled.end();
-    else pulled.timer = timers.after(IDLE_MS, pulled.end);
+    // An empty part would pass for the end, although the snapshot was discarded meanwhile.
+    if (!this.#pulled.has(id)) return this.#part({ id });
+    if (bytes === 0) pulled.end();
+    else pulled.timer = timers.after(Math.max(IDLE_MS, bytes / UNSEEN_BYTES_PER_MS), pulled.end);
     return concat(pieces);
   }
 }
 
-/** Reads a snapshot that another server has offered. That server discards it when it is no longer pulled. */
-export function pulledSnapshot({ id, ...head }: DownloadOffer, { client, peer }: Callee): SnapshotDownload {
-  return { ...head, tar: () => pull(client, peer, id), discard: () => Promise.resolve() };
+/** Compresses a tar. */
+export const packed = ({ gzipStreams }: Pick<Platform, "gzipStreams">, tar: Chunks): AsyncGenerator<Uint8Array> =>
+  gzipStreams?.compress(tar) ?? gzipChunks(tar);
+
+/** Reads a snapshot that another server has offered. That server also discards it when it is no longer pulled. */
+export function pulledSnapshot(offer: DownloadOffer, from: Callee): SnapshotDownload {
+  const { id: _id, ...head } = offer;
+  return { ...head, tar: () => pull(from, offer), discard: () => Promise.resolve() };
 }
 
-async function* pull(client: PeerClient, peer: Peer, id: string): AsyncGenerator<Uint8Array> {
-  for (;;) {
-    const part = await client.call(peer, SNAPSHOT_PART_PATH, encode({ id }), {
-      kind: "bulk",
-      workMs: DOWNLOAD_TIMEOUT_MS,
-    });
-    if (part.length === 0) return;
-    yield part;
+async function* pull({ client, peer }: Callee, { id, isPacked }: DownloadOffer): AsyncGenerator<Uint8Array> {
+  const ask = (bytes: number): Promise<Uint8Array> =>
+    client.call(peer, SNAPSHOT_PART_PATH, encode({ id, bytes } satisfies PartRequest), PART_CALL);
+  let isUnread = false;
+  try {
+    for (let bytes = PART_BYTES_MIN; ;) {
+      const startedMs = client.now;
+      const part = await ask(bytes);
+      if (part.length === 0) return;
+      isUnread = true;
+      yield part;
+      isUnread = false;
+      bytes = nextPartBytes(bytes, client.now - startedMs, client.linkTo(peer).roundTripMs ?? 0);
+    }
+  } finally {
+    // The reader has left. A server that does not compress is of an earlier version, and would send another part.
+    if (isUnread && isPacked === true) ask(0).catch(() => {});
   }
 }

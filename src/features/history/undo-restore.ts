@@ -20,6 +20,7 @@ export const restoreUndo: AgentAction<{ of: number; cas: number; access?: Access
   gateway: { route: "/v1/history/undo/restore", values: null },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
+  isUnlimited: true,
   async run({ serverRole }, args, origin) {
     if (!Number.isSafeInteger(args?.of) || !Number.isSafeInteger(args.cas)) throw malformedCall();
     const { server } = serverRole;

@@ -1,25 +1,27 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped tar, in the format
 // of util/snapshot-tar.ts.
-import { snapshotUpload, type UploadStep } from "../../agent/actions/snapshot-upload.ts";
+import { snapshotUpload } from "../../agent/actions/snapshot-upload.ts";
 import {
+  type RestoreResult,
   snapshotMayRestore,
   snapshotRestore,
   snapshotRestoreAccess,
   snapshotSave,
 } from "../../agent/actions/snapshots.ts";
+import { packed } from "../../agent/serving/snapshot-downloads.ts";
 import { ownTurn } from "../../host/async-turns.ts";
 import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
-import { gzipChunks } from "../../server/snapshots/gzip-chunks.ts";
+import { PART_BYTES_MIN } from "../../rpc/link/part-size.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
 import { openSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
-import { ACCESS_MODES, type AccessMode, type AccessReport } from "../../types/restore-access.ts";
-import { concat, hex } from "../../util/bytes.ts";
-import type { Chunks } from "../../util/chunks.ts";
+import { ACCESS_MODES, type AccessMode } from "../../types/restore-access.ts";
+import { type Chunks, readUpTo, slicesOf } from "../../util/chunks.ts";
 import { explainOldServer } from "../error-replies.ts";
 import type { Context } from "../handler-context.ts";
 import { emptyReply, readable, reply, type Reply } from "../reply.ts";
 import type { RouteRow } from "../route-table.ts";
+import { Upload } from "../snapshot-uploader.ts";
 
 export const snapshotRoutes: readonly RouteRow[] = [
   {
@@ -49,11 +51,12 @@ export const snapshotRoutes: readonly RouteRow[] = [
 const FILE_BYTES_MAX = 1024 * 1024 * 1024;
 /** The size limit for a state that a server on table storage holds in memory, to send it to another datacenter. */
 const FORWARDED_MIB_MAX = 32;
-/** A larger state goes to the leader in parts of about this size. */
-const PART_BYTES = 1024 * 1024;
+/** A larger state or file goes to the leader in parts. */
+const SMALL_STATE_BYTES = 1024 * 1024;
+const SMALL_FILE_BYTES = 16 * 1024;
 
 async function save(c: Context): Promise<Reply> {
-  const snapshot = await c.act(snapshotSave, { stale: c.query.has("stale") });
+  const snapshot = await c.act(snapshotSave, { stale: c.query.has("stale"), packed: true });
   const headers = [
     "Content-Type",
     "application/x-gzip",
@@ -64,8 +67,16 @@ async function save(c: Context): Promise<Reply> {
     "X-Consul-Lastcontact",
     String(Math.round(snapshot.lastContactMs)),
   ];
-  const packed = c.agent.platform.gzipStreams?.compress(snapshot.tar()) ?? gzipChunks(snapshot.tar());
-  const tar = readable(packed, () => {
+  async function* file(): AsyncGenerator<Uint8Array> {
+    try {
+      yield* snapshot.isPacked === true ? snapshot.tar() : packed(c.agent.platform, snapshot.tar());
+    } catch (error) {
+      // The caller sees only a reply that breaks off.
+      c.agent.log.warn("failed to read a snapshot that was being saved", { error });
+      throw error;
+    }
+  }
+  const tar = readable(file(), () => {
     snapshot.discard().catch((error: unknown) => c.agent.log.error("failed to delete a staged backup", { error }));
   });
   return reply(200, headers, tar);
@@ -144,40 +155,46 @@ async function stateForTables(c: Context, file: Chunks): Promise<Chunks> {
 
 const isHere = (c: Context): boolean => c.datacenter === "" || c.datacenter === c.agent.datacenter;
 
-/** Sends a large state to the leader in parts, if it is ours and the leader takes them. */
+/** Sends the file itself to a leader elsewhere, because it is much smaller than its state. */
 async function restoreOnMachine(c: Context, file: Chunks, choice: Choice | null): Promise<object | void> {
+  if (isHere(c) && c.agent.route.isLeading) return restoreState(c, file, choice);
+  const slices = slicesOf(file, PART_BYTES_MIN);
+  const { chunks: read, isWhole } = await readUpTo(
+    () => slices.next() as Promise<{ value?: Uint8Array }>,
+    SMALL_FILE_BYTES,
+  );
+  /** Another datacenter's gateway may lead any part to a server that takes none, so those are kept. */
+  async function* all(keeps: boolean): AsyncGenerator<Uint8Array> {
+    yield* read;
+    for (let next = await slices.next(); next.done !== true; next = await slices.next()) {
+      if (keeps) read.push(next.value);
+      yield next.value;
+    }
+  }
+  const upload = new Upload(c, { ...choice, isFile: true });
+  if (!isWhole && (await upload.start()) === "takes-file")
+    try {
+      const { LeftOut, Access } = (await upload.restore(all(!isHere(c)))) as RestoreResult;
+      return choice !== null ? { LeftOut: LeftOut ?? [], Access } : LeftOut === null ? undefined : { LeftOut };
+    } catch (error) {
+      if (isHere(c) || !isUnknownEndpoint(error, snapshotUpload.name)) throw error;
+    }
+  upload.cancel();
+  return restoreState(c, all(false), choice);
+}
+
+/** Sends a large state to the leader in parts, if it is ours and the leader takes them. */
+async function restoreState(c: Context, file: Chunks, choice: Choice | null): Promise<object | void> {
   const { timers, platform } = c.agent;
   const { size, isConsul, state, whole } = await openSnapshotFile(file, () => ownTurn(timers), platform.gzipStreams);
   const atOnce = async (): Promise<object | void> => inOneCall(c, (await whole()).state, choice);
   // Another datacenter's gateway may lead each part to a server of another version.
-  if (size <= PART_BYTES || isConsul || !isHere(c)) return atOnce();
-  const id = hex(platform.random(16));
-  let offset = 0;
-  const send = async (step: UploadStep["step"]): Promise<AccessReport | null | void> =>
-    c.act(snapshotUpload, { id, offset, step, ...choice });
-  try {
-    await send("start");
-  } catch (error) {
-    if ((error as OperationalError).code === "unsupported") return atOnce();
-    throw error;
-  }
-  try {
-    let part = [] as Uint8Array[];
-    let end = 0;
-    for await (const chunk of state) {
-      part.push(chunk);
-      if ((end += chunk.length) - offset < PART_BYTES && end < size) continue;
-      await send(concat(part));
-      part = [];
-      offset = end;
-    }
-  } catch (error) {
-    send("cancel").catch(() => {});
-    throw error;
-  }
-  // The checksums were right, or the stream would have thrown.
-  if (choice === null) return void (await send("restore"));
-  return { LeftOut: [], Access: await send("restore-access") };
+  if (size <= SMALL_STATE_BYTES || isConsul || !isHere(c)) return atOnce();
+  const upload = new Upload(c, { ...choice });
+  if ((await upload.start()) === "unsupported") return atOnce();
+  // The checksums are right if the stream ends without an error.
+  const Access = await upload.restore(state);
+  return choice === null ? undefined : { LeftOut: [], Access };
 }
 
 /** Refuses an asker before its file is read and unpacked. The restore itself is authorized again. */

@@ -66,6 +66,15 @@ describe("snapshot upload", () => {
     assert.equal(await marker(), "after");
   });
 
+  test("a file that is damaged or has no snapshot is refused through a client agent, and leaves nothing", async () => {
+    for (const bad of [file.subarray(0, -100), noise(100_000, 1)]) {
+      const reply = await restore(client!, bad);
+      assert.match(`${reply.status} ${await reply.text()}`, /^500 failed to read snapshot file/);
+      assert.equal(await marker(), "after");
+      assert.deepEqual(await server!.running!.agent.platform.blobs.list("backups/"), []);
+    }
+  });
+
   test("snapshot restore: a leader on an older version gets the snapshot in one call", async () => {
     isReleased = true;
     assert.equal((await restore(client!, file)).status, 200);

@@ -30,7 +30,7 @@ export async function startFirst(scene: Scene, config = {}, tool?: string): Prom
 }
 
 /** Starts dc2, which joins over the link. */
-async function startSecond(
+export async function startSecond(
   scene: Scene,
   dc1: ServerProcess,
   link: Link,

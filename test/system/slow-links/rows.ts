@@ -1,10 +1,13 @@
 // Each row of slow links, in each of its setups.
 import { DATACENTER_ROWS } from "./datacenter-rows.ts";
+import { DOCTOR_ROWS } from "./doctor-rows.ts";
 import { FEDERATION_ROWS } from "./federation-rows.ts";
 import { inScene, nameOf, SETUPS } from "./scene.ts";
+import { SNAPSHOT_ROWS } from "./snapshot-rows.ts";
 
-export const CASES = [...DATACENTER_ROWS, ...FEDERATION_ROWS].flatMap(({ title, setups = SETUPS, play }) =>
-  setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, run: () => inScene(setup, play) })),
+export const CASES = [...DATACENTER_ROWS, ...FEDERATION_ROWS, ...SNAPSHOT_ROWS, ...DOCTOR_ROWS].flatMap(
+  ({ title, setups = SETUPS, play }) =>
+    setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, run: () => inScene(setup, play) })),
 );
 
 /** The runner makes a job of each, so that they wait side by side. @public */

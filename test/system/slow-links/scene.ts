@@ -26,6 +26,8 @@ export interface Setup {
   /** Adds a gossip key and mutual TLS. */
   readonly isSecured?: boolean;
   readonly config?: Config;
+  /** Servers can be given a slow disk. */
+  readonly canSicken?: boolean;
 }
 
 export const SETUPS: readonly Setup[] = [
@@ -105,10 +107,11 @@ export class Scene {
     return (await this.#group([tool], name, config)).servers[0]!;
   }
 
-  /** Starts a client agent in dc1, and waits until it can write. */
-  async clientAgent({ leader }: Servers, tool = TOOL): Promise<ServerProcess> {
+  /** Starts a client agent in dc1, or what `config` makes of it, and waits until it can write. */
+  async clientAgent({ leader }: Pick<Servers, "leader">, tool = TOOL, config: Config = {}): Promise<ServerProcess> {
     const place = this.#free.shift()!;
-    const file = await this.#configFile("client", "dc1", {
+    const file = await this.#configFile(config.server ? "server" : "client", "dc1", {
+      ...config,
       node_name: "client",
       data_dir: join(this.#dir, "client"),
       bind_addr: place.address,
@@ -141,7 +144,12 @@ export class Scene {
     const file = await this.#configFile("server", datacenter, config);
     const words = [`-config-file=${file}`, `-dns-port=${DNS_PORT}`, ...(size === 1 ? ["-serf-wan-port=8302"] : [])];
     const runtimes = places.map(() => this.#setup.runtime);
-    const group = await GroupProcesses.start(runtimes, { places, words, tools });
+    const group = await GroupProcesses.start(runtimes, {
+      places,
+      words,
+      tools,
+      canSicken: this.#setup.canSicken === true,
+    });
     this.#groups.push(group);
     return group;
   }
