@@ -1,0 +1,126 @@
+// The trials. Each returns one figure, of which less is better.
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Link } from "../../test/system/slow-links/links.ts";
+import { type Agent, type Site, until } from "./site.ts";
+
+const THINNEST: Link = { kbits: 256, roundTripMs: 600 };
+const THIN: Link = { kbits: 2000, roundTripMs: 150 };
+const VALUE_BYTES = 50_000;
+const ENTRIES = 2000;
+
+async function inBatches(count: number, work: (at: number) => Promise<unknown>): Promise<void> {
+  for (let from = 0; from < count; from += 10)
+    await Promise.all(Array.from({ length: Math.min(10, count - from) }, (_, at) => work(from + at)));
+}
+
+const fill = (agent: Agent, megabytes: number): Promise<void> =>
+  inBatches((megabytes * 1e6) / VALUE_BYTES, (at) => agent.ask("PUT", `kv/fill/${at}`, randomBytes(VALUE_BYTES)));
+
+const ready = (agent: Agent, query = ""): Promise<unknown> =>
+  until("a write", () => agent.ask("PUT", `kv/ready${query}`, "x"));
+
+async function seconds(work: () => Promise<unknown>): Promise<number> {
+  const startedMs = performance.now();
+  await work();
+  return (performance.now() - startedMs) / 1000;
+}
+
+async function oneServer(site: Site): Promise<Agent> {
+  const server = site.start({ server: true, bootstrap_expect: 1 });
+  await ready(server);
+  return server;
+}
+
+async function secondDatacenter(site: Site, dc1: Agent): Promise<Agent> {
+  const dc2 = site.start({ server: true, bootstrap_expect: 1, retry_join_wan: [dc1.host] }, "dc2");
+  await ready(dc2);
+  await ready(dc2, "?dc=dc1");
+  return dc2;
+}
+
+/** The leader comes first. */
+async function threeServers(site: Site): Promise<[Agent, Agent, Agent]> {
+  const all = site.hosts.map(() => site.start({ server: true, bootstrap_expect: 3, retry_join: site.hosts }));
+  for (const server of all) await ready(server);
+  const address = await all[0]!.ask<string>("GET", "status/leader");
+  const leads = ({ host }: Agent): number => Number(address.startsWith(`${host}:`));
+  return all.sort((a, b) => leads(b) - leads(a)) as [Agent, Agent, Agent];
+}
+
+const hasMark = (server: Agent): Promise<unknown> => until("the mark", () => server.ask("GET", "kv/mark?stale"));
+
+export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> = {
+  /** The median of 21 writes at the leader, in seconds. */
+  async "far-write"(site) {
+    const all = await threeServers(site);
+    await site.links.among(all, { roundTripMs: 150, losesOneIn: 100 });
+    const times: number[] = [];
+    while (times.length < 21) times.push(await seconds(() => all[0].ask("PUT", "kv/small", randomBytes(200))));
+    return times.sort((a, b) => a - b)[10]!;
+  },
+  /** Until the thin follower has 10 MB of new values. */
+  async "thin-follower"(site) {
+    const [leader, thin, other] = await threeServers(site);
+    await site.links.between([thin], [leader, other], { kbits: 8000, roundTripMs: 50 });
+    return seconds(async () => {
+      await fill(leader, 10);
+      await leader.ask("PUT", "kv/mark", "x");
+      await hasMark(thin);
+    });
+  },
+  /** Until both followers have a restored snapshot of 20 MB. */
+  async restore(site) {
+    const all = await threeServers(site);
+    const [leader, ...followers] = all;
+    await fill(leader, 20);
+    await leader.ask("PUT", "kv/mark", "x");
+    await site.run(leader, "snapshot save file");
+    await leader.ask("DELETE", "kv/mark");
+    for (const each of followers)
+      await until("the deletion", () =>
+        each.ask("GET", "kv/mark?stale").then(
+          () => false,
+          () => true,
+        ),
+      );
+    await site.links.among(all, { kbits: 25_000, roundTripMs: 30 });
+    return seconds(async () => {
+      await site.run(leader, "snapshot restore file");
+      for (const each of followers) await hasMark(each);
+    });
+  },
+  /** `snapshot save` of 1.5 MB through a client agent. */
+  async "client-save"(site) {
+    const server = await oneServer(site);
+    await fill(server, 1.5);
+    const client = site.start({ retry_join: [server.host] });
+    await ready(client);
+    await site.links.between([server], [client], THINNEST);
+    return seconds(() => site.run(client, "snapshot save file"));
+  },
+  /** `kv export` of 5 MB from another datacenter. */
+  async "wan-export"(site) {
+    const dc1 = await oneServer(site);
+    await fill(dc1, 5);
+    const dc2 = await secondDatacenter(site, dc1);
+    await site.links.between([dc1], [dc2], THIN);
+    return seconds(() => site.run(dc2, "kv export -datacenter=dc1 fill/"));
+  },
+  /** The kilobytes that two datacenters with 2,000 config entries exchange in a minute without changes. */
+  async "wan-idle"(site) {
+    const dc1 = await oneServer(site);
+    const entry = (at: number): string =>
+      JSON.stringify({ Kind: "service-defaults", Name: `s${at}`, Meta: { about: randomBytes(250).toString("hex") } });
+    await inBatches(ENTRIES, (at) => dc1.ask("PUT", "config", entry(at)));
+    const dc2 = await secondDatacenter(site, dc1);
+    await until(
+      "the entries",
+      async () => (await dc2.ask<unknown[]>("GET", "config/service-defaults")).length === ENTRIES,
+    );
+    await site.links.between([dc1], [dc2], THIN);
+    const meters = [await site.links.meter([dc1], dc2), await site.links.meter([dc2], dc1)] as const;
+    await sleep(60_000);
+    return ((await meters[0]()) + (await meters[1]())) / 1000;
+  },
+};
