@@ -26,9 +26,13 @@ const measured = ({ Paces = [] }: AgentFacts): Measured[] =>
 const isStarved = ({ Stalls }: Pace): boolean =>
   Stalls !== undefined && Stalls.TotalMs >= STARVED_SHARE * Stalls.PeriodMs;
 
-const hasSlowDisk = ({ Disk }: Pace): boolean =>
-  Disk !== undefined &&
-  (Disk.StuckMs >= STUCK_MS || (Disk.Writes >= WRITES_MIN && Disk.TotalMs / Disk.Writes >= SLOW_WRITE_MS));
+/** The end of a write is noticed late while the process is held up, so the longest stall does not count. */
+function hasSlowDisk({ Disk, Stalls }: Pace): boolean {
+  if (Disk === undefined) return false;
+  const { Writes, TotalMs, StuckMs } = Disk;
+  const stallMs = Stalls?.LongestMs ?? 0;
+  return StuckMs - stallMs >= STUCK_MS || (Writes >= WRITES_MIN && TotalMs / Writes - stallMs >= SLOW_WRITE_MS);
+}
 
 const timeText = (ms: number): string => (ms < 1000 ? `${Math.round(ms)} ms` : `${Math.round(ms / 100) / 10} s`);
 

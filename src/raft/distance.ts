@@ -1,10 +1,13 @@
 // Stretches the timeouts that a far peer could not meet (DESIGN.md, "Distance"). Like patience, this only delays
 // campaigns and stepping down. The leader's own lease never grows.
 import type { RaftCore } from "./core.ts";
+import type { Progress } from "./progress.ts";
 
 /** TCP needs about this many round trips to replace a lost heartbeat, and delivers no later one meanwhile. */
 const ROUND_TRIPS = 2;
 const SLACK_MS_MAX = 3000;
+/** A peer that is too far to renew the lease gets one in this many of the timer's heartbeats. */
+const FAR_BEATS = 4;
 
 /** Handles the `distance` input. */
 export function onDistance(core: RaftCore, peer: string, roundTripMs: number): void {
@@ -20,3 +23,9 @@ export const slackMs = (core: RaftCore, peer: string): number =>
 /** The slack of the farthest voter, whose vote may be needed. */
 export const votersSlackMs = (core: RaftCore): number =>
   Math.max(0, ...core.members.voters.map((id) => core.slacks.get(id) ?? 0));
+
+/** True if the timer's heartbeat would only take up this peer's link. All of them would take a fifth of 256 kbit/s. */
+export function isBeatNeedless(core: RaftCore, { id, beatMs }: Progress): boolean {
+  const { leaseMs, heartbeatMs } = core.timings;
+  return slackMs(core, id) > ROUND_TRIPS * leaseMs && core.now - beatMs < FAR_BEATS * heartbeatMs;
+}

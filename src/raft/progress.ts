@@ -20,6 +20,8 @@ export class Progress {
   /** When the last message was sent (-Infinity if never), and when the wait for a reply began (null if not waiting). */
   spokeMs: number = -Infinity;
   unansweredSinceMs: number | null = null;
+  /** When the last heartbeat was sent. */
+  beatMs: number = -Infinity;
   /** The index that the peer must reach to catch up. Once it has, the next send sets this to the end of the log. */
   owedIndex = 0;
   /** In `probe`: a message is in flight, and the next waits for a reply or a heartbeat. */

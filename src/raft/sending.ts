@@ -2,6 +2,7 @@
 // append without entries. Sending never waits for the leader's disk, but the leader counts towards an entry's quorum
 // only once its own copy is durable.
 import type { RaftCore } from "./core.ts";
+import { isBeatNeedless } from "./distance.ts";
 import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import type { AppendEntries, Entry } from "./types.ts";
@@ -135,6 +136,7 @@ export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progre
     prevTerm = 0;
   }
   progress.sentCommit = Math.max(progress.sentCommit, Math.min(core.commitIndex, prevIndex));
+  progress.beatMs = core.now;
   progress.spoken(core.now, core.log.lastIndex);
   send(core, lead, progress, appendEntries(core, lead, prevIndex, prevTerm, NO_ENTRIES));
 }
@@ -159,7 +161,7 @@ export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progres
 export function beginRound(core: RaftCore, lead: Leadership, isBeat: boolean = false): number {
   const round = lead.rounds.begin(core.now);
   for (const progress of lead.progress.values()) {
-    if (isBeat && skipsHeartbeat(core, lead, progress)) continue;
+    if (isBeat && (skipsHeartbeat(core, lead, progress) || isBeatNeedless(core, progress))) continue;
     // Catch up a witness on the entries that were held back from it.
     if (progress.isWitness && progress.state === "replicate") sendEntries(core, lead, progress);
     sendHeartbeat(core, lead, progress);

@@ -24,8 +24,6 @@ export interface MessageSenderOptions {
   /** Monotonic milliseconds. */
   now(): number;
   pace(id: string): PeerPace;
-  /** The least time between two calls with only heartbeats. The next heartbeat takes those along that were held. */
-  heartbeatGapMs?(id: string): number;
 }
 
 /** What to expect of a server. */
@@ -101,7 +99,6 @@ class Lane {
   #calls = 0;
   /** The newest call, until it has left or ended. */
   #newest: { readonly startedMs: number } | null = null;
-  #calledMs = -Infinity;
   #isDue = false;
   /** The term and index at which the entries so far end. */
   #end = { term: 0, index: 0 };
@@ -159,16 +156,10 @@ class Lane {
   }
 
   get #mayCall(): boolean {
-    if (this.#queue.length === 0 || this.#holdsHeartbeats) return false;
+    if (this.#queue.length === 0) return false;
     if (this.#newest === null) return this.#calls < CALLS_MAX;
     const isHanging = this.#options.now() - this.#newest.startedMs >= this.#pace.hangsMs;
     return this.#kind === "control" && isHanging && this.#calls < HANGING_MAX;
-  }
-
-  get #holdsHeartbeats(): boolean {
-    const { now, heartbeatGapMs } = this.#options;
-    const gapMs = this.#kind === "control" ? (heartbeatGapMs?.(this.#id) ?? 0) : 0;
-    return gapMs > 0 && now() - this.#calledMs < gapMs && this.#queue.every(({ type }) => type === "append-entries");
   }
 
   /** Yields first, so that the messages of this turn share a batch. */
@@ -203,7 +194,6 @@ class Lane {
     const kind = this.#kind;
     const attempt = this.#attempt;
     const call = (this.#newest = { startedMs: now() });
-    this.#calledMs = call.startedMs;
     const release = (): void => {
       if (this.#newest === call) this.#newest = null;
       this.#proceed();

@@ -16,10 +16,9 @@ function append(prevIndex: number, bytes: number | null): AppendEntries {
 }
 
 /** A sender whose calls the test ends. `said` has the kind of each, and the `prevIndex` of its messages. */
-function start(gapMs = 0) {
+function start() {
   const calls: { said: string; leave(): void; answer(): void; fail(): void }[] = [];
   const lost = { count: 0 };
-  const clock = { nowMs: 0 };
   const sender = new MessageSender({
     client: {
       call: (_peer, _path, batch, terms) =>
@@ -37,15 +36,14 @@ function start(gapMs = 0) {
     address: () => "s2:8300",
     unreachable: () => (lost.count += 1),
     received: () => {},
-    now: () => clock.nowMs,
-    heartbeatGapMs: () => gapMs,
+    now: () => 0,
     pace: () => ({ controlMs: 1000, entriesMs: 2000, hangsMs: 100 }),
   });
   const send = (prevIndex: number, bytes: number | null, isInOrder = bytes !== null) => {
     sender.send("s2", append(prevIndex, bytes), isInOrder);
     return turn();
   };
-  return { calls, lost, clock, send, said: () => turn().then(() => calls.map(({ said }) => said)) };
+  return { calls, lost, send, said: () => turn().then(() => calls.map(({ said }) => said)) };
 }
 
 test("Raft heartbeats are not delayed by a large entry that directly follows another entry", async () => {
@@ -93,15 +91,4 @@ test("the queue of Raft messages for an unresponsive server has a byte limit", a
   const { lost, send } = start();
   for (let i = 0; i < 200; i++) await send(i, 1024 * 1024);
   assert.ok(lost.count > 100, `${lost.count}`);
-});
-
-test("Raft heartbeats keep their distance on a thin link, and entries do not wait for that", async () => {
-  const { calls, clock, send, said } = start(150);
-  for (; clock.nowMs <= 300; clock.nowMs += 50) {
-    await send(0, null);
-    calls.at(-1)!.answer();
-    await said();
-  }
-  await send(0, 10);
-  assert.deepEqual(await said(), ["control 0", "control 0", "control 0", "bulk 0"]);
 });

@@ -17,7 +17,8 @@ const BYTES_MAX = 16 * 1024 * 1024;
  */
 const PIECES = 4;
 const PIECE_MS = 25;
-const PIECE_BYTES_MIN = 1024;
+/** With its frames and a TLS record, it fills one packet. */
+const PIECE_BYTES_MIN = 1380;
 const PIECE_BYTES_MAX = 256 * 1024;
 /** The limits on the window's change in one round trip, as a share of its size. */
 const SHRINK_MAX = 1 / 4;

@@ -41,11 +41,6 @@ const ENTRIES_MS_MIN = 2000;
 const WITNESS_PACE: PeerPace = { controlMs: 2000, entriesMs: 10_000, hangsMs: 200 };
 /** The machine hears of round trips in these steps, so that it hears nothing on a local network. */
 const DISTANCE_STEP_MS = 25;
-/** About what a heartbeat takes on the wire, and the share of a full link that heartbeats may have. */
-const HEARTBEAT_BYTES = 300;
-const HEARTBEATS_SHARE = 1 / 20;
-/** They are held for this share of the election timeout at most. */
-const HEARTBEAT_GAP_SHARE_MAX = 0.3;
 const CALLERS_MAX = 256;
 /** How often the same failure of a witness is logged. */
 const COMPLAINT_MS = 60_000;
@@ -91,7 +86,6 @@ export class RaftTransport {
       replicated: (id, entries, tookMs) => metrics?.replicated(id, entries, tookMs),
       now: () => platform.now(),
       pace: (id) => (this.witnessOf(id) === null ? pace : WITNESS_PACE),
-      heartbeatGapMs: (id) => this.#heartbeatGapMs(id),
     });
     this.#witnessLink = new WitnessLink({
       client,
@@ -176,16 +170,6 @@ export class RaftTransport {
     if (steps === (this.#distances.get(id) ?? 0) || this.witnessOf(id) !== null) return;
     this.#distances.set(id, steps);
     consensus()?.distance(id, steps * DISTANCE_STEP_MS);
-  }
-
-  /** Twenty heartbeats a second would take a fifth of 256 kbit/s from a transfer. */
-  #heartbeatGapMs(id: string): number {
-    const { client, address, electionTimeoutMs } = this.#options;
-    const link = client.linkTo({ address: address(id) ?? "" });
-    const { bytesPerMs } = link.rates.sent;
-    if (bytesPerMs === null || !link.isTransferring) return 0;
-    const gapMs = HEARTBEAT_BYTES / (HEARTBEATS_SHARE * bytesPerMs);
-    return gapMs < electionTimeoutMs / 10 ? 0 : Math.min(gapMs, HEARTBEAT_GAP_SHARE_MAX * electionTimeoutMs);
   }
 
   #heard({ id, address }: Peer): void {

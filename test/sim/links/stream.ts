@@ -2,7 +2,6 @@
 // a real clock, so their frames are functions here. The product's own code paces the pieces and ends the calls.
 import type { CallCarrier, CallKind, CallTracker, LinkMeter } from "../../../src/platform.ts";
 import { PacedQueue, SMALL_BYTES_MAX } from "../../../src/rpc/link/paced-queue.ts";
-import type { Carried } from "../../../src/rpc/link/send-window.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { Network, OpenCall } from "../network.ts";
 import type { SimAgent } from "../sim-agent.ts";
@@ -38,7 +37,6 @@ class End {
   isClosed = false;
   /** When bytes last arrived, by the agent's clock. */
   heardMs: number;
-  carried: Carried | undefined;
   readonly #life: number;
   readonly #route: Route;
   readonly #tcp: Tcp;
@@ -125,7 +123,7 @@ class End {
   }
 
   #echoed(mark: number): void {
-    this.#queue.echoed(this.agent.clock.now(), mark, this.carried);
+    this.#queue.echoed(this.agent.clock.now(), mark);
     this.#arm();
   }
 }
@@ -172,7 +170,6 @@ export class Stream {
       meter.heard();
       network.heard(from, to.host);
     });
-    this.#caller.carried = (bytes, tookMs) => meter.carried("sent", bytes, tookMs);
     this.#listener = new End(to, toLife, back, false, (isPartial) => {
       this.#reportProgress(isPartial);
       network.heard(to, from.host);

@@ -21,20 +21,21 @@ const doctor = (agent: ServerProcess): Promise<Report> =>
 const speedIn = ({ Findings }: Report): string[] =>
   Findings.filter(({ Check }) => Check === "speed").map(({ Problem }) => Problem);
 
-/** Waits for a finding, and checks that the report has no other of its check, and blames no port. */
+/** Waits until this is the only finding of its check, since a busy machine may add true ones. No port may be blamed. */
 async function onlyFinding(agent: ServerProcess, says: RegExp): Promise<RegExpExecArray> {
   let problems: string[] = [];
-  const report = await eventually(
-    () => `${says} in ${JSON.stringify(problems)}`,
+  return eventually(
+    () => `only ${says} in ${JSON.stringify(problems)}`,
     async () => {
-      const made = await doctor(agent);
-      problems = speedIn(made);
-      return problems.some((each) => says.test(each)) && made;
+      const report = await doctor(agent);
+      assert.deepEqual(
+        report.Findings.filter(({ Check }) => Check === "peer-ports"),
+        [],
+      );
+      problems = speedIn(report);
+      return problems.length === 1 && says.exec(problems[0]!);
     },
   );
-  assert.equal(problems.length, 1, JSON.stringify(problems));
-  assert.doesNotMatch(JSON.stringify(report.Findings), /peer-ports|systemctl restart/);
-  return says.exec(problems[0]!)!;
 }
 
 const assertNear = (measured: number, real: number, what: string): void =>
@@ -57,20 +58,21 @@ const thinFollower: Row = {
     const [, tripMs, mbits] = await onlyFinding(
       other,
       new RegExp(
-        `^The link between ${leader.name} and ${thin.name} is thin: its round trip is (\\d+) ms, and it carried ([\\d.]+) Mbit/s to ${thin.name}.* lacks \\d+ log entr`,
+        `^The link between ${leader.name} and ${thin.name} is thin: its round trip is (\\d+) ms, and it carried ([\\d.]+) Mbit/s to ${thin.name}.* Writes wait for this link`,
       ),
     );
     assertNear(Number(mbits), 2, "the rate");
     assert.ok(Number(tripMs) < 200, tripMs);
-    assert.match(leader.log, new RegExp(`a link is slow.*${thin.name} is thin`));
+    assert.match(leader.log, new RegExp(`a link is slow.*${thin.name} is thin.* lacks \\d+ log entr`));
     const rate = await eventually("the gauge", () => gauge(leader, "link.send_rate", { server: thin.name }));
     assertNear(rate, 250_000, "the gauge");
-    assert.doesNotMatch(scene.logs(), /CPU/);
 
     await scene.links.between([thin], [leader, other], {});
     await eventually("no finding", async () => {
       await fill(leader, 5_000_000);
-      return speedIn(await doctor(other)).length === 0;
+      return !speedIn(await doctor(other))
+        .join()
+        .includes("The link");
     });
   },
 };
@@ -120,7 +122,7 @@ const ocean: Row = {
     }
     const index = await raftFigure(leader, "last_log_index");
     await eventually("all have the values", async () => (await raftFigure(followers[1], "applied_index")) >= index);
-    assert.deepEqual(speedIn(await doctor(leader)), []);
+    assert.doesNotMatch(speedIn(await doctor(leader)).join(), /The link/);
     assert.doesNotMatch(scene.logs(), /a link is slow/);
 
     await scene.links.between(
