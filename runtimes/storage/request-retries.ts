@@ -1,6 +1,7 @@
 // Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
 // and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
 import { backoffMs } from "../../src/util/backoff.ts";
+import { concat } from "../../src/util/bytes.ts";
 import { reasonOf } from "../../src/util/error-reason.ts";
 
 /** Sends the requests of a store. */
@@ -13,6 +14,8 @@ export interface Sender {
   readonly attempts: number;
   /** For one attempt. Absent for objects of any size. */
   readonly timeoutMs?: number;
+  /** Hears of the bytes of each reply as they arrive. */
+  readonly received?: (bytes: number) => void;
 }
 
 /** A request that can safely be repeated. */
@@ -83,7 +86,7 @@ export async function send(sender: Sender, target: Target, request: StoreRequest
 }
 
 async function exchange(
-  { fetch, timeoutMs }: Sender,
+  { fetch, timeoutMs, received }: Sender,
   { url, followsRedirects }: Target,
   { method, headers, body }: StoreRequest,
 ): Promise<{ response: Response; bytes: Uint8Array }> {
@@ -98,7 +101,15 @@ async function exchange(
       ...(!followsRedirects && { redirect: "manual" }),
       ...(timer !== undefined && { signal: abort.signal }),
     });
-    return { response, bytes: new Uint8Array(await response.arrayBuffer()) };
+    const reader = response.body?.getReader?.();
+    // Mocks and node-fetch have no web stream.
+    if (!reader) return { response, bytes: new Uint8Array(await response.arrayBuffer()) };
+    const chunks: Uint8Array[] = [];
+    for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      chunks.push(next.value);
+      received?.(next.value.length);
+    }
+    return { response, bytes: concat(chunks) };
   } finally {
     clearTimeout(timer);
   }

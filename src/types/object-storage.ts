@@ -38,4 +38,6 @@ export interface ArchiveAccess {
   /** Without it, objects are written uncompressed. */
   readonly gzip?: Record<"compress" | "decompress", (bytes: Uint8Array) => Promise<Uint8Array>>;
   random(length: number): Uint8Array;
+  /** How many bytes have arrived from the storage so far, including those of objects that are not whole yet. */
+  readonly receivedBytes?: () => number;
 }

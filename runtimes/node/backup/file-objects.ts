@@ -1,7 +1,9 @@
 // An archive in a directory. Each object is a file that appears whole and synced, or not at all.
-import { link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
+import { link, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
+
+const READ_BYTES = 256 * 1024;
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 
@@ -13,7 +15,7 @@ function nullIfMissing(error: unknown): null {
 const exists = async (path: string): Promise<boolean> => (await stat(path).catch(nullIfMissing)) !== null;
 
 /** The objects under a directory, which is created by the first write. */
-export function fileObjects(root: string): ObjectStorage {
+export function fileObjects(root: string, received: (bytes: number) => void = () => {}): ObjectStorage {
   // One request at a time. A network mount that hangs would otherwise take all the threads that the Raft log needs.
   let last: Promise<unknown> = Promise.resolve();
   const inTurn = <T>(act: () => Promise<T>): Promise<T> => {
@@ -22,7 +24,7 @@ export function fileObjects(root: string): ObjectStorage {
     return result;
   };
   return {
-    get: (name) => inTurn(() => readFile(join(root, name)).then((bytes) => new Uint8Array(bytes), nullIfMissing)),
+    get: (name) => inTurn(() => read(join(root, name), received).catch(nullIfMissing)),
     has: (name) => inTurn(() => exists(join(root, name))),
     set: (name, bytes) => inTurn(() => write(join(root, name), bytes, rename)),
     create: (name, bytes) => inTurn(() => write(join(root, name), bytes, placeIfFree)),
@@ -36,6 +38,23 @@ export function fileObjects(root: string): ObjectStorage {
       for (const folder of new Set(names.map(dirname))) await inTurn(() => rmdir(join(root, folder))).catch(() => {});
     },
   };
+}
+
+/** Reads in steps, so that a slow network mount shows its progress. */
+async function read(path: string, received: (bytes: number) => void): Promise<Uint8Array> {
+  const file = await open(path, "r");
+  try {
+    const bytes = new Uint8Array((await file.stat()).size);
+    for (let at = 0; at < bytes.length;) {
+      const { bytesRead } = await file.read(bytes, at, Math.min(READ_BYTES, bytes.length - at), at);
+      if (bytesRead === 0) return bytes.subarray(0, at);
+      at += bytesRead;
+      received(bytesRead);
+    }
+    return bytes;
+  } finally {
+    await file.close();
+  }
 }
 
 async function write<T>(path: string, bytes: Uint8Array, place: (from: string, to: string) => Promise<T>): Promise<T> {

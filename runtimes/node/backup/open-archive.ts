@@ -20,6 +20,7 @@ import { redisObjects } from "./redis-objects.ts";
 import { processBucket, processSender } from "./store-access.ts";
 
 type Env = Readonly<Record<string, string | undefined>>;
+type Received = (bytes: number) => void;
 
 const LIMITS = { timeoutMs: 50_000 };
 const PROOF_TIMEOUT_MS = 6 * 3_600_000;
@@ -33,7 +34,9 @@ export async function archiveAccess(
 ): Promise<ArchiveAccess> {
   const keys = keyLines.length === 0 ? readKeys(keyFile) : parseKeys(keyLines.join("\n"), "the backup key", cipher);
   const random = (length: number): Uint8Array => crypto.getRandomValues(new Uint8Array(length));
-  return { storage: await openObjects(url, env), keys, gzip, random };
+  let receivedBytes = 0;
+  const storage = await openObjects(url, env, (bytes) => (receivedBytes += bytes));
+  return { storage, keys, gzip, random, receivedBytes: () => receivedBytes };
 }
 
 /**
@@ -81,13 +84,13 @@ function readKeys(path: string): ArchiveKey[] {
 }
 
 /** Every error names the archive, without its secrets. */
-async function openObjects(url: string, env: Env): Promise<ObjectStorage> {
+async function openObjects(url: string, env: Env, received: Received = () => {}): Promise<ObjectStorage> {
   const failed = (error: unknown): never => {
     // The runtime or the storage may quote the request's URL.
     const reason = hidePasswords(reasonOf(error)).replaceAll(/(?<=\S)\?[^\s=?]+=\S+/g, "");
     throw new OperationalError("storage-failed", `${shownUrl(url)}: ${reason}`);
   };
-  const objects = await objectsAt(url, env).catch(failed);
+  const objects = await objectsAt(url, env, received).catch(failed);
   return {
     get: (name) => objects.get(name).catch(failed),
     has: (name) => objects.has(name).catch(failed),
@@ -98,14 +101,14 @@ async function openObjects(url: string, env: Env): Promise<ObjectStorage> {
   };
 }
 
-async function objectsAt(written: string, env: Env): Promise<ObjectStorage> {
+async function objectsAt(written: string, env: Env, received: Received): Promise<ObjectStorage> {
   const flaw =
     archiveUrlFlaw(written) ?? (URL.canParse(written) ? null : "is invalid: percent-encode special characters");
   if (flaw !== null) throw new Error(`the URL ${flaw}`);
   const url = new URL(written);
   const { protocol } = url;
-  if (protocol === "file:") return fileObjects(fileURLToPath(url));
-  if (protocol.startsWith("redis")) return redisObjects(url);
-  if (protocol.startsWith("http")) return webObjects(url, processSender(env, LIMITS));
-  return bucketObjects(await processBucket(url, env, LIMITS), decodedFolder(url));
+  if (protocol === "file:") return fileObjects(fileURLToPath(url), received);
+  if (protocol.startsWith("redis")) return redisObjects(url, received);
+  if (protocol.startsWith("http")) return webObjects(url, processSender(env, { ...LIMITS, received }));
+  return bucketObjects(await processBucket(url, env, { ...LIMITS, received }), decodedFolder(url));
 }

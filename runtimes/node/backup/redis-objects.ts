@@ -19,7 +19,7 @@ const SILENCE_MS = 25_000;
 const CRLF = Buffer.from("\r\n");
 
 /** The objects at `redis[s]://[user:password@]host[:port]/database/path`. @throws Error if the URL is invalid. */
-export function redisObjects(url: URL): ObjectStorage {
+export function redisObjects(url: URL, received: (bytes: number) => void = () => {}): ObjectStorage {
   const [, database = "", ...path] = url.pathname.split("/");
   if (!/^\d*$/.test(database))
     throw new Error("the path must start with the database number, as in redis://host/0/path");
@@ -32,6 +32,7 @@ export function redisObjects(url: URL): ObjectStorage {
       throw new Error(reasonOf(error));
     });
     const connection = new RedisConnection(socket, forget);
+    socket.on("data", (chunk: Buffer) => received(chunk.length));
     await connection.logIn(url, database);
     return connection;
   };

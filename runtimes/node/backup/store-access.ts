@@ -1,5 +1,6 @@
 // How Node, Bun and Deno reach a web server or a bucket, for backups and snapshots alike: with the environment's proxy,
 // and with everything that the AWS SDKs read.
+import type { IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { awsCredentials, configuredRegion } from "../../cloud/aws-credentials.ts";
 import { readRequired } from "../../cloud/cloud-host.ts";
@@ -13,13 +14,34 @@ import { machineRoots } from "../tls/machine-authorities.ts";
 /** The pauses between them add up to between 3 and 6 seconds. */
 const ATTEMPTS = 7;
 
+/** A `Response` with one of these statuses takes no body. */
+const BODILESS_STATUSES = new Set([204, 205, 304]);
+
+/** The body of a reply as it arrives. */
+async function streamed(reply: IncomingMessage): Promise<Uint8Array | ReadableStream<Uint8Array>> {
+  if (BODILESS_STATUSES.has(reply.statusCode ?? 0)) return buffer(reply);
+  const chunks: AsyncIterator<Uint8Array> = reply[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(stream) {
+      const { done, value } = await chunks.next();
+      if (done) stream.close();
+      else stream.enqueue(value);
+    },
+    cancel: () => void reply.destroy(),
+  });
+}
+
 /** @param authority certificates to trust besides the usual ones. */
-export function processSender(env: Environment, limits: Pick<Sender, "timeoutMs">, authority?: string): Sender {
+export function processSender(
+  env: Environment,
+  limits: Pick<Sender, "timeoutMs" | "received">,
+  authority?: string,
+): Sender {
   let ownFetch: ReturnType<typeof httpsFetch> | undefined;
   const once = async (url: URL, init: RequestInit): Promise<Response> => {
     const request = new Request(url, init);
     const response = await (needsOwnFetch(url, env)
-      ? (ownFetch ??= httpsFetch(authority ? [...machineRoots().map(String), authority] : undefined, env, buffer))(
+      ? (ownFetch ??= httpsFetch(authority ? [...machineRoots().map(String), authority] : undefined, env, streamed))(
           request,
         )
       : fetch(request));
@@ -35,7 +57,11 @@ export function processSender(env: Environment, limits: Pick<Sender, "timeoutMs"
 }
 
 /** Opens the bucket of an `s3:` or `r2:` URL. @throws Error that says what to set. */
-export async function processBucket(url: URL, env: Environment, limits: Pick<Sender, "timeoutMs">): Promise<Bucket> {
+export async function processBucket(
+  url: URL,
+  env: Environment,
+  limits: Pick<Sender, "timeoutMs" | "received">,
+): Promise<Bucket> {
   const host = processHost(env);
   const bundle = url.protocol === "s3:" ? env["AWS_CA_BUNDLE"] : "";
   return await openBucket(url, env, processSender(env, limits, bundle ? await readRequired(host, bundle) : undefined), {

@@ -1,6 +1,6 @@
 // The `fetch` for gateways, witnesses and storages. The runtimes' own ones differ in whom they trust, Node's ignores
 // proxies, and Deno's has the flaw that `deno-chain.ts` describes. So HTTPS requests use `node:https`.
-import { Agent } from "node:http";
+import { Agent, type IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { readBody } from "../peers/call-body.ts";
 import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
@@ -54,14 +54,14 @@ export function withRedirects(once: UrlFetch): UrlFetch {
 }
 
 /**
- * A `fetch` on our own connections. It buffers both bodies and follows no redirects.
+ * A `fetch` on our own connections. It buffers the request's body and follows no redirects.
  * @param authorities the default is the machine's.
- * @param read the default limits the size of a reply.
+ * @param read gives the body of a reply. The default buffers it, and limits its size.
  */
 export function httpsFetch(
   authorities: string[] | undefined,
   environment: Environment,
-  read: typeof readBody = readBody,
+  read: (reply: IncomingMessage) => Promise<Uint8Array | ReadableStream<Uint8Array>> = readBody,
 ): Fetch {
   const agent = proxiedPool({ ca: authorities }, { keepAlive: true, timeout: IDLE_MS }, environment);
   const plain = new Agent({ ...NO_RUNTIME_PROXY, keepAlive: true, timeout: IDLE_MS });
@@ -79,10 +79,11 @@ export function httpsFetch(
       signal,
       ...(url.protocol === "https:" ? { agent } : { proxy, agent: proxy?.protocol === "https:" ? false : plain }),
     });
-    const bytes = (await read(reply)) as Uint8Array<ArrayBuffer>;
+    const content = (await read(reply)) as Uint8Array<ArrayBuffer> | ReadableStream;
     // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.
     request.signal.throwIfAborted();
     const headers = Object.entries(reply.headers).map(([name, value]): [string, string] => [name, String(value)]);
-    return new Response(bytes.length === 0 ? null : bytes, { status: reply.statusCode as number, headers });
+    const isEmpty = content instanceof Uint8Array && content.length === 0;
+    return new Response(isEmpty ? null : content, { status: reply.statusCode as number, headers });
   };
 }
