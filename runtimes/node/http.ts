@@ -6,7 +6,8 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
-import { bodyChunks, endedEarly } from "./http/stream-request.ts";
+import { Patience } from "./http/patience.ts";
+import { bodyChunks, endedEarly, limitFlowing } from "./http/stream-request.ts";
 import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
 import { connectionOf } from "./sockets/connection.ts";
 import { HTTP_LIMIT } from "./sockets/limit-report.ts";
@@ -27,6 +28,7 @@ export interface HttpListenerOptions extends LimitOptions {
   /** Connection limit per client address. A further connection replaces an idle one, or else gets a 429. */
   connectionsPerClientMax: number;
   headersMaxBytes?: number;
+  /** How long a request's body may stall, or lag behind the lowest rate. */
   readTimeoutMs?: number;
   headersTimeoutMs?: number;
   idleTimeoutMs?: number;
@@ -50,7 +52,7 @@ export type Handle = (request: HttpRequest) => Reply | Promise<Reply>;
 export const HEADERS_BYTES_MAX: number = 1024 * 1024;
 /** How long a connection may be silent between requests. */
 export const IDLE_MS = 120_000;
-/** How long a client may take to send a request. */
+/** The default of `readTimeoutMs`. */
 export const READ_MS: number = 15 * 60_000;
 const BACKLOG = 4096;
 const HEADERS_MS = 10_000;
@@ -66,6 +68,7 @@ const BUSY = lastWords("429 Too Many Requests\r\nRetry-After: 1", BUSY_TEXT);
 /** The reply when the agent is running out of descriptors. */
 export const FULL_TEXT = "This agent has no room for more connections: its limit of open files is reached\n";
 const FULL = lastWords("503 Service Unavailable", FULL_TEXT);
+const TOO_SLOW = lastWords("408 Request Timeout", "408 Request Timeout");
 const RULES = { from: "client", setting: HTTP_LIMIT, explains: true, fullReply: FULL } as const;
 /** A refused client that sends nothing gets its reply after this long. */
 const REFUSAL_WAIT_MS = 500;
@@ -113,7 +116,8 @@ async function listenWith(
   const server = httpServer(
     {
       maxHeaderSize: (options.headersMaxBytes ?? HEADERS_BYTES_MAX) + HEAD_SLACK_BYTES,
-      requestTimeout: options.readTimeoutMs ?? READ_MS,
+      // That would limit the whole request, whatever its progress.
+      requestTimeout: 0,
       headersTimeout: options.headersTimeoutMs ?? HEADERS_MS,
       // Node only checks for slow clients at this interval, whatever the timeouts are.
       connectionsCheckingInterval: Math.min(
@@ -123,7 +127,7 @@ async function listenWith(
       keepAliveTimeout: options.idleTimeoutMs ?? IDLE_MS,
       noDelay: true,
     },
-    (request, response) => serve(handle, request, response),
+    (request, response) => serve(handle, request, response, options.readTimeoutMs ?? READ_MS),
     tls !== undefined,
   );
   // Otherwise `node:http` drops the requests of a client that has closed its sending side.
@@ -200,8 +204,10 @@ class NodeRequest implements HttpRequest {
   readonly target: string;
   readonly #message: IncomingMessage;
   readonly #response: ServerResponse;
+  readonly #readMs: number;
 
-  constructor(message: IncomingMessage, response: ServerResponse) {
+  constructor(message: IncomingMessage, response: ServerResponse, readMs: number) {
+    this.#readMs = readMs;
     this.#message = message;
     this.#response = response;
     this.method = message.method as string;
@@ -223,6 +229,7 @@ class NodeRequest implements HttpRequest {
     if (declared > limitBytes) return Promise.reject(tooLarge(declared, limitBytes));
     if (Number.isNaN(declared) && message.headers["transfer-encoding"] === undefined) return Promise.resolve(NOTHING);
     return new Promise((resolve, reject) => {
+      if (!message.complete) limitFlowing(message, this.#patience());
       let chunks: Uint8Array[] = [];
       let total = 0;
       message.on("data", (chunk: Uint8Array) => {
@@ -245,7 +252,13 @@ class NodeRequest implements HttpRequest {
 
   chunks(limitBytes: number): AsyncIterator<Uint8Array> {
     const message = this.#message;
-    return bodyChunks(message, Number(message.headers["content-length"] ?? 0), limitBytes, () => !message.complete);
+    return bodyChunks(
+      message,
+      this.#patience(),
+      Number(message.headers["content-length"] ?? 0),
+      limitBytes,
+      () => !message.complete,
+    );
   }
 
   onGone(gone: () => void, isHint = false): () => void {
@@ -264,6 +277,15 @@ class NodeRequest implements HttpRequest {
       forget?.();
     };
   }
+
+  #patience(): Patience {
+    const { socket } = this.#message;
+    return new Patience(this.#readMs, () => {
+      if (socket.writable && !this.#response.headersSent) socket.end(TOO_SLOW);
+      // The client may never close its side.
+      setTimeout(() => socket.destroy(), REFUSAL_WAIT_MS).unref();
+    });
+  }
 }
 
 /** Takes a half-close for a full one, which looks the same until something is written. Returns how to cancel that. */
@@ -279,17 +301,17 @@ const NOTHING = new Uint8Array(0);
 const TURNS = Symbol("turns");
 type ServedSocket = Socket & { [TURNS]?: Turns };
 
-function serve(handle: Handle, message: IncomingMessage, response: ServerResponse): void {
+function serve(handle: Handle, message: IncomingMessage, response: ServerResponse, readMs: number): void {
   const socket: ServedSocket = message.socket;
   // The connection has had its last reply, so its requests must not run.
   if (socket.writableEnded) return void message.resume();
   if (MISSES_TRUNCATED_BODIES) closeIfCutShort(message);
   const before = socket[TURNS];
   if (before !== undefined && before.served !== null) {
-    before.queue(() => serve(handle, message, response));
+    before.queue(() => serve(handle, message, response, readMs));
     return;
   }
-  const answer = handle(new NodeRequest(message, response));
+  const answer = handle(new NodeRequest(message, response, readMs));
   if (!(answer instanceof Promise)) {
     write(answer, message, response);
     return;

@@ -1,5 +1,11 @@
 // Streams a body to a client, with backpressure.
 import type { Writable } from "node:stream";
+import { isEndless } from "../../../src/http/reply.ts";
+import { hasWriteTimeout } from "../sockets/connection-limits.ts";
+import { Patience } from "./patience.ts";
+
+/** How long a client may stall a snapshot or a long list, which holds a file or an old state until it has been read. */
+const STALL_MS = 15 * 60_000;
 
 /**
  * Passes each chunk of `body` to `write`, which returns false when `to` needs to drain.
@@ -15,6 +21,8 @@ export async function pump(
   const reader = body.getReader();
   const gone = (): void => void reader.cancel().catch(() => {});
   to.once("close", gone);
+  const isExempt = isEndless(body) || hasWriteTimeout((to as { socket?: Writable }).socket ?? to);
+  const patience = new Patience(isExempt ? 0 : STALL_MS, () => abort(to));
   try {
     for (;;) {
       const { done, value } = await reader.read();
@@ -24,7 +32,11 @@ export async function pump(
         return false;
       }
       if (done) return true;
-      if (!write(value)) await drained(to);
+      if (!write(value)) {
+        patience.wait();
+        await drained(to);
+      }
+      patience.rest(value.length);
     }
   } catch {
     abort(to);

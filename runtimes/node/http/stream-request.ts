@@ -2,17 +2,31 @@
 import type { Readable } from "node:stream";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import type { Patience } from "./patience.ts";
 
 /** The error for a body that was cut short. */
 export const endedEarly = (): OperationalError =>
   new OperationalError("invalid-request", "The request ended early: its connection was closed");
 
+/** Applies a limit to a body that is read as fast as it arrives. */
+export function limitFlowing(stream: Readable, patience: Patience): void {
+  const arrived = (chunk: Uint8Array): void => {
+    patience.rest(chunk.length);
+    patience.wait();
+  };
+  const over = (): void => patience.rest();
+  stream.on("data", arrived).once("end", over).once("close", over);
+  patience.wait();
+}
+
 /**
+ * @param patience runs only while a chunk is wanted, because the reader may be waiting for a slow link of its own.
  * @param declared its Content-Length, or 0.
  * @param isCut tells a stream that was reset from one that has ended.
  */
 export async function* bodyChunks(
   stream: Readable,
+  patience: Patience,
   declared: number,
   limitBytes: number,
   isCut: () => boolean,
@@ -25,6 +39,7 @@ export async function* bodyChunks(
   let isWhole = (stream.destroyed ? false : undefined) as boolean | undefined;
   const take = (chunk: Uint8Array): void => {
     total += chunk.length;
+    patience.rest(chunk.length);
     waiting.push(chunk);
     stream.pause();
     wake();
@@ -43,10 +58,12 @@ export async function* bodyChunks(
       else
         await new Promise<void>((resolve) => {
           wake = resolve;
+          patience.wait();
           stream.resume();
         });
     }
   } finally {
+    patience.rest();
     stream.off("data", take).resume();
   }
 }

@@ -132,6 +132,7 @@ export class WriteTimeout {
   watch(stream: Writable): void {
     if (this.#timeoutMs <= 0 || stream.destroyed) return;
     this.#blockedAtMs.set(stream, null);
+    timed.add(stream);
     stream.once("close", () => this.#blockedAtMs.delete(stream));
     const sweepMs = Math.min(SWEEP_MS_MAX, this.#timeoutMs / SWEEPS_PER_TIMEOUT);
     this.#timer ??= setInterval(() => this.#sweep(), sweepMs).unref();
@@ -153,3 +154,8 @@ export class WriteTimeout {
     this.#timer = undefined;
   }
 }
+
+const timed = new WeakSet<Writable>();
+
+/** Whether a `WriteTimeout` with a limit watches this socket or stream. */
+export const hasWriteTimeout = (stream: Writable): boolean => timed.has(stream);

@@ -14,7 +14,8 @@ import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
 import { ERROR_HEADER } from "../../../src/types/error.ts";
-import { bodyChunks, endedEarly } from "../http/stream-request.ts";
+import { Patience } from "../http/patience.ts";
+import { bodyChunks, endedEarly, limitFlowing } from "../http/stream-request.ts";
 import { WriteTimeout } from "../sockets/connection-limits.ts";
 import { connectionOf, serveHttp2 } from "../sockets/connection.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
@@ -81,7 +82,7 @@ class Http2Request implements HttpRequest {
   readonly remoteAddress: string;
   readonly #stream: ServerHttp2Stream;
   readonly #headers: IncomingHttpHeaders;
-  /** The time allowed for the body. Null if there is no body. */
+  /** How long the body may stall. Null if there is no body. */
   readonly #readMs: number | null;
 
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, from: string, readMs: number | null) {
@@ -104,7 +105,7 @@ class Http2Request implements HttpRequest {
     const declared = Number(this.#headers["content-length"] ?? 0);
     if (declared > limitBytes) return Promise.reject(tooLarge(declared, limitBytes));
     if (stream.destroyed) return Promise.reject(endedEarly());
-    if (this.#readMs > 0) this.#limitBodyTime(this.#readMs);
+    limitFlowing(stream, new Patience(this.#readMs, () => abort(stream)));
     return new Promise((resolve, reject) => {
       const chunks: Uint8Array[] = [];
       let total = 0;
@@ -128,9 +129,9 @@ class Http2Request implements HttpRequest {
   chunks(limitBytes: number): AsyncIterator<Uint8Array> | undefined {
     if (this.#readMs === null) return undefined;
     const stream = this.#stream;
-    if (this.#readMs > 0) this.#limitBodyTime(this.#readMs);
+    const patience = new Patience(this.#readMs, () => abort(stream));
     const isCut = (): boolean => stream.aborted || stream.closed || stream.destroyed;
-    return bodyChunks(stream, Number(this.#headers["content-length"] ?? 0), limitBytes, isCut);
+    return bodyChunks(stream, patience, Number(this.#headers["content-length"] ?? 0), limitBytes, isCut);
   }
 
   onGone(gone: () => void): () => void {
