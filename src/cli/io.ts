@@ -34,6 +34,11 @@ export interface CliIo {
   endWithReader?(): void;
   /** Whether a stream goes to a terminal. Absent if none does. */
   isTerminal?(stream: "stdout" | "stderr"): boolean;
+  /**
+   * Redraws one line on standard error, which any other output and a signal erase. "" erases it too. Absent unless
+   * that is a terminal.
+   */
+  readonly statusLine?: ((text: string) => void) | undefined;
   /** Resolves when the output so far has been taken. Absent if output never queues up. */
   drain?(): Promise<void>;
   /** Reads standard input to the end. */
@@ -85,6 +90,9 @@ export interface CliIo {
   /** Returns a `fetch` for a Unix socket, custom CA or client certificate. Absent if unsupported. */
   transport?(options: TransportOptions): Promise<Fetch>;
 
+  /** Returns a function that says how far the body of the next request with this signal has got. */
+  followUpload?(signal: AbortSignal): Promise<() => Promise<Sent>>;
+
   /** Serves HTTP on 127.0.0.1. Port 0 picks a free one. Absent if unsupported. */
   serve?(port: number, handle: (request: Request) => Promise<Response>): Promise<LocalServer>;
   /** Opens an address in the user's browser. Does nothing if there is none. */
@@ -98,6 +106,8 @@ export interface CliIo {
   wall(): number;
   /** Resolves after `ms`, or at once when `signal` is aborted; never rejects. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** Calls `tick` until the result is called, and keeps no process alive. Without it, transfers are not watched. */
+  every?(ms: number, tick: () => void): () => void;
   /** Adds a listener, which stops signals from ending the process. Returns a function that removes it. */
   onSignal(listener: (signal: CliSignal) => void): () => void;
 
@@ -129,6 +139,13 @@ export interface CliIo {
 
   /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
   runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;
+}
+
+/** How much of a request's body has left. */
+export interface Sent {
+  readonly bytes: number;
+  /** The other side has acknowledged them. Otherwise some may still be in the socket's buffer. */
+  readonly isConfirmed: boolean;
 }
 
 /** What it takes to run a program in a command's place. `words` start with its path. */

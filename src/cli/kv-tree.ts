@@ -1,28 +1,45 @@
 // Reads the keys below a prefix as they arrive, so that a command never holds a large tree in memory.
 import { parseJson } from "../client/json.ts";
 import { decodeEntry, type WireKeyValue } from "../client/kv/wire.ts";
-import { type ClientError, segments } from "../client/transport.ts";
+import { type ClientError, segments, type Transport } from "../client/transport.ts";
 import type { KeyValue } from "../client/types.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
+import { Transfer } from "./transfer.ts";
 
 const NOT_FOUND = 404;
 
 /** Yields the entries in order, some at a time. @throws ClientError, or CliError if the answer is incomplete. */
 export async function* readTree(call: Invocation, prefix: string): AsyncGenerator<KeyValue[]> {
   const { transport } = await call.client();
-  const response = await transport
-    .send({
-      method: "GET",
-      path: `kv/${segments(prefix)}`,
-      query: { recurse: true },
-      options: call.reads,
-    })
+  const transfer = new Transfer(call.io, transport, "Reading keys");
+  try {
+    yield* entriesOf(call, transport, transfer, prefix);
+  } finally {
+    transfer.end();
+  }
+}
+
+async function* entriesOf(
+  call: Invocation,
+  transport: Transport,
+  transfer: Transfer,
+  prefix: string,
+): AsyncGenerator<KeyValue[]> {
+  const response = await transfer
+    .ask((signal) =>
+      transport.send({
+        method: "GET",
+        path: `kv/${segments(prefix)}`,
+        query: { recurse: true },
+        options: { ...call.reads, signal },
+      }),
+    )
     .catch((error: ClientError) => {
       if (error.status !== NOT_FOUND || error.isStranger || error.body !== "") throw error;
     });
   if (!response) return;
-  const reader = (response.body ?? new Blob([]).stream()).getReader();
+  const reader = transfer.receive(response.body ?? new Blob([]).stream()).getReader();
   const decoder = new TextDecoder();
   const list = new ListParser<WireKeyValue>();
   try {

@@ -9,6 +9,7 @@ import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { printableLine } from "./escape-control-characters.ts";
 import { linksLeftOff } from "./links-left-off.ts";
+import { during, Transfer } from "./transfer.ts";
 
 /** `open`: there is no access to protect. Otherwise, why the datacenter could not say. */
 export type Protection = "protected" | "open" | ClientError;
@@ -37,7 +38,7 @@ const whyUnknown = (error: ClientError): string =>
 /** Prints what a restore of the file would do to access, and returns that. @throws ClientError */
 export async function previewAccess(
   call: Invocation,
-  { snapshot }: Client,
+  { snapshot, transport }: Client,
   protection: Protection,
   file: Uint8Array,
 ): Promise<AccessReport | null> {
@@ -45,7 +46,11 @@ export async function previewAccess(
     call.print("Access: no token is in force here. The snapshot's tokens will apply once ACLs are on.");
   else if (protection !== "protected") call.warn(`Could not check what happens to access: ${whyUnknown(protection)}`);
   if (protection !== "protected") return null;
-  const { Access } = await snapshot.restoreWith(file, { access: accessOf(call), dryRun: true });
+  const { Access } = await during(new Transfer(call.io, transport, "Checking access", file.length), (transfer) =>
+    transfer.send(file.length, (signal) =>
+      snapshot.restoreWith(file, { access: accessOf(call), dryRun: true, signal }),
+    ),
+  );
   if (Access !== null) call.print(accessText(Access));
   return Access;
 }
@@ -53,13 +58,17 @@ export async function previewAccess(
 /** Restores a file by the route that the datacenter has. @throws ClientError */
 export async function restoreFile(
   call: Invocation,
-  { snapshot }: Client,
+  { snapshot, transport }: Client,
   protection: Protection,
   file: Uint8Array,
 ): Promise<Restored> {
-  return protection === "protected"
-    ? snapshot.restoreWith(file, { access: accessOf(call) })
-    : { LeftOut: await snapshot.restore(file), Access: null };
+  const restore = async (signal: AbortSignal): Promise<Restored> =>
+    protection === "protected"
+      ? snapshot.restoreWith(file, { access: accessOf(call), signal })
+      : { LeftOut: await snapshot.restore(file, { signal }), Access: null };
+  return during(new Transfer(call.io, transport, "Restoring", file.length), (transfer) =>
+    transfer.send(file.length, restore),
+  );
 }
 
 const SUMMARIES: Readonly<Record<AccessReport["Mode"], string>> = {

@@ -1,7 +1,7 @@
 // Reads the files that `snapshot save` writes. Each is a gzipped tar (util/snapshot-tar.ts) of the store's
 // records, framed as in server/snapshots/snapshot-store.ts.
 import type { Client } from "../client/command-client.ts";
-import { ClientError } from "../client/transport.ts";
+import { ClientError, type ReadOptions } from "../client/transport.ts";
 import { FrameReader, startsAsFrames } from "../codec/snapshot-frame.ts";
 import { decode } from "../codec/value.ts";
 import type { LeftOut } from "../types/left-out.ts";
@@ -10,7 +10,9 @@ import { leftOutLines } from "../util/print-left-out.ts";
 import { SnapshotTarReader, type SnapshotMeta } from "../util/snapshot-tar.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
-import { isPlace, localPath, readPlace } from "./snapshot-url.ts";
+import { withProgress } from "./progress.ts";
+import { bytesOf, isPlace, localPath, readPlace } from "./snapshot-url.ts";
+import { during, Transfer } from "./transfer.ts";
 
 /** Passes bytes through unchanged. The stream fails at the end unless they form a complete snapshot. */
 export function verifying(verified: (meta: SnapshotMeta) => void): TransformStream<Uint8Array, Uint8Array> {
@@ -37,17 +39,33 @@ export async function openSnapshot({ io }: Invocation, name: string): Promise<Ui
   const path = localPath(name);
   if (path === "-") return io.stdin();
   try {
-    return await (isPlace(path) ? readPlace(io, path) : io.readFile(path));
+    if (!isPlace(path)) return await io.readFile(path);
+    return await withProgress(
+      io,
+      () => ({ label: "Fetching the snapshot" }),
+      () => readPlace(io, path),
+    );
   } catch (error) {
     throw new CliError(`Error opening snapshot file: ${(error as Error).message}`, { cause: error });
   }
 }
 
-/** Fetches a whole snapshot file from an agent. @throws ClientError */
-export async function fetchSnapshot(call: Invocation, { snapshot }: Client): Promise<Uint8Array> {
-  const { value } = await snapshot.save(call.reads);
-  return new Uint8Array(await new Response(value as BodyInit).arrayBuffer());
+/** Gives `take` an agent's snapshot file as it arrives. @throws ClientError, or CliError if it stalls or breaks off. */
+export function receiveSnapshot<T>(
+  { io }: Invocation,
+  { snapshot, transport }: Client,
+  options: ReadOptions,
+  take: (file: ReadableStream<Uint8Array>) => Promise<T>,
+): Promise<T> {
+  return during(new Transfer(io, transport, "Receiving the snapshot"), async (transfer) => {
+    const { value } = await transfer.ask((signal) => snapshot.save({ ...options, signal }));
+    return take(transfer.receive(value));
+  });
 }
+
+/** Fetches a whole snapshot file from an agent. @throws as `receiveSnapshot` */
+export const fetchSnapshot = (call: Invocation, client: Client): Promise<Uint8Array> =>
+  receiveSnapshot(call, client, call.reads, bytesOf);
 
 /** The records in our `state.bin`. @throws CliError or OperationalError if it is not ours or is damaged. */
 export function* recordsOf(state: Uint8Array): Generator<SnapshotRecord, void, undefined> {

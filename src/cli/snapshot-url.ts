@@ -1,7 +1,8 @@
 // Stores snapshots at a URL: an object store, Redis or a web server. The last path segment is the snapshot's name.
 import type { ClientStorage } from "../client/replica/storage.ts";
-import { equal } from "../util/bytes.ts";
+import { concat, equal } from "../util/bytes.ts";
 import type { CliIo } from "./io.ts";
+import { sizeText, withProgress } from "./progress.ts";
 
 /** True for a URL. The slashes are required, because "a:b" is a valid file name. */
 export function isPlace(path: string): boolean {
@@ -24,13 +25,29 @@ export async function readPlace(io: CliIo, url: string): Promise<Uint8Array> {
 /** Buffers the snapshot, writes it, and reads it back, since these stores guarantee little. @throws Error */
 export async function writePlace(io: CliIo, url: string, content: ReadableStream<Uint8Array>): Promise<void> {
   const { storage, name } = await open(io, url);
-  const bytes = new Uint8Array(await new Response(content as BodyInit).arrayBuffer());
-  await storage.set(name, bytes);
+  const bytes = await bytesOf(content);
+  await withProgress(
+    io,
+    () => ({ label: `Storing the snapshot of ${sizeText(bytes.length)}` }),
+    () => storage.set(name, bytes),
+  );
   // A presigned URL allows only one HTTP method, so the snapshot cannot be read back.
   if (isPresigned(url)) return;
-  const stored = await storage.get(name);
+  const stored = await withProgress(
+    io,
+    () => ({ label: "Reading the snapshot back" }),
+    () => storage.get(name),
+  );
   if (!stored) throw new Error(`${shown(url)}: not found after writing: check that the bucket exists`);
   if (!equal(stored, bytes)) throw new Error(`${shown(url)}: the stored snapshot differs from the one written`);
+}
+
+/** Reads a stream to its end. Unlike a `Response`, it passes the stream's own error on. */
+export async function bytesOf(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  const reader = stream.getReader();
+  for (let read = await reader.read(); !read.done; read = await reader.read()) chunks.push(read.value);
+  return concat(chunks);
 }
 
 /** Strips the query, which may hold a secret. */

@@ -1,4 +1,5 @@
 // A command's standard output and error. A failed write never stops the command, which may be halfway through a change.
+import { makeRoomFor } from "./status-line.ts";
 
 /** A reader has gone, as after `| head`. Windows and sockets have codes of their own for that. */
 const READER_GONE = new Set(["EPIPE", "ECONNRESET", "EOF"]);
@@ -28,6 +29,7 @@ export class CommandOutput {
   write(chunk: string | Uint8Array): void {
     this.#hasWritten ||= chunk.length > 0;
     if (this.#error !== null) return;
+    makeRoomFor(this.#stream, chunk);
     const written = new Promise<void>((resolve, reject) => {
       this.#stream.write(chunk, (error) => (error ? reject(error) : resolve()));
     }).catch((error: Error) => this.#fail(error));

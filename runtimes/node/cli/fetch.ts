@@ -4,9 +4,10 @@
 // On Node, the first use of `Headers` or `Response` loads undici, which takes twice as long as Node's own start. So
 // does `import "node:http"`. A command's client therefore gets light stand-ins for both.
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage, RequestOptions } from "node:http";
-import { Readable } from "node:stream";
-import type { Fetch, TransportOptions } from "../../../src/cli/io.ts";
-import { UNREF } from "../../../src/client/call-fetch.ts";
+import { pipeline, Readable } from "node:stream";
+import type { Fetch, Sent, TransportOptions } from "../../../src/cli/io.ts";
+import { LOOPBACK, UNREF } from "../../../src/client/call-fetch.ts";
+import type { Upload } from "../http/upload.ts";
 import { RESENDS_FROM_SHARED_POOL, RESENDS_ON_BROKEN_CONNECTION } from "../workarounds.ts";
 
 /** The same limit as in the built-in `fetch`. */
@@ -15,6 +16,18 @@ const REDIRECTS = new Set([301, 302, 307, 308]);
 /** As in the default pool. */
 const IDLE_MS = 5000;
 
+/** A tree of keys. Its values are in base64, so even random ones shrink by a quarter. */
+const KEY_TREE = /\/v1\/kv\/[^?]*\?(?:.*&)?recurse\b/;
+
+const uploads = new WeakMap<AbortSignal, Upload>();
+
+/** See `CliIo.followUpload`. */
+export async function followUpload(signal: AbortSignal): Promise<() => Promise<Sent>> {
+  const upload = new (await import("../http/upload.ts")).Upload();
+  uploads.set(signal, upload);
+  return () => upload.sent();
+}
+
 type Open = (url: URL, options: RequestOptions, answered: (message: IncomingMessage) => void) => ClientRequest;
 
 /**
@@ -22,7 +35,8 @@ type Open = (url: URL, options: RequestOptions, answered: (message: IncomingMess
  * Cross-origin redirects are returned to the caller, because the request may contain a token.
  */
 export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fetch {
-  async function follow(address: string, init: RequestInit, headers: Headers): Promise<LightResponse> {
+  async function follow(address: string, init: RequestInit, headers: Headers, zips = false): Promise<LightResponse> {
+    if (zips) headers.set("accept-encoding", "gzip");
     let url = new URL(address);
     const open = await (url.protocol === "https:" ? (secure ??= openSecure(options)) : openPlain());
     if (RESENDS_FROM_SHARED_POOL) headers.set("connection", "close");
@@ -33,7 +47,9 @@ export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fet
       ...(init.signal ? { signal: init.signal } : {}),
     };
     for (let left = REDIRECTS_MAX; ; left--) {
-      const response = new LightResponse(await send(open, url, settings, init));
+      const message = await send(open, url, settings, init);
+      const isZipped = zips && message.headers["content-encoding"] === "gzip";
+      const response = new LightResponse(message, isZipped ? await unzipped(message) : message);
       const location = response.headers.get("location");
       if (location === null || !REDIRECTS.has(response.status) || !URL.canParse(location, url)) return response;
       const next = new URL(location, url);
@@ -45,8 +61,17 @@ export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fet
   }
   const whole: Fetch = async (url, init = {}) => (await follow(url, init, new Headers(init.headers))).whole();
   const fetch = (url: string, init: RequestInit): Promise<Response> =>
-    follow(url, init, new LightHeaders(init.headers));
+    follow(url, init, new LightHeaders(init.headers), isWorthZipping(url, init));
+  // On one machine, compression would only cost time.
+  const isWorthZipping = (url: string, { method }: RequestInit): boolean =>
+    method === "GET" && options.unixSocket === undefined && !LOOPBACK.test(url) && KEY_TREE.test(url);
   return Object.assign(whole, { light: { fetch, Headers: LightHeaders } });
+}
+
+/** The result fails if the message does. */
+async function unzipped(message: IncomingMessage): Promise<Readable> {
+  const { createGunzip } = process.getBuiltinModule?.("node:zlib") ?? (await import("node:zlib"));
+  return pipeline(message, createGunzip(), () => {});
 }
 
 /** Like `cliFetch`, but checks the certificates now. @throws Error if they are unusable. */
@@ -96,7 +121,9 @@ async function send(open: Open, url: URL, settings: RequestOptions, init: Reques
       request.reusedSocket = false;
     };
     signal?.addEventListener("abort", abort, { once: true });
+    const upload = signal && uploads.get(signal);
     if (body instanceof ReadableStream) Readable.fromWeb(body as never).pipe(request);
+    else if (upload && body instanceof Uint8Array) upload.send(request, body);
     else request.end(body ?? undefined);
   });
 }
@@ -167,10 +194,12 @@ class LightResponse implements Response {
   readonly redirected = false;
   readonly type = "default";
   readonly #message: IncomingMessage;
+  readonly #content: Readable;
   #body: ReadableStream<Uint8Array<ArrayBuffer>> | undefined;
   #whole: Response | undefined;
 
-  constructor(message: IncomingMessage) {
+  constructor(message: IncomingMessage, content: Readable) {
+    this.#content = content;
     this.#message = message;
     this.status = message.statusCode as number;
     this.ok = this.status >= 200 && this.status < 300;
@@ -180,17 +209,17 @@ class LightResponse implements Response {
   get body(): ReadableStream<Uint8Array<ArrayBuffer>> | null {
     if (this.#whole) return this.#whole.body;
     if (this.status === 204 || this.status === 304) return null;
-    return (this.#body ??= Readable.toWeb(this.#message) as unknown as ReadableStream<Uint8Array<ArrayBuffer>>);
+    return (this.#body ??= Readable.toWeb(this.#content) as unknown as ReadableStream<Uint8Array<ArrayBuffer>>);
   }
 
   get bodyUsed(): boolean {
-    return this.#whole?.bodyUsed ?? (this.#message.readableDidRead || this.#message.readableEnded);
+    return this.#whole?.bodyUsed ?? (this.#content.readableDidRead || this.#content.readableEnded);
   }
 
   async text(): Promise<string> {
     if (this.#whole) return this.#whole.text();
     const chunks: Uint8Array[] = [];
-    for await (const chunk of this.#message) chunks.push(chunk as Uint8Array);
+    for await (const chunk of this.#content) chunks.push(chunk as Uint8Array);
     return new TextDecoder().decode(Buffer.concat(chunks));
   }
 

@@ -3,14 +3,13 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, fsyncSync } from "node:fs";
 import { mkdir, open, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionIo, ConnectionSettings } from "../../../src/cli/agent-address-and-token.ts";
 import { resolveConnection } from "../../../src/cli/agent-address-and-token.ts";
 import { systemClock } from "../../../src/client/clock.ts";
 import type { ClientOptions } from "../../../src/client/app-client.ts";
 import { nativeHash } from "../../../src/util/native-hash.ts";
-import { checkedFetch, cliFetch } from "./fetch.ts";
+import { checkedFetch, cliFetch, followUpload } from "./fetch.ts";
 import { readableError } from "../file-error.ts";
 import type {
   ChildExit,
@@ -22,6 +21,7 @@ import type {
   VersionInfo,
 } from "../../../src/cli/io.ts";
 import { drain, exitWith, outputs } from "./command-output.ts";
+import { hasStatusLine, lineEnded, setStatusLine } from "./status-line.ts";
 import { killChild, launchOf } from "../host/launch.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 
@@ -40,7 +40,9 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     stderr: (text) => stderr.write(text),
     endWithReader: () => void stdout.closed.then(() => exitWith(0)),
     isTerminal: (stream) => process[stream].isTTY === true,
+    statusLine: hasStatusLine() ? setStatusLine : undefined,
     drain,
+    followUpload,
     stdin: readStdin,
     async prompt(question, isEnough) {
       if (!process.stdin.isTTY) return null;
@@ -66,6 +68,10 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     now: () => performance.now(),
     wall: () => Date.now(),
     sleep: systemClock.sleep,
+    every(ms, tick) {
+      const timer = setInterval(tick, ms).unref();
+      return () => clearInterval(timer);
+    },
     onSignal(listener) {
       const offs = SIGNALS.map((signal) => {
         const heard = (): void => listener(signal);
@@ -130,6 +136,7 @@ async function askLine(question: string): Promise<string> {
   outputs().stderr.write(`${question} `);
   let typed = "";
   for await (const chunk of process.stdin) if ((typed += String(chunk)).includes("\n")) break;
+  lineEnded();
   return typed;
 }
 
@@ -150,10 +157,25 @@ async function readable<T>(path: string, act: () => Promise<T>): Promise<T> {
 
 async function writeWhole(path: string, content: Uint8Array | ReadableStream<Uint8Array>, mode = 0o666): Promise<void> {
   const temporary = join(dirname(path), `.${process.pid}-${Date.now()}.tmp`);
+  let sourceError: unknown;
+  async function* source(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
+    const reader = stream.getReader();
+    try {
+      for (;;) {
+        const { done, value } = await reader.read().catch((error: unknown) => {
+          throw (sourceError = error);
+        });
+        if (done) return;
+        yield value;
+      }
+    } finally {
+      reader.cancel().catch(() => {});
+    }
+  }
   try {
     await readable(path, async () => {
       if (content instanceof Uint8Array) await writeFile(temporary, content, { mode });
-      else await pipeline(Readable.fromWeb(content as never), createWriteStream(temporary, { mode }));
+      else await pipeline(source(content), createWriteStream(temporary, { mode }));
       const file = await open(temporary, "r+");
       // Under Yarn's Plug'n'Play, a file handle has no `sync`.
       fsyncSync(file.fd);
@@ -163,7 +185,8 @@ async function writeWhole(path: string, content: Uint8Array | ReadableStream<Uin
   } catch (error) {
     // This fails too if the folder cannot be used, and its error would show the path.
     await rm(temporary, { force: true }).catch(() => {});
-    throw error;
+    // A failure of the stream is not the file's.
+    throw sourceError ?? error;
   }
 }
 

@@ -4,7 +4,6 @@ import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { CliError, type Command, type Invocation } from "../command.ts";
-import { readTree } from "../kv-tree.ts";
 import { printableLine } from "../escape-control-characters.ts";
 import { wideColumns } from "../table.ts";
 
@@ -71,6 +70,7 @@ export function withoutSlash(key: string): string {
 
 async function printTree(call: Invocation, prefix: string): Promise<void> {
   const base64 = call.flags.bool("base64");
+  const { readTree } = await import("../kv-tree.ts");
   let isFirst = true;
   for await (const entries of readTree(call, prefix))
     for (const entry of entries) {

@@ -4,6 +4,7 @@ import { decodeBase64 } from "../../util/base64.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts";
+import { during, Transfer } from "../transfer.ts";
 import { warnOfExpiring } from "./kv-export.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
@@ -47,13 +48,17 @@ Only keys, flags and values are imported. Other fields cause a warning.
     const [operand] = call.args;
     if (operand === undefined || operand === "") throw new CliError("Error! Missing DATA argument");
     const entries = parseExport(await readTextOperand(call, operand), await missingAtHint(call, operand));
-    const { kv } = await call.client();
+    const { kv, transport } = await call.client();
     const permanent = entries.filter(({ isExpiring }) => !isExpiring);
-    for (const { key, flags, value } of permanent) {
-      const under = underPrefix(call.flags.string("prefix"), key);
-      await kv.put(under, value, { flags });
-      call.printRow(`Imported: ${under}`);
-    }
+    // Keys count too, so that empty values show progress.
+    const totalBytes = permanent.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    await during(new Transfer(call.io, transport, "Importing", totalBytes), async (transfer) => {
+      for (const { key, flags, value } of permanent) {
+        const under = underPrefix(call.flags.string("prefix"), key);
+        await transfer.send(key.length + value.length, (signal) => kv.put(under, value, { flags, signal }));
+        call.printRow(`Imported: ${under}`);
+      }
+    });
     warnOfExpiring(call, entries.length - permanent.length);
     warnOfIgnored(call, permanent);
     return 0;

@@ -3,7 +3,7 @@ import type { JoinPreview } from "../../types/join-preview.ts";
 import { CliError, type Command } from "../command.ts";
 import { confirm, yesFlag } from "../confirm.ts";
 import { attempt, errorText } from "../error-text.ts";
-import { verifying } from "../snapshot-file.ts";
+import { receiveSnapshot, verifying } from "../snapshot-file.ts";
 
 const PATH = "operator/primary/follow";
 
@@ -30,7 +30,8 @@ It needs acl = "write".
   http: true,
   async run(call) {
     const { flags, io } = call;
-    const { transport, snapshot } = await call.client();
+    const client = await call.client();
+    const { transport } = client;
     const { value } = await attempt("Failed to compare with the primary", () => transport.read<JoinPreview>(PATH));
     const { Datacenter, PrimaryDatacenter, Lost, LostCount, Digest } = value;
     if (Datacenter === PrimaryDatacenter)
@@ -52,7 +53,9 @@ It needs acl = "write".
     if ((await io.stat(file)) !== null) throw new CliError(`${file} exists already. Name a new file with -save.`);
     await confirm(call, `Save a snapshot to ${file}, and go on?`);
     try {
-      await io.writeFile(file, (await snapshot.save()).value.pipeThrough(verifying(() => {})), 0o600);
+      await receiveSnapshot(call, client, {}, (value) =>
+        io.writeFile(file, value.pipeThrough(verifying(() => {})), 0o600),
+      );
     } catch (error) {
       throw new CliError(`Failed to save the snapshot, so nothing was changed: ${errorText(error)}`, { cause: error });
     }

@@ -9,7 +9,14 @@ import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { accessText, previewAccess, protectionOf, restoreFile } from "../restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../restore-warning.ts";
-import { openSnapshot, recordsOf, restoreErrorText, verifying, warnLeftOut } from "../snapshot-file.ts";
+import {
+  openSnapshot,
+  receiveSnapshot,
+  recordsOf,
+  restoreErrorText,
+  verifying,
+  warnLeftOut,
+} from "../snapshot-file.ts";
 import { isPlace, localPath, writePlace } from "../snapshot-url.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
 
@@ -64,11 +71,7 @@ and keeps its Connect CA and peerings:
     const client = await call.client();
     const file = await fileName(call, client, localPath(call.operand("FILE")));
     let meta: SnapshotMeta | null = null;
-    try {
-      const value =
-        format === "consul"
-          ? new Blob([(await (await call.features.consulSnapshots()).save(call)) as BlobPart]).stream()
-          : (await client.snapshot.save(call.reads)).value;
+    const write = async (value: ReadableStream<Uint8Array>): Promise<void> => {
       const checked = value.pipeThrough(
         verifying((found) => {
           meta = found;
@@ -76,6 +79,11 @@ and keeps its Connect CA and peerings:
       );
       if (isPlace(file)) await writePlace(call.io, file, checked);
       else await call.io.writeFile(file, checked, 0o600);
+    };
+    try {
+      if (format === "consul")
+        await write(new Blob([(await (await call.features.consulSnapshots()).save(call)) as BlobPart]).stream());
+      else await receiveSnapshot(call, client, call.reads, write);
     } catch (error) {
       throw new CliError(`Error saving snapshot: ${errorText(error)}`, { cause: error });
     }

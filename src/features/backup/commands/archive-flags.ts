@@ -1,6 +1,7 @@
 // The flags that select an archive, and opening it.
 import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
+import { withProgress } from "../../../cli/progress.ts";
 import { shownUrl } from "../../../config/backup.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
@@ -32,6 +33,17 @@ export interface OpenArchive {
   readonly claim: Claim | undefined;
   /** Why there is no status. */
   readonly unasked: string;
+  /** As `ArchiveAccess.receivedBytes`. */
+  readonly receivedBytes: (() => number) | undefined;
+}
+
+/** Runs work that reads the archive, and shows how much of it has arrived. How much it needs is not known before. */
+export function whileReading<T>(
+  { io }: Invocation,
+  { receivedBytes }: OpenArchive,
+  work: () => Promise<T>,
+): Promise<T> {
+  return withProgress(io, () => ({ label: "Reading the backup", bytes: receivedBytes?.() }), work);
 }
 
 /** With a URL, the archive can be read without the agent. */
@@ -71,7 +83,11 @@ export async function openArchive(
     flags.string("key-file") || (io.env.PROCONSUL_BACKUP_KEY_FILE ?? ""),
   );
   const loaded = await import("../archive/archive-and-encryption.ts");
-  const opened = { archive: new loaded.Archive(access, name), timeline: flags.string("timeline") };
+  const opened = {
+    archive: new loaded.Archive(access, name),
+    timeline: flags.string("timeline"),
+    receivedBytes: access.receivedBytes,
+  };
   // The agent's own backups say nothing about those of the named datacenter.
   if (status !== null && status.Datacenter !== name && flags.string("datacenter") !== "")
     return { ...opened, status: null, claim: undefined, unasked: `the agent is in ${status.Datacenter}` };

@@ -5,7 +5,7 @@ import { localTime, parseLocalMoment } from "../../../cli/moment.ts";
 import { isFrozen } from "../../../state/commands/source-of-truth-fence.ts";
 import { asDamage } from "../archive/format.ts";
 import { replay, type Replayed } from "../archive/rebuild-at-moment.ts";
-import type { OpenArchive } from "./archive-flags.ts";
+import { type OpenArchive, whileReading } from "./archive-flags.ts";
 import { printEnd } from "./proof-report.ts";
 
 /** The servers' clocks may be this far ahead of this machine's. */
@@ -18,7 +18,7 @@ export async function replayAsked(call: Invocation, opened: OpenArchive): Promis
   // A mistyped date or zone would otherwise select the newest state, including the damage that is to be undone.
   if (at !== undefined && "atMs" in at && at.atMs > call.io.wall() + SKEW_MS)
     throw new CliError(`${localTime(at.atMs)} is in the future. For the newest state, leave out -at.`);
-  const replayed = await replay(archive, { timeline, at, claim }).catch(withAdvice);
+  const replayed = await whileReading(call, opened, () => replay(archive, { timeline, at, claim })).catch(withAdvice);
   const { store, atMs, gapUntil, survey } = replayed;
   const { kvEntries, serviceInstances } = store.usage().value;
   const whose = claim?.timeline === replayed.timeline ? " (this datacenter's own)" : "";
@@ -46,8 +46,9 @@ export async function replayAsked(call: Invocation, opened: OpenArchive): Promis
 }
 
 /** Compares the state hash, which may advance the store. @throws CliError if it differs. */
-export async function confirmHash(call: Invocation, replayed: Replayed): Promise<void> {
-  if (await replayed.confirm().catch(withAdvice)) call.print("The state hash is the one the servers had.");
+export async function confirmHash(call: Invocation, opened: OpenArchive, replayed: Replayed): Promise<void> {
+  if (await whileReading(call, opened, () => replayed.confirm()).catch(withAdvice))
+    call.print("The state hash is the one the servers had.");
   else call.warn("The checksums are right, but the archive has no state hash for its last entries.");
 }
 

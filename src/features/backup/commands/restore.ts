@@ -41,7 +41,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const source = isCopy ? ` with the backup of ${archive.datacenter}` : "";
   const reached = `index ${replayed.store.lastIndex} of timeline ${replayed.timeline}, written ${localTime(replayed.atMs)}`;
   const view = replayed.store.snapshot();
-  await confirmHash(call, replayed);
+  await confirmHash(call, opened, replayed);
   const protection = await protectionOf(call, client);
   const access =
     protection === "protected" ? await previewAccess(call, client, protection, await accessIn(view)) : null;

@@ -7,7 +7,7 @@ import { holeInNewest } from "../archive/chain-runs.ts";
 import { canReplay, proveNew, recordProof, verify } from "../archive/proof.ts";
 import { chainOf, type Run, type Survey, survey } from "../archive/list-contents.ts";
 import { selectRuns } from "../archive/timelines.ts";
-import { openArchive } from "./archive-flags.ts";
+import { openArchive, whileReading } from "./archive-flags.ts";
 import { checkEnds } from "./proof-report.ts";
 import { confirmHash, replayAsked } from "./replay.ts";
 
@@ -17,15 +17,17 @@ export async function verifyBackups(call: Invocation): Promise<number> {
   if (flags.has("at") && flags.bool("unproven")) throw new UsageError("-at and -unproven cannot be used together");
   const opened = await openArchive(call, call.args[0], undefined, flags.bool("unproven") ? false : undefined);
   if (flags.has("at")) {
-    await confirmHash(call, await replayAsked(call, opened));
+    await confirmHash(call, opened, await replayAsked(call, opened));
     return 0;
   }
   const { archive, timeline } = opened;
-  const found = await survey(archive);
-  const runs = selectRuns(archive, found, timeline);
-  const failures = flags.bool("unproven")
-    ? await verifyNew(call, archive, found, runs)
-    : [...(await verifyAll(call, archive, found, runs)), ...(await checkEnds(call, opened, found, runs))];
+  const failures = await whileReading(call, opened, async () => {
+    const found = await survey(archive);
+    const runs = selectRuns(archive, found, timeline);
+    return flags.bool("unproven")
+      ? await verifyNew(call, archive, found, runs)
+      : [...(await verifyAll(call, archive, found, runs)), ...(await checkEnds(call, opened, found, runs))];
+  });
   for (const failure of new Set(failures)) call.warn(failure);
   return failures.length === 0 ? 0 : 1;
 }

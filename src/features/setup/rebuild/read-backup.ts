@@ -56,12 +56,20 @@ async function fromArchive(
   if (backup === null)
     throw new UsageError("The recovery file names no continuous backup: pass -snapshot=FILE, or -from=URL");
   if (call.io.archive === undefined) throw new CliError("This runtime cannot read an archive");
-  const archive = new Archive(await call.io.archive(backup.settings.to, "", backup.keys), datacenter);
+  const access = await call.io.archive(backup.settings.to, "", backup.keys);
+  const archive = new Archive(access, datacenter);
   const timeline = call.flags.string("timeline");
-  const opened = { archive, timeline, status: null, claim: undefined, unasked: "a rebuild reads only the archive" };
+  const opened = {
+    archive,
+    timeline,
+    status: null,
+    claim: undefined,
+    unasked: "a rebuild reads only the archive",
+    receivedBytes: access.receivedBytes,
+  };
   const replayed = await replayAsked(call, opened);
   const view = replayed.store.snapshot();
-  await confirmHash(call, replayed);
+  await confirmHash(call, opened, replayed);
   // Comparing the hash may have taken the store past the moment.
   const store = replayed.store.lastIndex === view.index ? replayed.store : storeOf(stateToRestore(view, view.index));
   return { store, index: await indexAfterRestore(archive, replayed.survey, view.index) };

@@ -1,0 +1,195 @@
+// Much data on its way between a command and its agent. A transfer may take any time while it moves. When it does not,
+// the agent is asked whether it lives, because it may be waiting for a slow link or disk of its own.
+import { reason } from "../client/call-fetch.ts";
+import { ClientError, MAY_HAVE_HAPPENED, type Transport } from "../client/transport.ts";
+import { LOWEST_BYTES_PER_MS, UNSEEN_BYTES_PER_MS } from "../rpc/link/link.ts";
+import { CliError } from "./cli-error.ts";
+import type { CliIo, Sent } from "./io.ts";
+import { type Progress, showProgress, sizeText, timeText } from "./progress.ts";
+
+const LOOK_MS = 250;
+/** A longer gap between two looks means that this process was suspended, which is not the agent's silence. */
+const GAP_MS_MAX = 2000;
+/** A silent agent is asked this often whether it lives. */
+const PING_MS = 15_000;
+/** The limit for an agent that does not answer that either. */
+const DEAD_MS = 60_000;
+/** The limit for one that does. */
+const STUCK_MS = 15 * 60_000;
+/** How much of an upload may wait in sockets, tunnels and proxies, with the pings behind it. */
+const HIDDEN_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The requests that move one payload, one after the other. It shows their progress until `end`. */
+export class Transfer {
+  readonly #io: CliIo;
+  readonly #transport: Transport;
+  readonly #label: string;
+  readonly #totalBytes: number | undefined;
+  readonly #stops: (() => void)[];
+  readonly #pings = new AbortController();
+  /** What has been received, or sent and answered. */
+  #bytes = 0;
+  #request = new AbortController();
+  #upload: { readonly size: number; readonly look: (() => Promise<Sent>) | undefined; sent: Sent } | null = null;
+  #isLooking = false;
+  /** Null while the command does not wait for the agent, as behind a slow reader of its output. */
+  #fail: ((error: Error) => void) | null = null;
+  #lookedMs: number;
+  #stillMs = 0;
+  #silentMs = 0;
+  #unpingedMs = 0;
+
+  /** @param label says what the command does, such as "Saving the snapshot" */
+  constructor(io: CliIo, transport: Transport, label: string, totalBytes?: number) {
+    this.#io = io;
+    this.#transport = transport;
+    this.#label = label;
+    this.#totalBytes = totalBytes;
+    this.#lookedMs = io.now();
+    this.#stops = [showProgress(io, () => this.#progress()), io.every?.(LOOK_MS, () => this.#look()) ?? (() => {})];
+  }
+
+  /** Makes a request without a body, with the signal that it is given. @throws CliError if it stalls */
+  ask<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#request = new AbortController();
+    return this.#wait(request(this.#request.signal));
+  }
+
+  /** The same for a request with a body of `size` bytes. */
+  async send<T>(size: number, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { signal } = (this.#request = new AbortController());
+    this.#upload = { size, look: await this.#io.followUpload?.(signal), sent: { bytes: 0, isConfirmed: true } };
+    try {
+      const result = await this.#wait(request(signal));
+      this.#bytes += size;
+      return result;
+    } finally {
+      this.#upload = null;
+    }
+  }
+
+  /** Passes on the body of the last reply, and ends with it. It fails with a CliError that names the agent. */
+  receive(body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
+    const reader = body.getReader();
+    const pull = async (stream: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      const { done, value } = await this.#wait(reader.read()).catch((error: unknown) => {
+        this.end();
+        throw this.#request.signal.aborted ? error : this.#brokenOff(error);
+      });
+      if (done) {
+        this.end();
+        return stream.close();
+      }
+      this.#bytes += value.length;
+      stream.enqueue(value);
+    };
+    const cancel = (why: unknown): Promise<void> => {
+      this.end();
+      return reader.cancel(why);
+    };
+    return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
+  }
+
+  /** Erases the line. It may be called twice. */
+  end(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#pings.abort();
+  }
+
+  get #agent(): string {
+    // Without the user and password that the address may hold.
+    return `the agent at ${new URL(this.#transport.identity({}).base).host}`;
+  }
+
+  get #movedBytes(): number {
+    return this.#bytes + (this.#upload?.sent.bytes ?? 0);
+  }
+
+  #brokenOff(cause: unknown): CliError {
+    const why = /^(?:aborted|terminated)$|ECONNRESET/.test(reason(cause)) ? "the connection was closed" : reason(cause);
+    return new CliError(`${this.#agent} broke off after ${sizeText(this.#bytes)}: ${why}`, { cause });
+  }
+
+  #progress(): Progress | null {
+    if (this.#fail === null && this.#stillMs >= GAP_MS_MAX) return null;
+    const bytes = this.#movedBytes;
+    if (bytes === 0 || bytes === this.#totalBytes) return { label: `${this.#label}: waiting for the agent` };
+    const isUpperBound = this.#upload?.sent.isConfirmed === false && this.#bytes === 0;
+    return { label: this.#label, bytes, totalBytes: this.#totalBytes, isUpperBound };
+  }
+
+  #wait<T>(promise: Promise<T>): Promise<T> {
+    this.#moved();
+    return new Promise<T>((resolve, reject) => {
+      this.#fail = reject;
+      promise.then(resolve, reject);
+    }).finally(() => (this.#fail = null));
+  }
+
+  #moved(): void {
+    this.#stillMs = this.#silentMs = this.#unpingedMs = 0;
+  }
+
+  #look(): void {
+    const nowMs = this.#io.now();
+    const passedMs = Math.min(nowMs - this.#lookedMs, GAP_MS_MAX);
+    this.#lookedMs = nowMs;
+    this.#stillMs += passedMs;
+    if (this.#fail === null) return;
+    this.#silentMs += passedMs;
+    this.#unpingedMs += passedMs;
+    void this.#lookAtUpload();
+    const fault = this.#fault();
+    if (fault !== null) {
+      const error = new CliError(fault + (this.#upload === null ? "" : MAY_HAVE_HAPPENED));
+      this.#fail(error);
+      this.#request.abort(error);
+    } else if (this.#unpingedMs >= PING_MS) void this.#ping();
+  }
+
+  /** Why the transfer must end, or null. */
+  #fault(): string | null {
+    const upload = this.#upload;
+    const sentBytes = upload === null ? 0 : upload.look === undefined ? upload.size : upload.sent.bytes;
+    const hiddenBytes = Math.min(sentBytes, HIDDEN_BYTES_MAX);
+    // An agent that has the whole upload may be passing all of it on.
+    const heldBytes = sentBytes === upload?.size ? sentBytes : hiddenBytes;
+    const isDead = this.#silentMs >= DEAD_MS + hiddenBytes / UNSEEN_BYTES_PER_MS;
+    if (!isDead && this.#stillMs < STUCK_MS + heldBytes / LOWEST_BYTES_PER_MS) return null;
+    const what = isDead
+      ? `has not answered for ${timeText(this.#silentMs)}`
+      : `runs, but the transfer has not moved for ${timeText(this.#stillMs)}`;
+    return `${this.#agent} ${what}, after ${sizeText(this.#movedBytes)}`;
+  }
+
+  async #lookAtUpload(): Promise<void> {
+    const upload = this.#upload;
+    if (upload?.look === undefined || this.#isLooking || upload.sent.bytes === upload.size) return;
+    this.#isLooking = true;
+    const sent = await upload.look();
+    this.#isLooking = false;
+    if (sent.bytes <= upload.sent.bytes) return;
+    upload.sent = sent;
+    this.#moved();
+  }
+
+  /** Any status shows that the agent lives. The route needs no server and no token. */
+  async #ping(): Promise<void> {
+    this.#unpingedMs = 0;
+    try {
+      await this.#transport.ask({ method: "GET", path: "agent/version", options: { signal: this.#pings.signal } });
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.status === 0) return;
+    }
+    this.#silentMs = 0;
+  }
+}
+
+/** Runs `work` with a transfer, and ends that. */
+export async function during<T>(transfer: Transfer, work: (transfer: Transfer) => Promise<T>): Promise<T> {
+  try {
+    return await work(transfer);
+  } finally {
+    transfer.end();
+  }
+}
