@@ -106,7 +106,9 @@ export class Transfer {
   }
 
   #brokenOff(cause: unknown): CliError {
-    const why = /^(?:aborted|terminated)$|ECONNRESET/.test(reason(cause)) ? "the connection was closed" : reason(cause);
+    const why = /^(?:aborted|terminated)$|ECONNRESET/.test(reason(cause))
+      ? "the connection was closed or lost"
+      : reason(cause);
     return new CliError(`${this.#agent} broke off after ${sizeText(this.#bytes)}: ${why}`, { cause });
   }
 

@@ -53,7 +53,7 @@ class HttpConfigRows {
   useCache: Row<boolean> = bool("http_config.use_cache", { default: true, shown });
   /** The largest request header. 0 means the built-in limit. */
   headerBytesMax: Row<number> = int("http_config.max_header_bytes", { default: 0, shown: "HTTPMaxHeaderBytes" });
-  /** The time allowed to send a whole request. */
+  /** How long the body of a request may stall, or lag behind 16 kbit/s. */
   readTimeoutMs: Row<number> = duration("http_config.read_timeout", { default: "15m", shown, map: atLeast(1000) });
   /** The time allowed to send a request's header. */
   readHeaderTimeoutMs: Row<number> = duration("http_config.read_header_timeout", {
@@ -61,7 +61,7 @@ class HttpConfigRows {
     shown,
     map: atLeast(1000),
   });
-  /** The time allowed to read a reply once it is ready. Default: no limit. */
+  /** The time allowed to read a reply once it is ready. By default, only a snapshot or a long list ends, after it has stalled for 15 minutes. */
   writeTimeoutMs: Row<number> = duration("http_config.write_timeout", { shown, map: atLeast(1000) });
   /** How long an idle connection stays open. */
   idleTimeoutMs: Row<number> = duration("http_config.idle_timeout", { default: "120s", shown, map: atLeast(10_000) });

@@ -8,7 +8,7 @@ import { ArchiveDamaged, asDamage, type Position } from "../archive/format.ts";
 import { holesIn } from "../archive/chain-runs.ts";
 import { chainOf, endOf, type Run, runsOf, type Survey, survey } from "../archive/list-contents.ts";
 import { selectRuns } from "../archive/timelines.ts";
-import { openArchive } from "./archive-flags.ts";
+import { openArchive, whileReading } from "./archive-flags.ts";
 import { checkEnds } from "./proof-report.ts";
 
 /** A snapshot, and the runs that build on it. */
@@ -26,13 +26,13 @@ interface Period {
 export async function listBackups(call: Invocation): Promise<number> {
   const opened = await openArchive(call, call.args[0]);
   const { archive, timeline, status } = opened;
-  const found = await survey(archive);
+  const found = await whileReading(call, opened, () => survey(archive));
   const damage = found.problems.map(({ error }) => error.message);
   const runs = selectRuns(archive, found, timeline);
   const origins = new Map(runs.map(({ record }) => [record.timeline, record.origin]));
   const sections: string[] = [];
   for (const [id, origin] of origins) {
-    const periods = await periodsOf(archive, found, id, damage);
+    const periods = await whileReading(call, opened, () => periodsOf(archive, found, id, damage));
     const gaps = periods.slice(1).flatMap(({ first }, at) => {
       const from = (periods[at] as Period).end;
       const to = first.record.start;
