@@ -46,7 +46,7 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
       : { agent: new HttpAgent({ ...NO_RUNTIME_PROXY, keepAlive, maxFreeSockets: IDLE_MAX }) };
   let reused: RequestOptions | undefined;
   let single: RequestOptions | undefined;
-  return async ({ method, target, body }, token, signal) => {
+  return async ({ method, target, body }, token, signal, progress) => {
     const headers = token === "" ? {} : { "x-consul-token": token };
     const resends = RESENDS_ON_BROKEN_CONNECTION || RESENDS_FROM_SHARED_POOL;
     const connection = resends && method !== "GET" ? (single ??= connect(false)) : (reused ??= connect(true));
@@ -58,13 +58,16 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
         path: target,
         headers,
         body,
+        taken: progress?.sent,
         signal,
       });
-      const bytes = await unlessAborted(readReply(reply), signal);
+      const bytes = await unlessAborted(readReply(reply, Infinity, progress?.received), signal);
       return { status: reply.statusCode as number, headers: headersOf(reply), body: bytes };
     } catch (error) {
       signal.throwIfAborted();
       const { code, message } = error as NodeJS.ErrnoException;
+      // That is all that `node:http` says of a reply that was cut short.
+      if (message === "aborted") throw new Error("the connection was closed or lost", { cause: error });
       throw NOT_CONNECTED.has(code) ? new OperationalError("unreachable", message || String(code)) : error;
     }
   };

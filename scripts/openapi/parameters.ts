@@ -144,6 +144,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     "dry-run": [BOOLEAN, "Only reports what stands in the way of the step."],
     force: [BOOLEAN, "Takes the step despite its Obstacles."],
     ignore: [STRING, "The names of the Checks to override, separated by commas."],
+    "no-refresh": [BOOLEAN, "Reads no new snapshot of Consul for the status."],
     timeout: [DURATION_TEXT, "How long writes may be held, from 1s to 2m. Default: 15s."],
   },
   "/v1/operator/primary/follow": { digest: [STRING, "The Digest of the preview that you accept."] },

@@ -63,6 +63,16 @@ export interface MigrationStatus extends Pick<Migration, "Phase" | "Epoch" | "Co
   StrayWrites: string[];
   /** The records that only Consul can hold. */
   LeftOut: string[];
+  /** The snapshot that is on its way between the leader and Consul. Absent if there is none. */
+  Transfer?: MigrationTransfer;
+}
+
+/** The progress of a snapshot. */
+export interface MigrationTransfer {
+  /** How much has arrived from Consul, or has been handed to the network for it. */
+  Bytes: number;
+  /** The size of a snapshot for Consul. Absent for one from Consul. */
+  TotalBytes?: number;
 }
 
 /** The reply to a step. */

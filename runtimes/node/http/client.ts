@@ -9,18 +9,21 @@ import { trustedPool } from "../tls/outside-connections.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
 import { NO_RUNTIME_PROXY } from "../checks/proxy-environment.ts";
+import { writeInSlices } from "./upload.ts";
 
 /** A request. Without `url`, it is plain HTTP to `socketPath`, or to `host` and `port`. */
 export interface HttpCall extends RequestOptions {
   url?: URL;
   body?: string | Uint8Array | undefined;
+  /** Called with the size of each piece of the body that the system has taken. */
+  taken?: ((bytes: number) => void) | undefined;
   /** Opens a connection of its own for an `https:` URL. Otherwise `agent` must verify the server and use any proxy. */
   tls?: ConnectionOptions;
   proxy?: URL | null;
 }
 
 /** Resolves when the reply's headers have arrived. */
-export async function httpCall({ body, ...call }: HttpCall): Promise<IncomingMessage> {
+export async function httpCall({ body, taken, ...call }: HttpCall): Promise<IncomingMessage> {
   const { signal } = call;
   signal?.throwIfAborted();
   // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
@@ -31,7 +34,8 @@ export async function httpCall({ body, ...call }: HttpCall): Promise<IncomingMes
       // There may be several errors, some after the headers. The body's reader hears if the reply is cut short.
       sent.on("error", reject).once("response", (reply) => resolve(reply.on("error", () => {})));
       if (call.socketPath === undefined) sent.once("socket", keepAlive);
-      sent.end(body);
+      if (taken !== undefined && body instanceof Uint8Array) writeInSlices(sent, body, taken);
+      else sent.end(body);
     };
     // On a reused connection, Deno aborts the request without emitting an error.
     aborted = () => reject(signal?.reason);
@@ -52,12 +56,17 @@ function open({ url, tls, proxy, ...options }: HttpCall): ClientRequest | Promis
 }
 
 /** Reads a whole reply. @throws Error if it is cut short or too large. */
-export async function readReply(reply: IncomingMessage, bytesMax: number = Infinity): Promise<Uint8Array> {
+export async function readReply(
+  reply: IncomingMessage,
+  bytesMax: number = Infinity,
+  arrived?: (bytes: number) => void,
+): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of reply as AsyncIterable<Uint8Array>) {
     if ((bytes += chunk.length) > bytesMax) throw new Error("the reply is too large");
     chunks.push(chunk);
+    arrived?.(chunk.length);
   }
   return concat(chunks);
 }

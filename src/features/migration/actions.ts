@@ -20,7 +20,7 @@ const serverOf = async (agent: Agent): Promise<MigrationServer> =>
   (await migrationOf(agent).load()).server as MigrationServer;
 
 /** Reports the phase and the progress. */
-export const migrationStatus: AgentAction<null, MigrationStatus> = {
+export const migrationStatus: AgentAction<{ refreshes: boolean } | null, MigrationStatus> = {
   kind: "action",
   at: "leader",
   isWrite: false,
@@ -39,7 +39,7 @@ export const migrationStatus: AgentAction<null, MigrationStatus> = {
       LeftOut: status.LeftOut.map(hide),
     };
   },
-  run: async (agent) => (await serverOf(agent)).status(),
+  run: async (agent, args) => (await serverOf(agent)).status(args?.refreshes !== false),
 };
 
 /** Takes a step. It can replace all data and tokens on either side. */

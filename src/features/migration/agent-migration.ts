@@ -52,7 +52,8 @@ export interface FrontRequest<T> extends Origin, Pick<QueryOptions, "onGone"> {
 
 /** What src/features/migration/live does on a server. */
 export interface MigrationServer {
-  status(): Promise<MigrationStatus>;
+  /** @param refreshes whether to read a new snapshot if the last one is old. The default is true. */
+  status(refreshes?: boolean): Promise<MigrationStatus>;
   step(args: StepArgs): Promise<MigrationOutcome>;
   /** Both return null if the request had no effect and the store should be asked. */
   read(call: ConsulCall, asker: string): Promise<ConsulReply | null>;

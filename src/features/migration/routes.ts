@@ -23,9 +23,9 @@ export const migrationRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/operator/migration",
-    params: [],
+    params: ["no-refresh"],
     summary: "Reports the status of the migration from Consul; not in Consul",
-    handle: (c) => c.replyOf(migrationStatus, null),
+    handle: (c) => c.replyOf(migrationStatus, isOn(c, "no-refresh") ? { refreshes: false } : null),
   },
   ...MIGRATION_STEPS.map((step): RouteRow => ({
     method: "PUT",

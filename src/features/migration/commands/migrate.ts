@@ -4,6 +4,7 @@ import { failed } from "../../../cli/error-text.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { columns } from "../../../cli/table.ts";
 import type { MigrationOutcome, MigrationPhase, MigrationStatus, MigrationStep } from "../../../types/migration.ts";
+import { duringStep } from "./step-progress.ts";
 
 const PHASES: Record<MigrationPhase, string> = {
   none: 'no migration has started. Begin with "proconsul migrate check".',
@@ -96,8 +97,10 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): Comma
       const dryRun = flags.bool("dry-run");
       const ignore = flags.strings("ignore").flatMap((names) => names.split(","));
       const options = { dryRun, force: flags.bool("force"), ignore, timeout: holds ? flags.string("timeout") : "" };
-      const { operator } = await call.client();
-      const outcome = await operator.migrate(step, options).catch(failed(`Error in migrate ${step}`));
+      const { operator, transport } = await call.client();
+      const outcome = await duringStep(call.io, transport, () => operator.migrate(step, options)).catch(
+        failed(`Error in migrate ${step}`),
+      );
       if (!dryRun) call.print(outcomeText(outcome));
       call.print(statusText(outcome, flags.bool("show")));
       if (!dryRun) return 0;

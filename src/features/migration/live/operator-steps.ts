@@ -95,6 +95,8 @@ export class Step {
   obstacles: Obstacle[] = [];
   heldMs = 0;
   #settings: SettingDifference[] = [];
+  /** How long the step's first snapshot took to arrive and to be read. */
+  #surveyMs = 0;
   readonly #host: StepHost;
   readonly #task: Task;
   readonly #args: StepArgs;
@@ -115,7 +117,9 @@ export class Step {
     if (!ALLOWED_IN[step].includes(Phase)) throw refusal(`"${step}" needs the phase ${ALLOWED_IN[step].join(" or ")}`);
     if (step === "finish") return this.#finish();
     this.#settings = await checkSettings(task);
+    const startedMs = task.agent.timers.now;
     const survey = await this.#host.survey(task);
+    this.#surveyMs = task.agent.timers.now - startedMs;
     if (step === "copy") return Phase === "none" || Phase === "done" ? this.#start(survey) : this.#refresh(survey);
     return step === "front" ? this.#front(survey) : step === "switch" ? this.#switch(survey) : this.#back(survey);
   }
@@ -329,7 +333,10 @@ export class Step {
       await release(task).catch(() => {});
       if (task.record.Phase === GOALS[this.#args.step]) return;
       if (timers.now - startedMs < this.#args.holdMs) throw error;
-      throw refusal("writes were held for longer than -timeout allows");
+      // The way back moves a snapshot twice.
+      const isSlow = 2 * this.#surveyMs > this.#args.holdMs;
+      const cause = isSlow ? `. One snapshot from Consul takes ${Math.round(this.#surveyMs / 1000)} s` : "";
+      throw refusal(`writes were held for longer than -timeout allows${cause}`);
     } finally {
       this.#host.relay.resume();
       this.heldMs = Math.round(timers.now - startedMs);

@@ -108,11 +108,11 @@ export class ServerMigration implements MigrationServer, StepHost {
     return reply;
   }
 
-  async status(): Promise<MigrationStatus> {
+  async status(refreshes = true): Promise<MigrationStatus> {
     const { server, timers } = this.#agent;
     const isOld = this.#isActive && timers.now - this.#leading.surveyedAtMs > STATUS_AGE_MS;
     // A refresh would wait for the end of a step.
-    if (isOld && this.#runningSteps === 0) await this.#refresh();
+    if (refreshes && isOld && this.#runningSteps === 0) await this.#refresh();
     return server.reads.confirmed(() => this.#status(this.#leading));
   }
 
@@ -162,6 +162,7 @@ export class ServerMigration implements MigrationServer, StepHost {
   #status({ findings, error, members }: MigrationLeader): MigrationStatus {
     const { platform, lan } = this.#agent;
     const { Phase, Epoch, ConsulIndex, CopiedAtMs } = recordOf(this.#agent);
+    const Transfer = this.#link.transfer;
     return {
       Phase,
       Epoch,
@@ -174,6 +175,7 @@ export class ServerMigration implements MigrationServer, StepHost {
       Unmoved: findings.unmoved,
       StrayWrites: findings.strayWrites.slice(0, STRAYS_SHOWN),
       LeftOut: findings.leftOut,
+      ...(Transfer && { Transfer }),
     };
   }
 

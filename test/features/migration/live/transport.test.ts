@@ -27,7 +27,7 @@ test("a migration sends each request to Consul once, and treats a truncated repl
   try {
     assert.equal((await send("/a%2Fb?x=%20")).status, 307);
     await assert.rejects(send("/drop"), (error: { code?: string }) => error.code !== "unreachable");
-    await assert.rejects(send("/half"));
+    await assert.rejects(send("/half"), /the connection was closed or lost/);
     assert.deepEqual(seen, ["/a%2Fb?x=%20", "/drop", "/half"]);
   } finally {
     for (const socket of sockets) socket.destroy();
