@@ -6,5 +6,5 @@ import { HUNG_MS } from "../../support/eventually.ts";
 import { skipWithoutLinks } from "./links.ts";
 import { CASES } from "./rows.ts";
 
-const skip = skipWithoutLinks();
-for (const { title, run } of CASES) test(title, { skip, timeout: HUNG_MS }, run);
+const noLinks = skipWithoutLinks();
+for (const { title, skip, run } of CASES) test(title, { skip: noLinks || (skip?.() ?? false), timeout: HUNG_MS }, run);

@@ -5,9 +5,10 @@ import { FEDERATION_ROWS } from "./federation-rows.ts";
 import { inScene, nameOf, SETUPS } from "./scene.ts";
 import { SNAPSHOT_ROWS } from "./snapshot-rows.ts";
 
-export const CASES = [...DATACENTER_ROWS, ...FEDERATION_ROWS, ...SNAPSHOT_ROWS, ...DOCTOR_ROWS].flatMap(
-  ({ title, setups = SETUPS, play }) =>
-    setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, run: () => inScene(setup, play) })),
+const ROWS = [DATACENTER_ROWS, DOCTOR_ROWS, FEDERATION_ROWS, SNAPSHOT_ROWS].flat();
+
+export const CASES = ROWS.flatMap(({ title, setups = SETUPS, play }) =>
+  setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, run: () => inScene(setup, play) })),
 );
 
 /** The runner makes a job of each, so that they wait side by side. @public */

@@ -43,6 +43,8 @@ export interface Row {
   readonly title: string;
   /** The default is `SETUPS`. */
   readonly setups?: readonly Setup[];
+  /** Why this machine cannot run it, or false. */
+  readonly skip?: () => string | false;
   play(scene: Scene): Promise<void>;
 }
 
@@ -88,6 +90,15 @@ export class Scene {
   /** Where the next agent will run, for a link that must be slow before it starts. */
   get next(): { host: string } {
     return { host: this.#free[0]!.address };
+  }
+
+  get runtime(): RuntimeName {
+    return this.#setup.runtime;
+  }
+
+  /** Reserves a place for something other than an agent. */
+  takePlace(): Place {
+    return this.#free.shift()!;
   }
 
   /** Starts dc1 with three servers. Each pair has such a link from the start. */

@@ -20,7 +20,7 @@ export function consulVersion(): string | null {
 }
 
 /** Since 1.14, every server of Consul opens the same port for gRPC with TLS. Older versions refuse the setting. */
-const grpcTlsOff = (program: Program): object =>
+export const grpcTlsOff = (program: Program): object =>
   program === "consul" && Number(consulVersion()?.split(".")[1]) >= 14 ? { grpc_tls: -1 } : {};
 
 const commandOf = (program: Program) =>
