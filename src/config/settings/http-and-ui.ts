@@ -61,7 +61,7 @@ class HttpConfigRows {
     shown,
     map: atLeast(1000),
   });
-  /** The time allowed to read a reply once it is ready. By default, only a snapshot or a long list ends, after it has stalled for 15 minutes. */
+  /** The time allowed to read a reply once it is ready. Default: 15 minutes, only for a stalled snapshot or list. */
   writeTimeoutMs: Row<number> = duration("http_config.write_timeout", { shown, map: atLeast(1000) });
   /** How long an idle connection stays open. */
   idleTimeoutMs: Row<number> = duration("http_config.idle_timeout", { default: "120s", shown, map: atLeast(10_000) });
