@@ -11,7 +11,7 @@ import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import type { NodeTls } from "../../../../runtimes/node/tls/agent-tls.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import { textReply } from "../../../../src/http/reply.ts";
-import { BEFORE_IDLE_MS, eventually, HUNG_MS } from "../../../support/eventually.ts";
+import { BEFORE_IDLE_MS, eventually, HUNG_MS, pace } from "../../../support/eventually.ts";
 import { DAY_MS } from "../../../support/test-authority.ts";
 import { configWith, fixture, holder, LOCAL } from "./support.ts";
 
@@ -101,6 +101,21 @@ test("HTTP/2: request bodies, limits and streamed replies work while a blocking 
   assert.ok(!events.includes("ended /block"));
   session.destroy();
   await eventually("the blocking query to end", () => events.includes("ended /block"));
+});
+
+test("HTTP/2: an upload may outlast the read timeout, unless it stalls", { timeout: BEFORE_IDLE_MS }, async (t) => {
+  const session = openHttp2(await serve(holder(server.files), { readTimeoutMs: 1500 }));
+  t.after(() => session.destroy());
+  const put = (path: string) => session.request({ ":path": path, ":method": "PUT" }).on("error", () => {});
+  const moving = put("/moving");
+  put("/stalled").write("x");
+  for (let piece = 0; piece < 60; piece++) {
+    moving.write("x".repeat(3000));
+    await pace(50);
+  }
+  const [headers] = await once(moving.end(), "response");
+  assert.equal(headers[":status"], 200);
+  await eventually("the stalled upload ends", () => events.includes("failed /stalled"));
 });
 
 test("HTTP/2: an interrupted upload is not treated as complete", async () => {
