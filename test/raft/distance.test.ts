@@ -30,7 +30,7 @@ test("a leader waits two round trips longer for far followers before it steps do
 
 test("a far follower campaigns two round trips later, with the same random part", () => {
   const campaignsAfter = (roundTripMs: number, seed: number): number => {
-    const { leaseMs } = sent(leader(roundTripMs).after(T / 2), "b")[0] as AppendEntries;
+    const { leaseMs } = sent(leader(roundTripMs).after(T), "b")[0] as AppendEntries;
     const follower = new Machine({ seed });
     follower.from("b", append({ leaseMs }));
     return untilRoleChanges(follower);

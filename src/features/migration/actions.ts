@@ -51,6 +51,7 @@ export const migrationStep: AgentAction<StepArgs, MigrationOutcome> = {
   gateway: { route: "/v1/operator/migration", values: null },
   needs: () => [toWrite("operator"), toWrite("acl")],
   timeoutMs: STEP_TIMEOUT_MS,
+  isUnlimited: true,
   endsWithServer: true,
   run: async (agent, args) => (await serverOf(agent)).step(args),
 };
@@ -74,6 +75,7 @@ export const migrationRead: AgentAction<ConsulCall, ConsulReply | null> = {
   gateway: { route: relayedPath, values: null },
   needs: noToken,
   timeoutMs: RELAY_TIMEOUT_MS,
+  isUnlimited: true,
   endsWithServer: true,
   run: async (agent, call, { asker }) => (await serverOf(agent)).read(call, asker),
 };

@@ -1,14 +1,15 @@
 // Each row of slow links, in each of its setups.
+import { COMMAND_ROWS, MIGRATION_ROWS } from "./command-rows.ts";
 import { DATACENTER_ROWS } from "./datacenter-rows.ts";
 import { DOCTOR_ROWS } from "./doctor-rows.ts";
 import { FEDERATION_ROWS } from "./federation-rows.ts";
 import { inScene, nameOf, SETUPS } from "./scene.ts";
 import { SNAPSHOT_ROWS } from "./snapshot-rows.ts";
 
-const ROWS = [DATACENTER_ROWS, DOCTOR_ROWS, FEDERATION_ROWS, SNAPSHOT_ROWS].flat();
+const ROWS = [COMMAND_ROWS, MIGRATION_ROWS, DATACENTER_ROWS, DOCTOR_ROWS, FEDERATION_ROWS, SNAPSHOT_ROWS].flat();
 
-export const CASES = ROWS.flatMap(({ title, setups = SETUPS, play }) =>
-  setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, run: () => inScene(setup, play) })),
+export const CASES = ROWS.flatMap(({ title, setups = SETUPS, skip, play }) =>
+  setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, skip, run: () => inScene(setup, play) })),
 );
 
 /** The runner makes a job of each, so that they wait side by side. @public */
