@@ -51,6 +51,7 @@ const QUERY: Record<string, Parameter> = {
   "node-meta": [STRINGS, "Only nodes with all of these metadata, each written as key:value."],
   note: [STRING, "The check's new output."],
   of: [STRINGS, "The watches, each as its path below /v1/watch/.", "required"],
+  gzip: [FLAG, "Sends large messages as compressed frames, which `EventSource` cannot read."],
   once: [FLAG, "Ends the reply when every watch is up to date."],
   passing: [BOOLEAN, "Only instances whose checks all pass."],
   peer: [STRING, "A peer's name. There is no cluster peering, so nothing matches."],

@@ -5,16 +5,16 @@ import { AgedReply, type Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
 /** Smaller bodies are sent uncompressed, as in Consul. */
-const BYTES_MIN = 1400;
+export const GZIP_BYTES_MIN = 1400;
 
 /** True for a reply that is worth compressing. */
 export const isLarge = ({ body, headers }: Reply): boolean =>
   (typeof body === "string" || body instanceof Uint8Array) &&
-  body.length >= BYTES_MIN &&
+  body.length >= GZIP_BYTES_MIN &&
   !headers.includes("Content-Encoding");
 
 /** True if the client accepts gzip (RFC 9110, 12.5.3). */
-export function acceptsGzip(request: HttpRequest): boolean {
+export function acceptsGzip(request: Pick<HttpRequest, "header">): boolean {
   const accepted = request.header("accept-encoding");
   if (accepted === null) return false;
   for (const each of accepted.split(",")) {

@@ -59,7 +59,7 @@ export type HandlerAgent = Pick<
   Agent,
   "config" | "datacenter" | "defaultQuery" | "endpoints" | "log" | "random" | "route" | "timers"
 > & {
-  readonly platform: Pick<Platform, "gzipStreams" | "anchor" | "random"> & { readonly tables?: unknown };
+  readonly platform: Pick<Platform, "gzip" | "gzipStreams" | "anchor" | "random"> & { readonly tables?: unknown };
 };
 
 /** The header of a reply from which ACLs have removed something. */

@@ -12,12 +12,12 @@ import { JointWait } from "./joint-wait.ts";
 import { MemberRequest, type Membership } from "./member.ts";
 import { caughtUp } from "./once.ts";
 import { answerRoom, countWatches } from "./room.ts";
-import { eventStream } from "./sse.ts";
+import { encodingFor, eventStream } from "./sse.ts";
 
 /** Limits the watches' URLs together. Each has its own copy of the outer parameters. */
 const CHARS_MAX = 64 * 1024;
 /** The outer parameters that the watches do not inherit. */
-const OF_STREAM: ReadonlySet<string> = new Set(["of", "since", "compact", "once", "token"]);
+const OF_STREAM: ReadonlySet<string> = new Set(["of", "since", "compact", "once", "gzip", "token"]);
 const ONLY_OUTER: readonly string[] = ["token", "since", "dc", "datacenter", "stale", "consistent", "max_stale"];
 
 const streams = new WeakMap<object, CompactStream>();
@@ -73,7 +73,7 @@ export function compactReply(c: Context, isWatch: (path: string) => boolean): Re
   });
   forget = request.onGone(() => stream.close());
   if (query.has("once")) return caughtUp(stream.feed(), names.length);
-  const reply = eventStream(stream.feed(), () => stream.close());
+  const reply = eventStream(stream.feed(), encodingFor(c), () => stream.close());
   streams.set(reply.body as object, stream);
   return reply;
 }

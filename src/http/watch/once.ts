@@ -1,4 +1,4 @@
-// /v1/watch?once: brings each watch up to date in an ordinary reply. Unlike a stream, that can be compressed.
+// /v1/watch?once: brings each watch up to date in an ordinary reply. Any HTTP client can get that compressed.
 import type { Feed } from "./feed.ts";
 import { eventText } from "./sse.ts";
 import { type Reply, textReply } from "../reply.ts";

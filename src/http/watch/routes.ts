@@ -3,7 +3,7 @@
 import { OperationalError } from "../../types/error.ts";
 import { changeFeed, type Feed, type Followed, parsePlace, withFirstRead } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
-import { eventStream } from "./sse.ts";
+import { encodingFor, eventStream } from "./sse.ts";
 import { BLOCKED, isBlocked } from "../access-guard.ts";
 import { mergedFeed, type NamedWatch } from "./merged-feed.ts";
 import { QueryString } from "../query-string.ts";
@@ -18,7 +18,7 @@ import { checksOf, instancesOf, keysOf, nodesOf, servicesOf, sessionsOf } from "
 const WATCH_PATH = "/v1/watch/";
 const WATCHES_MAX = 16;
 /** The parameters that every watch takes. */
-export const WATCH_PARAMS: readonly string[] = ["since", "stale", "consistent", "max_stale"];
+export const WATCH_PARAMS: readonly string[] = ["since", "gzip", "stale", "consistent", "max_stale"];
 const NARROWING: readonly string[] = ["filter", "node-meta"];
 /** Read parameters that do not apply to streams, each with the reason. */
 const REFUSED: readonly (readonly [string, string])[] = [
@@ -145,6 +145,7 @@ async function streamed(
 ): Promise<Reply> {
   const { query, request } = c;
   const since = query.get("since") ?? request.header("last-event-id") ?? "";
+  const encode = encodingFor(c);
   const over = new AbortController();
   const feed = open(since, over.signal);
   const forget = request.onGone(() => over.abort());
@@ -153,5 +154,5 @@ async function streamed(
     over.abort();
   });
   if (isOnce) return caughtUp(rest, query.all("of").length);
-  return eventStream(rest, () => over.abort());
+  return eventStream(rest, encode, () => over.abort());
 }

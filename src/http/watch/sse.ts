@@ -1,6 +1,7 @@
 // A watch as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
-import { utf8 } from "../../util/bytes.ts";
+import type { Context } from "../handler-context.ts";
 import type { Feed, FeedMessage } from "./feed.ts";
+import { asFrames, asText, type Encode, wantsFrames } from "./packed.ts";
 import { endlessReply, type Reply } from "../reply.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -24,15 +25,24 @@ const feeds = new WeakMap<object, Feed>();
 export const eventText = ({ event, id, text }: Omit<FeedMessage, "body">): string =>
   `event: ${event}\n${id === "" ? "" : `id: ${id}\n`}data: ${text}\n\n`;
 
+const encoders = new WeakMap<object, Encode>();
+
+/** How a request wants its stream. The streams of one platform share their compression. */
+export function encodingFor({ agent: { platform }, query, request }: Context): Encode {
+  if (!wantsFrames(query, request)) return asText;
+  if (!encoders.has(platform)) encoders.set(platform, asFrames(platform.gzip));
+  return encoders.get(platform) as Encode;
+}
+
 /** Streams a feed as a reply. A message is pulled only after the client has read the previous one. */
-export function eventStream(feed: Feed, gone: () => void): Reply {
+export function eventStream(feed: Feed, encode: Encode, gone: () => void): Reply {
   const body = new ReadableStream<Chunk>(
     {
       async pull(controller) {
         try {
           const { done, value } = await feed.next();
           if (done === true) controller.close();
-          else controller.enqueue(utf8(eventText(value)) as Chunk);
+          else controller.enqueue(await encode(eventText(value)));
         } catch (error) {
           controller.error(error);
         }

@@ -1,0 +1,56 @@
+// `?gzip`: the large pieces of an event stream, each compressed by itself (docs/watching.md). A `Content-Encoding`
+// would need a compressor for each idle stream, which Workers cannot flush, and proxies hold such a body back.
+import { gzipWhole } from "../../host/gzip-whole.ts";
+import type { Platform } from "../../platform.ts";
+import { utf8 } from "../../util/bytes.ts";
+import { acceptsGzip, GZIP_BYTES_MIN } from "../gzip.ts";
+import type { HttpRequest } from "../request.ts";
+
+type Chunk = Uint8Array<ArrayBuffer>;
+
+/** Turns text of the stream into the bytes to send. */
+export type Encode = (text: string) => Chunk | Promise<Chunk>;
+
+/** Sends the text as it is. */
+export const asText: Encode = (text) => utf8(text) as Chunk;
+
+/** Whether the reader has asked for frames. One in the same process has no use for them, and accepts no gzip. */
+export const wantsFrames = (query: { has(name: string): boolean }, request: Pick<HttpRequest, "header">): boolean =>
+  query.has("gzip") && acceptsGzip(request);
+
+/** A frame is a zero byte, which no message has, then its length in eight hexadecimal digits, and then the gzip. */
+export async function frameOf(piece: string | Uint8Array, gzip: Platform["gzip"] = gzipWhole): Promise<Chunk> {
+  const packed = await gzip(piece);
+  const head = utf8(`\0${packed.length.toString(16).padStart(8, "0")}`);
+  const frame = new Uint8Array(head.length + packed.length);
+  frame.set(head);
+  frame.set(packed, head.length);
+  return frame;
+}
+
+/** Sends large texts as frames. The readers of one change ask at the same time, so they share the work. */
+export function asFrames(gzip: Platform["gzip"]): Encode {
+  const packing = new Map<string, Promise<Chunk>>();
+  return (text) => {
+    if (text.length < GZIP_BYTES_MIN) return asText(text);
+    let frame = packing.get(text);
+    if (frame === undefined) packing.set(text, (frame = frameOf(text, gzip).finally(() => packing.delete(text))));
+    return frame;
+  };
+}
+
+/** The same for a stream that is already encoded. It is read only as fast as the result. */
+export function inFrames(body: ReadableStream<Chunk>): ReadableStream<Chunk> {
+  const reader = body.getReader();
+  return new ReadableStream<Chunk>(
+    {
+      async pull(controller) {
+        const { done, value } = await reader.read();
+        if (done) controller.close();
+        else controller.enqueue(value.length < GZIP_BYTES_MIN ? value : await frameOf(value));
+      },
+      cancel: (reason) => reader.cancel(reason),
+    },
+    { highWaterMark: 0 },
+  );
+}
