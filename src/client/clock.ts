@@ -57,6 +57,7 @@ export class TimeoutError extends Error {
 /**
  * Runs `task` with a signal that aborts after `ms` or when `outer` aborts. Rejects at that point even if the task
  * ignores the signal, so that a silent connection cannot block the caller forever.
+ * @param late makes the error from the usual message
  * @throws TimeoutError, the reason of `outer`, or the task's error
  */
 export async function within<T>(
@@ -64,6 +65,7 @@ export async function within<T>(
   ms: number,
   outer: AbortSignal | null | undefined,
   task: (signal: AbortSignal) => Promise<T>,
+  late = (message: string): Error => new TimeoutError(message),
 ): Promise<T> {
   outer?.throwIfAborted();
   const inner = new AbortController();
@@ -76,7 +78,7 @@ export async function within<T>(
     onAbort(outer, () => stop(outer?.reason), over.signal);
     if (ms < Infinity)
       void sleep(ms, over.signal).then(
-        () => over.signal.aborted || stop(new TimeoutError(`no answer within ${Math.round(ms)} ms`)),
+        () => over.signal.aborted || stop(late(`no answer within ${Math.round(ms)} ms`)),
       );
     task(inner.signal).then(resolve, reject);
   }).finally(() => over.abort());

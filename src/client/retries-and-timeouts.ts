@@ -35,8 +35,10 @@ export const PATIENCE_MS = 60_000;
 /** The clients of a process share at most this many values: two for each address. */
 export const SHARED_MAX = 2_000;
 
-/** By default, a replica waits this long for a server. */
+/** By default, a replica waits this long for a silent server. */
 export const LOOKUP_MS = 5_000;
+/** Beyond that time, it waits for an answer that is arriving until the transfer has broken more often than this. */
+export const BREAKS_MAX = 2;
 /** How long a replica's blocking query waits, give or take 10%. */
 export const WAIT_MS = 60_000;
 /** A grace period for its reply, after the wait and the 1/16 jitter that Consul adds. */

@@ -88,10 +88,10 @@ export class Silence {
     });
   }
 
-  /** Reads the whole body. */
-  async text(response: Response): Promise<string> {
+  /** Reads the whole body. `onProgress` hears of each piece. */
+  async text(response: Response, onProgress?: () => void): Promise<string> {
     // Mocks and node-fetch have no web stream, so their progress is unknown.
-    const reader = this.#inner && response.body?.getReader?.();
+    const reader = (this.#inner ?? onProgress) && response.body?.getReader?.();
     if (!reader) {
       this.restart(Infinity);
       return response.text();
@@ -102,6 +102,7 @@ export class Silence {
       const { done, value } = await reader.read();
       text += decoder.decode(value, { stream: !done });
       if (done) return text;
+      onProgress?.();
     }
   }
 }

@@ -123,11 +123,15 @@ export type Method = "GET" | "PUT" | "POST" | "DELETE";
 export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
 
 /** Answers a read in the network's place, or leaves it to the network. `target` is its path and query below "/v1/". */
-export type Via = ((target: string, signal?: AbortSignal) => Promise<Response | undefined>) | undefined;
+export type Via =
+  | ((target: string, signal?: AbortSignal, onProgress?: () => void) => Promise<Response | undefined>)
+  | undefined;
 /** The options of a replica's read. It may be part of a batch. `reload` makes the replica read again. */
 export type ReplicaReadOptions = ReadOptions &
   InLane & {
     via?: Via;
+    /** Called whenever a part of the answer arrives. */
+    onProgress?: () => void;
     /** A shared stream has that of each of its replicas. */
     reload?: (() => Promise<unknown>) | (() => Promise<unknown>)[];
     /** Sends and times a request that must keep no process alive. */
@@ -256,12 +260,12 @@ export class Transport {
 
   async #exchange(request: ClientRequest, isWhole: boolean): Promise<Reply> {
     const { method, path, query, options = {}, outcomes } = request;
-    const { signal, via, at } = options as ReplicaReadOptions;
+    const { signal, via, at, onProgress } = options as ReplicaReadOptions;
     const { base, datacenter } = this.identity(options);
     const target = path + queryString(query, options, datacenter);
     const route = `${method} ${path}`;
     const isExpected = ({ ok, status }: Response): boolean => ok || !!outcomes?.includes(status);
-    const carried = via && (await via(target, signal));
+    const carried = via && (await via(target, signal, onProgress));
     const reply = carried
       ? { response: carried, text: await carried.text() }
       : await this.#fetch(request, base + target, isWhole ? undefined : isExpected);
@@ -330,7 +334,7 @@ export class Transport {
     // Plain JavaScript may also pass an ArrayBuffer or another view.
     else if (Object(body).byteLength) body = structuredClone(body);
     const defaults = this.#defaults;
-    const { signal, reload, background, silenceMs, token = defaults.token } = options as ReplicaReadOptions;
+    const { signal, reload, onProgress, background, silenceMs, token = defaults.token } = options as ReplicaReadOptions;
     const [ms, sleep] = this.limit(options);
     const limitMs = !silenceMs && takesLong(method, path) ? Infinity : ms;
     const silence = new Silence(limitMs, sleep, signal, !!streams);
@@ -354,7 +358,7 @@ export class Transport {
       };
       isSent = true;
       const response = await (background?.fetch ?? sendOnce)(defaults.fetch, to, init);
-      const reply = { response, text: streams?.(response) ? undefined : await silence.text(response) };
+      const reply = { response, text: streams?.(response) ? undefined : await silence.text(response, onProgress) };
       isSent = !isFull(reply);
       silence.restart(Infinity);
       return reply;

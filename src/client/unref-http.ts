@@ -14,7 +14,11 @@ interface ClientRequest {
 interface Runtime {
   process: {
     getBuiltinModule(name: "http" | "https"): { get(url: URL, options: object): ClientRequest };
-    getBuiltinModule(name: "stream"): { Duplex: { fromWeb(pair: object): object } };
+    getBuiltinModule(name: "stream"): {
+      Duplex: { fromWeb(pair: object): object };
+      pipeline(from: object, to: object, done: () => void): AsyncIterable<Uint8Array>;
+    };
+    getBuiltinModule(name: "zlib"): { createGunzip(): object };
     readonly versions: { undici?: string; bun?: string };
     readonly env: Record<string, string | undefined>;
   };
@@ -70,12 +74,26 @@ async function overDenoTls({ hostname, port }: URL): Promise<object> {
   return { protocol: "http:", createConnection: () => socket };
 }
 
+/** Unlike `fetch`, `node:http` leaves a body compressed. An error reaches whoever reads the result. */
+function decoded(message: IncomingMessage): AsyncIterable<Uint8Array> {
+  if (message.headers["content-encoding"] !== "gzip") return message;
+  const { process } = runtime;
+  return process
+    .getBuiltinModule("stream")
+    .pipeline(message, process.getBuiltinModule("zlib").createGunzip(), () => {});
+}
+
 /** @throws if there is no response, or a redirect */
 export async function getByNodeHttp(address: string, init: RequestInit): Promise<Response> {
   const url = new URL(address);
   const { signal } = init;
   // Some firewalls refuse a request without a user agent.
-  const headers = { host: url.host, "user-agent": "Proconsul", ...Object.fromEntries(init.headers as Headers) };
+  const headers = {
+    host: url.host,
+    "user-agent": "Proconsul",
+    "accept-encoding": "gzip",
+    ...Object.fromEntries(init.headers as Headers),
+  };
   const isSecure = url.protocol === "https:";
   const tunnel = isSecure && runtime.Deno ? await overDenoTls(url) : undefined;
   const request = runtime.process
@@ -96,7 +114,7 @@ export async function getByNodeHttp(address: string, init: RequestInit): Promise
     cancel();
     throw new Error(`unexpected status ${status}`);
   }
-  const chunks = message[Symbol.asyncIterator]();
+  const chunks = decoded(message)[Symbol.asyncIterator]();
   const pull = async (body: ReadableStreamDefaultController): Promise<void> => {
     const { done, value } = await chunks.next();
     if (done) body.close();

@@ -2,6 +2,7 @@
 import type { FailingCheck, JournalKind, JournalRow } from "../../types/journal.ts";
 import { systemClock, within } from "../clock.ts";
 import { serializable } from "../json.ts";
+import { canUnpack } from "../watch/frames.ts";
 import { messagesOf } from "../watch/watch-stream.ts";
 import { ClientError, type Query, type ReadOptions, foreignReplyError, type Transport } from "../transport.ts";
 
@@ -71,7 +72,12 @@ async function* stream<T>(
 ): AsyncGenerator<WatchMessage<T>, void> {
   let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   try {
-    const { body, headers, status } = await transport.send({ method: "GET", path, query, options });
+    const { body, headers, status } = await transport.send({
+      method: "GET",
+      path,
+      query: { ...query, gzip: canUnpack() },
+      options,
+    });
     reader = body?.getReader();
     const [ms, sleep = systemClock.sleep] = transport.limit(options);
     const read = (): Promise<ReadableStreamReadResult<Uint8Array>> =>

@@ -35,6 +35,8 @@ export interface FeedState<W> extends Answers<W>, Pick<Lookup<W>, "index" | "sou
 export interface Watcher<W> {
   /** See `WatchTarget`. */
   vet(answer: Read<W>, signal?: AbortSignal): Promise<Read<W>>;
+  /** A part of an answer has arrived, for the watch or for a refresh. */
+  onProgress(): void;
   onAnswer(answer: Read<unknown>): void;
   onError(error: unknown, pauseMs?: number): void;
   /** The first value of a watch may be the one that the feed has. */

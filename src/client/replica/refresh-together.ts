@@ -41,16 +41,22 @@ export function batches(transport: Transport, now: () => number): Together {
     if (!riders.length || !mayRide(due)) return due.ride(undefined, outer);
     const read: string[] = [];
     const tag: string[] = [];
+    const listeners: ((() => void) | undefined)[] = [];
+    const onProgress = (): void => listeners.forEach((listener) => listener?.());
     let chars = 0;
     let answers: Promise<BatchAnswer[] | undefined> | undefined;
     const send = async (signal?: AbortSignal): Promise<BatchAnswer[] | undefined> => {
       // Every read of this batch begins in this tick.
       await Promise.resolve();
       try {
-        const { value } = await transport.read<BatchAnswer[]>("batch", inLane("upkeep", { ...options, signal }), {
-          read,
-          tag,
-        });
+        const { value } = await transport.read<BatchAnswer[]>(
+          "batch",
+          inLane("upkeep", { ...options, signal, onProgress }),
+          {
+            read,
+            tag,
+          },
+        );
         if (value.length === read.length && value.every((each) => each.Status)) return value;
         throw value;
       } catch (error) {
@@ -62,13 +68,14 @@ export function batches(transport: Transport, now: () => number): Together {
     };
     const ride = (rider: BatchedFeed): Promise<void> => {
       let isSeated = false;
-      return rider.ride(async (target, signal) => {
+      return rider.ride(async (target, signal, listener) => {
         // A read may take further requests. Those go alone.
         if (isSeated) return;
         isSeated = true;
         const { last } = rider;
         if ((chars += encodeURIComponent(target).length) < BATCH_CHARS_MAX) {
           const at = read.push(target) - 1;
+          listeners.push(listener);
           tag.push(last?.Tag ?? "");
           const answer = (await (answers ??= send(signal)))?.[at];
           if (answer?.Status === 413) rider.aloneUntil = now() + BATCH_PAUSE_MS;

@@ -63,7 +63,13 @@ export function sharedFeeds(
     const group = JSON.stringify([place, ownToken, consistency, options.timeoutMs]);
     const question = JSON.stringify([place, path, query, filter, near, nodeMeta]);
     const ref = new FeedRef();
-    const reads = { ...options, consistency, reload: ref.reload, background: mayWatch ? background : undefined };
+    const reads = {
+      ...options,
+      consistency,
+      reload: ref.reload,
+      onProgress: ref.onProgress,
+      background: mayWatch ? background : undefined,
+    };
     const target = { ...watchTarget(transport, path, query, reads, missing), isPinned: options.background };
     const watch = mayWatch ? feedWatch(watching, target, ref) : undefined;
     const feed: Feed<unknown> = openFeed(target, options, {

@@ -26,6 +26,7 @@ import {
 import type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import { type Answers, type Decode, decoder } from "./decoder.ts";
 import { deadlines } from "./expiry.ts";
+import { loadingFrom } from "./loading.ts";
 import { LEFT_OUT } from "./refresh-together.ts";
 import { sharedRead } from "./shared-read.ts";
 import type { Read, ReplicaReadOptions, Via } from "../transport.ts";
@@ -47,6 +48,7 @@ export function openFeed<W>(
   const { now, wall, sleep, random } = clock;
   const timeoutMs = givenMs ?? LOOKUP_MS;
   const reading = sharedRead(now, timeoutMs);
+  const loading = loadingFrom(target.address, clock, givenMs);
   const { wait: change, notify: changed } = wakeup();
   const values = new WeakMap<object, unknown>();
   const expiry = deadlines(wall);
@@ -141,6 +143,7 @@ export function openFeed<W>(
     changed();
   };
   const confirmed = (answer: Vetted<unknown>): void => {
+    loading.ended();
     ended++;
     endedAt = now();
     if (isAway()) backAt = endedAt;
@@ -164,6 +167,7 @@ export function openFeed<W>(
   };
   const nextPauseMs = (): number => backoffMs(failures + 1, random);
   const failed = (failure: unknown, pauseMs = nextPauseMs()): void => {
+    loading.ended();
     ended++;
     failures++;
     error = failure;
@@ -197,9 +201,7 @@ export function openFeed<W>(
       if (wasDropped) lagMs = age();
       const turn = ++begun;
       try {
-        const answer = await within(readTimer, timeoutMs, signal, (inner) =>
-          read({ signal: inner, via, lane: "upkeep" }),
-        );
+        const answer = await loading.limit(readTimer, signal, (inner) => read({ signal: inner, via, lane: "upkeep" }));
         if (turn < taken) return;
         taken = turn;
         // Another request's storage write may have been dropped along with that request, so write again.
@@ -226,6 +228,10 @@ export function openFeed<W>(
     vet,
     retryMs: nextPauseMs,
     onError: failed,
+    onProgress() {
+      loading.progressed();
+      if (givenMs === undefined) reading.extend();
+    },
     onAnswer(answer) {
       // A refresh from before the watch must not overwrite this.
       taken = ++begun;
@@ -253,7 +259,7 @@ export function openFeed<W>(
   };
   /** Waits for the watch, and cuts its long pauses short. @throws TimeoutError, or the signal's reason */
   const hurry = (mustWait: () => boolean, signal?: AbortSignal): Promise<void> =>
-    within(readTimer, timeoutMs, signal, async (inner) => {
+    loading.limit(readTimer, signal, async (inner) => {
       while (mustWait() && !inner.aborted) {
         // The first pauses are short, and a stream that is refused must get as far as long polling.
         if (failures >= REFUSALS_MAX && isAway() && isPausing() && now() - endedAt >= ASK_AGAIN_MS) restart();
@@ -340,13 +346,19 @@ export function openFeed<W>(
         // During an outage, one request waits for the server and the others take the old value.
         const mustJoin = (): boolean => mustWait() && !(answers.latest && error);
         if (!answers.latest && isAway()) await renew(options, 0);
-        else if (mustWait()) await reading.after(mustJoin, () => isDue() && mustWait() && refresh(options));
+        else if (mustWait()) {
+          const refreshing = reading.after(mustJoin, () => isDue() && mustWait() && refresh(options));
+          // A caller who has an old value does not wait for the end of a long transfer.
+          if (!answers.latest) await refreshing;
+          else if ((timeout = await loading.unlessLong(refreshing))) return peek(timeout);
+        }
       } else if (!answers.latest)
         await hurry(() => !answers.latest && isOpen(), signal).catch((failure: unknown) => (timeout = failure));
       else if (catchUpBy !== undefined) await caughtUp(signal);
       if (answers.latest) return waitUntil && !isWatching() ? lookup(options) : peek();
       signal?.throwIfAborted();
-      throw error ?? timeout ?? new Error("closed");
+      // An earlier failure is over if an answer is arriving.
+      throw (timeout && loading.cutShort()) ?? error ?? timeout ?? new Error("closed");
     };
     const release = async (): Promise<void> => {
       if (isReleased) return;

@@ -13,8 +13,8 @@ export interface ReplicaOptions {
    */
   youngMs?: number;
   /**
-   * How long a lookup waits for a server. Default: 5 s. A first read that is queued behind others gets up to 60 s, as
-   * long as those are being answered.
+   * How long a lookup waits for a server. By default, a first read goes on while its answer is arriving, and fails
+   * after 5 s of silence. If it is queued behind others it gets up to 60 s, as long as those are being answered.
    */
   timeoutMs?: number;
   /** The default `waitUntil` of the object that this call returns. It does not keep the replica from being shared. */

@@ -7,30 +7,40 @@ import { JOIN_MS, PULSE_LOST_MS, PULSE_LOST_POLLS, PULSE_MS } from "../retries-a
 /** At most one read that others wait for. */
 export interface SharedRead {
   isRunning(): boolean;
+  /** Starts the time of the current read again. */
+  extend(): void;
   /** Runs a read that never rejects. `wasDropped` is true if the one before it has not ended. */
   run(read: (wasDropped: boolean) => Promise<void>): Promise<void>;
   /** Waits while a read runs and `mustWait` holds. Calls `next` before anybody else can start a read. */
   after(mustWait: () => boolean, next: () => unknown): Promise<unknown>;
 }
 
+interface Reading {
+  startedAt: number;
+  pulseAt: number;
+  pulseUntil: number;
+}
+
 /** A read that is older than `timeoutMs` counts as dropped, on any runtime. */
 export function sharedRead(now: () => number, timeoutMs: number): SharedRead {
   // The pulse shows that the runtime's own timers run, so it does not use the client's clock.
   const { now: realNow, sleep } = systemClock;
-  let current: { startedAt: number; pulseAt: number } | undefined;
+  let current: Reading | undefined;
   const isRunning = (): boolean =>
     !!current && now() - current.startedAt <= timeoutMs && realNow() - current.pulseAt < PULSE_LOST_MS;
-  const pulse = async (own: { pulseAt: number }): Promise<void> => {
-    for (const end = realNow() + timeoutMs; realNow() < end; await sleep(PULSE_MS)) {
+  const fromNow = (): Omit<Reading, "pulseAt"> => ({ startedAt: now(), pulseUntil: realNow() + timeoutMs });
+  const pulse = async (own: Reading): Promise<void> => {
+    for (; realNow() < own.pulseUntil; await sleep(PULSE_MS)) {
       if (current !== own) return;
       own.pulseAt = realNow();
     }
   };
   return {
     isRunning,
+    extend: () => void (current && Object.assign(current, fromNow())),
     async run(read) {
       const wasDropped = !!current;
-      const own = (current = { startedAt: now(), pulseAt: Infinity });
+      const own = (current = { ...fromNow(), pulseAt: Infinity });
       if (isEdgeRuntime()) void pulse(own);
       await read(wasDropped);
       if (current === own) current = undefined;
@@ -38,7 +48,7 @@ export function sharedRead(now: () => number, timeoutMs: number): SharedRead {
     async after(mustWait, next) {
       // A busy thread delays the polls as much as the pulse, so counting them is safe sooner than reading the clock.
       for (let polls = 0, seenAt = 0; isRunning() && mustWait(); await sleep(JOIN_MS)) {
-        const other = current as { pulseAt: number };
+        const other = current as Reading;
         polls = other.pulseAt === seenAt ? polls + 1 : 0;
         seenAt = other.pulseAt;
         if (polls > PULSE_LOST_POLLS && seenAt < Infinity) other.pulseAt = -Infinity;

@@ -14,6 +14,7 @@ import type { Feed, FeedWatch, Watcher } from "./feed.ts";
 export class FeedRef {
   #target: Pick<WeakRef<Feed<unknown>>, "deref"> | undefined;
   readonly reload = async (): Promise<unknown> => this.deref()?.reload();
+  readonly onProgress = (): void => this.deref()?.watcher.onProgress();
 
   set(feed: Feed<unknown>, isWeak: boolean): void {
     this.#target = isWeak ? new WeakRef(feed) : { deref: () => feed };

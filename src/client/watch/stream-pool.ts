@@ -126,7 +126,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
     return fitting([...pending], most);
   };
 
-  /** Resolves at the stream's first message, or at its end. */
+  /** Resolves when the stream's first message is arriving, or at its end. */
   const open = (named: Member[], release: () => void): Promise<void> =>
     new Promise((resolve) => {
       const stream = { named, members: new Set(named), loading: new Set(named), over: new AbortController() };
@@ -148,7 +148,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
         if (error) failed(error, stream);
         void openPending();
       };
-      runStream(stream, sleep, onMessage).then(onEnd, onEnd);
+      runStream(stream, sleep, onMessage, resolve).then(onEnd, onEnd);
     });
 
   /** Opens one stream at a time, so the watches that come meanwhile share the next. */

@@ -3,6 +3,7 @@ import type { Sleep } from "../clock.ts";
 import { within } from "../clock.ts";
 import { FIRST_MS, PLAIN_WATCHES_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
 import { ClientError, type Read, readMeta } from "../transport.ts";
+import { canUnpack, type ReadPiece } from "./frames.ts";
 import { type Message, messagesOf } from "./watch-stream.ts";
 import type { Rows } from "./rows.ts";
 import type { Target } from "./target.ts";
@@ -32,12 +33,14 @@ export interface Stream {
 /**
  * Opens the stream, and hands its messages to its members. Resolves if it should be opened again at once.
  * @param onMessage gets the member, if the message refuses one
+ * @param onProgress is called while a long message arrives
  * @throws why it has ended
  */
 export async function runStream(
   { named, members, loading, over }: Stream,
   sleep: Sleep,
   onMessage: (refused?: Member) => void,
+  onProgress: () => void,
 ): Promise<void> {
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     within(sleep, loading.size ? FIRST_MS : SILENT_MS, over.signal, task);
@@ -51,14 +54,33 @@ export async function runStream(
     loading.delete(member);
     member.onAnswer({ ...meta, ...answer, lastContactMs: message.LastContact ?? 0 });
   };
+  /** The pieces since the last message, and the long messages since the last one for a loading member. */
+  let pieces = 0;
+  let overtakes = 0;
+  // A member may wait behind one message of each other. Beyond that its query hangs, however busy the stream is.
+  const progressed = (): void => {
+    if (overtakes < named.length) for (const { target } of loading) target.onProgress?.();
+  };
+  const read: ReadPiece = () => {
+    if (pieces++) {
+      onProgress();
+      progressed();
+    }
+    return inTime(() => reader!.read());
+  };
   try {
     if (!reader || !headers.get("Content-Type")?.startsWith("text/event-stream"))
       throw new ClientError(200, "the reply is not a stream");
-    for await (const message of messagesOf(() => inTime(() => reader.read()))) {
+    for await (const message of messagesOf(read)) {
       over.signal.throwIfAborted();
       const { Event, Of = "", ID = "", LastContact } = message;
       const place = named.length === 1 && Event ? 0 : (places.get(Of) ?? -1);
       const member = named[place];
+      if (loading.has(member!)) {
+        overtakes = 0;
+        progressed();
+      } else if (pieces > 1) overtakes++;
+      pieces = 0;
       // The token may have been replaced. If it has not, the next stream refuses this watch from the start.
       if (message.Status === 403 && members.has(member!) && !loading.has(member!)) return;
       // Before 0.4.0, a watch that fails from the start may end the stream for all.
@@ -92,7 +114,8 @@ function placesByName(members: readonly Member[]): Map<string, number> {
 
 function request(members: readonly Member[], of: string[], signal: AbortSignal): Promise<Response> {
   const [first] = members as [Member];
-  if (members.length === 1) return first.target.stream!(first.rows.since, signal);
+  const gzip = canUnpack();
+  if (members.length === 1) return first.target.stream!(first.rows.since, signal, gzip);
   let lastRest: string | undefined;
   const ids = members.map(({ rows: { since } }) => {
     if (!since) return "-";
@@ -103,5 +126,5 @@ function request(members: readonly Member[], of: string[], signal: AbortSignal):
     return since;
   });
   const reload = members.flatMap(({ target }) => target.reload ?? []);
-  return first.target.streamAll({ compact: true, of, since: lastRest && ids.join() }, { signal, reload });
+  return first.target.streamAll({ compact: true, of, since: lastRest && ids.join(), gzip }, { signal, reload });
 }

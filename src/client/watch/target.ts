@@ -7,6 +7,8 @@ import type { Rows } from "./rows.ts";
 
 /** A `WatchTarget`, with what it needs to share connections. */
 export interface Target<T = unknown> extends WatchTarget<T> {
+  /** The agent's. */
+  readonly address: string;
   /** Its path and its own parameters. */
   readonly name: string;
   /** Equal for targets with the same datacenter, token and consistency. Absent if it must not share a connection. */
@@ -14,6 +16,9 @@ export interface Target<T = unknown> extends WatchTarget<T> {
   /** The program has asked for this watch, so it gets a connection even beyond the usual limit. */
   readonly isPinned?: boolean;
   readonly reload?: ReplicaReadOptions["reload"];
+  readonly onProgress?: ReplicaReadOptions["onProgress"];
+  /** A program's own source reads the bytes itself, so only ours asks for `gzip`. */
+  stream?(since: string, signal: AbortSignal, gzip?: boolean): Promise<Response>;
   /** Set by its first watch, so that a later one resumes. */
   rows?: Rows;
   /** Reads another path with the same datacenter, token and consistency. A 404 gives null. */
@@ -30,7 +35,7 @@ export function watchTarget<T>(
   reads: ReplicaReadOptions,
   missing: T | undefined,
 ): Target<T> {
-  const { datacenter, token, consistency, background, reload, filter, nodeMeta, near } = reads;
+  const { datacenter, token, consistency, background, reload, onProgress, filter, nodeMeta, near } = reads;
   const asker = { datacenter, token, consistency, background };
   // A stream has its own limits on silence.
   const open = (at: string, given: Query, options: ReplicaReadOptions): Promise<Response> =>
@@ -49,17 +54,20 @@ export function watchTarget<T>(
     );
   return {
     path,
+    address: transport.identity(reads).base.slice(0, -"/v1/".length),
     name: path + queryString(query, { filter, nodeMeta, near }),
     // Before 0.4.0, a key that ends in a slash means its tree in a stream of several watches.
     group:
       path.endsWith("/") && !query["recurse"] ? undefined : JSON.stringify([transport.identity(reads), consistency]),
     reload,
+    onProgress,
     read: (options) => get(path, { ...reads, ...options }, query, missing),
     ask: (at, options, given) => get(at, { ...asker, ...options }, given, null),
     // Streams cannot sort by distance, and no server streams a discovery chain.
     stream:
       near === undefined && /^(kv|health)\//.test(path)
-        ? (since, signal) => open(`watch/${path}`, { ...query, since: since || undefined }, { ...reads, signal })
+        ? (since, signal, gzip) =>
+            open(`watch/${path}`, { ...query, since: since || undefined, gzip }, { ...reads, signal })
         : undefined,
     streamAll: (given, options) => open("watch", given, { ...asker, ...options }),
   };

@@ -1,5 +1,6 @@
 // Parses Proconsul's change stream (docs/watching.md), which uses server-sent events.
 import { parseJson } from "../json.ts";
+import { type ReadPiece, unpacked } from "./frames.ts";
 
 /** One message of a stream. */
 export interface Message {
@@ -20,16 +21,12 @@ export interface Message {
 }
 
 /** Parses the stream into messages. A keep-alive comment yields an empty message. */
-export async function* messagesOf(
-  read: () => Promise<ReadableStreamReadResult<Uint8Array>>,
-): AsyncGenerator<Partial<Message>, void, undefined> {
+export async function* messagesOf(read: ReadPiece): AsyncGenerator<Partial<Message>, void, undefined> {
   const decoder = new TextDecoder();
   let text = "";
   let last = "";
-  for (;;) {
-    const { done, value } = await read();
-    if (done) return;
-    const piece = decoder.decode(value, { stream: true });
+  for await (const bytes of unpacked(read)) {
+    const piece = decoder.decode(bytes, { stream: true });
     // A large message has many pieces. Search only the new one, so that the text is scanned once.
     const isEnd = (last + piece).includes("\n\n");
     text += piece;

@@ -2,6 +2,7 @@
 // Runner: 0.25 cores
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
+import { createClient, text as asText } from "../../../src/client/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
@@ -202,4 +203,36 @@ test("a Worker ends its streams when it loses the Durable Object, and clients re
   const again = new Events(worker, "/v1/watch/kv/a", { "last-event-id": events.id });
   assert.equal(await again.next(), "change put a 2");
   again.close();
+});
+
+test("the client gets a large state and a large change compressed", async (t) => {
+  const worker = await start(t);
+  const large = "a setting, ".repeat(30_000);
+  let bytes = 0;
+  const client = createClient({
+    async fetch(url, init) {
+      const { pathname, search } = new URL(url);
+      const headers = { "Accept-Encoding": "gzip" };
+      const response = await worker.fetch(pathname + search, { headers, signal: init.signal });
+      assert.match(pathname, /^\/v1\/watch/);
+      const counted = new TransformStream<Uint8Array, Uint8Array>({
+        transform(piece, stream) {
+          bytes += piece.length;
+          stream.enqueue(piece);
+        },
+      });
+      return new Response(response.body!.pipeThrough(counted), response);
+    },
+  });
+  t.after(() => client.close());
+  const put = async (key: string, body: string) =>
+    (await worker.fetch(`/v1/kv/${key}`, { method: "PUT", body })).text();
+  for (const key of ["a", "b", "c"]) await put(key, large);
+  // The first has a stream of its own, and the others make it a compact one.
+  await client.kv.follow("a", asText).ready();
+  const replicas = ["a", "b", "c"].map((key) => client.kv.follow(key, asText));
+  for (const replica of replicas) assert.equal((await replica.ready()).value, large);
+  await put("b", `${large}!`);
+  await eventually("the change", () => replicas[1]!.lookup().value === `${large}!`);
+  assert.ok(bytes < large.length / 10, `${bytes} bytes`);
 });
