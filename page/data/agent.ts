@@ -34,7 +34,7 @@ let address = "";
 export const apiAddress = (): string => address;
 
 const PASS_HEADER = "X-Proconsul-Pass";
-const TIMEOUT_MS = 30_000;
+const SILENCE_MS = 30_000;
 
 let skewMs = 0;
 /** A time of this browser by the agent's clock, to within a second or so. Deadlines of keys are in that time. */
@@ -48,7 +48,8 @@ async function uncached(url: string, init?: RequestInit): Promise<Response> {
   return response;
 }
 
-export const inTime = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(TIMEOUT_MS) });
+/** The limit counts silence, so a long reply may take its time on a slow link. */
+export const inTime = (): { silenceMs: number } => ({ silenceMs: SILENCE_MS });
 export const get = async <T>(path: string, query?: Query, missing?: T): Promise<T> =>
   (await api.read<T>(path, inTime(), query, missing)).value;
 export const put = <T>(path: string, query?: Query, body?: object): Promise<T> =>

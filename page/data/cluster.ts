@@ -6,7 +6,9 @@ import { type Reading, useRead } from "./reads.ts";
 
 /** An unhealthy cluster answers 429, with the same body. */
 const readHealth = async (): Promise<Health> =>
-  (await api.send({ method: "GET", path: "operator/autopilot/health", options: inTime(), outcomes: [429] })).json();
+  JSON.parse(
+    (await api.ask({ method: "GET", path: "operator/autopilot/health", options: inTime(), outcomes: [429] })).text,
+  );
 
 export const useHealth = (): Reading<Health> => useRead("health", readHealth, leader.value, 5000);
 

@@ -2,7 +2,7 @@
 import { batch, signal } from "@preact/signals";
 import { ClientError, type Query } from "../../src/client/transport.ts";
 import type { Uint64 } from "../../src/types/records.ts";
-import { agent, api, isRefusal } from "./agent.ts";
+import { agent, api, inTime, isRefusal } from "./agent.ts";
 import { pause, report } from "./connection.ts";
 
 export interface FeedSource<T> {
@@ -111,11 +111,10 @@ export class Feed<T> {
     stop.addEventListener("abort", () => report(stop, false));
     while (!stop.aborted) {
       try {
-        const signal = AbortSignal.any([stop, AbortSignal.timeout(90_000)]);
         this.source.reading?.();
         const read = await api.read<never[] | null>(
           poll.path,
-          { index, wait: "50s", consistency, signal },
+          { ...inTime(), index, wait: "50s", consistency, signal: stop },
           poll.query,
           null,
         );

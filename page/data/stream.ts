@@ -1,4 +1,5 @@
 // Follows several feeds over one connection (docs/watching.md), because a browser allows only six to an agent.
+import { canUnpack } from "../../src/client/watch/frames.ts";
 import { type Message, messagesOf } from "../../src/client/watch/watch-stream.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import { agent, api, isRefusal } from "./agent.ts";
@@ -21,7 +22,7 @@ export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal)
   while (!stop.aborted) {
     const silence = new AbortController();
     try {
-      // A stream cannot be compressed, so the states come in an ordinary reply first.
+      // Older agents compress no stream, and a proxy may hold one back, so the states come in an ordinary reply first.
       if ((await read(feeds, stop, silence, true)) || (await read(feeds, stop, silence, false))) {
         silence.abort();
         // The agent has answered, so this is no outage. Asking a Worker again would keep waking it.
@@ -55,7 +56,13 @@ async function read(
     method: "GET",
     path: "watch",
     // Stale reads keep the page working without a leader.
-    query: { of: names, once, since: feeds.map(({ id }) => id || NO_ID).join(), stale: !agent.value?.Sleeps },
+    query: {
+      of: names,
+      once,
+      gzip: canUnpack(),
+      since: feeds.map(({ id }) => id || NO_ID).join(),
+      stale: !agent.value?.Sleeps,
+    },
     options: { signal: AbortSignal.any([stop, silence.signal]) },
   });
   const reader = body!.getReader();

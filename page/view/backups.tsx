@@ -10,7 +10,8 @@ import { Card, ClusterHead, Commands, useReport } from "./report-parts.tsx";
 import { Missing } from "./sign-in.tsx";
 
 export function Backups() {
-  const reading = useReport("backup", () => readBackup(api, inTime()), 5000);
+  // This short reply is read outside the limit on silence, so it gets a limit for the whole.
+  const reading = useReport("backup", () => readBackup(api, { signal: AbortSignal.timeout(inTime().silenceMs) }), 5000);
   const { value, error } = reading;
   return (
     <div class="pane report">
