@@ -3,10 +3,19 @@ import { COMMAND_ROWS, MIGRATION_ROWS } from "./command-rows.ts";
 import { DATACENTER_ROWS } from "./datacenter-rows.ts";
 import { DOCTOR_ROWS } from "./doctor-rows.ts";
 import { FEDERATION_ROWS } from "./federation-rows.ts";
+import { REPLICA_ROWS } from "./replica-rows.ts";
 import { inScene, nameOf, SETUPS } from "./scene.ts";
 import { SNAPSHOT_ROWS } from "./snapshot-rows.ts";
 
-const ROWS = [COMMAND_ROWS, MIGRATION_ROWS, DATACENTER_ROWS, DOCTOR_ROWS, FEDERATION_ROWS, SNAPSHOT_ROWS].flat();
+const ROWS = [
+  COMMAND_ROWS,
+  MIGRATION_ROWS,
+  DATACENTER_ROWS,
+  DOCTOR_ROWS,
+  FEDERATION_ROWS,
+  REPLICA_ROWS,
+  SNAPSHOT_ROWS,
+].flat();
 
 export const CASES = ROWS.flatMap(({ title, setups = SETUPS, skip, play }) =>
   setups.map((setup) => ({ title: `${title} (${nameOf(setup)})`, skip, run: () => inScene(setup, play) })),
