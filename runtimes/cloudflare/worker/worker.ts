@@ -1,7 +1,5 @@
 // The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
 // nearby replica for stale reads. It holds watches and blocking queries itself. Equal stale reads share an answer.
-import { inFrames, wantsFrames } from "../../../src/http/watch/packed.ts";
-import { EVENT_STREAM } from "../../../src/http/watch/sse.ts";
 import { ERROR_HEADER } from "../../../src/types/error.ts";
 import { jurisdictionFault } from "../jurisdiction.ts";
 import { IS_SECRET_HEADER, isSecret } from "../replaced-secret.ts";
@@ -76,13 +74,7 @@ async function guarded(
     (isElsewhere ? null : heldWatch(request, inner, object)) ??
     object().fetch(inner);
   const response = await sharingStaleReads(inner, url, environment, ask);
-  return wantsFrames(url.searchParams, { header: (name) => request.headers.get(name) }) ? framed(response) : response;
-}
-
-/** The object compresses nothing, so a stream gets its frames here, whichever way it has come. */
-function framed(response: Response): Response {
-  const isStream = response.headers.get("content-type") === EVENT_STREAM;
-  return isStream && response.body ? new Response(inFrames(response.body), response) : response;
+  return url.searchParams.has("gzip") ? (await import("./framed-streams.ts")).framed(request, response) : response;
 }
 
 /** Loaded with the first stale read. Until then, a write has nothing to drop. */

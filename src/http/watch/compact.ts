@@ -12,7 +12,8 @@ import { JointWait } from "./joint-wait.ts";
 import { MemberRequest, type Membership } from "./member.ts";
 import { caughtUp } from "./once.ts";
 import { answerRoom, countWatches } from "./room.ts";
-import { encodingFor, eventStream } from "./sse.ts";
+import { encodingFor } from "./packed.ts";
+import { eventStream } from "./sse.ts";
 
 /** Limits the watches' URLs together. Each has its own copy of the outer parameters. */
 const CHARS_MAX = 64 * 1024;

@@ -4,19 +4,14 @@ import { gzipWhole } from "../../host/gzip-whole.ts";
 import type { Platform } from "../../platform.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { acceptsGzip, GZIP_BYTES_MIN } from "../gzip.ts";
-import type { HttpRequest } from "../request.ts";
+import type { Context } from "../handler-context.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
 /** Turns text of the stream into the bytes to send. */
 export type Encode = (text: string) => Chunk | Promise<Chunk>;
 
-/** Sends the text as it is. */
-export const asText: Encode = (text) => utf8(text) as Chunk;
-
-/** Whether the reader has asked for frames. One in the same process has no use for them, and accepts no gzip. */
-export const wantsFrames = (query: { has(name: string): boolean }, request: Pick<HttpRequest, "header">): boolean =>
-  query.has("gzip") && acceptsGzip(request);
+const asText: Encode = (text) => utf8(text) as Chunk;
 
 /** A frame is a zero byte, which no message has, then its length in eight hexadecimal digits, and then the gzip. */
 export async function frameOf(piece: string | Uint8Array, gzip: Platform["gzip"] = gzipWhole): Promise<Chunk> {
@@ -39,18 +34,11 @@ export function asFrames(gzip: Platform["gzip"]): Encode {
   };
 }
 
-/** The same for a stream that is already encoded. It is read only as fast as the result. */
-export function inFrames(body: ReadableStream<Chunk>): ReadableStream<Chunk> {
-  const reader = body.getReader();
-  return new ReadableStream<Chunk>(
-    {
-      async pull(controller) {
-        const { done, value } = await reader.read();
-        if (done) controller.close();
-        else controller.enqueue(value.length < GZIP_BYTES_MIN ? value : await frameOf(value));
-      },
-      cancel: (reason) => reader.cancel(reason),
-    },
-    { highWaterMark: 0 },
-  );
+const encoders = new WeakMap<object, Encode>();
+
+/** How a request wants its stream. A reader in the same process has no use for frames, and accepts no gzip. */
+export function encodingFor({ agent: { platform }, query, request }: Context): Encode {
+  if (!query.has("gzip") || !acceptsGzip(request)) return asText;
+  if (!encoders.has(platform)) encoders.set(platform, asFrames(platform.gzip));
+  return encoders.get(platform) as Encode;
 }

@@ -3,7 +3,8 @@
 import { OperationalError } from "../../types/error.ts";
 import { changeFeed, type Feed, type Followed, parsePlace, withFirstRead } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
-import { encodingFor, eventStream } from "./sse.ts";
+import { encodingFor } from "./packed.ts";
+import { eventStream } from "./sse.ts";
 import { BLOCKED, isBlocked } from "../access-guard.ts";
 import { mergedFeed, type NamedWatch } from "./merged-feed.ts";
 import { QueryString } from "../query-string.ts";

@@ -1,7 +1,6 @@
 // A watch as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
-import type { Context } from "../handler-context.ts";
 import type { Feed, FeedMessage } from "./feed.ts";
-import { asFrames, asText, type Encode, wantsFrames } from "./packed.ts";
+import type { Encode } from "./packed.ts";
 import { endlessReply, type Reply } from "../reply.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -24,15 +23,6 @@ const feeds = new WeakMap<object, Feed>();
 /** One message in wire format. */
 export const eventText = ({ event, id, text }: Omit<FeedMessage, "body">): string =>
   `event: ${event}\n${id === "" ? "" : `id: ${id}\n`}data: ${text}\n\n`;
-
-const encoders = new WeakMap<object, Encode>();
-
-/** How a request wants its stream. The streams of one platform share their compression. */
-export function encodingFor({ agent: { platform }, query, request }: Context): Encode {
-  if (!wantsFrames(query, request)) return asText;
-  if (!encoders.has(platform)) encoders.set(platform, asFrames(platform.gzip));
-  return encoders.get(platform) as Encode;
-}
 
 /** Streams a feed as a reply. A message is pulled only after the client has read the previous one. */
 export function eventStream(feed: Feed, encode: Encode, gone: () => void): Reply {
