@@ -45,6 +45,8 @@ export const WAIT_MS = 60_000;
 export const WAIT_GRACE_MS = 10_000;
 /** The longest that such a query can take. */
 export const WAIT_MAX_MS = 80_125;
+/** Keys whose values have this many characters in all block on their names. A change then takes one more request. */
+export const LARGE_KEYS_CHARS = 32_768;
 /** Minimum time between those queries, for values that change constantly. */
 export const INTERVAL_MS = 100;
 /** How often an unchanged answer is rewritten to storage, to keep its timestamp current. */

@@ -8,6 +8,7 @@ import { IDLE_MS, INTERVAL_MS, WAIT_GRACE_MS, WAIT_MS } from "../retries-and-tim
 import type { Lifetimes, Running } from "../watch/lifetimes.ts";
 import type { Source } from "../watch/shared-source.ts";
 import type { Target } from "../watch/target.ts";
+import { namesFirst } from "../watch/wait-on-names.ts";
 import type { Feed, FeedWatch, Watcher } from "./feed.ts";
 
 /** How requests and watches refer to their feed. */
@@ -53,12 +54,17 @@ export function feedWatch(watching: Watching, target: Target, ref: FeedRef): Fee
   const holds: { weak?: WeakRef<object>; strong?: object } = {};
 
   const vet: Watcher<unknown>["vet"] = async (answer, signal) => feed()?.vet(answer, signal) ?? answer;
+  const polls = namesFirst(target);
   const read: Watched<unknown> = (options) => {
     const wait = `${Math.round(WAIT_MS * (0.9 + 0.2 * random()))}ms`;
     const silenceMs = options.index ? WAIT_GRACE_MS : feed()?.silenceMs();
-    return target.read(inLane("polls", { ...options, wait, silenceMs })).then((answer) => vet(answer, options.signal));
+    return polls.read(inLane("polls", { ...options, wait, silenceMs })).then((answer) => vet(answer, options.signal));
   };
-  const vetted = { ...target, read, vet };
+  const vetStreamed: typeof vet = (answer, signal) => {
+    polls.forget();
+    return vet(answer, signal);
+  };
+  const vetted = { ...target, read, vet: vetStreamed };
 
   const follow = async (): Promise<void> => {
     over?.abort();
@@ -89,6 +95,7 @@ export function feedWatch(watching: Watching, target: Target, ref: FeedRef): Fee
   const stop = (): void => {
     over?.abort();
     over = vetted.rows = undefined;
+    polls.forget();
     watched.delete(ref);
     lifetimes.remove(running);
   };
