@@ -66,21 +66,23 @@ function bucketAt(base: string, region: string, keys: () => Promise<SigningKeys>
         .filter(([, value]) => value !== "")
         .map(([name, value]) => `${name}=${escapePath(value).replaceAll("/", "%2F")}`);
       const url = new URL(`${base}${key && `/${escapePath(key)}`}${search.length > 0 ? "?" : ""}${search.join("&")}`);
-      const { method, body } = request;
-      const hash = await crypto.subtle.digest("SHA-256", (body ?? new Uint8Array(0)) as Uint8Array<ArrayBuffer>);
-      const unsigned = {
-        method,
-        url,
-        region,
-        bodyHash: bytesToHex(new Uint8Array(hash)),
-        headers: body ? checksumOf(body) : {},
+      const own = await signedPartsOf(request);
+      const headers = async (isProbe: boolean): Promise<Record<string, string>> => {
+        const parts = isProbe ? await signedPartsOf({ method: "HEAD" }) : own;
+        return signedHeaders(await keys(), { ...parts, url, region, atMs: Date.now() });
       };
-      const headers = async (): Promise<Record<string, string>> =>
-        signedHeaders(await keys(), { ...unsigned, atMs: Date.now() });
       // A signature holds for one URL only.
       return await send(sender, { url, followsRedirects: false, headers }, request);
     },
   };
+}
+
+async function signedPartsOf({
+  method,
+  body,
+}: StoreRequest): Promise<{ method: string; bodyHash: string; headers: Record<string, string> }> {
+  const hash = await crypto.subtle.digest("SHA-256", (body ?? new Uint8Array(0)) as Uint8Array<ArrayBuffer>);
+  return { method, bodyHash: bytesToHex(new Uint8Array(hash)), headers: body ? checksumOf(body) : {} };
 }
 
 function environmentAccount(env: Env): AwsAccount {

@@ -1,8 +1,10 @@
 // Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
 // and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
+import { LOWEST_BYTES_PER_MS } from "../../src/rpc/link/link.ts";
 import { backoffMs } from "../../src/util/backoff.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { reasonOf } from "../../src/util/error-reason.ts";
+import type { StorageLink } from "./storage-link.ts";
 
 /** Sends the requests of a store. */
 export type StoreFetch = (url: URL, init: RequestInit) => Promise<Response>;
@@ -12,10 +14,8 @@ export interface Sender {
   readonly fetch: StoreFetch;
   /** How often a request is sent at most. */
   readonly attempts: number;
-  /** For one attempt. Absent for objects of any size. */
-  readonly timeoutMs?: number;
-  /** Hears of the bytes of each reply as they arrive. */
-  readonly received?: (bytes: number) => void;
+  /** Ends attempts that have stalled. Without it, that is left to `fetch`. */
+  readonly link?: StorageLink;
 }
 
 /** A request that can safely be repeated. */
@@ -27,6 +27,10 @@ export interface StoreRequest {
   readonly body?: Uint8Array | undefined;
   /** The statuses besides 2xx that are no error. */
   readonly outcomes?: readonly number[];
+  /** Gives the request up. */
+  readonly signal?: AbortSignal;
+  /** Hears how much of the reply has arrived, and its length if the server has said it. */
+  readonly arriving?: (receivedBytes: number, length: number | null) => void;
 }
 
 /** A whole reply. */
@@ -41,13 +45,16 @@ export interface StoreReply {
 export interface Target {
   readonly url: URL;
   readonly followsRedirects: boolean;
-  /** Called for each attempt, because credentials and signatures expire. */
-  headers?(): Promise<Readonly<Record<string, string>>>;
+  /** Called for each attempt, because credentials and signatures expire. A probe is a HEAD without a body. */
+  headers?(isProbe: boolean): Promise<Readonly<Record<string, string>>>;
 }
 
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 10_000;
-/** No attempt begins later than this. A late write could replace a newer one, so writes give up sooner. */
+/**
+ * No attempt begins later than this, not counting the time in which data moved. A late write could replace a newer one,
+ * so writes give up sooner.
+ */
 const READ_RETRY_MS = 120_000;
 const WRITE_RETRY_MS = 20_000;
 const PASSING_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
@@ -57,12 +64,13 @@ const PASSING_CODES = /<Code>(?:RequestTimeout|BadDigest|IncompleteBody|Conditio
 /** @throws Error with the server's message. */
 export async function send(sender: Sender, target: Target, request: StoreRequest): Promise<StoreReply> {
   const { method, name = target.url.origin + target.url.pathname, outcomes = [] } = request;
-  const untilMs = performance.now() + (method === "GET" || method === "HEAD" ? READ_RETRY_MS : WRITE_RETRY_MS);
+  let untilMs = performance.now() + (method === "GET" || method === "HEAD" ? READ_RETRY_MS : WRITE_RETRY_MS);
   for (let attempt = 1; ; attempt++) {
-    const headers = { ...request.headers, ...(await target.headers?.()) };
+    const headers = { ...request.headers, ...(await target.headers?.(false)) };
+    const progress = { startMs: performance.now(), movingMs: 0 };
     let failure: { reason: string; isPassing: boolean; pauseMs?: number };
     try {
-      const { response, bytes } = await exchange(sender, target, { ...request, headers });
+      const { response, bytes } = await exchange(sender, target, { ...request, headers }, progress);
       const { ok, status } = response;
       const said = ok ? "" : new TextDecoder().decode(bytes);
       if (ok || (outcomes.includes(status) && !said.includes("NoSuchBucket")))
@@ -74,9 +82,11 @@ export async function send(sender: Sender, target: Target, request: StoreRequest
         pauseMs: Number(response.headers.get("retry-after")) * 1000 || 0,
       };
     } catch (error) {
+      request.signal?.throwIfAborted();
       const reason = reasonOf(error);
       failure = { reason, isPassing: !/certificate/i.test(reason) };
     }
+    untilMs += progress.movingMs;
     const ownMs = backoffMs(attempt - 1, FIRST_PAUSE_MS) * (0.5 + Math.random() / 2);
     const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(ownMs, failure.pauseMs ?? 0));
     if (!failure.isPassing || attempt >= sender.attempts || performance.now() + pauseMs > untilMs)
@@ -85,34 +95,80 @@ export async function send(sender: Sender, target: Target, request: StoreRequest
   }
 }
 
+/** One attempt. It sets `movingMs` to the part of its time that its bytes account for, at the lowest rate. */
 async function exchange(
-  { fetch, timeoutMs, received }: Sender,
-  { url, followsRedirects }: Target,
-  { method, headers, body }: StoreRequest,
+  { fetch, link }: Sender,
+  target: Target,
+  { method, headers, body, signal, arriving }: StoreRequest,
+  progress: { readonly startMs: number; movingMs: number },
 ): Promise<{ response: Response; bytes: Uint8Array }> {
+  signal?.throwIfAborted();
+  const sentBytes = body?.length ?? 0;
   const abort = new AbortController();
-  const late = (): void => abort.abort(new Error(`no reply within ${timeoutMs! / 1000}s`));
-  const timer = timeoutMs === undefined ? undefined : setTimeout(late, timeoutMs);
-  try {
-    const response = await fetch(url, {
+  const giveUp = (): void => abort.abort(signal?.reason);
+  const transfer = link?.watch((error) => abort.abort(error), {
+    bytes: sentBytes,
+    probe: (stop) => probe(fetch, target, stop),
+  });
+  let receivedBytes = 0;
+  const moved = (): void => {
+    const earnedMs = (sentBytes + receivedBytes) / LOWEST_BYTES_PER_MS;
+    progress.movingMs = Math.min(earnedMs, performance.now() - progress.startMs);
+  };
+  const attempt = async (): Promise<{ response: Response; bytes: Uint8Array }> => {
+    const response = await fetch(target.url, {
       method,
       headers: { ...headers, ...(body && { "content-type": "application/octet-stream" }) },
       ...(body && { body: body as Uint8Array<ArrayBuffer> }),
-      ...(!followsRedirects && { redirect: "manual" }),
-      ...(timer !== undefined && { signal: abort.signal }),
+      ...(!target.followsRedirects && { redirect: "manual" }),
+      ...((link ?? signal) && { signal: abort.signal }),
     });
-    const reader = response.body?.getReader?.();
-    // Mocks and node-fetch have no web stream.
-    if (!reader) return { response, bytes: new Uint8Array(await response.arrayBuffer()) };
-    const chunks: Uint8Array[] = [];
-    for (let next = await reader.read(); !next.done; next = await reader.read()) {
-      chunks.push(next.value);
-      received?.(next.value.length);
-    }
-    return { response, bytes: concat(chunks) };
+    const received = (bytes: number): void => {
+      abort.signal.throwIfAborted();
+      receivedBytes += bytes;
+      moved();
+      transfer?.received(bytes);
+      arriving?.(receivedBytes, Number(response.headers.get("content-length")) || null);
+    };
+    return { response, bytes: await bodyOf(response, abort.signal, received) };
+  };
+  signal?.addEventListener("abort", giveUp);
+  try {
+    return await new Promise((resolve, reject) => {
+      // Not every `fetch` rejects when it is aborted.
+      abort.signal.addEventListener("abort", () => reject(abort.signal.reason));
+      attempt().then(resolve, reject);
+    });
+  } catch (error) {
+    // An upload may have been moving until its connection broke.
+    if (receivedBytes === 0 && !abort.signal.aborted) moved();
+    throw error;
   } finally {
-    clearTimeout(timer);
+    signal?.removeEventListener("abort", giveUp);
+    transfer?.end();
   }
+}
+
+/** Reads a whole body, and reports its start and each chunk. */
+async function bodyOf(response: Response, signal: AbortSignal, received: (bytes: number) => void): Promise<Uint8Array> {
+  const reader = response.body?.getReader?.();
+  // Not every `fetch` closes the connection by itself.
+  signal.addEventListener("abort", () => void reader?.cancel().catch(() => {}));
+  received(0);
+  // Mocks and node-fetch have no web stream.
+  if (!reader) return new Uint8Array(await response.arrayBuffer());
+  const chunks: Uint8Array[] = [];
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
+    chunks.push(next.value);
+    received(next.value.length);
+  }
+  return concat(chunks);
+}
+
+/** Any status shows that the storage can be reached. */
+async function probe(fetch: StoreFetch, target: Target, signal: AbortSignal): Promise<void> {
+  const headers = { ...(await target.headers?.(true)) };
+  await (await fetch(target.url, { method: "HEAD", headers, redirect: "manual", signal })).arrayBuffer();
 }
 
 /** Extracts the code and message from an S3 XML error. */

@@ -14,9 +14,15 @@ export interface ArchiveKey {
   readonly line?: string;
 }
 
+/** Marks one of several objects that are asked for in the order of their use. It may wait for the ones before it. */
+export interface Ahead {
+  /** Resolves if the reader stops before it needs the object. The storage may then reject the request. */
+  readonly unneeded: Promise<void>;
+}
+
 /** Named byte strings. Writes are atomic. Every method rejects with a readable message. */
 export interface ObjectStorage {
-  get(name: string): Promise<Uint8Array | null>;
+  get(name: string, ahead?: Ahead): Promise<Uint8Array | null>;
   has(name: string): Promise<boolean>;
   set(name: string, bytes: Uint8Array): Promise<void>;
   /** Writes only if the name is free, and otherwise returns false. */

@@ -2,8 +2,12 @@
 import { link, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
+import { StorageLink, type Transfer } from "../../storage/storage-link.ts";
+import { unneededSignal } from "./unneeded-signal.ts";
 
 const READ_BYTES = 256 * 1024;
+/** The server of a network mount may take minutes to fail over, and the mount then goes on. */
+const SILENCE_MS = 300_000;
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 
@@ -15,19 +19,20 @@ function nullIfMissing(error: unknown): null {
 const exists = async (path: string): Promise<boolean> => (await stat(path).catch(nullIfMissing)) !== null;
 
 /** The objects under a directory, which is created by the first write. */
-export function fileObjects(root: string, received: (bytes: number) => void = () => {}): ObjectStorage {
-  // One request at a time. A network mount that hangs would otherwise take all the threads that the Raft log needs.
-  let last: Promise<unknown> = Promise.resolve();
-  const inTurn = <T>(act: () => Promise<T>): Promise<T> => {
-    const result = last.then(act);
-    last = result.catch(() => {});
-    return result;
-  };
+export function fileObjects(
+  root: string,
+  received?: (bytes: number) => void,
+  silenceMs: number = SILENCE_MS,
+): ObjectStorage {
+  const inTurn = turns(new StorageLink(silenceMs, received));
   return {
-    get: (name) => inTurn(() => read(join(root, name), received).catch(nullIfMissing)),
+    get(name, ahead) {
+      const signal = ahead && unneededSignal(ahead);
+      return inTurn((transfer) => read(join(root, name), transfer, signal).catch(nullIfMissing));
+    },
     has: (name) => inTurn(() => exists(join(root, name))),
-    set: (name, bytes) => inTurn(() => write(join(root, name), bytes, rename)),
-    create: (name, bytes) => inTurn(() => write(join(root, name), bytes, placeIfFree)),
+    set: (name, bytes) => inTurn(() => write(join(root, name), bytes, rename), bytes.length),
+    create: (name, bytes) => inTurn(() => write(join(root, name), bytes, placeIfFree), bytes.length),
     async list(folder) {
       const entries = await inTurn(() => readdir(join(root, folder), { withFileTypes: true }).catch(nullIfMissing));
       return (entries ?? []).map((entry) => entry.name + (entry.isDirectory() ? "/" : ""));
@@ -40,8 +45,38 @@ export function fileObjects(root: string, received: (bytes: number) => void = ()
   };
 }
 
+/**
+ * Runs one request at a time. A network mount that hangs would otherwise take all the threads that the Raft log needs.
+ * A request that has stalled cannot be cancelled, so all others fail until it has ended.
+ */
+function turns(link: StorageLink): <T>(act: (transfer: Transfer) => Promise<T>, writtenBytes?: number) => Promise<T> {
+  let last: Promise<unknown> = Promise.resolve();
+  let stall: Error | null = null;
+  const waiting = new Set<(error: Error) => void>();
+  const fail = (error: Error): void => {
+    stall = error;
+    for (const reject of waiting) reject(error);
+    waiting.clear();
+  };
+  return (act, bytes = 0) =>
+    new Promise((resolve, reject) => {
+      if (stall !== null) return reject(stall);
+      waiting.add(reject);
+      const run = async (): Promise<void> => {
+        if (!waiting.has(reject)) return;
+        const transfer = link.watch(fail, { bytes });
+        await act(transfer).then(resolve, reject);
+        transfer.end();
+        waiting.delete(reject);
+        stall = null;
+      };
+      last = last.then(run);
+    });
+}
+
 /** Reads in steps, so that a slow network mount shows its progress. */
-async function read(path: string, received: (bytes: number) => void): Promise<Uint8Array> {
+async function read(path: string, transfer: Transfer, signal?: AbortSignal): Promise<Uint8Array> {
+  signal?.throwIfAborted();
   const file = await open(path, "r");
   try {
     const bytes = new Uint8Array((await file.stat()).size);
@@ -49,7 +84,8 @@ async function read(path: string, received: (bytes: number) => void): Promise<Ui
       const { bytesRead } = await file.read(bytes, at, Math.min(READ_BYTES, bytes.length - at), at);
       if (bytesRead === 0) return bytes.subarray(0, at);
       at += bytesRead;
-      received(bytesRead);
+      transfer.received(bytesRead);
+      signal?.throwIfAborted();
     }
     return bytes;
   } finally {

@@ -1,11 +1,13 @@
 // An archive on a web server or in an S3 bucket. Both need only GET, HEAD, PUT and DELETE. Only a bucket lists.
 import { Buffer } from "node:buffer";
-import type { ObjectStorage } from "../../../src/types/object-storage.ts";
+import type { Ahead, ObjectStorage } from "../../../src/types/object-storage.ts";
 import { equal } from "../../../src/util/bytes.ts";
 import { escapePath } from "../../cloud/signature-v4.ts";
 import { elementsAt, parseXml, textAt } from "../../cloud/xml.ts";
 import type { Bucket } from "../../storage/bucket.ts";
 import { send, type Sender, type StoreReply, type StoreRequest } from "../../storage/request-retries.ts";
+import { DownloadWindow } from "./download-window.ts";
+import { unneededSignal } from "./unneeded-signal.ts";
 
 /** The objects under a URL. Its user and password become basic authentication, and its query goes with each request. */
 export function webObjects({ origin, pathname, search, username, password }: URL, sender: Sender): ObjectStorage {
@@ -52,8 +54,12 @@ export function bucketObjects(bucket: Bucket, path: string): ObjectStorage {
 }
 
 function httpObjects(call: (request: StoreRequest & { name: string }) => Promise<StoreReply>): ObjectStorage {
-  const get = async (name: string): Promise<Uint8Array | null> => {
-    const { status, bytes } = await call({ method: "GET", name, outcomes: [404] });
+  const window = new DownloadWindow();
+  const get = async (name: string, ahead?: Ahead): Promise<Uint8Array | null> => {
+    const request = { method: "GET", name, outcomes: [404] };
+    const { status, bytes } = await (ahead
+      ? window.run(unneededSignal(ahead), (paced) => call({ ...request, ...paced }))
+      : call(request));
     return status === 404 ? null : bytes;
   };
   const has = async (name: string): Promise<boolean> =>

@@ -10,20 +10,20 @@ import { OperationalError } from "../../../src/types/error.ts";
 import type { ArchiveAccess, ArchiveKey, ObjectStorage } from "../../../src/types/object-storage.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
 import { gzip } from "../../storage/gzip.ts";
+import { StorageLink } from "../../storage/storage-link.ts";
 import { decodedFolder } from "../../storage/web-store.ts";
-import { runProgram } from "../checks/run-program.ts";
 import { cipher } from "../cipher.ts";
 import { readableError } from "../file-error.ts";
 import { fileObjects } from "./file-objects.ts";
 import { bucketObjects, webObjects } from "./http-objects.ts";
+import { proofBeat, runProof } from "./proof-process.ts";
 import { redisObjects } from "./redis-objects.ts";
 import { processBucket, processSender } from "./store-access.ts";
 
 type Env = Readonly<Record<string, string | undefined>>;
 type Received = (bytes: number) => void;
 
-const LIMITS = { timeoutMs: 50_000 };
-const PROOF_TIMEOUT_MS = 6 * 3_600_000;
+const HTTP_SILENCE_MS = 50_000;
 
 /** Opens an archive for a command. @throws OperationalError */
 export async function archiveAccess(
@@ -35,7 +35,11 @@ export async function archiveAccess(
   const keys = keyLines.length === 0 ? readKeys(keyFile) : parseKeys(keyLines.join("\n"), "the backup key", cipher);
   const random = (length: number): Uint8Array => crypto.getRandomValues(new Uint8Array(length));
   let receivedBytes = 0;
-  const storage = await openObjects(url, env, (bytes) => (receivedBytes += bytes));
+  const beat = proofBeat(env);
+  const storage = await openObjects(url, env, (bytes) => {
+    receivedBytes += bytes;
+    beat();
+  });
   return { storage, keys, gzip, random, receivedBytes: () => receivedBytes };
 }
 
@@ -55,16 +59,7 @@ export async function archivePlace(
     async prove(timeline, signal) {
       const words = [...tool, "backup", "verify", "-unproven", `-datacenter=${datacenter}`, `-timeline=${timeline}`];
       // Every user can read a command line, and the URL may contain a password.
-      const env = { PROCONSUL_BACKUP_URL: to, PROCONSUL_BACKUP_KEY_FILE: keyFile };
-      const { exitCode, output } = await runProgram(words, {
-        env,
-        signal,
-        timeoutMs: PROOF_TIMEOUT_MS,
-        outputBytes: 1024,
-      });
-      if (exitCode === null)
-        throw new Error('the proof (backup verification) was killed: if memory is short, set backup.verify = "off"');
-      if (exitCode !== 0) throw new Error(new TextDecoder().decode(output).trim() || `exit code ${exitCode}`);
+      await runProof(words, { PROCONSUL_BACKUP_URL: to, PROCONSUL_BACKUP_KEY_FILE: keyFile }, signal);
     },
   };
 }
@@ -92,7 +87,7 @@ async function openObjects(url: string, env: Env, received: Received = () => {})
   };
   const objects = await objectsAt(url, env, received).catch(failed);
   return {
-    get: (name) => objects.get(name).catch(failed),
+    get: (name, ahead) => objects.get(name, ahead).catch(failed),
     has: (name) => objects.has(name).catch(failed),
     set: (name, bytes) => objects.set(name, bytes).catch(failed),
     create: (name, bytes) => objects.create(name, bytes).catch(failed),
@@ -109,6 +104,7 @@ async function objectsAt(written: string, env: Env, received: Received): Promise
   const { protocol } = url;
   if (protocol === "file:") return fileObjects(fileURLToPath(url), received);
   if (protocol.startsWith("redis")) return redisObjects(url, received);
-  if (protocol.startsWith("http")) return webObjects(url, processSender(env, { ...LIMITS, received }));
-  return bucketObjects(await processBucket(url, env, { ...LIMITS, received }), decodedFolder(url));
+  const link = new StorageLink(HTTP_SILENCE_MS, received);
+  if (protocol.startsWith("http")) return webObjects(url, processSender(env, link));
+  return bucketObjects(await processBucket(url, env, link), decodedFolder(url));
 }

@@ -7,38 +7,58 @@ import { childrenOf } from "../../../src/features/backup/archive/archive-and-enc
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
+import { StorageLink, type Transfer } from "../../storage/storage-link.ts";
 import { connectTrusted, inTime } from "../tls/outside-connections.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
+import { unneededSignal } from "./unneeded-signal.ts";
 
 type Reply = Uint8Array | string | null | Reply[];
 type Word = Uint8Array | string;
 
-/** A connection that is silent for this long is closed, whether or not commands are waiting. */
+/** A command that waits for its reply. */
+interface Waiting {
+  readonly bytes: number;
+  readonly signal: AbortSignal | undefined;
+  resolve(reply: Reply): void;
+  reject(error: Error): void;
+}
+
+type Watch = (fail: (error: Error) => void, sentBytes: number) => Transfer;
+
+/** A connection that is silent for this long is closed, unless a large value may still be on its way to the server. */
 const SILENCE_MS = 25_000;
 const CRLF = Buffer.from("\r\n");
 
 /** The objects at `redis[s]://[user:password@]host[:port]/database/path`. @throws Error if the URL is invalid. */
-export function redisObjects(url: URL, received: (bytes: number) => void = () => {}): ObjectStorage {
+export function redisObjects(
+  url: URL,
+  received?: (bytes: number) => void,
+  silenceMs: number = SILENCE_MS,
+): ObjectStorage {
   const [, database = "", ...path] = url.pathname.split("/");
   if (!/^\d*$/.test(database))
     throw new Error("the path must start with the database number, as in redis://host/0/path");
   const prefix = `${path.filter(Boolean).join(":") || "proconsul"}:`;
+  const link = new StorageLink(silenceMs, received);
+  const watch: Watch = (fail, bytes) => link.watch(fail, { bytes, probe: (signal) => probe(url, signal) });
   let current: Promise<RedisConnection> | null = null;
   const forget = (): void => void (current = null);
   const open = async (): Promise<RedisConnection> => {
-    const socket = await inTime((signal) => connectTo(url, signal), SILENCE_MS).catch((error: unknown) => {
+    const socket = await inTime((signal) => connectTo(url, signal), silenceMs).catch((error: unknown) => {
       forget();
       throw new Error(reasonOf(error));
     });
-    const connection = new RedisConnection(socket, forget);
-    socket.on("data", (chunk: Buffer) => received(chunk.length));
+    const connection = new RedisConnection(socket, watch, forget);
     await connection.logIn(url, database);
     return connection;
   };
   const send = async (...words: Word[]): Promise<Reply> => (await (current ??= open())).send(words);
   return {
-    get: async (name) => (await send("GET", prefix + name)) as Uint8Array | null,
+    get: async (name, ahead) =>
+      (await (
+        await (current ??= open())
+      ).send(["GET", prefix + name], ahead && unneededSignal(ahead))) as Uint8Array | null,
     has: async (name) => (await send("EXISTS", prefix + name)) === "1",
     set: async (name, bytes) => void (await send("SET", prefix + name, bytes)),
     create: async (name, bytes) => (await send("SET", prefix + name, bytes, "NX")) !== null,
@@ -81,10 +101,24 @@ async function connectTo({ protocol, hostname, port }: URL, signal: AbortSignal)
   }
 }
 
+/** Any reply shows that the server can be reached, also the one that asks for a password. */
+async function probe(url: URL, signal: AbortSignal): Promise<void> {
+  const socket = await connectTo(url, signal);
+  try {
+    socket.on("error", () => {}).write("*1\r\n$4\r\nPING\r\n");
+    await once(socket, "data", { signal });
+  } finally {
+    socket.destroy();
+  }
+}
+
 class RedisConnection {
   readonly #socket: Socket;
   readonly #closed: () => void;
-  readonly #waiting: { resolve(reply: Reply): void; reject(error: Error): void }[] = [];
+  readonly #watch: Watch;
+  readonly #waiting: Waiting[] = [];
+  /** That of the first waiting command. The others are behind it on the connection. */
+  #transfer: Transfer | null = null;
   /** The lists that are being received, the innermost last. */
   readonly #lists: { items: Reply[]; length: number }[] = [];
   #received: Buffer[] = [];
@@ -92,10 +126,12 @@ class RedisConnection {
   #lacking = 0;
   #error: Error | null = null;
 
-  constructor(socket: Socket, closed: () => void) {
+  constructor(socket: Socket, watch: Watch, closed: () => void) {
+    this.#watch = watch;
     this.#socket = socket;
     this.#closed = closed;
-    socket.setNoDelay(true).setTimeout(SILENCE_MS, () => this.#close("no reply in time"));
+    socket.setNoDelay(true).setTimeout(SILENCE_MS);
+    socket.on("timeout", () => this.#waiting.length === 0 && this.#close("the connection was idle"));
     socket.on("error", (error) => this.#close(reasonOf(error)));
     socket.on("close", () => this.#close("the connection was closed"));
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
@@ -106,17 +142,37 @@ class RedisConnection {
     if (Number(database) !== 0) await this.send(["SELECT", database]);
   }
 
-  send(words: readonly Word[]): Promise<Reply> {
+  send(words: readonly Word[], signal?: AbortSignal): Promise<Reply> {
+    signal?.throwIfAborted();
     if (this.#error !== null) return Promise.reject(this.#error);
     const parts = words.flatMap((word) => {
       const bytes = typeof word === "string" ? Buffer.from(word) : word;
       return [Buffer.from(`$${bytes.length}\r\n`), bytes, CRLF];
     });
-    this.#socket.ref().write(Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]));
-    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+    const command = Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]);
+    this.#socket.ref().write(command);
+    // Only closing the connection stops replies that have been asked for.
+    const giveUp = (): void => {
+      if (this.#waiting.every((each) => each.signal?.aborted)) this.#close("the replies are no longer needed");
+    };
+    signal?.addEventListener("abort", giveUp);
+    return new Promise<Reply>((resolve, reject) => {
+      this.#waiting.push({ bytes: command.length, signal, resolve, reject });
+      this.#watchFirst();
+    }).finally(() => signal?.removeEventListener("abort", giveUp));
+  }
+
+  #watchFirst(): void {
+    const [first] = this.#waiting;
+    if (first === undefined) return;
+    this.#transfer ??= this.#watch(
+      ({ message }) => this.#close(message.startsWith("no reply") ? "no reply in time" : message),
+      first.bytes,
+    );
   }
 
   #receive(chunk: Buffer): void {
+    this.#transfer?.received(chunk.length);
     this.#received.push(chunk);
     if ((this.#lacking -= chunk.length) > 0) return;
     let rest = Buffer.concat(this.#received);
@@ -141,7 +197,12 @@ class RedisConnection {
 
   #deliver(reply: Reply): void {
     const list = this.#lists.at(-1);
-    if (list === undefined) return this.#waiting.shift()?.resolve(reply);
+    if (list === undefined) {
+      this.#waiting.shift()?.resolve(reply);
+      this.#transfer?.end();
+      this.#transfer = null;
+      return this.#watchFirst();
+    }
     if (list.items.push(reply) < list.length) return;
     this.#lists.pop();
     this.#deliver(list.items);
@@ -150,6 +211,7 @@ class RedisConnection {
   #close(reason: string): void {
     if (this.#error === null) this.#closed();
     this.#error ??= new Error(reason);
+    this.#transfer?.end();
     this.#socket.destroy();
     for (const { reject } of this.#waiting.splice(0)) reject(this.#error);
   }

@@ -7,12 +7,15 @@ import { readRequired } from "../../cloud/cloud-host.ts";
 import { processHost } from "../../cloud/process-host.ts";
 import { type Bucket, openBucket } from "../../storage/bucket.ts";
 import type { Sender } from "../../storage/request-retries.ts";
+import type { StorageLink } from "../../storage/storage-link.ts";
 import type { Environment } from "../checks/proxy-environment.ts";
-import { httpsFetch, needsOwnFetch, withRedirects } from "../tls/outside-fetch.ts";
+import { httpsFetch, needsOwnFetch, needsRuntimeProxy, withRedirects } from "../tls/outside-fetch.ts";
 import { machineRoots } from "../tls/machine-authorities.ts";
 
 /** The pauses between them add up to between 3 and 6 seconds. */
 const ATTEMPTS = 7;
+/** A runtime's `fetch` may give an upload only five minutes, in which the lowest rate carries little more than this. */
+const RUNTIME_UPLOAD_BYTES_MAX = 512 * 1024;
 
 /** A `Response` with one of these statuses takes no body. */
 const BODILESS_STATUSES = new Set([204, 205, 304]);
@@ -32,15 +35,12 @@ async function streamed(reply: IncomingMessage): Promise<Uint8Array | ReadableSt
 }
 
 /** @param authority certificates to trust besides the usual ones. */
-export function processSender(
-  env: Environment,
-  limits: Pick<Sender, "timeoutMs" | "received">,
-  authority?: string,
-): Sender {
+export function processSender(env: Environment, link: StorageLink, authority?: string): Sender {
   let ownFetch: ReturnType<typeof httpsFetch> | undefined;
   const once = async (url: URL, init: RequestInit): Promise<Response> => {
     const request = new Request(url, init);
-    const response = await (needsOwnFetch(url, env)
+    const isLarge = init.body instanceof Uint8Array && init.body.length > RUNTIME_UPLOAD_BYTES_MAX;
+    const response = await (needsOwnFetch(url, env) || (isLarge && !needsRuntimeProxy(env))
       ? (ownFetch ??= httpsFetch(authority ? [...machineRoots().map(String), authority] : undefined, env, streamed))(
           request,
         )
@@ -50,21 +50,17 @@ export function processSender(
   };
   const following = withRedirects(once);
   return {
-    ...limits,
+    link,
     attempts: ATTEMPTS,
     fetch: (url, init) => (init.redirect === "manual" ? once : following)(url, init),
   };
 }
 
 /** Opens the bucket of an `s3:` or `r2:` URL. @throws Error that says what to set. */
-export async function processBucket(
-  url: URL,
-  env: Environment,
-  limits: Pick<Sender, "timeoutMs" | "received">,
-): Promise<Bucket> {
+export async function processBucket(url: URL, env: Environment, link: StorageLink): Promise<Bucket> {
   const host = processHost(env);
   const bundle = url.protocol === "s3:" ? env["AWS_CA_BUNDLE"] : "";
-  return await openBucket(url, env, processSender(env, limits, bundle ? await readRequired(host, bundle) : undefined), {
+  return await openBucket(url, env, processSender(env, link, bundle ? await readRequired(host, bundle) : undefined), {
     region: () => configuredRegion(host),
     keys: (region) => awsCredentials(host, region),
   });

@@ -20,12 +20,18 @@ let shared: Fetch | undefined;
 /** True if this URL needs `httpsFetch`. A runtime's `fetch` does its own lookups, and has its own rules for proxies. */
 export function needsOwnFetch(url: URL, environment: Environment): boolean {
   if (url.protocol !== "http:") return url.protocol === "https:";
-  const proxy = environment["HTTP_PROXY"] || environment["http_proxy"] || "";
-  const isForAll = proxy === "" && Boolean(environment["ALL_PROXY"] || environment["all_proxy"]);
-  // Only the runtime may know how to use these proxies.
-  if (!FETCH_LACKS_SOCKS_AND_ALL_PROXY && (isForAll || /^socks/i.test(proxy))) return false;
-  return proxy !== "" || isIP(url.hostname.replace(/[[\]]/g, "")) === 0;
+  if (needsRuntimeProxy(environment)) return false;
+  return httpProxyIn(environment) !== "" || isIP(url.hostname.replace(/[[\]]/g, "")) === 0;
 }
+
+/** True if plain HTTP must use a proxy that only the runtime's `fetch` knows how to use. */
+export function needsRuntimeProxy(environment: Environment): boolean {
+  const proxy = httpProxyIn(environment);
+  const isForAll = proxy === "" && Boolean(environment["ALL_PROXY"] || environment["all_proxy"]);
+  return !FETCH_LACKS_SOCKS_AND_ALL_PROXY && (isForAll || /^socks/i.test(proxy));
+}
+
+const httpProxyIn = (environment: Environment): string => environment["HTTP_PROXY"] || environment["http_proxy"] || "";
 
 /** A `fetch` that trusts the machine's CAs and uses the environment's proxy. */
 export async function verifiedFetch(request: Request): Promise<Response> {

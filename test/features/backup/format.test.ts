@@ -43,6 +43,18 @@ for (const file of readdirSync(RECORDED))
     assert.deepEqual([store.lastIndex, store.hash()], [index, hash]);
   });
 
+test("a replay of a backup fetches each piece and part once", async () => {
+  for (const at of [undefined, { atMs: Number.MAX_SAFE_INTEGER }]) {
+    const { storage, archive } = await sample();
+    const fetched: string[] = [];
+    storage.has = async (name) => storage.objects.has(name);
+    storage.before = (verb, name) => verb === "get" && /log-|snapshot-/.test(name) && fetched.push(name);
+    await replay(archive, { at });
+    assert.ok(fetched.length > 1);
+    assert.deepEqual(fetched, [...new Set(fetched)]);
+  }
+});
+
 test("backup verification names any object that has a flipped bit", async () => {
   const { storage, archive } = await sample();
   assert.equal(storage.objects.size, 20);

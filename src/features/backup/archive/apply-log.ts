@@ -5,6 +5,7 @@ import { type Command, indexAfterJump } from "../../../state/command.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
+import type { Ahead } from "../../../types/object-storage.ts";
 import type { Moment } from "../../../util/moment.ts";
 import type { Archive } from "./archive-and-encryption.ts";
 import {
@@ -19,6 +20,7 @@ import {
   runName,
 } from "./format.ts";
 import { chainOf, type Run } from "./list-contents.ts";
+import { PARTS_AHEAD, PIECES_AHEAD, ReadAhead } from "./read-ahead.ts";
 
 /** One command that was replayed. */
 export interface ReplayedEntry {
@@ -88,12 +90,17 @@ export class Playback {
   static async load(archive: Archive, run: Run): Promise<Playback> {
     await run.object.items();
     const restorer = new StateRestorer();
-    for (let part = 0; part < (run.manifest?.parts ?? 0); part++) {
-      const name = partName(run.record, part);
-      const items = await (await archive.require(name)).items();
-      loading(name, () => {
-        for (const item of items) restorer.add(decode(item) as SnapshotRecord);
-      });
+    const parts = run.manifest?.parts ?? 0;
+    const ahead = new ReadAhead(0, parts, PARTS_AHEAD, (at, mark) => archive.require(partName(run.record, at), mark));
+    try {
+      for (let part = 0; part < parts; part++) {
+        const items = await (await ahead.next()).items();
+        loading(partName(run.record, part), () => {
+          for (const item of items) restorer.add(decode(item) as SnapshotRecord);
+        });
+      }
+    } finally {
+      ahead.stop();
     }
     return new Playback(
       archive,
@@ -123,10 +130,13 @@ export class Playback {
   async play(pieces: number, { at, observe }: PlayOptions = {}): Promise<boolean> {
     const { store } = this;
     const { index: untilIndex, atMs: untilMs } = { index: Infinity, atMs: Infinity, ...at };
-    const ahead: Promise<LoadedPiece>[] = [];
+    const from = this.#pieces + (this.#piece === null ? 0 : 1);
+    const ahead = new ReadAhead(from, pieces, PIECES_AHEAD, (at, mark) =>
+      loadPiece(this.#archive, this.#run, at, mark),
+    );
     try {
       while (this.#pieces < pieces && store.lastIndex < untilIndex) {
-        const piece = (this.#piece ??= { ...(await this.#next(ahead, pieces)), next: 0 });
+        const piece = (this.#piece ??= { ...(await this.#next(ahead)), next: 0 });
         for (; piece.next < piece.items.length; piece.next++) {
           if (store.lastIndex >= untilIndex) return true;
           const command = commandOf(piece.items[piece.next] as Uint8Array);
@@ -150,6 +160,8 @@ export class Playback {
     } catch (error) {
       if (error instanceof ArchiveDamaged) error.intactIndex = this.checkedIndex;
       throw error;
+    } finally {
+      ahead.stop();
     }
     return store.lastIndex >= untilIndex;
   }
@@ -160,14 +172,8 @@ export class Playback {
     return this.checkedIndex === this.store.lastIndex;
   }
 
-  async #next(ahead: Promise<LoadedPiece>[], pieces: number): Promise<LoadedPiece> {
-    while (ahead.length < Math.min(READ_AHEAD, pieces - this.#pieces)) {
-      const piece = loadPiece(this.#archive, pieceName(this.#run.record, this.#pieces + ahead.length));
-      // The playback may stop before it needs this piece.
-      piece.catch(() => {});
-      ahead.push(piece);
-    }
-    const piece = await (ahead.shift() as Promise<LoadedPiece>);
+  async #next(ahead: ReadAhead<LoadedPiece>): Promise<LoadedPiece> {
+    const piece = await ahead.next();
     if (piece.previous !== this.#digest) throw new ArchiveDamaged(piece.name, "does not follow the object before it");
     return piece;
   }
@@ -198,13 +204,11 @@ export async function startOf(archive: Archive, run: Run): Promise<Playback> {
   return playback;
 }
 
-/** A day has up to 8,640 small pieces, so the time for a round trip would otherwise dominate. */
-export const READ_AHEAD = 16;
-
 type LoadedPiece = PieceHeader & { name: string; digest: string; items: Uint8Array[] };
 
-async function loadPiece(archive: Archive, name: string): Promise<LoadedPiece> {
-  const { header, digest, items } = await archive.require<PieceHeader>(name);
+async function loadPiece(archive: Archive, run: Run, at: number, mark: Ahead): Promise<LoadedPiece> {
+  const name = pieceName(run.record, at);
+  const { header, digest, items } = run.lastPieces.find(name) ?? (await archive.require<PieceHeader>(name, mark));
   return { ...header, name, digest, items: await items() };
 }
 

@@ -3,7 +3,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { decode, encode } from "../../../codec/value.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { ArchiveAccess } from "../../../types/object-storage.ts";
+import type { Ahead, ArchiveAccess } from "../../../types/object-storage.ts";
 import { concat, equal, hex, utf8 } from "../../../util/bytes.ts";
 import { ArchiveDamaged } from "./format.ts";
 
@@ -79,9 +79,9 @@ export class Archive {
   }
 
   /** Returns null if the object does not exist. @throws ArchiveDamaged */
-  async read<Header>(name: string): Promise<Unpacked<Header> | null> {
+  async read<Header>(name: string, ahead?: Ahead): Promise<Unpacked<Header> | null> {
     const path = this.#path(name);
-    const bytes = await this.#access.storage.get(path);
+    const bytes = await this.#access.storage.get(path, ahead);
     if (bytes === null) return null;
     const content = bytes.subarray(0, -CHECKSUM_BYTES);
     const checksum = bytes.subarray(-CHECKSUM_BYTES);
@@ -98,8 +98,8 @@ export class Archive {
   }
 
   /** Reads an object that must exist. @throws ArchiveDamaged */
-  async require<Header>(name: string): Promise<Unpacked<Header>> {
-    const object = await this.read<Header>(name);
+  async require<Header>(name: string, ahead?: Ahead): Promise<Unpacked<Header>> {
+    const object = await this.read<Header>(name, ahead);
     if (object === null) throw new ArchiveDamaged(name, "is missing");
     return object;
   }

@@ -14,7 +14,6 @@ import {
   type Manifest,
   manifestName,
   partName,
-  type PieceHeader,
   pieceName,
   type Position,
   type Proof,
@@ -24,6 +23,7 @@ import {
   type RunRecord,
   type SetBack,
 } from "./format.ts";
+import { LastPieces } from "./last-pieces.ts";
 
 /** A run as it was found. */
 export interface Run {
@@ -34,6 +34,8 @@ export interface Run {
   readonly proof: Proof | null;
   /** The run that this one continues, if that run can be restored. */
   readonly parent: Run | null;
+  /** Shared by the runs of a survey. */
+  readonly lastPieces: LastPieces;
 }
 
 /** The end of a run. */
@@ -119,11 +121,12 @@ export async function survey(archive: Archive): Promise<Survey> {
   const sorted = [...objects.values()].sort((a, b) => a.header.number - b.header.number);
   const records = sorted.map(({ header }) => header);
   const runs = new Map<number, Run>();
+  const lastPieces = new LastPieces();
   const readRun = async (object: Unpacked<RunRecord>): Promise<Omit<Run, "parent">> => {
     const record = object.header;
     const proof = (await read<Proof>(proofName(record), 0, record.timeline))?.header ?? null;
     const manifest = (await read<Manifest>(manifestName(record), record.number, record.timeline))?.header ?? null;
-    return { record, object, manifest, proof };
+    return { record, object, manifest, proof, lastPieces };
   };
   for (const found of await inBatches(sorted, readRun)) {
     const { record, manifest, proof } = found;
@@ -178,12 +181,18 @@ export function newestRun(archive: Archive, known: number): Promise<number> {
 }
 
 /** The number of pieces in a run, including those that are lost. */
-export function countPieces(archive: Archive, { records, heads }: Survey, { record }: Run): Promise<number> {
+export async function countPieces(archive: Archive, { records, heads }: Survey, run: Run): Promise<number> {
+  const {
+    record,
+    lastPieces: { counts },
+  } = run;
   const head = heads.get(record.timeline);
-  let least = head?.id === record.id ? head.pieces : 0;
+  let least = Math.max(head?.id === record.id ? head.pieces : 0, counts.get(record.number) ?? 0);
   for (const { parent, timeline } of records)
     if (parent?.run === record.number && timeline === record.timeline) least = Math.max(least, parent.pieces);
-  return countObjects(archive, (at) => pieceName(record, at), least);
+  const count = await countObjects(archive, (at) => pieceName(record, at), least);
+  counts.set(record.number, count);
+  return count;
 }
 
 /** Reads the end of a run. @throws ArchiveDamaged */
@@ -192,7 +201,7 @@ export async function endOf(archive: Archive, found: Survey, run: Run): Promise<
   const pieces = await countPieces(archive, found, run);
   const link = { run: record.number, pieces, digest: object.digest };
   if (pieces === 0) return { link, position: record.start, bytes: 0 };
-  const { header, digest, size } = await archive.require<PieceHeader>(pieceName(record, pieces - 1));
+  const { header, digest, size } = await run.lastPieces.require(archive, pieceName(record, pieces - 1));
   return { link: { ...link, digest }, position: header.end, bytes: header.bytesBefore + size };
 }
 

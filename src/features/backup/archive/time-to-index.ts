@@ -2,9 +2,10 @@
 // clock has jumped, that write can lie behind writes with later times.
 import { isNoteworthy } from "../../../state/noteworthy-changes.ts";
 import type { Archive } from "./archive-and-encryption.ts";
-import { asDamage, ArchiveDamaged, type PieceHeader, pieceName, type SetBack } from "./format.ts";
+import { asDamage, ArchiveDamaged, pieceName, type SetBack } from "./format.ts";
 import type { Stretch } from "./chain-runs.ts";
-import { READ_AHEAD, startOf, timesOf } from "./apply-log.ts";
+import { startOf, timesOf } from "./apply-log.ts";
+import { PIECES_AHEAD, ReadAhead } from "./read-ahead.ts";
 
 /** Where to start looking for the first write after a time. */
 export interface SearchStart {
@@ -80,9 +81,10 @@ export async function placeOf(archive: Archive, path: readonly Stretch[], atMs: 
 }
 
 /** The course that the last piece notes, or null if that cannot be read. */
-export async function notedCourse(archive: Archive, { run: { record }, pieces }: Stretch): Promise<Found | null> {
+export async function notedCourse(archive: Archive, { run, pieces }: Stretch): Promise<Found | null> {
+  const { record, lastPieces } = run;
   if (pieces === 0) return { lastMs: record.start.atMs, setBack: null, isWhole: true };
-  const last = await archive.require<PieceHeader>(pieceName(record, pieces - 1)).catch(asDamage);
+  const last = await lastPieces.require(archive, pieceName(record, pieces - 1)).catch(asDamage);
   if (last instanceof ArchiveDamaged) return null;
   const { end, setBack } = last.header;
   return { lastMs: end.atMs, setBack: setBack ?? null, isWhole: setBack !== undefined };
@@ -92,13 +94,17 @@ async function searchCourse(archive: Archive, stretch: Stretch, pieces: number):
   const { run } = stretch;
   let course: Course = { lastMs: run.record.start.atMs, setBack: null };
   let isWhole = archive.canOpen(run.object.keyId);
-  const read = async (piece: number): Promise<number[]> =>
-    timesOf(await (await archive.require(pieceName(run.record, piece))).items());
-  for (let from = isWhole ? 0 : pieces; from < pieces; from += READ_AHEAD) {
-    const length = Math.min(READ_AHEAD, pieces - from);
-    for (const times of await Promise.all(Array.from({ length }, (_, at) => read(from + at).catch(asDamage))))
+  const ahead = new ReadAhead(0, pieces, PIECES_AHEAD, async (at, mark) =>
+    timesOf(await (await archive.require(pieceName(run.record, at), mark)).items()),
+  );
+  try {
+    for (let at = isWhole ? 0 : pieces; at < pieces; at++) {
+      const times = await ahead.next().catch(asDamage);
       if (times instanceof ArchiveDamaged) isWhole = false;
       else course = courseAfter(course, times);
+    }
+  } finally {
+    ahead.stop();
   }
   return { ...course, isWhole: isWhole && pieces === stretch.pieces };
 }
