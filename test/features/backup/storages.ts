@@ -1,8 +1,8 @@
-// Real storage servers on loopback, and the `backup` command as a process.
+// Real storage servers on loopback or in a network namespace, and the `backup` command as a process.
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
@@ -10,6 +10,7 @@ import { signedHeaders } from "../../../runtimes/cloud/signature-v4.ts";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
 import { eventually, HUNG_MS } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
+import { LOOPBACK, type Place } from "../../system/clusters/group.ts";
 import { childEnvironment } from "../../system/conformance/agent-process.ts";
 
 export interface Storage {
@@ -31,7 +32,7 @@ Object.assign(process.env, {
 });
 
 /** Each starts a storage that keeps its data in the given directory. */
-export const STORAGES: Record<string, (dir: string) => Promise<Storage>> = {
+export const STORAGES: Record<string, (dir: string, place?: Place) => Promise<Storage>> = {
   file: async (dir) => ({ url: pathToFileURL(join(dir, "the archive")).href, stop: async () => {} }),
   redis,
   s3,
@@ -58,14 +59,14 @@ export function backupCommand(
   });
 }
 
-async function redis(dir: string): Promise<Storage> {
+async function redis(dir: string, { address, enter } = LOOPBACK): Promise<Storage> {
   const [port] = await freePorts(1);
-  const words = ["--bind", "127.0.0.1", "--port", `${port}`, "--requirepass", "p@ss", "--appendonly", "yes"];
-  return launch("redis-server", words, dir, `redis://:p%40ss@127.0.0.1:${port}/2/consul`);
+  const words = ["--bind", address, "--port", `${port}`, "--requirepass", "p@ss", "--appendonly", "yes"];
+  return launch(enter, "redis-server", words, dir, `redis://:p%40ss@${address}:${port}/2/consul`);
 }
 
 /** SeaweedFS, which checks signatures. */
-async function s3(dir: string): Promise<Storage> {
+async function s3(dir: string, { address, enter } = LOOPBACK): Promise<Storage> {
   const flags = ["s3", "master", "volume", "filer"].flatMap((part) => [`-${part}.port`, `-${part}.port.grpc`]);
   const ports = await freePorts(flags.length);
   const credentials = [{ accessKey: KEYS.accessKeyId, secretKey: KEYS.secretAccessKey }];
@@ -74,25 +75,29 @@ async function s3(dir: string): Promise<Storage> {
     JSON.stringify({ identities: [{ name: "test", credentials, actions: ["Admin"] }] }),
   );
   const words = [
-    ..."server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.volumeSizeLimitMB=64".split(" "),
+    ...`server -dir=. -ip=${address} -ip.bind=${address} -master.telemetry=false -master.volumeSizeLimitMB=64`.split(
+      " ",
+    ),
     ..."-volume.max=32 -s3 -s3.config=s3.json -s3.port.iceberg=0".split(" "),
     ...flags.map((flag, at) => `${flag}=${ports[at]}`),
   ];
-  const url = new URL(`http://127.0.0.1:${ports[0]}/backups`);
-  return launch("weed", words, dir, `s3://backups/consul?endpoint=${url.origin}`, async () => {
+  const url = new URL(`http://${address}:${ports[0]}/backups`);
+  return launch(enter, "weed", words, dir, `s3://backups/consul?endpoint=${url.origin}`, async () => {
     const request = { method: "PUT", url, bodyHash: "UNSIGNED-PAYLOAD", region: "us-east-1", atMs: Date.now() };
     await (await fetch(url, { method: "PUT", headers: signedHeaders(KEYS, request) })).text();
   });
 }
 
 async function launch(
+  enter: readonly string[],
   program: string,
   words: string[],
   cwd: string,
   url: string,
   prepare = async () => {},
 ): Promise<Storage> {
-  const child = spawn(program, words, { cwd, env: { ...process.env, TMPDIR: cwd }, stdio: "ignore" });
+  const [first, ...rest] = [...enter, program, ...words];
+  const child = spawn(first!, rest, { cwd, env: { ...process.env, TMPDIR: cwd }, stdio: "ignore" });
   const exited = once(child, "exit");
   const stop = () => (child.kill("SIGKILL"), exited);
   process.once("exit", stop);
@@ -109,9 +114,9 @@ async function launch(
 }
 
 /** A web server with a password and without conditional writes. */
-async function http(): Promise<Storage> {
+export function webServer(): Server {
   const objects = new Map<string, Buffer>();
-  const server = createServer(async (request, response) => {
+  return createServer(async (request, response) => {
     const { method, url = "", headers } = request;
     const body = await buffer(request).catch(() => null);
     if (body === null || headers.authorization !== `Basic ${btoa("user:p@ss")}`) return response.writeHead(401).end();
@@ -120,7 +125,14 @@ async function http(): Promise<Storage> {
     const isFound = method === "DELETE" ? objects.delete(url) : objects.has(url);
     return response.writeHead(isFound ? 200 : 404).end(method === "GET" ? objects.get(url) : undefined);
   });
+}
+
+async function http(dir: string, { address, enter } = LOOPBACK): Promise<Storage> {
   const [port] = await freePorts(1);
-  await once(server.listen(port, "127.0.0.1"), "listening");
-  return { url: `http://user:p%40ss@127.0.0.1:${port}/consul`, stop: async () => server.close().closeAllConnections() };
+  const url = `http://user:p%40ss@${address}:${port}/consul`;
+  const child = join(import.meta.dirname, "web-server-child.ts");
+  if (enter.length > 0) return launch(enter, process.execPath, [child, address, `${port}`], dir, url);
+  const server = webServer();
+  await once(server.listen(port, address), "listening");
+  return { url, stop: async () => server.close().closeAllConnections() };
 }

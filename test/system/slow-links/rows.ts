@@ -6,6 +6,7 @@ import { FEDERATION_ROWS } from "./federation-rows.ts";
 import { REPLICA_ROWS } from "./replica-rows.ts";
 import { inScene, nameOf, SETUPS } from "./scene.ts";
 import { SNAPSHOT_ROWS } from "./snapshot-rows.ts";
+import { STORAGE_ROWS } from "./storage-rows.ts";
 
 const ROWS = [
   COMMAND_ROWS,
@@ -15,6 +16,7 @@ const ROWS = [
   FEDERATION_ROWS,
   REPLICA_ROWS,
   SNAPSHOT_ROWS,
+  STORAGE_ROWS,
 ].flat();
 
 export const CASES = ROWS.flatMap(({ title, setups = SETUPS, skip, play }) =>

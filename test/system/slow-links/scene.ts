@@ -1,7 +1,7 @@
 // The agents of one test, each in its own network namespace, and the links between them. They run the current version,
 // unless a test or PROCONSUL_TEST_TOOL names the entry file of another build, such as a release's dist/cli.js.
 import { randomBytes } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { toolFile } from "../../support/built.ts";
 import { eventuallyWorks, temporaryDir } from "../../support/eventually.ts";
@@ -99,6 +99,13 @@ export class Scene {
   /** Reserves a place for something other than an agent. */
   takePlace(): Place {
     return this.#free.shift()!;
+  }
+
+  /** Takes the next place for a program that is no agent, and gives it a directory. */
+  machine(name: string): { place: Place; dir: string } {
+    const dir = join(this.#dir, name);
+    mkdirSync(dir);
+    return { place: this.#free.shift()!, dir };
   }
 
   /** Starts dc1 with three servers. Each pair has such a link from the start. */
