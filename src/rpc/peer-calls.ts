@@ -136,7 +136,7 @@ export class PeerClient {
     try {
       const { address, datacenter } = peer;
       const reply = await this.#peers.call(address, path, request, call.timeoutMs, undefined, datacenter, call);
-      call.answered();
+      call.answered(reply.length);
       return decodeReply(reply);
     } finally {
       call.end();

@@ -76,10 +76,12 @@ export class TrackedCall implements CallTracker {
   }
 
   /** Records that the peer has replied. */
-  answered(): void {
+  answered(replyBytes: number = 0): void {
     const { link } = this;
     link.heard();
     const tookMs = link.heardMs - this.#startedMs;
+    link.rates.sent.refute(this.#largeBytes, tookMs);
+    link.rates.received.refute(replyBytes, tookMs);
     // Any other call may include the peer's work, so it shows only that the round trip is not longer.
     const isPrompt = this.kind === "control" || this.#terms.workMs === undefined;
     if (isPrompt || tookMs < (link.roundTripMs ?? FIRST_SILENCE_MS)) link.measured(tookMs);

@@ -8,6 +8,8 @@ const FULL_MS = 2000;
 const FULL_ROUND_TRIPS = 3;
 /** A transfer of this size is measured however fast it is. */
 const SAMPLE_BYTES = 4 * 1024 * 1024;
+/** A shaper may let less than this through at once. */
+const PROOF_BYTES = 32 * 1024;
 /** After a round trip and this time without data, TCP starts slowly again. */
 const RESTART_MS = 200;
 /** A thin link delivers steadily. A longer pause is a stalled process or an outage, and says nothing of the rate. */
@@ -25,6 +27,12 @@ export class RateMeter {
   #busyMs = 0;
   /** What is left of the start of this transfer. */
   #startingMs = 0;
+
+  /** Forgets the rate if a whole call has crossed the link much faster. A fast link seldom has bytes waiting. */
+  refute(bytes: number, tookMs: number): void {
+    if (this.bytesPerMs !== null && bytes >= PROOF_BYTES && bytes > 2 * tookMs * this.bytesPerMs)
+      this.bytesPerMs = null;
+  }
 
   /** Counts bytes that have taken `tookMs` until now. Returns true if that completes a measurement. */
   add(now: number, bytes: number, tookMs: number, roundTripMs: number): boolean {
@@ -44,9 +52,7 @@ export class RateMeter {
     this.#busyMs += busyMs;
     this.#bytes += bytes;
     const fullMs = Math.max(FULL_MS, FULL_ROUND_TRIPS * roundTripMs);
-    // Twice as much as the known rate allows shows that the link has become faster.
-    const enoughBytes = Math.min(SAMPLE_BYTES, 2 * fullMs * (this.bytesPerMs ?? Infinity));
-    if (this.#busyMs < fullMs && this.#bytes < enoughBytes) return false;
+    if (this.#busyMs < fullMs && this.#bytes < SAMPLE_BYTES) return false;
     this.bytesPerMs = this.#bytes / Math.max(1, this.#busyMs);
     this.measuredMs = now;
     this.#bytes = this.#busyMs = 0;

@@ -54,6 +54,16 @@ test("no traffic makes a wide link seem thin, however far it is", () => {
           assert.ok(rate > 10_000, `${rate} kbit/s for ${bytes} bytes every ${everyMs} ms at ${roundTripMs} ms`);
 });
 
+test("a thin link's rate is forgotten once a large call has crossed it much faster", () => {
+  const { sent } = new Link(() => 0).rates;
+  sent.bytesPerMs = 250;
+  sent.refute(1000, 1);
+  sent.refute(100_000, 300);
+  assert.equal(sent.bytesPerMs, 250);
+  sent.refute(100_000, 50);
+  assert.equal(sent.bytesPerMs, null);
+});
+
 test("a stalled peer gives no rate", () => {
   let nowMs = 0;
   const link = new Link(() => nowMs);
