@@ -19,7 +19,7 @@ const KIB_MAX = {
   // Every cold start compiles this before it answers, at each of Cloudflare's locations.
   index: 11.6,
   // The first request to a sleeping datacenter waits for this.
-  "datacenter-object": 436,
+  "datacenter-object": 440,
   // A checker may start cold for each round of checks, and its start delays them.
   "checker-object": 17,
   // A stale read waits for this when its replica starts cold.

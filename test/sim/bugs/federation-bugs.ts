@@ -67,8 +67,8 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "a blocking query of another datacenter forgets its index when it is sent on, and is answered at once",
     edit(
       "rpc/route.ts",
-      "const slice = { ...request, read: { ...read, waitMs, fingerprint, asConsul } };",
-      "const isFar = this.#isRemote(request) && this.#server !== null;\nconst slice = { ...request, read: { ...read, index: isFar ? 0 : read.index, waitMs, asConsul } };\nif (isFar) return await this.#read(slice);",
+      "return inSlices(request, {",
+      "if (this.#isRemote(request) && this.#server !== null) return read({ ...request, read: { ...request.read, index: 0 } });\nreturn inSlices(request, {",
     ),
   ),
   bug(

@@ -125,11 +125,7 @@ const ocean: Row = {
     assert.doesNotMatch(speedIn(await doctor(leader)).join(), /The link/);
     assert.doesNotMatch(scene.logs(), /a link is slow/);
 
-    await scene.links.between(
-      [followers[0]],
-      all.filter((each) => each !== followers[0]),
-      { roundTripMs: 600 },
-    );
+    await scene.links.between([followers[0]], [leader], { roundTripMs: 600 });
     await onlyFinding(leader, new RegExp(`and ${followers[0].name} is distant: its round trip is 6\\d\\d ms`));
   },
 };
