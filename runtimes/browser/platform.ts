@@ -2,7 +2,18 @@
 import { atLeast, formatText } from "../../src/agent/telemetry/logger.ts";
 import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
-import type { Blobs, Cipher, LogLevel, LogStore, Peers, Platform, ReportEvent } from "../../src/platform.ts";
+import type {
+  Blobs,
+  CallTracker,
+  Cipher,
+  LogLevel,
+  LogStore,
+  Peers,
+  Platform,
+  ReportEvent,
+} from "../../src/platform.ts";
+import { readReply } from "../../src/rpc/gateway-reply.ts";
+import { SingleCall } from "../../src/rpc/link/single-call.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { webCipher } from "./cipher.ts";
 
@@ -29,7 +40,10 @@ export class BrowserPlatform implements Platform {
 
   constructor({ blobs, peerUrl, logLevel, wake }: BrowserPlatformOptions) {
     this.blobs = blobs;
-    this.peers = { call: (address, path, body, timeoutMs) => call(peerUrl(address, path), address, body, timeoutMs) };
+    this.peers = {
+      call: (address, path, body, timeoutMs, _sending, _datacenter, tracker) =>
+        call(peerUrl(address, path), address, body, timeoutMs, tracker),
+    };
     this.report = (event) => {
       if (event.type === "log" && atLeast(event.level, logLevel)) console.log(formatText(event, Date.now()));
     };
@@ -61,20 +75,33 @@ export class BrowserPlatform implements Platform {
   }
 }
 
-async function call(url: string, address: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+async function call(
+  url: string,
+  address: string,
+  body: Uint8Array,
+  timeoutMs: number,
+  tracker: CallTracker | undefined,
+): Promise<Uint8Array> {
+  const givenUp = new AbortController();
+  const signal = tracker === undefined ? AbortSignal.timeout(timeoutMs) : givenUp.signal;
+  const progress = new SingleCall(
+    () => performance.now(),
+    () => givenUp.abort(),
+    tracker,
+  );
   try {
     const response = await fetch(url, {
       method: "POST",
       body: body as Uint8Array<ArrayBuffer>,
-      signal: AbortSignal.timeout(timeoutMs),
+      signal,
     });
-    const bytes = new Uint8Array(await response.arrayBuffer());
+    const bytes = await readReply(response, progress);
     if (response.ok) return bytes;
     throw new OperationalError("outcome-unknown", `${address}: it answered ${response.status}`);
   } catch (error) {
     if (error instanceof OperationalError) throw error;
     // Browsers do not reveal whether the request was sent.
-    const isTimeout = (error as Error).name === "TimeoutError";
+    const isTimeout = signal.aborted;
     const code = isTimeout ? "timeout" : "outcome-unknown";
     throw new OperationalError(code, `${address}: ${isTimeout ? "no answer in time" : String(error)}`, {
       cause: error,

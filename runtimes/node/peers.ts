@@ -13,9 +13,8 @@ import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-limits.
 import { StreamPeers } from "../peer-streams.ts";
 import { readBody } from "./peers/call-body.ts";
 import {
-  admitCall,
   type CallListenerOptions,
-  isHandedSockets,
+  callServer,
   openCallListener,
   type PeerListener,
   refuseCall,
@@ -23,7 +22,6 @@ import {
   serveCall,
 } from "./peers/listener.ts";
 import { type Dial, splitAddress } from "./peers/dialler.ts";
-import { httpServer } from "./http/server.ts";
 import { openPeerSocket, peerSocketOpener, takeStreams } from "./peers/sockets.ts";
 import { keepAlive } from "./sockets/keep-alive.ts";
 import { lookup } from "./lookup/look-up.ts";
@@ -36,17 +34,14 @@ export type { PeerHandle } from "../peer-call-limits.ts";
 const LISTENER_IDLE_MS = 120_000;
 const CLIENT_IDLE_MS = 30_000;
 const BODY_MS = 15 * 60_000;
-const HEADERS_MS = 10_000;
 const CONTROL_SOCKETS_MAX = 16;
 const FREE_SOCKETS_MAX = 64;
 const DIAL_MS = 10_000;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenPeers(handle: PeerHandle, options: CallListenerOptions): Promise<PeerListener> {
-  const server = httpServer(
-    { keepAliveTimeout: LISTENER_IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => admitCall(options.security, message, response) && serve(handle, options, message, response),
-    isHandedSockets(options),
+  const server = callServer(options, { idleMs: LISTENER_IDLE_MS, bodyMs: BODY_MS }, (message, response) =>
+    serve(handle, options, message, response),
   );
   const streams = new Set<Socket>();
   const requests = server.listeners("connection") as ((socket: Socket) => void)[];

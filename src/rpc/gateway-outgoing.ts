@@ -2,10 +2,11 @@
 // token. These calls rely on TLS and are not sealed. Calls to any other address use the normal transport.
 import { WITNESS_PREFIX } from "../config/witness.ts";
 import type { Timers } from "../host/timers.ts";
-import type { CallTracker, Peers } from "../platform.ts";
+import type { CallCarrier, CallTracker, Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
-import { concat, text } from "../util/bytes.ts";
+import { text } from "../util/bytes.ts";
 import { unsentCause } from "../util/unsent-status.ts";
+import { readReply } from "./gateway-reply.ts";
 import { SingleCall } from "./link/single-call.ts";
 import { CERTIFICATE_REQUIRED } from "./tls-policy.ts";
 
@@ -26,6 +27,8 @@ const UNSENT =
   /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|a tunnel to|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL|Too many subrequests/i;
 /** Captures the human-readable part of an OpenSSL error. */
 const OPENSSL = /^[0-9A-F]+:error:[0-9A-F]+:[^:]*:[^:]*:([^:]*):[\s\S]*$/;
+/** `fetch` hides the handshakes, which measure other links. So a call has this much more time until one is answered. */
+const HANDSHAKES_MS = 2000;
 const REASON_BYTES_MAX = 300;
 const PAGE_BYTES_MAX = 16_384;
 const BAD_REQUEST = 400;
@@ -79,8 +82,13 @@ export class GatewayPeers implements Peers {
         reject(new OperationalError("timeout", `${address}: no answer in time`));
         controller.abort();
       };
-      const call = new SingleCall(() => timers.now, timeOut, tracker);
-      const timer = tracker === undefined ? timers.after(timeoutMs, timeOut) : null;
+      let timer = tracker === undefined ? timers.after(timeoutMs, timeOut) : null;
+      const carriedBy = (carrier: CallCarrier): void => {
+        if (tracker!.link.roundTripMs !== null) tracker!.carriedBy(carrier);
+        else timer = timers.after(Math.min(HANDSHAKES_MS, timeoutMs), () => tracker!.carriedBy(carrier));
+      };
+      const tracked = tracker && { kind: tracker.kind, link: tracker.link, carriedBy, sent: () => {} };
+      const call = new SingleCall(() => timers.now, timeOut, tracked);
       this.#fetch(address, path, body, token, controller.signal, call)
         .finally(() => timers.cancel(timer))
         .then(resolve, reject);
@@ -121,16 +129,6 @@ export class GatewayPeers implements Peers {
       throw new OperationalError(code, `${address}: ${said}`, { cause: error });
     }
   }
-}
-
-async function readReply({ body }: Response, call: SingleCall): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  const reader = body?.getReader();
-  for (let next = await reader?.read(); next?.done === false; next = await reader!.read()) {
-    chunks.push(next.value);
-    call.received(next.value.length);
-  }
-  return concat(chunks);
 }
 
 /** Passes on why a witness cannot work, such as a quota that is used up. */

@@ -56,6 +56,8 @@ export type Direction = "sent" | "received";
 
 /** Takes what a transport observes on the link to one address. */
 export interface LinkMeter {
+  /** Null until it has been measured. */
+  readonly roundTripMs: number | null;
   measured(roundTripMs: number): void;
   /** Says that these bytes have just crossed the link, `tookMs` after the bytes that they waited behind. */
   carried(direction: Direction, bytes: number, tookMs: number): void;

@@ -1,5 +1,6 @@
 // Reads the body of a call from another agent. It must be whole before it can be authenticated, so the limits here are
 // all that stands between a stranger and the server's memory.
+import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { BodyBudget } from "../../peer-body-budget.ts";
 import { callBytesMax, PEER_BODY_BYTES_MAX, SMALL_CALL_BYTES_MAX } from "../../peer-call-limits.ts";
@@ -7,6 +8,7 @@ import { callBytesMax, PEER_BODY_BYTES_MAX, SMALL_CALL_BYTES_MAX } from "../../p
 const MIB = 1024 * 1024;
 /** A call above this size counts until it has been answered. Raft's batches are smaller. */
 const LARGE_BYTES = 16 * MIB;
+const OK = 200;
 const TOO_LARGE = 413;
 const TOO_MANY = 429;
 const NOTHING = new Uint8Array(0);
@@ -81,6 +83,27 @@ export async function readBody(message: Readable): Promise<Uint8Array> {
   const parts = new Parts(Number.NaN);
   await eachChunk(message, PEER_BODY_BYTES_MAX, (chunk) => parts.add(chunk));
   return parts.joined();
+}
+
+/**
+ * Like `readBody`, but passes on a successful reply as it arrives, which shows its caller that it moves.
+ * @param idleMs after a reply that takes longer, the connection is closed. Its server wrote the reply to a buffer, has
+ * counted the connection as idle since, and may be closing it.
+ */
+export async function arrivingBody(
+  reply: IncomingMessage,
+  idleMs: number,
+): Promise<Uint8Array | ReadableStream<Uint8Array>> {
+  if (reply.statusCode !== OK) return readBody(reply);
+  const { socket } = reply;
+  const startedMs = performance.now();
+  reply.once("end", () => performance.now() - startedMs > idleMs && socket.destroy());
+  return new ReadableStream({
+    async start(controller) {
+      await eachChunk(reply, PEER_BODY_BYTES_MAX, (chunk) => controller.enqueue(chunk));
+      controller.close();
+    },
+  });
 }
 
 /** Passes on a body as it arrives. @throws if it is cut short or too large. */

@@ -4,29 +4,26 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { RunningAgent } from "../../../src/index.ts";
 import {
-  admitCall,
   type CallListenerOptions,
-  isHandedSockets,
+  callServer,
   openCallListener,
   type PeerListener,
   refuseCall,
   serveCall,
 } from "./listener.ts";
-import { httpServer } from "../http/server.ts";
 
 const IDLE_MS = 120_000;
 const BODY_MS = 15 * 60_000;
-const HEADERS_MS = 10_000;
 
 /** Resolves to the agent's gateway once the agent has started. */
 export type GatewayHandle = () => Promise<RunningAgent["gateway"]>;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenGateway(getGateway: GatewayHandle, options: CallListenerOptions): Promise<PeerListener> {
-  const server = httpServer(
-    { keepAliveTimeout: IDLE_MS, requestTimeout: BODY_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => admitCall(options.security, message, response) && void serve(getGateway, message, response),
-    isHandedSockets(options),
+  const server = callServer(
+    options,
+    { idleMs: IDLE_MS, bodyMs: BODY_MS },
+    (message, response) => void serve(getGateway, message, response),
   );
   return openCallListener(server, options);
 }

@@ -4,16 +4,14 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { BodyBudget } from "../../peer-body-budget.ts";
 import { isForeignPage } from "../../peer-call-limits.ts";
 import {
-  admitCall,
   answerCall,
   type CallListenerOptions,
-  isHandedSockets,
+  callServer,
   openCallListener,
   type PeerListener,
   refuseCall,
   refuseOther,
 } from "./listener.ts";
-import { httpServer } from "../http/server.ts";
 import type { PeerHandle } from "../peers.ts";
 
 /** Options for `listenGossip`. */
@@ -30,15 +28,14 @@ const room = new BodyBudget(16 * GOSSIP_BODY_BYTES_MAX);
 
 /** Longer than the callers' idle timeout, so that a connection is not closed just as it is reused. */
 const IDLE_MS = 60_000;
-const REQUEST_MS = 60_000;
-const HEADERS_MS = 10_000;
+const BODY_MS = 60_000;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenGossip(handle: PeerHandle, { path, ...at }: GossipListenOptions): Promise<PeerListener> {
-  const server = httpServer(
-    { keepAliveTimeout: IDLE_MS, requestTimeout: REQUEST_MS, headersTimeout: HEADERS_MS, noDelay: true },
-    (message, response) => admitCall(at.security, message, response) && void serve(handle, path, message, response),
-    isHandedSockets(at),
+  const server = callServer(
+    at,
+    { idleMs: IDLE_MS, bodyMs: BODY_MS },
+    (message, response) => void serve(handle, path, message, response),
   );
   return openCallListener(server, at);
 }

@@ -1,8 +1,10 @@
 // Code shared by the server, gossip and gateway listeners: opening and closing, and refusing or answering a call.
-import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { CERTIFICATE_REQUIRED } from "../../../src/rpc/tls-policy.ts";
 import { apiIsElsewhere, type PeerHandle } from "../../peer-call-limits.ts";
+import { httpServer } from "../http/server.ts";
+import { requirePace } from "./body-pace.ts";
 import { callBodies } from "./call-body.ts";
 import { ConnectionLimit, type LimitOptions } from "../sockets/connection-limits.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "../sockets/open-port.ts";
@@ -14,6 +16,7 @@ import { HTTP_IGNORES_TCP_KEEP_ALIVE, SERVERS_IGNORE_HANDED_SOCKETS } from "../w
  */
 const CONNECTIONS_MAX = 32_768;
 const BACKLOG = 1024;
+const HEADERS_MS = 10_000;
 
 /** TLS on a port for calls between agents. */
 export interface CallSecurity {
@@ -41,8 +44,32 @@ export interface CallListenerOptions extends LimitOptions {
 const NEEDS_SOCKETS = HTTP_IGNORES_TCP_KEEP_ALIVE && !SERVERS_IGNORE_HANDED_SOCKETS;
 
 /** True if `node:net` will own the port, and hand its connections to the HTTP server. */
-export const isHandedSockets = ({ security, admit, perClientMax }: CallListenerOptions): boolean =>
+const isHandedSockets = ({ security, admit, perClientMax }: CallListenerOptions): boolean =>
   NEEDS_SOCKETS || security !== undefined || admit !== undefined || perClientMax !== undefined;
+
+/** How long a port waits for its callers. */
+export interface CallPatience {
+  /** Between two calls on a connection. */
+  readonly idleMs: number;
+  /** How far a body may fall behind the lowest rate. */
+  readonly bodyMs: number;
+}
+
+/** Creates the HTTP server of a port. `serve` gets the calls that `options.security` admits. */
+export function callServer(
+  options: CallListenerOptions,
+  { idleMs, bodyMs }: CallPatience,
+  serve: RequestListener,
+): Server {
+  return httpServer(
+    { keepAliveTimeout: idleMs, requestTimeout: 0, headersTimeout: HEADERS_MS, noDelay: true },
+    (message, response) => {
+      requirePace(message, bodyMs);
+      if (admitCall(options.security, message, response)) serve(message, response);
+    },
+    isHandedSockets(options),
+  );
+}
 
 /**
  * Starts the listener.
@@ -81,11 +108,7 @@ export async function openCallListener(
 }
 
 /** Checks the caller's certificate before the body is read. If this returns false, the call has been refused. */
-export function admitCall(
-  security: CallSecurity | undefined,
-  message: IncomingMessage,
-  response: ServerResponse,
-): boolean {
+function admitCall(security: CallSecurity | undefined, message: IncomingMessage, response: ServerResponse): boolean {
   const why = security?.refusal(message.socket, message.url as string) ?? null;
   if (why === null) return true;
   security?.refused(message.socket, why);

@@ -2,7 +2,7 @@
 // proxies, and Deno's has the flaw that `deno-chain.ts` describes. So HTTPS requests use `node:https`.
 import { Agent, type IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import { readBody } from "../peers/call-body.ts";
+import { arrivingBody, readBody } from "../peers/call-body.ts";
 import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { httpCall } from "../http/client.ts";
 import { proxiedPool } from "./outside-connections.ts";
@@ -16,6 +16,8 @@ const IDLE_MS = 4000;
 const REDIRECTS_MAX = 20;
 
 let shared: Fetch | undefined;
+/** Keeps a request for as long as its reply, because the garbage collector would disconnect its signal. */
+const requests = new WeakMap<object, Request>();
 
 /** True if this URL needs `httpsFetch`. A runtime's `fetch` does its own lookups, and has its own rules for proxies. */
 export function needsOwnFetch(url: URL, environment: Environment): boolean {
@@ -36,7 +38,10 @@ const httpProxyIn = (environment: Environment): string => environment["HTTP_PROX
 /** A `fetch` that trusts the machine's CAs and uses the environment's proxy. */
 export async function verifiedFetch(request: Request): Promise<Response> {
   if (!needsOwnFetch(new URL(request.url), process.env)) return fetch(request);
-  return (shared ??= httpsFetch(undefined, process.env))(request);
+  shared ??= httpsFetch(undefined, process.env, (reply) => arrivingBody(reply, IDLE_MS));
+  const response = await shared(request);
+  if (response.body !== null) requests.set(response.body, request);
+  return response;
 }
 
 /** Like `verifiedFetch`, but follows redirects. Headers are not sent to another origin. */
