@@ -279,7 +279,7 @@ export interface GossipTimings {
   gossipToTheDeadMs: number;
   /** The time between full state exchanges. Scaled up in pools of more than 32. */
   pushPullIntervalMs: number;
-  /** How long a push-pull may take. */
+  /** How long the other side of a push-pull may be silent. */
   pushPullTimeoutMs: number;
   /** How long a member must be dead before another address may take its name. */
   deadNodeReclaimMs: number;

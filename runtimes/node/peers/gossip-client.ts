@@ -2,7 +2,8 @@
 // so only the few most recently used connections stay open. A connection carries one call at a time. A large call
 // (push-pull) gets its own, so that it cannot delay a probe.
 import type { Socket } from "node:net";
-import type { Peers } from "../../../src/platform.ts";
+import type { CallTracker, Peers } from "../../../src/platform.ts";
+import { SingleCall } from "../../../src/rpc/link/single-call.ts";
 import { CERTIFICATE_REQUIRED } from "../../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { dialTimeout } from "../sockets/dial-error.ts";
@@ -47,7 +48,8 @@ interface Call {
   readonly request: Uint8Array;
   /** Whether to reuse the connection afterwards. */
   readonly isKept: boolean;
-  readonly sending: (() => void) | undefined;
+  /** Called when it goes out on a connection. Returns what reports the progress of the reply, if it is tracked. */
+  sending(): SingleCall | null;
   /** The connection the call is on now. */
   connection: Connection | null;
   readonly timeoutMs: number;
@@ -72,7 +74,15 @@ export class GossipPeers implements Peers {
     return this.#idle.size;
   }
 
-  call(address: string, path: string, body: Uint8Array, timeoutMs: number, sending?: () => void): Promise<Uint8Array> {
+  call(
+    address: string,
+    path: string,
+    body: Uint8Array,
+    timeoutMs: number,
+    sending?: () => void,
+    _datacenter?: string,
+    tracker?: CallTracker,
+  ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       // The address comes from other members and ends up in a header, so validate it.
       if (!/^[\w.:%[\]-]+:\d+$/.test(address)) {
@@ -83,19 +93,26 @@ export class GossipPeers implements Peers {
       const head =
         `POST ${path} HTTP/1.1\r\nHost: ${address}\r\nContent-Type: application/octet-stream\r\n` +
         `Content-Length: ${body.length}\r\n${isKept ? "" : "Connection: close\r\n"}\r\n`;
-      const timer = setTimeout(() => {
+      const timeOut = (): void => {
         const { connection } = call;
         call.hasTimedOut = true;
         call.reject(
           call.isSent ? new OperationalError("timeout", `${address}: no answer in time`) : dialTimeout(address),
         );
         connection?.socket.destroy();
-      }, timeoutMs);
+      };
+      const timer = setTimeout(timeOut, timeoutMs);
       const call: Call = {
         address,
         request: Buffer.concat([Buffer.from(head, "latin1"), body]),
         isKept,
-        sending,
+        sending: () => {
+          sending?.();
+          if (tracker === undefined) return null;
+          // The tracker takes over only now, so that a large call to a dead address fails as soon as a small one.
+          clearTimeout(timer);
+          return new SingleCall(() => performance.now(), timeOut, tracker);
+        },
         connection: null,
         timeoutMs,
         isSent: false,
@@ -130,7 +147,9 @@ export class GossipPeers implements Peers {
   #send(call: Call, connection: Connection): void {
     call.connection = connection;
     const answer = new AnswerReader();
+    const progress = call.sending();
     connection.take = (chunk) => {
+      progress?.received(chunk.length);
       const state = answer.push(chunk);
       if (state === "more") return;
       if (state === "done" && call.isKept && !answer.closes) this.#keep(connection);
@@ -148,7 +167,6 @@ export class GossipPeers implements Peers {
       call.reject(new OperationalError("outcome-unknown", `${call.address}: ${why}`, { cause: error, subcode }));
     };
     call.isSent = true;
-    call.sending?.();
     connection.socket.write(call.request);
   }
 

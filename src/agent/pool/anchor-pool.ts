@@ -17,7 +17,8 @@ import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
 import { CLOSED, decodeLeafMessage, encodeMessage, type AnchorMessage, type LeafRecord } from "./leaf-messages.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { MEMBER_VERSIONS } from "./member-tags.ts";
-import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
+import { EVENT_WORDS } from "./event-words.ts";
+import type { PoolListener, PoolOptions } from "./gossip-pool.ts";
 
 /** Dependencies of `AnchorPool`. */
 export interface AnchorPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers"> {

@@ -86,7 +86,7 @@ export class LanPools {
 
   /** Joins those addresses that have no live member. Does nothing without gossip. @throws as `join` does. */
   async seek(addresses: readonly string[]): Promise<Pick<JoinResult, "contacted" | "failures">> {
-    if (this.gossip === null) return { contacted: 0, failures: [] };
+    if (this.gossip === null || this.gossip.exchanges.isBusy) return { contacted: 0, failures: [] };
     const { found, failures } = await this.gossip.addresses.resolveKnown(addresses);
     const seen = new Set(this.gossip.members.flatMap(({ status, address }) => (status === "alive" ? [address] : [])));
     const strange = found.filter((address) => !seen.has(address));

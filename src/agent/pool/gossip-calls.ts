@@ -2,13 +2,14 @@
 // the error messages of failed joins, since the machine only has reason codes.
 import { decodeAnswer, encodeRequest } from "../../codec/gossip-message.ts";
 import type { FailureReason, GossipEffect, GossipInput, JoinFailure, PoolState } from "../../gossip/types.ts";
-import type { Peers, Platform } from "../../platform.ts";
+import type { CallTracker, Peers, Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { decodeReply } from "../../rpc/envelope.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import type { PoolInstruments } from "./gossip-metrics.ts";
 import { openAnswer, type PoolScope, requestHead } from "./datacenter-label.ts";
+import type { StateExchanges } from "./state-exchanges.ts";
 
 /** Dependencies of `PoolCalls`. */
 export interface PoolCallsOptions {
@@ -17,6 +18,7 @@ export interface PoolCallsOptions {
   readonly self: { readonly name: string; readonly address: string };
   readonly platform: Pick<Platform, "now">;
   readonly peers: Peers;
+  readonly exchanges: StateExchanges;
   readonly log: Logger;
   readonly instruments: Pick<PoolInstruments, "connect" | "sent" | "calls">;
 }
@@ -36,12 +38,15 @@ export class PoolCalls {
 
   /** Makes a call and returns its outcome as a machine input. Never rejects. */
   async call({ id, to, message, timeoutMs }: GossipEffect & { type: "call" }): Promise<GossipInput> {
-    const { peers, platform, path } = this.#options;
+    const { peers, platform, path, exchanges } = this.#options;
     const isJoin = message.type === "push-pull" && message.join;
     const failed = (reason: FailureReason, text: string): GossipInput => {
       if (isJoin) this.#joinErrors.set(to, text);
       return { type: "failed", id, reason };
     };
+    // A probe's time limit is the test itself, so it stays fixed.
+    const hasState = message.type === "push-pull" || message.type === "digest";
+    if (hasState && !isJoin && exchanges.isBusy) return failed("unreachable", "");
     let sentMs = platform.now();
     const sending = (): void => {
       sentMs = platform.now();
@@ -51,7 +56,9 @@ export class PoolCalls {
       const body = concat([this.#head, encodeRequest(message)]);
       this.#options.instruments.connect.add(1);
       this.#options.instruments.sent.add(body.length);
-      bytes = await peers.call(to, path, body, timeoutMs, sending);
+      const call = (tracker?: CallTracker): Promise<Uint8Array> =>
+        peers.call(to, path, body, timeoutMs, sending, undefined, tracker);
+      bytes = await (hasState ? exchanges.track(body.length, timeoutMs, call) : call());
     } catch (error) {
       if (!(error instanceof OperationalError)) this.#options.log.error("a call failed: this is a bug", { error });
       return failed(failureOf(error), (error as Error).message);

@@ -29,12 +29,14 @@ import type { Logger, Logs } from "../telemetry/logger.ts";
 import { openRequest, sealAnswer } from "./datacenter-label.ts";
 import { rejection } from "./pool-errors.ts";
 import { PoolCalls } from "./gossip-calls.ts";
+import { EVENT_WORDS } from "./event-words.ts";
 import { poolInstruments, type PoolInstruments } from "./gossip-metrics.ts";
 import type { PoolSettings } from "./gossip-settings.ts";
 import { JoinAddresses } from "./join-addresses.ts";
 import { plainIp, splitHostPort } from "./member-address.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
 import { type PoolMemory, SavedMembers } from "./saved-members.ts";
+import { StateExchanges } from "./state-exchanges.ts";
 import { WanRejoin } from "./wan-rejoin.ts";
 
 /** A user event. The pool delivers each one once. */
@@ -74,14 +76,6 @@ export interface PoolOptions extends PoolSettings {
 
 /** Maximum number of unanswered incoming requests, across all members. */
 const OPEN_REQUESTS_MAX = 1024;
-/** Serf's names for member events, used in the log. */
-export const EVENT_WORDS: Record<MemberEventKind, string> = {
-  join: "EventMemberJoin",
-  leave: "EventMemberLeave",
-  failed: "EventMemberFailed",
-  update: "EventMemberUpdate",
-  reap: "EventMemberReap",
-};
 
 interface Waiter {
   joined(result: Omit<JoinResult, "names">): void;
@@ -92,6 +86,7 @@ interface Waiter {
 /** A LAN or WAN gossip pool. */
 export class GossipPool {
   readonly addresses: JoinAddresses;
+  readonly exchanges: StateExchanges;
   readonly #options: PoolOptions;
   readonly #gossip: Gossip;
   readonly #host: MachineHost<GossipInput, GossipEffect>;
@@ -123,6 +118,7 @@ export class GossipPool {
     this.#options = options;
     this.#log = logs.logger(`${module}.${kind}`);
     this.addresses = new JoinAddresses(options, logs.logger("agent"));
+    this.exchanges = new StateExchanges(timers);
     const seed = seedOf(platform.random(4));
     this.#gossip = new Gossip({ ...gossip, seed });
     this.#host = new MachineHost({
@@ -148,6 +144,7 @@ export class GossipPool {
       self: gossip,
       peers,
       platform,
+      exchanges: this.exchanges,
       log: this.#log,
       instruments: this.#instruments,
     });
@@ -182,6 +179,7 @@ export class GossipPool {
       resolve: async (written) => (await this.addresses.resolve([written])).found,
       members: () => this.#gossip.members,
       remembered: () => this.remembered,
+      isBusy: () => this.exchanges.isBusy,
       join: (address) => this.join([address], true),
     });
   }

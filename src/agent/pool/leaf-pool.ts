@@ -22,7 +22,8 @@ import {
 import { PingedSocket } from "./pinged-socket.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
-import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
+import { EVENT_WORDS } from "./event-words.ts";
+import type { PoolListener, PoolOptions } from "./gossip-pool.ts";
 
 /** Dependencies of `LeafPool`. */
 export interface LeafPoolOptions extends Pick<PoolOptions, "gossip" | "datacenter" | "timers" | "logs" | "module"> {

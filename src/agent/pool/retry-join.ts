@@ -17,6 +17,7 @@ import type { PoolKind } from "./datacenter-label.ts";
 import type { JoinAddresses } from "./join-addresses.ts";
 import { SERVER_TAG } from "./join-refusals.ts";
 import type { PoolMemory } from "./saved-members.ts";
+import type { StateExchanges } from "./state-exchanges.ts";
 
 /** The result of a join. */
 export interface JoinResult {
@@ -59,6 +60,7 @@ export function joinError(failures: readonly JoinFailure[]): OperationalError {
 export interface JoinedPool {
   readonly addresses: Pick<JoinAddresses, "resolve">;
   readonly status: Pick<Gossip, "tagged">;
+  readonly exchanges: Pick<StateExchanges, "isBusy">;
 }
 
 /** Dependencies of `Joiner`. */
@@ -142,7 +144,16 @@ export class Joiner {
   async #headStart(): Promise<void> {
     const { timers } = this.#options;
     await timers.sleep(0, this.#stop.signal);
-    await Promise.race([this.#attempting, timers.sleep(HEAD_START_MS, this.#stop.signal)]);
+    await this.#waitFor(this.#attempting, HEAD_START_MS);
+  }
+
+  /** Waits until a join has ended, for at most `ms`, and for longer while its reply is arriving. */
+  async #waitFor(joining: Promise<unknown> | null, ms: number): Promise<void> {
+    const { timers, pool } = this.#options;
+    const { signal } = this.#stop;
+    const ended = Promise.resolve(joining).then(() => true);
+    while ((await Promise.race([ended, timers.sleep(ms, signal)])) !== true)
+      if (signal.aborted || pool?.exchanges.isBusy !== true) return;
   }
 
   /** Cancels all retries. */
@@ -173,11 +184,11 @@ export class Joiner {
     written: readonly string[],
     { addresses, status }: JoinedPool,
   ): Promise<Omit<JoinResult, "names">> {
-    const { random, timers } = this.#options;
+    const { random } = this.#options;
     const { found, failures } = await addresses.resolve(written);
     const order = shuffled(found, random);
     const first = this.#join(order.splice(0, 1));
-    await Promise.race([first, timers.sleep(FIRST_ADDRESS_MS, this.#stop.signal)]);
+    await this.#waitFor(first, FIRST_ADDRESS_MS);
     const live = status.tagged(SERVER_TAG.tag, SERVER_TAG.value).filter((server) => server.status === "alive");
     const others = order.filter((one) => !live.some(({ address }) => address === one));
     const [one, rest] = await Promise.all([first, this.#join(others)]);

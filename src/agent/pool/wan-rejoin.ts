@@ -24,6 +24,8 @@ export interface PoolKeeperOptions {
   members(): readonly MemberView[];
   /** Members saved by an earlier run that are unknown in this one. */
   remembered(): PoolMemory["members"];
+  /** As `StateExchanges.isBusy`. */
+  isBusy(): boolean;
   /** @throws OperationalError if the pool has stopped. */
   join(address: string): Promise<JoinResult>;
 }
@@ -108,9 +110,9 @@ export class WanRejoin {
   }
 
   async #attempt(address: string): Promise<void> {
-    const { join, log } = this.#options;
+    const { join, log, isBusy } = this.#options;
     const under = this.#attempts.get(address) ?? 0;
-    if (under >= ATTEMPTS_AT_ONCE) return;
+    if (under >= ATTEMPTS_AT_ONCE || isBusy()) return;
     this.#attempts.set(address, under + 1);
     try {
       const { names, failures } = await join(address);

@@ -30,6 +30,7 @@ for (const [title, saved, serverKnows, savedAtMs] of [
       pool: {
         addresses: { resolve: async (found) => ({ found: [...found], failures: [] }) },
         status: { tagged: () => [] },
+        exchanges: { isBusy: false },
       },
       isInCompany: (others = 1) => known >= others,
       async join([address]) {
@@ -56,6 +57,7 @@ for (const [title, saved, first, expected] of [
   ["it also joins the servers that the first has seen fail", 1000, "lists failed", ["1 at 0", "2 at 0"]],
   ["it joins the others at once if the first refuses", 1000, "refuses", ["1 at 0", "2 at 0"]],
   ["it joins the others after 2 s if the first is silent", 1000, "is silent", ["1 at 0", "2 at 2000"]],
+  ["it waits for the first while its reply is arriving", 1000, "is slow", ["1 at 0"]],
 ] as const)
   test(title, async () => {
     const servers = ["a", "b", "c"];
@@ -73,6 +75,11 @@ for (const [title, saved, first, expected] of [
       pool: {
         addresses: { resolve: async () => ({ found: servers, failures: [] }) },
         status: { tagged: () => listed as MemberView[] },
+        exchanges: {
+          get isBusy() {
+            return first === "is slow" && nowMs < 6000;
+          },
+        },
       },
       isInCompany: () => true,
       async join(written) {
@@ -82,6 +89,7 @@ for (const [title, saved, first, expected] of [
         const isFirst = asked.length === 0;
         asked.push(...addresses);
         if (isFirst && first === "is silent") await new Promise(() => {});
+        if (isFirst && first === "is slow") await timers.sleep(5000);
         if (isFirst && first === "refuses")
           return { contacted: 0, failures: [{ address: one!, reason: "refused", text: "" }], names: new Map() };
         listed = (first === "lists itself" ? addresses : servers).map((address) => ({

@@ -1,0 +1,58 @@
+// A pool's exchanges of state that are under way. A state may be large, so their time limit counts silence.
+import type { Timers } from "../../host/timers.ts";
+import type { CallCarrier, CallTracker } from "../../platform.ts";
+import { Link } from "../../rpc/link/link.ts";
+import { TrackedCall } from "../../rpc/link/liveness.ts";
+
+/** A reply has stopped arriving after this pause. It allows for a lost packet on a far link. */
+const PAUSE_MS = 3000;
+/** A request of this size that is unanswered after this time is probably filling a thin link. */
+const LARGE_BYTES = 32 * 1024;
+const SLOW_MS = 1000;
+
+interface Exchange {
+  readonly bytes: number;
+  /** Null until it has a connection. */
+  carrier: CallCarrier | null;
+}
+
+/** Tracks the exchanges of one pool. */
+export class StateExchanges {
+  readonly #timers: Timers;
+  /** They all count as one link, because a thin one is usually this agent's own. */
+  readonly #link: Link;
+  readonly #open = new Set<Exchange>();
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+    this.#link = new Link(() => timers.now);
+  }
+
+  /** True while a state is crossing a slow link. Another exchange would share that link, and bring the same. */
+  get isBusy(): boolean {
+    for (const { bytes, carrier } of this.#open) {
+      if (carrier === null) continue;
+      const { replyBytes, quietMs } = carrier;
+      if (replyBytes > 0 ? quietMs < PAUSE_MS : bytes > LARGE_BYTES && quietMs > SLOW_MS) return true;
+    }
+    return false;
+  }
+
+  /** Makes a call with a request of `bytes`, whose peer may be silent for `silenceMs` once it has that. */
+  async track(
+    bytes: number,
+    silenceMs: number,
+    call: (tracker: CallTracker) => Promise<Uint8Array>,
+  ): Promise<Uint8Array> {
+    const tracked = new TrackedCall(this.#link, this.#timers, { kind: "bulk", workMs: silenceMs }, bytes);
+    const exchange: Exchange = { bytes, carrier: null };
+    const carriedBy = (carrier: CallCarrier): void => tracked.carriedBy((exchange.carrier = carrier));
+    this.#open.add(exchange);
+    try {
+      return await call({ kind: tracked.kind, link: tracked.link, carriedBy, sent: () => {} });
+    } finally {
+      this.#open.delete(exchange);
+      tracked.end();
+    }
+  }
+}
