@@ -41,6 +41,8 @@ const ENTRIES_MS_MIN = 2000;
 const WITNESS_PACE: PeerPace = { controlMs: 2000, entriesMs: 10_000, hangsMs: 200 };
 /** The machine hears of round trips in these steps, so that it hears nothing on a local network. */
 const DISTANCE_STEP_MS = 25;
+/** The usual timings allow for a witness whose round trip is at most this share of the election timeout. */
+const FAR_WITNESS_SHARE = 1 / 2;
 const CALLERS_MAX = 256;
 /** How often the same failure of a witness is logged. */
 const COMPLAINT_MS = 60_000;
@@ -71,7 +73,8 @@ export class RaftTransport {
     // These messages arrived in a reply, so responses to them need a new call.
     const received = (from: string, messages: readonly Message[]): void => {
       void Promise.resolve(this.#received(from, messages)).then((answers) => {
-        for (const message of answers) this.#sender.send(from, message, false);
+        for (const message of answers)
+          if (!this.#witnessLink.carries(from, message)) this.#sender.send(from, message, false);
       });
     };
     this.#sender = new MessageSender({
@@ -91,6 +94,7 @@ export class RaftTransport {
       client,
       timers,
       received,
+      lastIndex: () => options.consensus()?.raft.lastIndex ?? 0,
       taken: (from, part) => this.#snapshotReceiver.handle(from, part),
       log,
     });
@@ -162,12 +166,13 @@ export class RaftTransport {
     log("warn", "a call to the witness failed", { error });
   }
 
-  /** Tells the machine when a server's round trip has changed. A witness has timings of its own. */
+  /** Tells the machine when a server's round trip has changed. A witness counts only if it is very far. */
   #measured(id: string): void {
-    const { client, address, consensus } = this.#options;
-    const { roundTripMs } = client.linkTo({ address: address(id) ?? "" });
-    const steps = Math.floor((roundTripMs ?? 0) / DISTANCE_STEP_MS);
-    if (steps === (this.#distances.get(id) ?? 0) || this.witnessOf(id) !== null) return;
+    const { client, address, consensus, electionTimeoutMs } = this.#options;
+    const roundTripMs = client.linkTo({ address: address(id) ?? "" }).roundTripMs ?? 0;
+    const isIgnored = roundTripMs < electionTimeoutMs * FAR_WITNESS_SHARE && this.witnessOf(id) !== null;
+    const steps = isIgnored ? 0 : Math.floor(roundTripMs / DISTANCE_STEP_MS);
+    if (steps === (this.#distances.get(id) ?? 0)) return;
     this.#distances.set(id, steps);
     consensus()?.distance(id, steps * DISTANCE_STEP_MS);
   }
@@ -179,6 +184,7 @@ export class RaftTransport {
   }
 
   send(to: string, message: Message): void {
+    if (this.#witnessLink.carries(to, message)) return;
     this.#sender.send(to, message, this.#options.consensus()?.raft.isInOrder(to, message) === true);
   }
 

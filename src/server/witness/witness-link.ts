@@ -1,35 +1,34 @@
 // Lets a server follow a witness that is leader. A witness cannot make calls, so this server polls it for messages and
 // pulls its snapshot if needed. This lasts until some server has caught up with the witness.
-import { decodeBatch, encodeBatch } from "../../codec/raft-message.ts";
 import { decode, encode } from "../../codec/value.ts";
-import type { Timer, Timers } from "../../host/timers.ts";
+import type { Timer } from "../../host/timers.ts";
 import type { Message } from "../../raft/types.ts";
-import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
+import { WitnessPolls, type WitnessPollsOptions } from "./witness-polls.ts";
 
 /** Dependencies of `WitnessLink`. */
-export interface WitnessLinkOptions {
+export interface WitnessLinkOptions extends WitnessPollsOptions {
   readonly client: PeerClient;
-  readonly timers: Timers;
-  /** Called with messages from the witness. */
-  received(from: string, messages: readonly Message[]): void;
   /** Handles a snapshot part, like `SnapshotReceiver.handle`. */
   taken(from: string, part: Uint8Array): Promise<Uint8Array>;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
 }
 
 const POLL_MS = 100;
+/** A far witness is polled less often, but often enough for its shortest election timeout. */
+const POLLS_A_ROUND_TRIP = 2;
+const POLL_MS_MAX = 400;
 const TIMEOUT_MS = 2000;
 /** A lost call stalls the group for this long. */
 const PART_CALL = { kind: "bulk", workMs: 8000 } as const;
-const NO_MESSAGES = encodeBatch([]);
 
 /** Polls a witness while it is leader. */
 export class WitnessLink {
   readonly #options: WitnessLinkOptions;
   /** The leader, if it is a witness. */
   #leader: Peer | null = null;
+  #polls: WitnessPolls | null = null;
   #timer: Timer | null = null;
   #isReading = false;
 
@@ -42,26 +41,27 @@ export class WitnessLink {
     if (leader?.id === this.#leader?.id) return;
     this.#options.timers.cancel(this.#timer);
     this.#leader = leader;
+    this.#polls?.stop();
+    this.#polls = leader && new WitnessPolls(this.#options, leader);
     if (leader !== null) this.#later(leader);
   }
 
-  #later(leader: Peer): void {
-    this.#timer = this.#options.timers.after(POLL_MS, () => {
-      if (this.#leader !== leader) return;
-      this.#later(leader);
-      void this.#ask(leader);
-      if (!this.#isReading) void this.#readWanted(leader);
-    });
+  /** Sends a message with the polls, since any reply may bring entries. Returns false unless `to` is polled. */
+  carries(to: string, message: Message): boolean {
+    if (to !== this.#leader?.id) return false;
+    this.#polls!.send(message);
+    return true;
   }
 
-  async #ask(leader: Peer): Promise<void> {
-    const { client, received } = this.#options;
-    try {
-      const messages = decodeBatch(await client.call(leader, MESSAGE_PATH, NO_MESSAGES, TIMEOUT_MS)) ?? [];
-      if (this.#leader === leader && messages.length > 0) received(leader.id, messages);
-    } catch {
-      // The next poll retries, unless the witness is no longer leader.
-    }
+  #later(leader: Peer): void {
+    const { client, timers } = this.#options;
+    const farMs = Math.min(POLL_MS_MAX, (client.linkTo(leader).roundTripMs ?? 0) / POLLS_A_ROUND_TRIP);
+    this.#timer = timers.after(Math.max(POLL_MS, farMs), () => {
+      if (this.#leader !== leader) return;
+      this.#later(leader);
+      void this.#polls!.poll();
+      if (!this.#isReading) void this.#readWanted(leader);
+    });
   }
 
   async #readWanted(leader: Peer): Promise<void> {

@@ -58,6 +58,8 @@ const NOTHING = encode(true);
  * announces them through its lease.
  */
 const TIMINGS = { heartbeatMs: 100, electionTimeoutMs: 500, leaseMs: 0, commitNotifyMs: 0 };
+/** A request for a vote that is unanswered after this time was lost. */
+const ROUND_TRIP_MS_MAX = 3000;
 /** The host has little memory. */
 const LIMITS = { maxInflight: 4, maxInflightBytes: 4 * 1024 * 1024, trailingBytes: 4 * 1024 * 1024 };
 
@@ -73,6 +75,10 @@ export class Witness {
   #received: SnapshotPoint | null = null;
   /** The servers that need the snapshot. */
   readonly #wanting = new Set<string>();
+  /** The servers that were given its last part, and its index. Their next request shows that the part has arrived. */
+  readonly #finishing = new Map<string, number>();
+  /** When each server was given a request for its vote that it has not answered. */
+  readonly #askedMs = new Map<string, number>();
   /** The snapshot that a server is reading, and the next offset. */
   #reading: { name: string; offset: number; parts: AsyncGenerator<{ data: Uint8Array; isLast: boolean }> } | null =
     null;
@@ -118,7 +124,9 @@ export class Witness {
       apply: () => {},
       roleChanged: (role, term, leader) => {
         log("info", `entering ${role} state`, { term, leader });
-        if (role !== "leader") this.#wanting.clear();
+        if (role === "leader") return;
+        this.#wanting.clear();
+        this.#finishing.clear();
       },
       configurationChanged: () => {},
       send: (to, message) => this.#letters.add(to, message),
@@ -160,8 +168,11 @@ export class Witness {
       const messages = decodeBatch(body);
       if (messages === null) throw new OperationalError("invalid-request", "a batch of Raft messages is malformed");
       this.#requireEnlisted();
+      if (messages.some(({ type }) => type === "vote-response")) this.#measure(from.id);
       const answers: readonly Message[] = await this.#consensus.received(from.id, messages);
-      return encodeBatch([...this.#letters.take(from.id), ...answers].map(encodeMessage));
+      const letters = [...this.#letters.take(from.id), ...answers];
+      if (letters.some(({ type }) => type === "request-vote")) this.#asked(from.id);
+      return encodeBatch(letters.map(encodeMessage));
     });
     dispatcher.serve(SNAPSHOT_PATH, (from, body) => {
       this.#requireEnlisted();
@@ -179,6 +190,18 @@ export class Witness {
     dispatcher.serve(WITNESS_PATH, async (from, body) => encode(await this.#obey(from, orderOf(body) as WitnessOrder)));
   }
 
+  #asked(id: string): void {
+    const nowMs = this.#options.platform.now();
+    if (nowMs - (this.#askedMs.get(id) ?? -Infinity) > ROUND_TRIP_MS_MAX) this.#askedMs.set(id, nowMs);
+  }
+
+  /** A witness makes no calls, so a vote is its measure of distance. Without it, a far campaign ends too soon. */
+  #measure(id: string): void {
+    const roundTripMs = this.#options.platform.now() - (this.#askedMs.get(id) ?? -Infinity);
+    this.#askedMs.delete(id);
+    if (roundTripMs <= ROUND_TRIP_MS_MAX) this.#consensus.distance(id, roundTripMs);
+  }
+
   /** A cluster must enlist the witness first, because another cluster may use the same datacenter name. */
   #requireEnlisted(): void {
     if (this.#identity.cluster === "") throw new OperationalError("refused", "this witness is not enlisted yet");
@@ -189,6 +212,7 @@ export class Witness {
       case "enlist":
         return { id: await this.#enlist(from, order.cluster) };
       case "wanted":
+        this.#finish(from.id);
         return { snapshot: this.#wanting.has(from.id) ? await newestSnapshot(this.#options.platform.blobs) : null };
       case "read":
         return { part: await this.#read(from, order.name, order.offset) };
@@ -227,10 +251,17 @@ export class Witness {
     this.#reading = value.isLast ? null : { name, offset: offset + value.data.length, parts };
     if (value.isLast) {
       this.#wanting.delete(id);
-      this.#consensus.snapshotSent(id, this.raft.snapshotIndex, true);
+      this.#finishing.set(id, this.raft.snapshotIndex);
     }
     const { term, configuration } = this.raft;
     return { name, term, toVoter: isVoter(configuration, id), offset, checksum: crc32c(value.data), ...value };
+  }
+
+  /** If the machine heard of the end any sooner, it would find the snapshot missing there, and offer it again. */
+  #finish(id: string): void {
+    const index = this.#finishing.get(id);
+    this.#finishing.delete(id);
+    if (index !== undefined) this.#consensus.snapshotSent(id, index, true);
   }
 
   /** Compacts the log with a received snapshot that covers a prefix of it (Raft paper §7). */
