@@ -10,7 +10,8 @@ import {
   sendParts,
 } from "../../../src/features/setup/worker/tunnel-messages.ts";
 import type { Feature } from "../../../src/http/feature.ts";
-import type { Peers } from "../../../src/platform.ts";
+import type { Timer } from "../../../src/host/timers.ts";
+import type { CallTracker, Peers } from "../../../src/platform.ts";
 import type { KnownDatacenter } from "../../../src/rpc/datacenter-router.ts";
 import type { KnownServer } from "../../../src/rpc/datacenter-servers.ts";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -39,6 +40,8 @@ export interface TunnelsOptions {
 interface PendingCall {
   readonly socket: ObjectSocket;
   readonly reader: PartReader;
+  readonly link: CallTracker["link"] | undefined;
+  replyBytes: number;
   resolve(reply: Uint8Array): void;
   reject(error: OperationalError): void;
 }
@@ -61,6 +64,8 @@ class Tunnels implements Peers, TunnelEvents {
   readonly #agent: Agent;
   readonly #options: TunnelsOptions;
   readonly #pending = new Map<string, PendingCall>();
+  /** When each socket last brought a message, in epoch milliseconds. */
+  readonly #heardMs = new WeakMap<ObjectSocket, number>();
 
   constructor(agent: Agent, options: TunnelsOptions) {
     this.#agent = agent;
@@ -88,19 +93,43 @@ class Tunnels implements Peers, TunnelEvents {
     return Array.from(known, ([name, servers]) => ({ name, servers, advice: ADVICE }));
   }
 
-  async call(address: string, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  async call(
+    address: string,
+    path: string,
+    body: Uint8Array,
+    timeoutMs: number,
+    _sending?: () => void,
+    _datacenter?: string,
+    tracker?: CallTracker,
+  ): Promise<Uint8Array> {
     const socket = this.#open.find((each) => SCHEME + endOf(each).id === address);
     if (socket === undefined) throw new OperationalError("unreachable", `${address}: it is not connected`);
     // A counter would start again after a sleep, and a late reply could then answer the wrong call.
     const id = crypto.randomUUID();
+    const { timers } = this.#agent;
+    let timer: Timer | null = null;
     const reply = new Promise<Uint8Array>((resolve, reject) => {
-      this.#pending.set(id, { socket, reader: new PartReader(), resolve, reject });
+      const call = { socket, reader: new PartReader(), link: tracker?.link, replyBytes: 0, resolve, reject };
+      const timeOut = (): void => reject(new OperationalError("timeout", `${address}: no answer in time`));
+      const quietMs = (): number => this.#quietMs(socket);
+      this.#pending.set(id, call);
+      if (tracker === undefined) timer = timers.after(timeoutMs, timeOut);
+      tracker?.carriedBy({
+        isConfirmed: false,
+        get quietMs() {
+          return quietMs();
+        },
+        get replyBytes() {
+          return call.replyBytes;
+        },
+        timeOut,
+      });
       sendParts(socket, id, path, body);
     });
-    const late = (): Error => new OperationalError("timeout", `${address}: no answer in time`);
     try {
-      return await this.#options.calls.underWay(() => this.#agent.timers.within(timeoutMs, reply, late));
+      return await this.#options.calls.underWay(() => reply);
     } finally {
+      timers.cancel(timer);
       this.#pending.delete(id);
     }
   }
@@ -116,19 +145,23 @@ class Tunnels implements Peers, TunnelEvents {
   }
 
   message(socket: ObjectSocket, data: string | ArrayBuffer): void {
+    this.#heardMs.set(socket, Date.now());
     const message = typeof data === "string" ? decodeTunnelMessage(data) : null;
     if (message?.type === "changed") return this.#agent.server.federation.poll(endOf(socket).datacenter);
     if (message?.type !== "part") return this.close(socket, "a message was not understood");
     const call = this.#pending.get(message.id);
-    const reply = call?.reader.read(message) ?? null;
+    if (call === undefined) return;
+    call.replyBytes += message.data.length;
+    call.link?.heard();
+    const reply = call.reader.read(message);
     if (reply === "too large")
-      call?.reject(
+      call.reject(
         new OperationalError(
           "payload-too-large",
           "The answer is too large to be forwarded: ask that datacenter directly",
         ),
       );
-    else if (reply !== null) call?.resolve(reply);
+    else if (reply !== null) call.resolve(reply);
   }
 
   close(socket: ObjectSocket, why: string): void {
@@ -145,6 +178,11 @@ class Tunnels implements Peers, TunnelEvents {
   }
 
   #isSilent(socket: ObjectSocket): boolean {
-    return Date.now() - Math.max(endOf(socket).sinceMs, this.#options.sockets.pingedAt(socket) ?? 0) > SILENT_MS;
+    return this.#quietMs(socket) > SILENT_MS;
+  }
+
+  #quietMs(socket: ObjectSocket): number {
+    const pingedMs = this.#options.sockets.pingedAt(socket) ?? 0;
+    return Date.now() - Math.max(endOf(socket).sinceMs, pingedMs, this.#heardMs.get(socket) ?? 0);
   }
 }

@@ -29,6 +29,8 @@ export class PingedSocket<M> {
   readonly #options: PingedSocketOptions<M>;
   readonly #socket: Socket;
   #timer: Timer | null = null;
+  /** What to do when each unanswered ping is answered, oldest first. */
+  readonly #pings: (() => void)[] = [];
   #isHeard = false;
   #isClosed = false;
 
@@ -47,6 +49,12 @@ export class PingedSocket<M> {
     if (!this.#isClosed) this.#socket.send(text);
   }
 
+  /** Calls `answered` once all that was sent before has arrived. A long upload needs that, or it passes for silence. */
+  ping(answered: () => void = () => {}): void {
+    this.#pings.push(answered);
+    this.send(PING_TEXT);
+  }
+
   /** Closes the socket without calling `closed`. */
   close(): void {
     this.#end(GOING_AWAY, "");
@@ -55,7 +63,7 @@ export class PingedSocket<M> {
   #heard(text: string): void {
     if (this.#isClosed) return;
     this.#isHeard = true;
-    if (text === PONG_TEXT) return;
+    if (text === PONG_TEXT) return this.#pings.shift()?.();
     const message = this.#options.decode(text);
     if (message !== null) return this.#options.message(message);
     this.#end(PROTOCOL_ERROR, "not understood");
@@ -69,7 +77,7 @@ export class PingedSocket<M> {
         this.#end(LOST, "");
         return this.#options.closed(LOST, "no answer in time");
       }
-      this.#socket.send(PING_TEXT);
+      this.ping();
       this.#watch();
     });
   }

@@ -20,8 +20,8 @@ export type TunnelMessage =
   | { readonly type: "welcome"; readonly proof: string }
   | { readonly type: "changed" };
 
-/** Small frames show that a slow link is alive. */
-const PART_BYTES = 96 * 1024;
+/** Only a whole frame shows that a link is alive. This much takes under six seconds at the lowest rate. */
+export const PART_BYTES: number = 8 * 1024;
 const BODY_BYTES_MAX = 32 * 1024 * 1024;
 
 /** What one side shows to prove that it has the Worker's replication token. */
@@ -51,7 +51,7 @@ export function decodeTunnelMessage(frame: string): TunnelMessage | null {
   }
 }
 
-/** Sends a body in parts. No other part comes between them. */
+/** Sends a call in parts. No other part comes between them, because a server joins only one call at a time. */
 export function sendParts(socket: { send(text: string): void }, id: string, path: string, body: Uint8Array): void {
   for (let at = 0; at === 0 || at < body.length; at += PART_BYTES) {
     const end = at + PART_BYTES;

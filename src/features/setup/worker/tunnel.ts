@@ -15,10 +15,10 @@ import {
   keyHeaders,
   PartReader,
   proofOf,
-  sendParts,
   type TunnelMessage,
   type TunnelPart,
 } from "./tunnel-messages.ts";
+import { TunnelReplies } from "./tunnel-replies.ts";
 
 const TIMEOUT_MS = 10_000;
 const RETRY_MIN_MS = 200;
@@ -79,8 +79,8 @@ export class Tunnel implements Peers {
   }
 
   /** Calls carry tokens, so none goes to an address that has not proved itself. */
-  call(address: string, path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    if (this.fault === null) return this.#gateway.call(address, path, body, timeoutMs);
+  call(...[address, ...rest]: Parameters<Peers["call"]>): Promise<Uint8Array> {
+    if (this.fault === null) return this.#gateway.call(address, ...rest);
     return Promise.reject(new OperationalError("unreachable", `${address}: ${this.fault}`));
   }
 
@@ -136,7 +136,7 @@ export class Tunnel implements Peers {
       decode: decodeTunnelMessage,
       message: (message) => {
         if (openedAt !== null) {
-          if (message.type === "part") void this.#serve(socket, message, reader.read(message));
+          if (message.type === "part") void this.#serve(replies, message, reader.read(message));
         } else if (message.type === "welcome" && message.proof === proofOf("worker", this.worker.token)) {
           openedAt = timers.now;
           this.#setFault(null);
@@ -146,21 +146,19 @@ export class Tunnel implements Peers {
         }
       },
       closed: (_code, why) => {
+        replies.close();
         if (openedAt !== null && timers.now - openedAt > TIMEOUT_MS) this.#retries = 0;
         // Every deployment closes the socket. That is no fault, unless the next attempt fails too.
         this.#retry(openedAt === null ? why : null);
       },
     });
+    const replies = new TunnelReplies(socket, () => timers.now);
     this.#socket = socket;
   }
 
   /** The Worker may do what a caller at `ports.gateway` may. */
-  async #serve(
-    socket: PingedSocket<TunnelMessage>,
-    { id, path }: TunnelPart,
-    body: Uint8Array | "too large" | null,
-  ): Promise<void> {
-    const reply = (bytes: Uint8Array): void => sendParts(socket, id, "", bytes);
+  async #serve(replies: TunnelReplies, { id, path }: TunnelPart, body: Uint8Array | "too large" | null): Promise<void> {
+    const reply = (bytes: Uint8Array): Promise<void> => replies.send(id, bytes);
     if (body === null) return;
     if (body === "too large")
       return reply(
@@ -176,9 +174,8 @@ export class Tunnel implements Peers {
         encodeError(new OperationalError("unreachable", `it is answering ${CALLS_MAX} calls of this Worker already`)),
       );
     this.#calls += 1;
-    const answer = await this.#agent.network.gateway.handle(path, body, this.worker.address);
+    await reply(await this.#agent.network.gateway.handle(path, body, this.worker.address));
     this.#calls -= 1;
-    reply(answer);
   }
 
   #retry(fault: string | null): void {
