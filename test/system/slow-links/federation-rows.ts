@@ -46,7 +46,7 @@ const ENTRIES = 200;
 const KEY_BYTES = 300_000;
 
 /** Writes policies of 8 KB, tokens, config entries and keys. Returns their size as the API shows them. */
-async function writeRecords(dc1: ServerProcess, policies: number): Promise<number> {
+export async function writeRecords(dc1: ServerProcess, policies: number): Promise<number> {
   let bytes = KEY_BYTES;
   const noise = (length: number): string => randomBytes(length).toString("base64url").slice(0, length);
   const create = async (path: string, record: object): Promise<void> => {

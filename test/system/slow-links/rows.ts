@@ -3,10 +3,13 @@ import { COMMAND_ROWS, MIGRATION_ROWS } from "./command-rows.ts";
 import { DATACENTER_ROWS } from "./datacenter-rows.ts";
 import { DOCTOR_ROWS } from "./doctor-rows.ts";
 import { FEDERATION_ROWS } from "./federation-rows.ts";
+import { GATEWAY_ROWS } from "./gateway-rows.ts";
+import { POOL_ROWS } from "./pool-rows.ts";
 import { REPLICA_ROWS } from "./replica-rows.ts";
 import { inScene, nameOf, SETUPS } from "./scene.ts";
 import { SNAPSHOT_ROWS } from "./snapshot-rows.ts";
 import { STORAGE_ROWS } from "./storage-rows.ts";
+import { WITNESS_ROWS } from "./witness-rows.ts";
 
 const ROWS = [
   COMMAND_ROWS,
@@ -14,9 +17,12 @@ const ROWS = [
   DATACENTER_ROWS,
   DOCTOR_ROWS,
   FEDERATION_ROWS,
+  GATEWAY_ROWS,
+  POOL_ROWS,
   REPLICA_ROWS,
   SNAPSHOT_ROWS,
   STORAGE_ROWS,
+  WITNESS_ROWS,
 ].flat();
 
 export const CASES = ROWS.flatMap(({ title, setups = SETUPS, skip, play }) =>

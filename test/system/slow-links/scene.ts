@@ -15,6 +15,7 @@ import { DNS_PORT, put } from "./requests.ts";
 /** The entry file of the build under test. */
 export const TOOL = process.env.PROCONSUL_TEST_TOOL ?? toolFile();
 const PLACES = 4;
+const PORTS = { http: 8500, server: 8300, serf: 8301 };
 const LOG_CHARS = 4000;
 const KEY = randomBytes(32).toString("base64");
 
@@ -78,6 +79,7 @@ export class Scene {
   readonly #authority: TestAuthority | null;
   readonly #groups: GroupProcesses[] = [];
   readonly #clients: ServerProcess[] = [];
+  readonly #programs: ServerProcess[] = [];
 
   constructor(setup: Setup, dir: string, places: readonly Place[], links: Links, authority: TestAuthority | null) {
     this.links = links;
@@ -127,26 +129,63 @@ export class Scene {
 
   /** Starts a client agent in dc1, or what `config` makes of it, and waits until it can write. */
   async clientAgent({ leader }: Pick<Servers, "leader">, tool = TOOL, config: Config = {}): Promise<ServerProcess> {
-    const place = this.#free.shift()!;
-    const file = await this.#configFile(config.server ? "server" : "client", "dc1", {
-      ...config,
-      node_name: "client",
-      data_dir: join(this.#dir, "client"),
-      bind_addr: place.address,
-      client_addr: place.address,
-      retry_join: [leader.serfAddress],
-    });
-    const ports = { http: 8500, server: 8300, serf: 8301 };
-    const words = ["agent", `-config-file=${file}`];
-    const client = new ServerProcess("client", this.#setup.runtime, place, ports, words, null, tool);
-    this.#clients.push(client);
-    client.start();
+    const client = await this.agent("client", { ...config, retry_join: [leader.serfAddress] }, tool);
     await eventuallyWorks("the client agent can write", () => put(client, "ready", "x"));
     return client;
   }
 
+  /** Starts a client agent in dc1, and waits only until it answers. */
+  async agent(name: string, config: Config, tool = TOOL): Promise<ServerProcess> {
+    const place = this.takePlace();
+    const file = await this.#configFile("client", "dc1", {
+      node_name: name,
+      data_dir: join(this.#dir, name),
+      bind_addr: place.address,
+      client_addr: place.address,
+      ...config,
+    });
+    const words = ["agent", `-config-file=${file}`];
+    const client = new ServerProcess(name, this.#setup.runtime, place, PORTS, words, null, tool);
+    this.#clients.push(client);
+    client.start();
+    await eventuallyWorks(`${name} answers`, async () => (await client.send("GET", "/v1/agent/self")).status > 0);
+    return client;
+  }
+
+  /** Starts dc1 with two servers. */
+  twoServers(config: Config): Promise<GroupProcesses> {
+    return this.#group([TOOL, TOOL], "dc1", config);
+  }
+
+  /** A folder that ends with the scene. */
+  get dir(): string {
+    return this.#dir;
+  }
+
+  get runtime(): RuntimeName {
+    return this.#setup.runtime;
+  }
+
+  takePlace(): Place {
+    return this.#free.shift()!;
+  }
+
+  /** Starts a script. It gets SIGTERM at the end, so that it can stop its own children. */
+  program(
+    name: string,
+    place: Place,
+    file: string,
+    words: readonly string[],
+    runtime: RuntimeName = "node",
+  ): ServerProcess {
+    const program = new ServerProcess(name, runtime, place, PORTS, words, null, file);
+    this.#programs.push(program);
+    program.start();
+    return program;
+  }
+
   logs(): string {
-    return [...this.#groups.flatMap(({ servers }) => servers), ...this.#clients]
+    return [...this.#groups.flatMap(({ servers }) => servers), ...this.#clients, ...this.#programs]
       .map(({ name, host, log }) => `--- ${name} at ${host}\n${log.slice(-LOG_CHARS)}`)
       .join("\n");
   }
@@ -154,6 +193,7 @@ export class Scene {
   async stop(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.signal("SIGKILL")));
     await Promise.all(this.#groups.map((group) => group.stop()));
+    await Promise.all(this.#programs.map((program) => program.signal("SIGTERM")));
   }
 
   async #group(tools: readonly string[], datacenter: string, config: Config): Promise<GroupProcesses> {
