@@ -46,9 +46,9 @@ export class WitnessLink {
     if (leader !== null) this.#later(leader);
   }
 
-  /** Sends a message with the polls, since any reply may bring entries. Returns false unless `to` is polled. */
+  /** Sends a response to a leading witness with the polls, since its reply may bring entries. False for all else. */
   carries(to: string, message: Message): boolean {
-    if (to !== this.#leader?.id) return false;
+    if (to !== this.#leader?.id || message.type !== "append-response") return false;
     this.#polls!.send(message);
     return true;
   }
