@@ -85,8 +85,8 @@ export function onPushPull(core: GossipCore, request: number, message: PushPull)
   const joiner = message.join || isMissed(core, message.from) ? message.from : null;
   const veto = mergeState(core, message.state, joiner, message.join, null);
   if (veto !== null) return core.respond(request, { type: "refused", reason: veto.reason, text: veto.text });
-  // A large state is not sent back to the member that has just brought it.
-  const isLarge = message.state.members.length > LARGE_POOL;
+  // A large state is not sent back to the joiner that has just brought it.
+  const isLarge = joiner !== null && message.state.members.length > LARGE_POOL;
   const state = isLarge ? withoutKnown(poolState(core), message.state) : poolState(core);
   core.respond(request, { type: "push-pull-answer", from: core.name, state });
 }

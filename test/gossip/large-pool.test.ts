@@ -110,6 +110,21 @@ test("gossip: in-sync members of a large pool exchange a digest 40 times smaller
   assert.ok(digest.bytes < whole.bytes / 40, `${digest.bytes} of ${whole.bytes} bytes`);
 });
 
+test("gossip: the reply to a join leaves out the large state that came with it", () => {
+  const [a] = pair();
+  const b = new Member("c");
+  const join = { type: "join", ref: 1, addresses: [recordOf("c").address], ignoreOld: false } as const;
+  const call = a.gossip.step(0, join).find((effect) => effect.type === "call")!;
+  const answer = b.answer(call.message);
+  assert.ok(answer.type === "push-pull-answer");
+  assert.deepEqual(
+    answer.state.members.map(({ member }) => member.name),
+    ["c"],
+  );
+  a.gossip.step(0, { type: "reply", id: call.id, message: answer });
+  assert.deepEqual(listed(a), listed(b));
+});
+
 test("gossip: members of a 200-member pool exchange full states instead of digests", () => {
   const [a, b] = pair(OTHERS.slice(0, 198));
   assert.deepEqual(a.exchange(b).types, ["push-pull"]);
