@@ -48,7 +48,8 @@ async function fromClientAgent(scene: Scene): Promise<Route> {
     gateway_token: GATEWAY_SECRET,
     acl: { enabled: true, tokens: { agent: TOKEN } },
   });
-  return { caller, holder, query: "", name: address };
+  // A client agent has only one other side, and its error may not name it.
+  return { caller, holder, query: "", name: "answer" };
 }
 
 /** Only a server that `init` has set up can invite. It also accepts `TOKEN`. */
