@@ -244,7 +244,7 @@ export class RaftTransport {
   }
 
   stop(): void {
-    this.#witnessLink.follow(null);
+    this.#witnessLink.stop();
     this.#sender.stop();
     this.#snapshotSender.stop();
     void this.#snapshotReceiver.stop();

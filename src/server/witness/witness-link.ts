@@ -41,9 +41,18 @@ export class WitnessLink {
     if (leader?.id === this.#leader?.id) return;
     this.#options.timers.cancel(this.#timer);
     this.#leader = leader;
+    if (leader === null) return;
+    // A few lost heartbeats make this server doubt its leader. The entries that are on their way still count then.
+    if (this.#polls?.witness.id !== leader.id) {
+      this.#polls?.stop();
+      this.#polls = new WitnessPolls(this.#options, leader);
+    }
+    this.#later(leader);
+  }
+
+  stop(): void {
+    this.follow(null);
     this.#polls?.stop();
-    this.#polls = leader && new WitnessPolls(this.#options, leader);
-    if (leader !== null) this.#later(leader);
   }
 
   /** Sends a response to a leading witness with the polls, since its reply may bring entries. False for all else. */

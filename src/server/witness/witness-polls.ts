@@ -31,22 +31,22 @@ interface Early {
   readonly calls: readonly object[];
 }
 
-/** The polls of one leadership. */
+/** The polls of one witness. */
 export class WitnessPolls {
+  readonly witness: Peer;
   readonly #options: WitnessPollsOptions;
-  readonly #witness: Peer;
   readonly #calls = new Set<object>();
   readonly #outgoing: Message[] = [];
   #early: Early[] = [];
-  /** Until then the witness is looking for the end of this log, and needs each refusal at once. */
-  #hasFoundEnd = false;
+  /** The last term in which the witness found the end of this log. Until it has, it needs each refusal at once. */
+  #foundTerm = 0;
   /** When each probe of that search was refused, by index. A second refusal could arrive late, and restart it. */
   readonly #refusedMs = new Map<number, number>();
   #isStopped = false;
 
   constructor(options: WitnessPollsOptions, witness: Peer) {
     this.#options = options;
-    this.#witness = witness;
+    this.witness = witness;
   }
 
   /** Queues a message for the next poll, which starts now if none is under way. */
@@ -64,7 +64,7 @@ export class WitnessPolls {
     const batch = encodeBatch(this.#outgoing.splice(0).map(encodeMessage));
     let messages: readonly Message[] = [];
     try {
-      messages = decodeBatch(await this.#options.client.call(this.#witness, MESSAGE_PATH, batch, WORK_MS)) ?? [];
+      messages = decodeBatch(await this.#options.client.call(this.witness, MESSAGE_PATH, batch, WORK_MS)) ?? [];
     } catch {
       // The next poll retries, unless the witness is no longer leader.
       this.#refusedMs.clear();
@@ -82,12 +82,12 @@ export class WitnessPolls {
   #take(message: Message): void {
     if (message.type !== "append-entries") return this.#deliver(message);
     const fits = message.prevIndex <= this.#options.lastIndex();
-    this.#hasFoundEnd ||= fits;
+    if (fits) this.#foundTerm = Math.max(this.#foundTerm, message.term);
     if (fits) return this.#deliver(message);
     const { now } = this.#options.timers;
     const isProbe = message.entries.length === 0;
     if (isProbe && now - (this.#refusedMs.get(message.prevIndex) ?? -Infinity) < REFUSAL_MS) return;
-    if (!this.#hasFoundEnd) {
+    if (message.term > this.#foundTerm) {
       if (this.#refusedMs.size >= MESSAGES_MAX) this.#refusedMs.clear();
       this.#refusedMs.set(message.prevIndex, now);
       return this.#deliver(message);
@@ -109,6 +109,6 @@ export class WitnessPolls {
   }
 
   #deliver(message: Message): void {
-    if (!this.#isStopped) this.#options.received(this.#witness.id, [message]);
+    if (!this.#isStopped) this.#options.received(this.witness.id, [message]);
   }
 }

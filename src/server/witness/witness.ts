@@ -60,6 +60,8 @@ const NOTHING = encode(true);
 const TIMINGS = { heartbeatMs: 100, electionTimeoutMs: 500, leaseMs: 0, commitNotifyMs: 0 };
 /** A request for a vote that is unanswered after this time was lost. */
 const ROUND_TRIP_MS_MAX = 3000;
+/** A lost packet makes the next call open a connection, which adds the handshakes of TCP and TLS. */
+const ROUND_TRIPS_A_CALL = 3;
 /** The host has little memory. */
 const LIMITS = { maxInflight: 4, maxInflightBytes: 4 * 1024 * 1024, trailingBytes: 4 * 1024 * 1024 };
 
@@ -199,7 +201,7 @@ export class Witness {
   #measure(id: string): void {
     const roundTripMs = this.#options.platform.now() - (this.#askedMs.get(id) ?? -Infinity);
     this.#askedMs.delete(id);
-    if (roundTripMs <= ROUND_TRIP_MS_MAX) this.#consensus.distance(id, roundTripMs);
+    if (roundTripMs <= ROUND_TRIP_MS_MAX) this.#consensus.distance(id, ROUND_TRIPS_A_CALL * roundTripMs);
   }
 
   /** A cluster must enlist the witness first, because another cluster may use the same datacenter name. */
