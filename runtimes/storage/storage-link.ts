@@ -74,7 +74,7 @@ export class StorageLink {
       end();
       // The link may have become slower, so the next attempt gets all the time.
       if (upload.bytes >= MEASURED_BYTES_MIN) this.#uploadBytesPerMs = LOWEST_BYTES_PER_MS;
-      if (!hasReply) fail(new Error(`no reply within ${Math.round(ticks * tickMs) / 1000}s`));
+      if (!hasReply) fail(new NoReply(`no reply within ${Math.round(ticks * tickMs) / 1000}s`));
       else if (quietTicks >= TICKS) fail(new Error(`the reply stopped for ${silenceMs / 1000}s`));
       else fail(new Error(`the reply arrives at less than ${LOWEST_BYTES_PER_MS * 8} kbit/s`));
     }, tickMs);
@@ -105,3 +105,6 @@ export class StorageLink {
         credit.leftMs = Math.min(this.#silenceMs, credit.leftMs + bytes / LOWEST_BYTES_PER_MS);
   }
 }
+
+/** Nothing of the reply has arrived in time. */
+export class NoReply extends Error {}

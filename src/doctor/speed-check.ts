@@ -128,15 +128,16 @@ function ofLink(link: LinkFigures): Finding {
   };
 }
 
-/** Null for an agent before version 0.6.0. */
+/** Null for an agent before version 0.6.0, and without a finding for a Worker, which can measure little. */
 export function speed(agent: AgentFacts): Verdict | null {
   if (agent.Paces === undefined) return null;
   const all = measured(agent);
   const silent = agent.Paces.filter(({ Pace }) => Pace === null);
-  return [
+  const verdict = [
     ...all.filter(isStarved).map(ofProcess),
     ...all.filter((each) => !isStarved(each) && hasSlowDisk(each)).map(ofDisk),
     ...slowLinks(agent).slice(0, LINKS_MAX).map(ofLink),
     ...silent.map(({ Node, Error, Code }) => new Unknown(`${Node} did not report its speed: ${Error}`, Code)),
   ];
+  return agent.OnWorkers && verdict.length === 0 ? null : verdict;
 }

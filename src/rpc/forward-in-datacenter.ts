@@ -116,7 +116,7 @@ export function whileUpstream<T>(
       if (timer !== null || !(isRegained || isLost)) return;
       const error = new OperationalError(
         isWrite ? "outcome-unknown" : "unreachable",
-        "leadership lost while waiting for an answer",
+        `leadership lost while waiting for an answer${isWrite ? "" : ` from ${peer.address}`}`,
       );
       // A read is simply retried.
       if (!isWrite) return giveUp(error);

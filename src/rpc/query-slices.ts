@@ -39,6 +39,7 @@ export async function inSlices<A, R>(request: QueryRequest<A, R>, host: SliceHos
       const hasMoved = waitIndexOf(answer, asConsul) > read.index || answer.shared.replaced === true;
       if (hasMoved || isGone || host.isEnding() || host.now() >= until) {
         if (answer.isUnchanged !== true || read.onlyNews === true) return answer;
+        if (isGone) return new Promise(() => {});
         // This slice was not meant to be the last, so one more fetches the value.
         until = host.now();
       }

@@ -7,7 +7,7 @@ import { childrenOf } from "../../../src/features/backup/archive/archive-and-enc
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
-import { StorageLink, type Transfer } from "../../storage/storage-link.ts";
+import { NoReply, StorageLink, type Transfer } from "../../storage/storage-link.ts";
 import { connectTrusted, inTime } from "../tls/outside-connections.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
 import { lookup } from "../lookup/look-up.ts";
@@ -166,7 +166,7 @@ class RedisConnection {
     const [first] = this.#waiting;
     if (first === undefined) return;
     this.#transfer ??= this.#watch(
-      ({ message }) => this.#close(message.startsWith("no reply") ? "no reply in time" : message),
+      (error) => this.#close(error instanceof NoReply ? "no reply in time" : error.message),
       first.bytes,
     );
   }

@@ -48,8 +48,7 @@ async function fromClientAgent(scene: Scene): Promise<Route> {
     gateway_token: GATEWAY_SECRET,
     acl: { enabled: true, tokens: { agent: TOKEN } },
   });
-  // A client agent has only one other side, and its error may not name it.
-  return { caller, holder, query: "", name: "answer" };
+  return { caller, holder, query: "", name: address };
 }
 
 /** Only a server that `init` has set up can invite. It also accepts `TOKEN`. */

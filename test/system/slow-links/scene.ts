@@ -137,7 +137,7 @@ export class Scene {
   /** Starts a client agent in dc1, and waits only until it answers. */
   async agent(name: string, config: Config, tool = TOOL): Promise<ServerProcess> {
     const place = this.takePlace();
-    const file = await this.#configFile("client", "dc1", {
+    const file = await this.#configFile(config.server ? "server" : "client", "dc1", {
       node_name: name,
       data_dir: join(this.#dir, name),
       bind_addr: place.address,
