@@ -27,5 +27,6 @@ export const votersSlackMs = (core: RaftCore): number =>
 /** True if the timer's heartbeat would only take up this peer's link. All of them would take a fifth of 256 kbit/s. */
 export function isBeatNeedless(core: RaftCore, { id, beatMs }: Progress): boolean {
   const { leaseMs, heartbeatMs } = core.timings;
-  return slackMs(core, id) > ROUND_TRIPS * leaseMs && core.now - beatMs < FAR_BEATS * heartbeatMs;
+  // A leader without a lease, such as a witness, has no peer that is too far for it.
+  return leaseMs > 0 && slackMs(core, id) > ROUND_TRIPS * leaseMs && core.now - beatMs < FAR_BEATS * heartbeatMs;
 }
