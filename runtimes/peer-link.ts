@@ -84,6 +84,7 @@ export class PeerLink {
   #echo = 0;
   #isBlocked = false;
   #isArmed = false;
+  #pacing: ReturnType<typeof setTimeout> | undefined;
   isClosed = false;
   /** When bytes last arrived, in monotonic time. */
   heardMs: number = performance.now();
@@ -161,6 +162,7 @@ export class PeerLink {
     this.#parts = [];
     this.#unpaced = [];
     this.#queue.remove(() => true);
+    clearTimeout(this.#pacing);
     this.#sink.close();
     this.#events.ended(why);
   }
@@ -227,6 +229,9 @@ export class PeerLink {
       if (to === message.body.length) this.#events.sent?.(message.id);
       if (piece.isProbe || this.#bytes >= WRITE_BYTES) return true;
     }
+    const waitMs = this.#queue.waitMs(now);
+    clearTimeout(this.#pacing);
+    if (waitMs !== null) this.#pacing = setTimeout(() => this.#arm(), waitMs);
     return false;
   }
 

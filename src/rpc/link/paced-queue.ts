@@ -58,7 +58,13 @@ export class PacedQueue<T> {
     this.#waiting = this.#waiting.filter(({ message }) => !matches(message));
   }
 
-  /** Takes the next piece. Null if there is none, or if it must wait for an echo. */
+  /** After `next` has returned null: how soon to try again without an echo. Null if only an echo helps. */
+  waitMs(now: number): number | null {
+    const { dueMs } = this.#window.pacer;
+    return this.isEmpty || dueMs <= now ? null : dueMs - now;
+  }
+
+  /** Takes the next piece. Null if there is none, or if it must wait. */
   next(now: number): Piece<T> | null {
     const first = this.#waiting[0];
     const window = this.#window;

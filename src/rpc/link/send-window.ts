@@ -3,6 +3,7 @@
 // until a round trip takes twice as long as on the idle link, plus `QUEUE_MS`, and shrinks above that.
 //
 // The sender puts a numbered mark behind its bytes, and the receiver echoes the newest mark that it has read.
+import { Pacer } from "./pacer.ts";
 
 const QUEUE_MS = 40;
 /** The queue of the thinnest links holds only a few packets. */
@@ -66,19 +67,20 @@ export class SendWindow {
   #isStarting = true;
   /** The sender has had nothing to send at some time since the last mark. */
   #hasRunDry = true;
+  readonly pacer: Pacer = new Pacer();
 
   /** The number of the newest mark. */
   get lastMark(): number {
     return this.#echoed + this.#marks.length;
   }
 
-  /** The size of the piece that may be sent now, or 0 if it must wait for an echo. */
+  /** The size of the piece that may be sent now, or 0 if it must wait for an echo or for the pacer. */
   room(now: number): number {
     const period = Math.floor(now / PERIOD_MS);
     const isDue = period !== this.#period;
     if (this.#marks.length > 0) {
       const isFull = this.#markedBytes + this.#unmarkedBytes >= this.#bytes;
-      return isFull || this.#isPaused || isDue ? 0 : this.#pieceBytes;
+      return isFull || this.#isPaused || isDue || now < this.pacer.dueMs ? 0 : this.#pieceBytes;
     }
     const isIdle = now - this.#echoedMs > IDLE_MS;
     if (!this.isProbing && (isIdle || isDue)) {
@@ -97,6 +99,7 @@ export class SendWindow {
   sent(now: number, bytes: number, hasMore: boolean = true): boolean {
     const isGapless = !this.#hasRunDry;
     this.#hasRunDry ||= !hasMore;
+    this.pacer.sent(now, bytes);
     this.#unmarkedBytes += bytes;
     if (this.#unmarkedBytes < (this.isProbing ? PIECE_BYTES_MIN : this.#pieceBytes)) return false;
     this.#markedBytes += this.#unmarkedBytes;
@@ -114,7 +117,8 @@ export class SendWindow {
     const bytes = marks.reduce((sum, each) => sum + each.bytes, 0);
     const { sentMs, flightBytes } = marks.at(-1)!;
     const roundTripMs = Math.max(now - sentMs, Number.EPSILON);
-    if (marks.every(({ isGapless }) => isGapless)) carried?.(bytes, now - this.#echoedMs);
+    const isGapless = marks.every((each) => each.isGapless);
+    if (isGapless) carried?.(bytes, now - this.#echoedMs);
     this.#echoed = mark;
     this.#echoedMs = now;
     this.#isPaused = false;
@@ -123,6 +127,8 @@ export class SendWindow {
     this.#aimMs = 2 * this.#baseMs + QUEUE_MS;
     // A thin link delivers piece by piece. If a whole window arrives at once, a busy process has caused the delay.
     const isWhole = this.#marks.length === 0 && marks.length >= PIECES;
+    const hasQueued = isGapless && !isWhole && roundTripMs > this.#baseMs * (9 / 8) + QUEUE_MS / 2;
+    this.pacer.delivered(now, flightBytes / roundTripMs, hasQueued ? this.#aimMs : 0);
     this.#isStarting &&= this.#bytes < BYTES_SMALL && roundTripMs < this.#baseMs * (9 / 8);
     const least = this.#isStarting ? GROWTH_MAX : isWhole ? 1 : -SHRINK_MAX;
     const gain = Math.max(least, Math.min(GROWTH_MAX, this.#aimMs / roundTripMs - 1));

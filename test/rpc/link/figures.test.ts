@@ -28,6 +28,8 @@ function measure(kbits: number, roundTripMs: number, bytes: number, everyMs: num
         send();
       });
     }
+    const waitMs = queue.waitMs(nowMs);
+    if (waitMs !== null) events.push(nowMs + waitMs + 0.001, () => send());
   };
   for (let atMs = 0; atMs < 60_000; atMs += everyMs) events.push(atMs, () => (queue.add(null, bytes), send()));
   for (let next = events.peek(); next !== undefined; next = events.peek()) {

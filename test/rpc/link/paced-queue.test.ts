@@ -27,6 +27,8 @@ function transfer(pathAt: (nowMs: number) => Path, bytes: number, flows = 1) {
         send(queue);
       });
     }
+    const waitMs = queue.waitMs(nowMs);
+    if (waitMs !== null) events.push(nowMs + waitMs + 0.001, () => send(queue));
   };
   for (let flow = 0; flow < flows; flow++) {
     const queue = new PacedQueue<null>(true);
@@ -94,4 +96,31 @@ test("an echo of a mark that was never sent opens no window", () => {
   assert.equal(queue.next(1), null);
   queue.echoed(1, 2);
   assert.notEqual(queue.next(1), null);
+});
+
+test("a message on a thin link that was full does not leave in one burst, and one on a wide link does", () => {
+  const firstBurst = (kbits: number): number => {
+    const queue = new PacedQueue<null>(true);
+    const echoes: [atMs: number, mark: number][] = [];
+    let nowMs = 0;
+    let freeMs = 0;
+    const send = (): number => {
+      let bytes = 0;
+      for (let piece = queue.next(nowMs); piece !== null; piece = queue.next(nowMs)) {
+        bytes += piece.to - piece.from;
+        freeMs = Math.max(freeMs, nowMs) + ((piece.to - piece.from) * 8) / kbits;
+        if (piece.mark !== null) echoes.push([freeMs + 600, piece.mark]);
+      }
+      return bytes;
+    };
+    queue.add(null, 500_000);
+    for (send(); echoes.length > 0; send()) {
+      const [atMs, mark] = echoes.shift()!;
+      queue.echoed((nowMs = atMs), mark);
+    }
+    queue.add(null, 100_000);
+    return send();
+  };
+  assert.ok(firstBurst(256) < 3000, `${firstBurst(256)}`);
+  assert.equal(firstBurst(100_000), 100_000);
 });

@@ -120,6 +120,8 @@ class End {
       });
       if (isLast) message.left?.();
     }
+    const waitMs = queue.waitMs(now);
+    if (waitMs !== null) this.after(Math.ceil(waitMs), () => this.#arm());
   }
 
   #echoed(mark: number): void {
