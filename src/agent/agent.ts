@@ -263,10 +263,8 @@ export class Agent implements Topology {
 
   /** Called when the platform's timer fires. */
   wake(): void {
-    const due = this.timers.next;
-    // A timer can fire early.
-    if (due !== null) {
-      const lateMs = Math.max(0, this.platform.now() - due);
+    const { lateMs } = this.timers;
+    if (lateMs !== null) {
       this.instruments.loopDelay.add(lateMs);
       if (lateMs >= STALL_MS) this.instruments.stalls.add(this.platform.now(), lateMs);
       this.lan.pool.loopDelay(lateMs);

@@ -42,6 +42,7 @@ export class Timers {
   /** Timers that must wake a sleeping agent. Empty on platforms where agents never sleep. */
   readonly #lasting = new Heap<PendingTimer>();
   #armed: number | null = null;
+  #armedAtMs = 0;
   #firing = false;
 
   constructor(
@@ -66,6 +67,12 @@ export class Timers {
   /** The earliest deadline, in monotonic milliseconds; null when nothing is pending. */
   get next(): number | null {
     return this.#heap.peek()?.at ?? null;
+  }
+
+  /** How long the earliest timer has been kept waiting. One that was set for the past counts from when it was set. */
+  get lateMs(): number | null {
+    const { next } = this;
+    return next === null ? null : Math.max(0, this.now - Math.max(next, this.#armedAtMs));
   }
 
   /**
@@ -178,6 +185,9 @@ export class Timers {
     if (this.#firing) return;
     const next = this.#heap.peek()?.at ?? null;
     if (next === this.#armed) return;
+    // A timer that is overdue already keeps its lateness.
+    const { now } = this;
+    this.#armedAtMs = this.#armed === null ? now : Math.min(now, Math.max(this.#armed, this.#armedAtMs));
     this.#armed = next;
     this.#platform.wakeAt(next);
   }
