@@ -6,8 +6,8 @@ import type { Progress } from "./progress.ts";
 /** TCP needs about this many round trips to replace a lost heartbeat, and delivers no later one meanwhile. */
 const ROUND_TRIPS = 2;
 const SLACK_MS_MAX = 3000;
-/** A peer that is too far to renew the lease gets one in this many of the timer's heartbeats. */
-const FAR_BEATS = 4;
+/** A far peer that cannot renew the lease gets one in this many heartbeats. With fewer, it would seem unhealthy. */
+const FAR_BEATS = 3;
 
 /** Handles the `distance` input. */
 export function onDistance(core: RaftCore, peer: string, roundTripMs: number): void {
@@ -28,5 +28,6 @@ export const votersSlackMs = (core: RaftCore): number =>
 export function isBeatNeedless(core: RaftCore, { id, beatMs }: Progress): boolean {
   const { leaseMs, heartbeatMs } = core.timings;
   // A leader without a lease, such as a witness, has no peer that is too far for it.
-  return leaseMs > 0 && slackMs(core, id) > ROUND_TRIPS * leaseMs && core.now - beatMs < FAR_BEATS * heartbeatMs;
+  const nearMs = leaseMs === 0 ? Infinity : core.members.voters.includes(id) ? ROUND_TRIPS * leaseMs : 0;
+  return slackMs(core, id) > nearMs && core.now - beatMs < FAR_BEATS * heartbeatMs;
 }

@@ -50,14 +50,14 @@ test("the leader's own lease does not grow with the distance", () => {
 test("a follower that is too far to renew the lease gets fewer heartbeats, but a read's round at once", () => {
   const beatsIn = (machine: Machine): number => {
     let beats = 0;
-    for (let tick = 0; tick < 8; tick++) {
+    for (let tick = 0; tick < 9; tick++) {
       beats += sent(machine.after(machine.raft.deadline! - machine.now), "b").length;
       for (const id of ["b", "c"]) machine.from(id, ok(2));
     }
     return beats;
   };
   const far = leader(ROUND_TRIP);
-  assert.deepEqual([beatsIn(leader(T / 2)), beatsIn(far)], [8, 2]);
+  assert.deepEqual([beatsIn(leader(T / 2)), beatsIn(far)], [9, 3]);
   assert.equal(sent(far.after(1, { type: "read-index", ref: 1 }), "b").length, 1);
 });
 
