@@ -224,17 +224,20 @@ export function openFeed<W>(
     return waitUntil ? within(sleep, Infinity, signal, () => refreshing).catch(() => {}) : refreshing;
   };
 
+  let isPartlyLoaded = false;
   const watcher: Watcher<W> = {
     vet,
     retryMs: nextPauseMs,
     onError: failed,
     onProgress() {
       loading.progressed();
+      isPartlyLoaded = true;
       if (givenMs === undefined) reading.extend();
     },
     onAnswer(answer) {
       // A refresh from before the watch must not overwrite this.
       taken = ++begun;
+      isPartlyLoaded = false;
       confirmed(answer);
     },
     onValue: take,
@@ -245,8 +248,10 @@ export function openFeed<W>(
       if (answers.latest) catchUpBy = now() + (isInherited() ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS));
       else void recall();
     },
-    // A lost request is soon sent again, and a slow agent gets more time after a few attempts.
-    silenceMs: () => Math.max(timeoutMs, Math.min(FIRST_MS * 1.25 ** failures, SILENCE_MS)),
+    // A lost request is soon sent again, and a slow agent gets more time after a few attempts. After a transfer has
+    // broken off, the next one gets all of it, or a link with pauses would start it again and again.
+    silenceMs: () =>
+      Math.max(timeoutMs, isPartlyLoaded ? SILENCE_MS : Math.min(FIRST_MS * 1.25 ** failures, SILENCE_MS)),
   };
   const restart = (): void => {
     retryAt = -Infinity;

@@ -95,6 +95,19 @@ for (const { name, client: options, replica, reply, ends } of MANNERS) {
   });
 }
 
+test("after a first load has broken off, the next one outlasts a pause of the link", async (t) => {
+  const { client, bodies, pass, trickle } = slowAgent(t, { watchSource: longPolls });
+  const replica = client.kv.follow("a", text);
+  const reply = listOf("a", "one");
+  outcomeOf(replica.ready());
+  await trickle(reply.slice(0, 40), 2);
+  while (bodies.length < 2) await pass(500);
+  await trickle(reply.slice(0, 40), 2);
+  await pass(10_000);
+  await trickle(reply.slice(40), 2, { ends: true, at: 1 });
+  assert.deepEqual([(await replica.ready()).value, bodies.length], ["one", 2]);
+});
+
 test("a second caller joins a long first read, and starts no other", async (t) => {
   const { client, bodies, trickle } = slowAgent(t);
   const replica = client.kv.follow("a", text, { background: false });
