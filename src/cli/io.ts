@@ -39,6 +39,8 @@ export interface CliIo {
    * that is a terminal.
    */
   readonly statusLine?: ((text: string) => void) | undefined;
+  /** Sets what a terminal is told if a signal ends the process. "" is nothing. Absent like `statusLine`. */
+  readonly interruptNote?: ((text: string) => void) | undefined;
   /** Resolves when the output so far has been taken. Absent if output never queues up. */
   drain?(): Promise<void>;
   /** Reads standard input to the end. */

@@ -66,9 +66,11 @@ export async function restoreFile(
     protection === "protected"
       ? snapshot.restoreWith(file, { access: accessOf(call), signal })
       : { LeftOut: await snapshot.restore(file, { signal }), Access: null };
+  // Buffers may hold the rest of the file already.
+  call.io.interruptNote?.("Interrupted. The restore may still be applied: check the data before you go on.");
   return during(new Transfer(call.io, transport, "Restoring", file.length), (transfer) =>
     transfer.send(file.length, restore),
-  );
+  ).finally(() => call.io.interruptNote?.(""));
 }
 
 const SUMMARIES: Readonly<Record<AccessReport["Mode"], string>> = {

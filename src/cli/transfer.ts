@@ -109,7 +109,10 @@ export class Transfer {
     const why = /^(?:aborted|terminated)$|ECONNRESET/.test(reason(cause))
       ? "the connection was closed or lost"
       : reason(cause);
-    return new CliError(`${this.#agent} broke off after ${sizeText(this.#bytes)}: ${why}`, { cause });
+    return new CliError(
+      `${this.#agent} broke off after ${sizeText(this.#bytes)}: ${why}. If it still runs, its log may name a server that has failed`,
+      { cause },
+    );
   }
 
   #progress(): Progress | null {

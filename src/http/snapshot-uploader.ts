@@ -1,13 +1,15 @@
 // Sends a snapshot to the leader in parts. `agent/actions/snapshot-upload.ts` is the other end.
 import { snapshotUpload, type UploadResult, type UploadStep } from "../agent/actions/snapshot-upload.ts";
 import { nextPartBytes, PART_BYTES_MIN } from "../rpc/link/part-size.ts";
-import type { OperationalError } from "../types/error.ts";
+import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { concat, hex } from "../util/bytes.ts";
 import { type Chunks, slicesOf } from "../util/chunks.ts";
 import type { Context } from "./handler-context.ts";
 
 /** Each agent on the way holds a part several times over. */
 const PART_BYTES_MAX = 1024 * 1024;
+
+const LOST: ReadonlySet<ErrorCode> = new Set(["unreachable", "no-leader", "datacenter-unreachable", "outcome-unknown"]);
 
 type Settings = Pick<UploadStep, "access" | "isDryRun" | "isFile">;
 
@@ -62,7 +64,9 @@ export class Upload {
       if (heldBytes > 0) await flush();
     } catch (error) {
       this.cancel();
-      throw error;
+      if (!(error instanceof OperationalError) || !LOST.has(error.code)) throw error;
+      const message = `${error.message}. The upload to the leader broke off after ${this.#offset} bytes, so nothing was restored`;
+      throw new OperationalError(error.code, message, { cause: error, subcode: error.anySubcode });
     }
     return this.#send(this.#settings.access === undefined ? "restore" : "restore-access");
   }

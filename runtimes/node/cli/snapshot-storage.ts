@@ -1,5 +1,7 @@
 // The storage behind `snapshot save <URL>`. It avoids optional packages, which the single executable cannot load.
 import type { ClientStorage } from "../../../src/client/replica/storage.ts";
+import { shownUrl } from "../../../src/config/backup.ts";
+import { reasonOf } from "../../../src/util/error-reason.ts";
 import { withEscaped } from "../../storage/escaped-names.ts";
 import { StorageLink } from "../../storage/storage-link.ts";
 import { openStorage } from "../../storage/unstorage.ts";
@@ -19,15 +21,19 @@ export async function snapshotStorage(url: string, env: NodeJS.ProcessEnv = proc
   if (/^(?:s3|r2):/.test(url)) return bucketStore(url, await processBucket(new URL(url), env, link));
   if (!/^rediss?:/.test(url)) return openStorage(url, env);
   const redis = redisObjects(new URL(url));
+  const failed = (error: unknown): never => {
+    throw new Error(`${shownUrl(url)}: ${reasonOf(error)}`, { cause: error });
+  };
   const keyOf = (name: string): string =>
     name
       .split(/[/\\:]/)
       .filter(Boolean)
       .join(":");
   return withEscaped({
-    set: (name, bytes) => redis.set(keyOf(name), Buffer.from(PREFIX + Buffer.from(bytes).toString("base64"))),
+    set: (name, bytes) =>
+      redis.set(keyOf(name), Buffer.from(PREFIX + Buffer.from(bytes).toString("base64"))).catch(failed),
     async get(name) {
-      const bytes = await redis.get(keyOf(name));
+      const bytes = await redis.get(keyOf(name)).catch(failed);
       const text = Buffer.from(bytes ?? []).toString("latin1");
       return text.startsWith(PREFIX) ? Buffer.from(text.slice(PREFIX.length), "base64") : bytes;
     },

@@ -9,6 +9,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 let shown = "";
 /** Other output has begun a line, which a redraw would overwrite. */
 let isMidLine = false;
+let note = "";
 let hearsSignals = false;
 let isStdoutFile: boolean | undefined;
 
@@ -18,11 +19,19 @@ export const hasStatusLine = (): boolean => process.stderr.isTTY === true && pro
 /** Replaces the line. "" erases it. */
 export function setStatusLine(text: string): void {
   // A line that wraps could not be erased. The margin is for the "^C" that the terminal adds.
-  const line = isMidLine ? "" : text.slice(0, Math.max(0, (process.stderr.columns || 80) - 3));
+  const width = Math.max(0, (process.stderr.columns || 80) - 3);
+  // The figures after the label matter more.
+  const line = isMidLine ? "" : (text.length > width ? text.replace(/^[^:]*: /, "") : text).slice(0, width);
   if (line === shown) return;
   if (!hearsSignals) eraseOnSignals();
   shown = line;
   process.stderr.write(ERASE + line);
+}
+
+/** Sets the line that is printed if a signal ends the process. */
+export function setInterruptNote(text: string): void {
+  note = text;
+  if (!hearsSignals) eraseOnSignals();
 }
 
 /** Call this before each write to a stream. */
@@ -49,6 +58,7 @@ function eraseOnSignals(): void {
     const heard = (): void => {
       setStatusLine("");
       if (process.listenerCount(signal) > 1) return;
+      if (note !== "") process.stderr.write(`${note}\n`);
       // The process ends as it would have without this listener.
       process.off(signal, heard);
       process.kill(process.pid, signal);

@@ -102,7 +102,7 @@ export const COMMAND_ROWS: readonly Row[] = [
       await eventually("a part has arrived again", async () => (await down()) > 4 * BYTES);
       await agent.signal("SIGKILL");
       assert.equal(await broken.code, 1);
-      const words = `^Error saving snapshot: the agent at ${agent.host}:\\d+ broke off after [\\d.]+ .B: the connection was closed or lost\r\n$`;
+      const words = `^Error saving snapshot: the agent at ${agent.host}:\\d+ broke off after [\\d.]+ .B: the connection was closed or lost\\. If it still runs, its log may name a server that has failed\r\n$`;
       assert.match(lastDrawn(broken), new RegExp(words));
       assert.match(interrupted.out, /Receiving the snapshot/);
       assert.equal(lastDrawn(interrupted), "");
