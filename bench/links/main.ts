@@ -1,10 +1,10 @@
 // Thin and distant links, with real packets, beside Consul. It needs root and /dev/net/tun.
 //   node bench/links/main.ts --side consul=consul --side "node=node $PWD/dist/cli.js" [--only far-write,restore]
-// The sides of a trial run at the same time, because they wait for their links and not for the processor.
+// The sides of a trial run at the same time, unless they would then wait for the processor and not for their links.
 import { parseArgs } from "node:util";
 import { skipWithoutLinks } from "../../test/system/slow-links/links.ts";
 import { Site } from "./site.ts";
-import { TRIALS } from "./trials.ts";
+import { BUSY_TRIALS, TRIALS } from "./trials.ts";
 
 const { values } = parseArgs({ options: { side: { type: "string", multiple: true }, only: { type: "string" } } });
 const sides = (values.side ?? []).map((side) => ({
@@ -31,7 +31,9 @@ async function measure(name: string, command: readonly string[]): Promise<number
 
 console.log(`| trial | ${sides.map(({ name }) => name).join(" | ")} |`);
 for (const name of names) {
-  const figures = await Promise.all(sides.map(({ command }) => measure(name, command)));
+  const figures: (number | null)[] = [];
+  if (BUSY_TRIALS.includes(name)) for (const { command } of sides) figures.push(await measure(name, command));
+  else figures.push(...(await Promise.all(sides.map(({ command }) => measure(name, command)))));
   const [first] = figures;
   const cells = figures.map((figure, at) => {
     if (figure === null) return "fails";

@@ -40,7 +40,11 @@ async function secondDatacenter(site: Site, dc1: Agent): Promise<Agent> {
 }
 
 /** The leader comes first. */
-async function threeServers(site: Site): Promise<[Agent, Agent, Agent]> {
+async function threeServers(site: Site, link: Link): Promise<[Agent, Agent, Agent]> {
+  await site.links.among(
+    site.hosts.map((host) => ({ host })),
+    link,
+  );
   const all = site.hosts.map(() => site.start({ server: true, bootstrap_expect: 3, retry_join: site.hosts }));
   for (const server of all) await ready(server);
   const address = await all[0]!.ask<string>("GET", "status/leader");
@@ -50,28 +54,29 @@ async function threeServers(site: Site): Promise<[Agent, Agent, Agent]> {
 
 const hasMark = (server: Agent): Promise<unknown> => until("the mark", () => server.ask("GET", "kv/mark?stale"));
 
+/** These need much of the processor. */
+export const BUSY_TRIALS: readonly string[] = ["thin-servers", "restore"];
+
 export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> = {
   /** The median of 21 writes at the leader, in seconds. */
   async "far-write"(site) {
-    const all = await threeServers(site);
-    await site.links.among(all, { roundTripMs: 150, losesOneIn: 100 });
+    const all = await threeServers(site, { roundTripMs: 150, losesOneIn: 100 });
     const times: number[] = [];
     while (times.length < 21) times.push(await seconds(() => all[0].ask("PUT", "kv/small", randomBytes(200))));
     return times.sort((a, b) => a - b)[10]!;
   },
-  /** Until the thin follower has 10 MB of new values. */
-  async "thin-follower"(site) {
-    const [leader, thin, other] = await threeServers(site);
-    await site.links.between([thin], [leader, other], { kbits: 8000, roundTripMs: 50 });
+  /** Until both followers have 10 MB of new values. */
+  async "thin-servers"(site) {
+    const [leader, ...followers] = await threeServers(site, { kbits: 8000, roundTripMs: 50 });
     return seconds(async () => {
       await fill(leader, 10);
       await leader.ask("PUT", "kv/mark", "x");
-      await hasMark(thin);
+      for (const each of followers) await hasMark(each);
     });
   },
   /** Until both followers have a restored snapshot of 20 MB. */
   async restore(site) {
-    const all = await threeServers(site);
+    const all = await threeServers(site, { roundTripMs: 30 });
     const [leader, ...followers] = all;
     await fill(leader, 20);
     await leader.ask("PUT", "kv/mark", "x");
@@ -90,21 +95,21 @@ export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> =
       for (const each of followers) await hasMark(each);
     });
   },
-  /** `snapshot save` of 1.5 MB through a client agent. */
+  /** `snapshot save` of 3 MB through a client agent. */
   async "client-save"(site) {
     const server = await oneServer(site);
-    await fill(server, 1.5);
+    await fill(server, 3);
+    await site.links.between([server], [{ host: site.hosts[1]! }], THINNEST);
     const client = site.start({ retry_join: [server.host] });
     await ready(client);
-    await site.links.between([server], [client], THINNEST);
     return seconds(() => site.run(client, "snapshot save file"));
   },
   /** `kv export` of 5 MB from another datacenter. */
   async "wan-export"(site) {
     const dc1 = await oneServer(site);
     await fill(dc1, 5);
+    await site.links.between([dc1], [{ host: site.hosts[1]! }], THIN);
     const dc2 = await secondDatacenter(site, dc1);
-    await site.links.between([dc1], [dc2], THIN);
     return seconds(() => site.run(dc2, "kv export -datacenter=dc1 fill/"));
   },
   /** The kilobytes that two datacenters with 2,000 config entries exchange in a minute without changes. */
