@@ -99,7 +99,8 @@ export class LinkReport {
         : { BytesPerSecond: Math.round(bytesPerMs * 1000), AgoMs: Math.round(timers.now - measuredMs) };
     const Sent = rateOf(rates.sent);
     const Received = rateOf(rates.received);
-    const { roundTripMs } = distance;
+    // Beside a rate, a figure from before the link got worse would mislead.
+    const roundTripMs = (Sent ?? Received) === null ? distance.roundTripMs : distance.currentMs;
     if (timers.now - heardMs > UNUSED_MS || (roundTripMs ?? Sent ?? Received) === null) return null;
     const { datacenter } = peer;
     return {

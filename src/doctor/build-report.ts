@@ -59,7 +59,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   heap: ofAgent(heap),
   memory: ({ agent }) => (agent instanceof Unknown ? null : heldMemory(agent)),
   certificates: ofAgent((agent) => [...lockOut(agent), ...certificates(agent)]),
-  speed: ({ agent }) => (agent instanceof Unknown ? null : speed(agent)),
+  speed: ({ agent }) => (agent instanceof Unknown ? [agent] : speed(agent)),
   "failure-tolerance": failureTolerance,
   "agent-token": ofAgent(agentToken),
   "dns-token": ofAgent(dnsToken),

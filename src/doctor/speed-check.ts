@@ -118,7 +118,7 @@ function ofLink(link: LinkFigures): Finding {
   const thin =
     "Give the link more bandwidth, or send less over it. Transfers still finish. This finding ends five minutes after the last one.";
   const distant = link.BetweenVoters
-    ? "Keep voters closer together, and make a distant server a read replica. Otherwise set performance.raft_multiplier to 10 on all servers."
+    ? "Keep voters closer together, and make a distant server a read replica. If you cannot, performance.raft_multiplier = 10 on all servers saves a round trip, but this finding stays."
     : "If the two ends are not that far apart, other traffic fills the link's queue. Otherwise use stale or cached reads at a server nearby.";
   return {
     Severity: "warning",

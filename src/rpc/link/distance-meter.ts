@@ -14,6 +14,13 @@ export class DistanceMeter {
   #samples = 0;
   #sinceMs = 0;
 
+  /** The figure, unless the latest samples already show that it is far too low. */
+  get currentMs(): number | null {
+    const known = this.roundTripMs;
+    const isOutdated = known !== null && this.#samples >= SAMPLES_MIN && this.#leastMs > QUEUE_FACTOR * known;
+    return isOutdated ? this.#leastMs : known;
+  }
+
   /** Returns true if a series of samples has replaced the figure. */
   add(now: number, sampleMs: number, isTransferring: boolean): boolean {
     const known = this.roundTripMs;

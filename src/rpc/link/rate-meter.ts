@@ -3,6 +3,9 @@
 
 /** In this time the windows grow to at least 10 Mbit/s, so it is not measured. */
 const START_ROUND_TRIPS = 6;
+const START_MS_MIN = 500;
+/** Transfers add up to one measurement unless they are farther apart. */
+const APART_MS = 30_000;
 /** A transfer that then has bytes waiting for this long has filled the link. */
 const FULL_MS = 2000;
 const FULL_ROUND_TRIPS = 3;
@@ -37,10 +40,10 @@ export class RateMeter {
   /** Counts bytes that have taken `tookMs` until now. Returns true if that completes a measurement. */
   add(now: number, bytes: number, tookMs: number, roundTripMs: number): boolean {
     const isStalled = tookMs > STALL_MS + STALL_ROUND_TRIPS * roundTripMs;
-    if (isStalled || now - tookMs - this.countedMs > roundTripMs + RESTART_MS) {
-      this.#bytes = this.#busyMs = 0;
-      this.#startingMs = START_ROUND_TRIPS * roundTripMs;
-    }
+    const pauseMs = now - tookMs - this.countedMs;
+    if (pauseMs > APART_MS) this.#bytes = this.#busyMs = 0;
+    if (isStalled || pauseMs > roundTripMs + RESTART_MS)
+      this.#startingMs = Math.max(START_MS_MIN, START_ROUND_TRIPS * roundTripMs);
     if (isStalled) return false;
     // Several connections may report the same time.
     const busyMs = Math.min(tookMs, now - this.countedMs);

@@ -28,9 +28,11 @@ export function operatorLog(
       if (timers.now < (warnedAtMs.get(id) ?? -Infinity) + STALL_REPEAT_MS) return;
       warnedAtMs.set(id, timers.now);
       const link = slowLink?.(addressOf(id) ?? "") ?? null;
-      if (link !== null) log("warn", "a server answers late because of its link", { ...about(id), link });
-      // The silence may be this server's own stall.
-      else log("warn", "a server seems slow: check CPU time and memory on both machines", about(id));
+      // The silence may also be this server's own stall.
+      log("warn", 'a server seems slow: "proconsul doctor" tells whether a link, a disk or a process is the cause', {
+        ...about(id),
+        ...(link !== null && { link }),
+      });
     },
     spaceChanged(error: OperationalError | null): void {
       if (error === null) log("info", "the log has space again");

@@ -405,7 +405,7 @@ test("`doctor` exits with 1 if it cannot reach a working agent or the flags are 
   io.advance(20_000);
   assert.deepEqual([await ended, io.err], [1, "Error asking the agent: No answer in 20 s\n"]);
   for (const body of ["<html>", "{}", "[]"])
-    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 15\./);
+    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 16\./);
   for (const flag of ["-format=yaml", "-datacenter=dc2"]) {
     const { code, lines } = await run(`doctor ${flag}`);
     assert.deepEqual([code, lines], [1, []]);

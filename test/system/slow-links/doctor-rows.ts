@@ -158,4 +158,27 @@ const thinClient: Row = {
   },
 };
 
-export const DOCTOR_ROWS: readonly Row[] = [thinFollower, slowDisk, starvedServer, ocean, thinDatacenter, thinClient];
+const thinSnapshots: Row = {
+  title: "a snapshot through a client agent shows the rate of its link, in each direction",
+  setups: [{ runtime: "node", isSecured: true }],
+  async play(scene) {
+    const leader = await startFirst(scene);
+    await fill(leader, 1_200_000);
+    const client = await scene.clientAgent({ leader });
+    await scene.links.between([leader], [client], { kbits: 500, roundTripMs: 200 });
+    const file = await (await ask(client, "GET", "snapshot")).bytes();
+    await onlyFinding(client, /is thin: its round trip is \d{3} ms, and it carried \d+ kbit\/s to client/);
+    await ask(client, "PUT", "snapshot", file);
+    await onlyFinding(client, new RegExp(`it carried \\d+ kbit/s to ${leader.name} .* and \\d+ kbit/s to client`));
+  },
+};
+
+export const DOCTOR_ROWS: readonly Row[] = [
+  thinFollower,
+  slowDisk,
+  starvedServer,
+  ocean,
+  thinDatacenter,
+  thinClient,
+  thinSnapshots,
+];
