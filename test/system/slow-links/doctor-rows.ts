@@ -111,7 +111,7 @@ const ocean: Row = {
   title: "servers across an ocean are no finding, even under large writes, and those twice as far apart are one",
   setups: NODE,
   async play(scene) {
-    const { all, leader, followers } = await scene.threeServers({ kbits: 100_000, roundTripMs: 280 });
+    const { leader, followers } = await scene.threeServers({ kbits: 100_000, roundTripMs: 280 });
     await fill(leader, 5_000_000);
     for (const follower of followers) {
       await listFilled(follower, 100);

@@ -166,10 +166,6 @@ export class Scene {
     return this.#setup.runtime;
   }
 
-  takePlace(): Place {
-    return this.#free.shift()!;
-  }
-
   /** Starts a script. It gets SIGTERM at the end, so that it can stop its own children. */
   program(
     name: string,
