@@ -162,10 +162,6 @@ export class Scene {
     return this.#dir;
   }
 
-  get runtime(): RuntimeName {
-    return this.#setup.runtime;
-  }
-
   /** Starts a script. It gets SIGTERM at the end, so that it can stop its own children. */
   program(
     name: string,

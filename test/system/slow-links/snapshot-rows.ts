@@ -138,10 +138,13 @@ const history: Row = {
     await scene.links.between([server], [scene.next], THINNEST);
     const meter = await scene.links.meter([server], scene.next);
     const replica = await scene.clientAgent({ leader: server }, TOOL, { server: true, read_replica: true });
+    // Until then, the leader would answer for it.
+    await eventually("it has caught up", async () => (await raftFigure(replica, "applied_index")) > deletedAt);
     const past = await eventuallyWorks("the past is there", () => ask(replica, "GET", `kv/old?raw&stale&at=${index}`));
     assert.equal(await past.text(), "1");
     const carried = await meter();
-    assert.ok(carried > bytes && carried <= OVERHEAD_MAX * bytes, `${carried} bytes for ${bytes}`);
+    // The join, handshakes, heartbeats and gossip are in this count too, and take up to a quarter of this link.
+    assert.ok(carried > bytes && carried <= (OVERHEAD_MAX / 0.75) * bytes, `${carried} bytes for ${bytes}`);
   },
 };
 
