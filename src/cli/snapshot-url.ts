@@ -1,5 +1,6 @@
 // Stores snapshots at a URL: an object store, Redis or a web server. The last path segment is the snapshot's name.
 import type { ClientStorage } from "../client/replica/storage.ts";
+import { hidePasswords } from "../config/definitions/definition-display.ts";
 import { concat, equal } from "../util/bytes.ts";
 import type { CliIo } from "./io.ts";
 import { sizeText, withProgress } from "./progress.ts";
@@ -50,8 +51,14 @@ export async function bytesOf(stream: ReadableStream<Uint8Array>): Promise<Uint8
   return concat(chunks);
 }
 
-/** Strips the query, which may hold a secret. */
-const shown = (url: string): string => url.replace(/\?.*/s, "");
+/** Strips the query and hides a password, which may be secrets. */
+const shown = (url: string): string => hidePasswords(url.replace(/\?.*/s, ""));
+
+/** A runtime may quote the URL in its error. */
+function withoutPassword(error: unknown): never {
+  if (!(error instanceof Error) || hidePasswords(error.message) === error.message) throw error;
+  throw new Error(hidePasswords(error.message));
+}
 
 /** Recognises both signature versions of S3 and of compatible stores. */
 const isPresigned = (url: string): boolean => /^https?:.*[?&](?:X-[a-z]+-)?Signature=/is.test(url);
@@ -60,8 +67,13 @@ const isPresigned = (url: string): boolean => /^https?:.*[?&](?:X-[a-z]+-)?Signa
 const PARTS = /^([a-z][a-z\d+.-]+:\/\/[^?]*?[^/?])\/(\/*[^/?]+)(\?.*)?$/s;
 
 async function open(io: CliIo, url: string): Promise<{ storage: ClientStorage; name: string }> {
-  if (io.storage === undefined) throw new Error(`${url}: this runtime has no storage by URL`);
+  if (io.storage === undefined) throw new Error(`${shown(url)}: this runtime has no storage by URL`);
   const [, place = "", name = "", query = ""] = PARTS.exec(url) ?? [];
-  if (name === "") throw new Error(`${url}: the URL has no snapshot name`);
-  return { storage: await io.storage(place + query), name };
+  if (name === "") throw new Error(`${shown(url)}: the URL has no snapshot name`);
+  const opened = await io.storage(place + query).catch(withoutPassword);
+  const storage: ClientStorage = {
+    get: async (key) => Promise.resolve(opened.get(key)).catch(withoutPassword),
+    set: async (key, bytes) => Promise.resolve(opened.set(key, bytes)).catch(withoutPassword),
+  };
+  return { storage, name };
 }

@@ -247,6 +247,9 @@ test("snapshot commands fail on a corrupted upload, a missing snapshot or a miss
   assert.match(lost.err, /the stored snapshot differs from the one written/);
   const none = await run("snapshot restore https://host/a/s.snap", {}, withPlaces(new Map()));
   assert.match(none.err, /no such snapshot/);
+  const secret = await run("snapshot inspect redis://:hunter2@host/0/none", {}, withPlaces(new Map()));
+  assert.match(secret.err, /host\/0\/none: no such snapshot/);
+  assert.doesNotMatch(secret.err, /hunter2/);
   const unnamed = await run("snapshot save s3://bucket/", answer(good), withPlaces(new Map()));
   assert.match(unnamed.err, /has no snapshot name/);
   const unable = await run("snapshot save s3://bucket/s.snap", answer(good));
