@@ -66,8 +66,11 @@ export class LinkReport {
 
   get #peers(): NamedPeer[] {
     const { lan, role, config } = this.#agent;
+    // Nothing waits for a link between two followers.
+    const onlyId = role.server?.leading === false ? role.server.leader : null;
     const own = lan.serverMembers.flatMap((member) => {
-      const tags = member.status === "left" ? null : serverTags(member);
+      const tags =
+        member.status === "left" || (onlyId ?? member.tags.id) !== member.tags.id ? null : serverTags(member);
       return tags === null || tags.id === config.nodeId
         ? []
         : [{ id: tags.id, address: tags.address, name: member.name }];
@@ -100,7 +103,7 @@ export class LinkReport {
     const Sent = rateOf(rates.sent);
     const Received = rateOf(rates.received);
     // Beside a rate, a figure from before the link got worse would mislead.
-    const roundTripMs = (Sent ?? Received) === null ? distance.roundTripMs : distance.currentMs;
+    const roundTripMs = (Sent ?? Received) !== null && distance.isInDoubt ? null : distance.roundTripMs;
     if (timers.now - heardMs > UNUSED_MS || (roundTripMs ?? Sent ?? Received) === null) return null;
     const { datacenter } = peer;
     return {

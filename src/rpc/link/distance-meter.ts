@@ -1,6 +1,7 @@
 // The round trip of a link without its queue, for operators. It falls at once, and rises only if it stays up.
 
 const SAMPLES_MIN = 4;
+const DOUBT_MS = 50;
 const STEADY_MS = 8000;
 /** An agent's own transfer keeps a queue that makes the round trip up to this many times as long. */
 const QUEUE_FACTOR = 3;
@@ -14,16 +15,21 @@ export class DistanceMeter {
   #samples = 0;
   #sinceMs = 0;
 
-  /** The figure, unless the latest samples already show that it is far too low. */
-  get currentMs(): number | null {
-    const known = this.roundTripMs;
-    const isOutdated = known !== null && this.#samples >= SAMPLES_MIN && this.#leastMs > QUEUE_FACTOR * known;
-    return isOutdated ? this.#leastMs : known;
+  /** True while the latest samples say that the figure is far too low, but are too few to replace it. */
+  get isInDoubt(): boolean {
+    return this.#samples > 0 && this.#leastMs > QUEUE_FACTOR * (this.roundTripMs ?? Infinity) + DOUBT_MS;
   }
 
   /** Returns true if a series of samples has replaced the figure. */
   add(now: number, sampleMs: number, isTransferring: boolean): boolean {
     const known = this.roundTripMs;
+    // A series that has begun with a short sample could not show a longer route.
+    if (
+      known !== null &&
+      this.#leastMs <= QUEUE_FACTOR * known + DOUBT_MS &&
+      sampleMs > QUEUE_FACTOR * known + DOUBT_MS
+    )
+      this.#samples = 0;
     if (known !== null && sampleMs <= (isTransferring ? QUEUE_FACTOR * known : known)) {
       this.roundTripMs = Math.min(known, sampleMs);
       this.#samples = 0;

@@ -64,7 +64,8 @@ export class Link implements LinkMeter {
   }
 
   carried(direction: Direction, bytes: number, tookMs: number): void {
-    const roundTripMs = this.distance.roundTripMs ?? this.roundTripMs ?? 0;
+    const { distance } = this;
+    const roundTripMs = distance.isInDoubt ? this.#latestMs : (distance.roundTripMs ?? this.roundTripMs ?? 0);
     if (this.rates[direction].add(this.#now(), bytes, tookMs, roundTripMs)) this.#remeasured?.();
   }
 

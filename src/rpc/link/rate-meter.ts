@@ -28,7 +28,8 @@ export class RateMeter {
   countedMs: number = -Infinity;
   #bytes = 0;
   #busyMs = 0;
-  /** What is left of the start of this transfer. */
+  /** The length of this transfer's start, and what is left of it. */
+  #startMs = 0;
   #startingMs = 0;
 
   /** Forgets the rate if a whole call has crossed the link much faster. A fast link seldom has bytes waiting. */
@@ -41,9 +42,11 @@ export class RateMeter {
   add(now: number, bytes: number, tookMs: number, roundTripMs: number): boolean {
     const isStalled = tookMs > STALL_MS + STALL_ROUND_TRIPS * roundTripMs;
     const pauseMs = now - tookMs - this.countedMs;
-    if (pauseMs > APART_MS) this.#bytes = this.#busyMs = 0;
-    if (isStalled || pauseMs > roundTripMs + RESTART_MS)
-      this.#startingMs = Math.max(START_MS_MIN, START_ROUND_TRIPS * roundTripMs);
+    const startMs = Math.max(START_MS_MIN, START_ROUND_TRIPS * roundTripMs);
+    // If the route has become much longer, what was counted was the start of the transfer.
+    const isFarther = startMs > 2 * this.#startMs;
+    if (pauseMs > APART_MS || isFarther) this.#bytes = this.#busyMs = 0;
+    if (isStalled || isFarther || pauseMs > roundTripMs + RESTART_MS) this.#startingMs = this.#startMs = startMs;
     if (isStalled) return false;
     // Several connections may report the same time.
     const busyMs = Math.min(tookMs, now - this.countedMs);

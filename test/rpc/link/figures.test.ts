@@ -90,4 +90,5 @@ test("the distance ignores handshakes, stalls and the queue of a transfer, and f
   assert.equal(after(Array(60).fill(640), true), 300);
   assert.equal(after(Array(15).fill(640)), 640);
   assert.equal(after([20]), 20);
+  assert.deepEqual([after([21, 22, 300]), link.distance.isInDoubt], [20, true]);
 });
