@@ -14,7 +14,7 @@ const LOST: ReadonlySet<ErrorCode> = new Set(["unreachable", "no-leader", "datac
 type Settings = Pick<UploadStep, "access" | "isDryRun" | "isFile">;
 
 /** One upload. Its methods throw OperationalError. */
-export class Upload {
+export class SnapshotUploader {
   readonly #context: Context;
   readonly #settings: Settings;
   readonly #id: string;

@@ -21,7 +21,7 @@ import { explainOldServer } from "../error-replies.ts";
 import type { Context } from "../handler-context.ts";
 import { emptyReply, readable, reply, type Reply } from "../reply.ts";
 import type { RouteRow } from "../route-table.ts";
-import { Upload } from "../snapshot-uploader.ts";
+import { SnapshotUploader } from "../snapshot-uploader.ts";
 
 export const snapshotRoutes: readonly RouteRow[] = [
   {
@@ -171,7 +171,7 @@ async function restoreOnMachine(c: Context, file: Chunks, choice: Choice | null)
       yield next.value;
     }
   }
-  const upload = new Upload(c, { ...choice, isFile: true });
+  const upload = new SnapshotUploader(c, { ...choice, isFile: true });
   if (!isWhole && (await upload.start()) === "takes-file")
     try {
       const { LeftOut, Access } = (await upload.restore(all(!isHere(c)))) as RestoreResult;
@@ -190,7 +190,7 @@ async function restoreState(c: Context, file: Chunks, choice: Choice | null): Pr
   const atOnce = async (): Promise<object | void> => inOneCall(c, (await whole()).state, choice);
   // Another datacenter's gateway may lead each part to a server of another version.
   if (size <= SMALL_STATE_BYTES || isConsul || !isHere(c)) return atOnce();
-  const upload = new Upload(c, { ...choice });
+  const upload = new SnapshotUploader(c, { ...choice });
   if ((await upload.start()) === "unsupported") return atOnce();
   // The checksums are right if the stream ends without an error.
   const Access = await upload.restore(state);
