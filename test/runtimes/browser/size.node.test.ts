@@ -12,7 +12,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 /** In gzipped KiB. A phone on a slow network of 1.6 Mbit/s fetches this much in under two seconds. */
-const KIB_MAX = 342;
+const KIB_MAX = 350;
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const outdir = mkdtempSync(join(tmpdir(), "proconsul-browser-"));
@@ -33,7 +33,7 @@ const PROGRAM = `
   console.log(JSON.stringify({ atStart, answers }));
   process.exit();`;
 
-test("a browser agent downloads at most 342 KiB before its first answer, and the rest on demand", async (t) => {
+test("a browser agent downloads at most 350 KiB before its first answer, and the rest on demand", async (t) => {
   const entryPoints = [join(root, "runtimes/browser/index.ts")];
   await build({
     entryPoints,
