@@ -3,7 +3,7 @@
 import { pendingKeys } from "../../src/agent/local/catalog-diff.ts";
 import type { LocalAgent } from "../../src/agent/local/local-agent.ts";
 import { systemClock, TimeoutError, within } from "../../src/client/clock.ts";
-import { RELOAD } from "../../src/client/transport.ts";
+import { RELOAD } from "../../src/client/exchange.ts";
 
 /** Options for `settled`. */
 export interface SettledOptions {

@@ -1,6 +1,7 @@
 // Formats errors like Consul's command line. Runtimes report connection failures differently, and scripts should not
 // have to care.
-import { ClientError, MAY_HAVE_HAPPENED } from "../client/transport.ts";
+import { MAY_HAVE_HAPPENED } from "../client/exchange.ts";
+import { ClientError } from "../client/transport.ts";
 import { CliError } from "./cli-error.ts";
 
 const RESET = "read: connection reset by peer";

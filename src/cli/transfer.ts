@@ -1,7 +1,8 @@
 // Much data on its way between a command and its agent. A transfer may take any time while it moves. When it does not,
 // the agent is asked whether it lives, because it may be waiting for a slow link or disk of its own.
 import { reason } from "../client/call-fetch.ts";
-import { ClientError, MAY_HAVE_HAPPENED, type Transport } from "../client/transport.ts";
+import { MAY_HAVE_HAPPENED } from "../client/exchange.ts";
+import { ClientError, type Transport } from "../client/transport.ts";
 import { LOWEST_BYTES_PER_MS, UNSEEN_BYTES_PER_MS } from "../rpc/link/link.ts";
 import { CliError } from "./cli-error.ts";
 import type { CliIo, Sent } from "./io.ts";

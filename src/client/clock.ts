@@ -36,6 +36,18 @@ export const timerSleep = (ms: number, signal?: AbortSignal, started?: (timer: u
     else signal?.addEventListener("abort", done);
   });
 
+/** Calls `task` after `ms`, unless the returned function is called first. Without `sleep`, it uses real time. */
+export function startTimer(sleep: Sleep | undefined, ms: number, task: () => void): () => void {
+  if (!sleep) {
+    const timer = setTimeout(task, ms);
+    return () => clearTimeout(timer);
+  }
+  const over = new AbortController();
+  void sleep(ms, over.signal).then(() => over.signal.aborted || task());
+  // Without a reason, the runtime would make an error with a stack.
+  return () => over.abort(0);
+}
+
 /** The runtime's real clock. */
 export const systemClock: Clock = {
   now: () => performance.now(),

@@ -1,5 +1,5 @@
 // Tells an outage, which background work waits out, from a refusal, which it must not hide.
-import type { ClientError } from "./transport.ts";
+import { type ClientError, ofKnownDatacenter } from "./transport.ts";
 
 /** True if the agent was reached and turned the request down. Asking again at once would not help. */
 export function isRefusal(error: unknown): boolean {
@@ -14,6 +14,9 @@ const BAD_INPUT =
 const UNSENDABLE =
   /invalid (URL|header value)|URL is invalid|has invalid value|ByteString|fetch blocks port|no fetch here/i;
 
+/** True if this is the body of a reply for which the agent has looked in vain for a leader, or for any server. */
+export const lacksLeader = (body = ""): boolean => /No cluster leader|No known Consul servers/.test(body);
+
 /** True if the same request may succeed later. */
 export function isOutage(error: unknown): boolean {
   const { name, status, cause, body, isStranger } = Object(error) as Partial<ClientError>;
@@ -24,7 +27,7 @@ export function isOutage(error: unknown): boolean {
   // Without a cause, the request was never sent.
   if (!status) return !!cause;
   // The name is mistyped, unless that datacenter has answered before. Servers forget one whose members have all left.
-  if (body?.includes("No path to datacenter")) return "wasReached" in (error as object);
+  if (body?.includes("No path to datacenter")) return ofKnownDatacenter.has(error as object);
   return status === 408 || status === 429 || status > 500 || (status === 500 && !BAD_INPUT.test(`${body}`));
 }
 

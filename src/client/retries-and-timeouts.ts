@@ -9,6 +9,8 @@ export const BACKOFF_MAX_MS = 30_000;
 export const SILENCE_MS = 20_000;
 /** The same for a call with the program's own signal, which usually ends it first. Node has this limit too. */
 export const SIGNAL_SILENCE_MS = 300_000;
+/** Silence is timed in this many parts, so that a program that stalls loses only one of them. */
+export const SILENCE_PARTS = 4;
 /** A refused request is repeated this often if the token has changed. A blocking query may outlast several tokens. */
 export const ROTATIONS_MAX = 8;
 /** An upload gets the time that it takes at this speed on top. */
@@ -16,7 +18,9 @@ export const UPLOAD_BYTES_PER_MS = 4;
 
 /** How many requests of each kind a process sends to one agent at a time. */
 export const LANE_SIZES = { calls: 16, upkeep: 16, renewals: 8, blocking: 32, polls: 6 } as const;
-/** A distant agent gets one call at a time for each millisecond of its fastest reply, up to this many. */
+/** A distant agent gets as many calls at a time as it takes to reach this rate. */
+export const DISTANT_CALLS_PER_SECOND = 1_000;
+/** It gets at most this many. */
 export const DISTANT_CALLS_MAX = 96;
 /** Its distance counts as known after this many replies. The first ones include handshakes. */
 export const DISTANCE_REPLIES = 32;
@@ -26,6 +30,14 @@ export const OVERTAKES_MAX = 7;
 export const CLOSING_MS = 50;
 /** At most this many wait in each lane. */
 export const QUEUE_MAX = 100_000;
+/** A small heap lowers that number to one for this many of its bytes. A call that waits needs about 4,800. */
+export const HEAP_BYTES_PER_CALL = 7_000;
+/** The heap is looked at whenever a queue's length is a multiple of this. */
+export const QUEUE_STEP = 2_000;
+/** Requests that have had no answer for this long stop holding up those that somebody else answers. */
+export const STALL_MS = 1_000;
+/** Those that wait behind them look this often in all, however many they are. */
+export const LOOKS_PER_MS = 10;
 /** A request that takes this long no longer holds up its lane. */
 export const LEASE_MS = 10_000;
 /** A blocking query polls this often while it waits for its turn. Many of them slow down: see `REREAD_EACH_MS`. */

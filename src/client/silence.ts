@@ -1,41 +1,49 @@
 // Ends a request when the agent has been silent for too long. Every sign of progress restarts the timer.
 import type { Clock, Sleep } from "./clock.ts";
-import { either, TimeoutError, timerSleep } from "./clock.ts";
-import { UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
+import { either, startTimer, TimeoutError, timerSleep } from "./clock.ts";
+import { SILENCE_PARTS, UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
 
 /** Timers fire at once if they are set for longer. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** The limit on silence of one request. */
 export class Silence {
-  /** The signal for `fetch`. */
-  readonly signal: AbortSignal | undefined;
   readonly #outer: AbortSignal | undefined;
-  readonly #inner: AbortController | undefined;
+  readonly #lasts: boolean;
+  readonly #isLimited: boolean;
   readonly #sleep: Sleep | undefined;
   #ms: number;
+  /** Made when the request is sent, because a long queue would hold one for each call. */
+  #inner: AbortController | undefined;
+  #signal: AbortSignal | undefined;
   #stopTimer: (() => void) | undefined;
-  #fail: ((reason: unknown) => void) | undefined;
+  #reject: ((reason: unknown) => void) | undefined;
+  #failure: { reason: unknown } | undefined;
 
   /** @param lasts whether `outer` must still end the response after `run` has returned it */
   constructor(ms: number, sleep: Sleep | undefined, outer: AbortSignal | undefined, lasts: boolean) {
     this.#ms = ms;
+    this.#isLimited = ms <= TIMER_MAX_MS;
     this.#sleep = sleep;
-    this.signal = this.#outer = outer;
-    if (ms > TIMER_MAX_MS) return;
-    const { signal } = (this.#inner = new AbortController());
-    this.signal = lasts && outer ? either(outer, signal) : signal;
+    this.#outer = outer;
+    this.#lasts = lasts;
+  }
+
+  /** Returns the signal for `fetch`. @throws the reason if the request has failed already */
+  signal(): AbortSignal {
+    if (this.#failure) throw this.#failure.reason;
+    const outer = this.#outer;
+    if (outer && !this.#isLimited) return outer;
+    const { signal } = (this.#inner ??= new AbortController());
+    return (this.#signal ??= this.#lasts && outer ? either(outer, signal) : signal);
   }
 
   /** Rejects at the limit or on an abort, even if the task ignores the signal. Leaves no timer and no listener. */
   run<T>(task: () => Promise<T>): Promise<T> {
     const outer = this.#outer;
-    const abort = (): void => this.#fail?.(outer?.reason);
+    const abort = (): void => this.#fail(outer?.reason);
     return new Promise<T>((resolve, reject) => {
-      this.#fail = (reason) => {
-        reject(reason as Error);
-        this.#inner?.abort(reason);
-      };
+      this.#reject = reject;
       if (outer?.aborted) return abort();
       outer?.addEventListener("abort", abort);
       task().then(resolve, reject);
@@ -50,15 +58,19 @@ export class Silence {
     this.#stopTimer?.();
     const ms = this.#ms + extraMs;
     if (ms > TIMER_MAX_MS) return;
-    const expire = (): void => this.#fail?.(new TimeoutError(`no answer within ${Math.round(ms)} ms (silenceMs)`));
-    if (this.#sleep) {
-      const over = new AbortController();
-      this.#stopTimer = () => over.abort(0);
-      void this.#sleep(ms, over.signal).then(() => over.signal.aborted || expire());
-    } else {
-      const timer = setTimeout(expire, ms);
-      this.#stopTimer = () => clearTimeout(timer);
-    }
+    // A program's own clock cannot stall.
+    const parts = this.#sleep ? 1 : SILENCE_PARTS;
+    const wait = (partsLeft: number): void => {
+      if (partsLeft) this.#stopTimer = startTimer(this.#sleep, ms / parts, () => wait(partsLeft - 1));
+      else this.#fail(new TimeoutError(`no answer within ${Math.round(ms)} ms (silenceMs)`));
+    };
+    wait(parts);
+  }
+
+  #fail(reason: unknown): void {
+    this.#failure ??= { reason };
+    this.#reject?.(reason);
+    this.#inner?.abort(reason);
   }
 
   /**
@@ -67,7 +79,7 @@ export class Silence {
    */
   send(body: unknown, waitMs: number): unknown {
     // The size of a stream is unknown. If it is not a web stream, so is its progress.
-    const isWebStream = this.#inner && (body as ReadableStream | undefined)?.getReader;
+    const isWebStream = this.#isLimited && (body as ReadableStream | undefined)?.getReader;
     let { size = 0, length = size, byteLength: bytes = length } = Object(body);
     if (!isWebStream && Symbol.asyncIterator in Object(body)) bytes = Infinity;
     const sent = (): void => this.restart(waitMs + Math.floor(bytes / UPLOAD_BYTES_PER_MS));
@@ -91,7 +103,7 @@ export class Silence {
   /** Reads the whole body. `onProgress` hears of each piece. */
   async text(response: Response, onProgress?: () => void): Promise<string> {
     // Mocks and node-fetch have no web stream, so their progress is unknown.
-    const reader = (this.#inner ?? onProgress) && response.body?.getReader?.();
+    const reader = (this.#isLimited || onProgress) && response.body?.getReader?.();
     if (!reader) {
       this.restart(Infinity);
       return response.text();

@@ -3,12 +3,13 @@
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
 import type { InLane } from "./budget/budget.ts";
-import { type callFetch, type ClientFetch, isStream, reason, UNSENT } from "./call-fetch.ts";
+import type { callFetch, ClientFetch } from "./call-fetch.ts";
 import type { Clock, Sleep } from "./clock.ts";
-import { isBytes, parseJson, stringifyJson } from "./json.ts";
-import { ROTATIONS_MAX, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
-import { sendOnce } from "./send-once.ts";
-import { Silence, takesLong, timeoutSleep, waitMsOf } from "./silence.ts";
+import { Exchange, type Sender } from "./exchange.ts";
+import { parseJson, stringifyJson } from "./json.ts";
+import type { Queued, Received } from "./received.ts";
+import { SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
+import { Silence, takesLong, timeoutSleep } from "./silence.ts";
 import { foreignReplyTest } from "./strangers.ts";
 
 export type { ClientFetch };
@@ -118,6 +119,9 @@ export class ClientError extends Error {
   }
 }
 
+/** The errors of requests to a datacenter that has answered before. */
+export const ofKnownDatacenter: WeakSet<object> = /* @__PURE__ */ new WeakSet();
+
 export type Query = Record<string, string | Uint64 | boolean | readonly string[] | undefined>;
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
@@ -138,9 +142,6 @@ export type ReplicaReadOptions = ReadOptions &
     background?: { fetch: typeof callFetch; sleep: Sleep };
   };
 
-/** The key under which `fetch` gets that `reload`. A test agent looks for it, and any other `fetch` ignores it. */
-export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
-
 /** A request. `path` is relative to "/v1/" and already encoded. */
 export interface ClientRequest {
   method: Method;
@@ -158,24 +159,8 @@ export interface Reply {
   text: string;
 }
 
-/** A response, with its body unless that is a stream. */
-export interface Received {
-  response: Response;
-  text: string | undefined;
-}
-
-/** Whether Proconsul or Consul has refused the connection, before it read the request. */
-export const isFull = ({ response, text }: Received): boolean =>
-  response.status === 429 && !!text?.startsWith("Your IP is issuing too many");
-
 /** Makes a request wait for its turn, if it needs one. Commands and the web UI have no queue. */
 export type Queue = (base: string, request: ClientRequest, silenceMs: number, sleep?: Sleep) => Queued | undefined;
-
-/** `budget/queued-request.ts` implements it. */
-interface Queued {
-  send(url: string, waitMs: number, attempt: (url: string) => Promise<Received>): Promise<Received>;
-  end(isAborted: boolean): void;
-}
 
 /** Sends all of the client's API requests, one per method call. */
 export class Transport {
@@ -186,7 +171,7 @@ export class Transport {
   #hadHeaders = false;
   readonly #queue: Queue | undefined;
   readonly #sleep: Sleep | undefined;
-  readonly #defaults: TransportOptions<TokenSource> & { clock?: Partial<Clock>; Headers?: typeof Headers };
+  readonly #defaults: TransportOptions<TokenSource> & Sender & { clock?: Partial<Clock> };
 
   constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue) {
     const address = options.address || "http://127.0.0.1:8500";
@@ -266,7 +251,7 @@ export class Transport {
     const route = `${method} ${path}`;
     const isExpected = ({ ok, status }: Response): boolean => ok || !!outcomes?.includes(status);
     const carried = via && (await via(target, signal, onProgress));
-    const reply = carried
+    const reply: Received = carried
       ? { response: carried, text: await carried.text() }
       : await this.#fetch(request, base + target, isWhole ? undefined : isExpected);
     const { response, text = "" } = reply;
@@ -276,8 +261,9 @@ export class Transport {
     else if (isStranger && status === 404 && !text && route.startsWith("GET kv/"))
       isStranger = !(await this.#hidesHeaders(options));
     let error: ClientError | undefined;
+    if (reply.isBorrowed) error = unsentError(status, text.trim());
     // Under an address with a wrong path, an agent would seem to have no keys.
-    if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
+    else if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
       error = new ClientError(status, text.trim());
     else if (isStranger) error = foreignReplyError(nameOf(method, base + target), status, text);
     // Consul and version 0.1.0 ignore `at`, and answer for the present.
@@ -289,7 +275,7 @@ export class Transport {
       return { response, text };
     }
     [error.code, error.subcode] = response.headers?.get("X-Proconsul-Error")?.split("/") ?? [];
-    if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
+    if (datacenter && this.#reached.has(datacenter)) ofKnownDatacenter.add(error);
     if (reply.text === undefined) response.body?.cancel?.().catch(() => {});
     throw isStranger ? Object.assign(error, { isStranger }) : error;
   }
@@ -313,100 +299,35 @@ export class Transport {
     return !!answer && !this.#hadHeaders;
   }
 
-  /** @throws TypeError without the token's text, which the runtime's own error would show */
-  #headers(token: string | undefined): Headers {
-    // The command line brings a lighter class, which loads faster than Node's.
-    const headers = new (this.#defaults.Headers ?? Headers)(this.#defaults.headers);
-    try {
-      if (token) headers.set("X-Consul-Token", token);
-      return headers;
-    } catch {
-      throw new TypeError("the token is an invalid header value: remove its line breaks and special characters");
-    }
-  }
-
   /** Sends a request, and reads the reply's body unless it `streams`. */
   #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
     const { method, path, options = {} } = request;
-    let { body } = request;
-    // The caller may reuse its bytes while the request waits. A Buffer's own `slice` would not copy them.
-    if (isBytes(body)) body = Uint8Array.prototype.slice.call(body);
-    // Plain JavaScript may also pass an ArrayBuffer or another view.
-    else if (Object(body).byteLength) body = structuredClone(body);
-    const defaults = this.#defaults;
-    const { signal, reload, onProgress, background, silenceMs, token = defaults.token } = options as ReplicaReadOptions;
     const [ms, sleep] = this.limit(options);
-    const limitMs = !silenceMs && takesLong(method, path) ? Infinity : ms;
-    const silence = new Silence(limitMs, sleep, signal, !!streams);
+    const limitMs = !options.silenceMs && takesLong(method, path) ? Infinity : ms;
+    const silence = new Silence(limitMs, sleep, options.signal, !!streams);
     const queued = this.#queue?.(this.#base, request, limitMs, sleep);
-    const waitMs = method === "GET" ? waitMsOf(url) : 0;
-    const fixed = typeof token === "function" ? undefined : this.#headers(token);
-    let isSent = false;
-    let lacksToken = false;
-    const sendNow = async (to: string, headers: Headers): Promise<Received> => {
-      if (silence.signal?.aborted) throw silence.signal.reason;
-      const sent = silence.send(body, waitMs && (waitMsOf(to) * 17) / 16);
-      const init = {
-        method,
-        headers,
-        body: sent as BodyInit,
-        // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
-        // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
-        signal: silence.signal ?? new AbortController().signal,
-        next: { internal: true },
-        ...(reload && { [RELOAD]: reload }),
-      };
-      isSent = true;
-      const response = await (background?.fetch ?? sendOnce)(defaults.fetch, to, init);
-      const reply = { response, text: streams?.(response) ? undefined : await silence.text(response, onProgress) };
-      isSent = !isFull(reply);
-      silence.restart(Infinity);
-      return reply;
-    };
-    const attempt = (headers: Headers): Promise<Received> => {
-      // The queue times its own waits.
-      silence.restart(Infinity);
-      lacksToken = false;
-      return queued?.send(url, waitMs, (to) => sendNow(to, headers)) ?? sendNow(url, headers);
-    };
-    // The function runs before the request takes its turn, because it may call the same agent.
-    const currentToken = (): Promise<string | undefined> => {
-      isSent = false;
-      lacksToken = true;
-      silence.restart();
-      return this.token(options);
-    };
-    return silence
-      .run(async () => {
-        if (fixed) return attempt(fixed);
-        for (let secret = await currentToken(), left = ROTATIONS_MAX; ; left--) {
-          const reply = await attempt(this.#headers(secret));
-          if (reply.response.status !== 403 || isStream(body) || !left) return reply;
-          // The token may have been replaced and deleted while this request waited.
-          const refused = secret;
-          if ((secret = await currentToken()) === refused) return reply;
-        }
-      })
-      .catch((cause: unknown) => {
-        queued?.end(!!signal?.aborted);
-        if (signal?.aborted) throw cause;
-        let why = reason(cause);
-        if (lacksToken) why = `the token function failed: ${why}`;
-        if (isSent && method !== "GET" && !UNSENT.test(why.replace(url, ""))) why += MAY_HAVE_HAPPENED;
-        throw new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
-      });
+    const exchange = new Exchange(this.#defaults, request, url, silence, queued, streams);
+    return exchange.run().catch((cause: unknown) => {
+      const why = exchange.fail(cause);
+      throw options.signal?.aborted ? cause : new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
+    });
   }
 }
 
 // The function lets bundlers drop the class if it is unused.
 const OWN_SEND: unknown = /* @__PURE__ */ (() => Reflect.get(Transport.prototype, "send"))();
 
-/** Ends the message of a write whose reply did not arrive. */
-export const MAY_HAVE_HAPPENED = "; the write may have happened";
-
 /** The URL of a shared stream would fill a screen. */
 const nameOf = (method: Method, url: string): string =>
   `${method[0]}${method.slice(1).toLowerCase()} "${url.replace(/(&of=.{100}).+/, "$1…")}"`;
+
+/** The error for a request that was turned away with the reply to an earlier one. */
+const unsentError = (status: number, body: string): ClientError =>
+  new ClientError(
+    status,
+    body,
+    `Unexpected response code: ${status} (${body}) for an earlier call, so it was not sent`,
+  );
 
 /** The error for a reply that would have counted as an answer, had it been an agent's. */
 export function foreignReplyError(request: string, status: number, text: string): ClientError {

@@ -4,7 +4,14 @@ import { LOOPBACK } from "../call-fetch.ts";
 import type { Clock, Sleep } from "../clock.ts";
 import { isEdgeRuntime, systemClock } from "../clock.ts";
 import { processWide, type Sharer } from "../process-wide.ts";
-import { DISTANCE_REPLIES, DISTANT_CALLS_MAX, LANE_SIZES, LEASE_MS, PATIENCE_MS } from "../retries-and-timeouts.ts";
+import {
+  DISTANCE_REPLIES,
+  DISTANT_CALLS_MAX,
+  DISTANT_CALLS_PER_SECOND,
+  LANE_SIZES,
+  LEASE_MS,
+  PATIENCE_MS,
+} from "../retries-and-timeouts.ts";
 import { RequestLane } from "./lane.ts";
 
 /**
@@ -32,22 +39,27 @@ export class ConnectionBudget {
   readonly #lanes = new Map<string, RequestLane>();
   #reserved = 0;
   #replies = 0;
-  #fastestMs: number;
+  #fastestMs = Infinity;
+  #ignoresDistance: boolean;
 
   /** @param isLocal whether slow replies can only mean a busy machine */
   constructor(now: () => number, isLocal: boolean) {
     this.now = now;
-    this.#fastestMs = isLocal ? 0 : DISTANT_CALLS_MAX;
+    this.#ignoresDistance = isLocal;
   }
 
   /** Learns the agent's distance. One that has been full gets no further connections for it. */
   noteReply(tookMs: number, isFull: boolean): void {
     this.#replies++;
-    this.#fastestMs = isFull ? 0 : Math.min(this.#fastestMs, tookMs);
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    if (isFull) this.#ignoresDistance = true;
   }
 
   #sizeOf(name: LaneName): number {
-    return Math.max(LANE_SIZES[name], name === "calls" && this.#replies >= DISTANCE_REPLIES ? this.#fastestMs : 0);
+    if (name !== "calls" || this.#ignoresDistance || this.#replies < DISTANCE_REPLIES) return LANE_SIZES[name];
+    // By Little's law, the calls in flight are their rate times the time that each takes.
+    const needed = Math.ceil((DISTANT_CALLS_PER_SECOND * this.#fastestMs) / 1_000);
+    return Math.min(Math.max(LANE_SIZES.calls, needed), DISTANT_CALLS_MAX);
   }
 
   /** @param apart separates work that may be slow on its own, such as that for one datacenter */

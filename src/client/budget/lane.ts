@@ -1,30 +1,26 @@
 // A number of connections, and the queue of the requests that wait for one. It has no timer of its own.
-import { OVERTAKES_MAX, QUEUE_MAX } from "../retries-and-timeouts.ts";
-
-/** One request's place in a lane. */
-export interface Turn {
-  /** Set while it is in the queue. It aborts when the request may start, or has left. */
-  queued?: AbortController;
-  hasWaited?: boolean;
-  older?: Turn;
-  newer?: Turn;
-}
+import type { Received } from "../received.ts";
+import { OVERTAKES_MAX } from "../retries-and-timeouts.ts";
+import { type Answerer, Line, type Turn } from "./line.ts";
+import { isQueueFull } from "./queue-limit.ts";
 
 /**
- * Runs requests in the order in which they came. If callers give up waiting, the oldest have no time left for a reply,
- * and that order would fail them all. So each one who gives up lets the newest overtake (adaptive LIFO).
+ * Runs requests in the order in which they came, with two exceptions.
+ *
+ * Requests whose answerer has stalled get the lane's number of connections to themselves, and wait only for each other.
+ * So a stale read passes the writes that wait for a leader.
+ *
+ * If callers give up waiting, the oldest have no time left for a reply, and that order would fail them all. So each one
+ * who gives up lets the newest overtake (adaptive LIFO).
  */
 export class RequestLane {
-  /** When the last reply came, so that those who wait can tell a long queue from a silent agent. */
-  answeredAt: number = -Infinity;
-  waiting = 0;
-  #oldest: Turn | undefined;
-  #newest: Turn | undefined;
+  readonly #lines = new Map<Answerer, Line>();
+  #joined = 0;
+  /** How many of those who wait must not be overtaken. */
+  #inOrder = 0;
   /** How many may overtake, and how many have done so in a row. */
   #allowed = 0;
   #overtakes = 0;
-  /** When each began, the oldest first. */
-  readonly #running = new Map<Turn, number>();
   readonly #size: () => number;
   readonly #leaseMs: number;
   readonly #now: () => number;
@@ -37,70 +33,102 @@ export class RequestLane {
   }
 
   get isEmpty(): boolean {
-    return !this.#running.size;
+    return !this.#sum((line) => line.running.size);
+  }
+
+  get waiting(): number {
+    return this.#sum((line) => line.waiting);
+  }
+
+  /** Whether no other line has a request running. */
+  isOnly(line: Line): boolean {
+    return line.running.size === this.#sum((each) => each.running.size);
   }
 
   /** The caller must `leave` later. @throws Error if the queue is full */
-  join(): Turn {
-    const turn: Turn = {};
+  join(answerer: Answerer = "leader", keepsOrder = false): Turn {
     this.advance();
-    if (this.waiting >= QUEUE_MAX)
-      throw new Error(`${QUEUE_MAX} calls wait for this agent already, so this one was not sent: make fewer at once`);
-    if (this.#running.size < this.#size()) this.#running.set(turn, this.#now());
-    else this.#enqueue(turn);
+    const { waiting } = this;
+    if (isQueueFull(waiting))
+      throw new Error(`${waiting} calls wait for this agent already, so this one was not sent: make fewer at once`);
+    let line = this.#lines.get(answerer);
+    if (!line) this.#lines.set(answerer, (line = new Line()));
+    const turn: Turn = { line, number: this.#joined++, keepsOrder, queued: false, hasWaited: false };
+    const nowMs = this.#now();
+    if (this.#hasRoom(line, nowMs)) line.start(turn, nowMs);
+    else {
+      line.enqueue(turn);
+      if (keepsOrder) this.#inOrder++;
+    }
     return turn;
   }
 
   leave(turn: Turn, hasGivenUp = false): void {
     if (hasGivenUp && turn.hasWaited) this.#allowed = Math.min(this.#allowed + 1, this.#size());
     if (turn.queued) this.#dequeue(turn);
-    this.#running.delete(turn);
+    turn.line.running.delete(turn);
     this.advance();
   }
 
   /** Gives the free connections to those who wait. */
   advance(): void {
     const nowMs = this.#now();
-    for (const [turn, since] of this.#running) {
-      if (nowMs - since < this.#leaseMs) break;
-      this.#running.delete(turn);
-    }
-    while (this.waiting && this.#running.size < this.#size()) {
-      const turn = this.#next();
-      this.#running.set(turn, nowMs);
+    for (const line of this.#lines.values()) line.forgetRunningSince(nowMs - this.#leaseMs);
+    for (let turn; (turn = this.#next(nowMs));) {
+      turn.line.start(turn, nowMs);
       this.#dequeue(turn);
     }
     if (!this.waiting) this.#allowed = 0;
+    for (const line of this.#lines.values()) line.noteIfIdle();
   }
 
-  #next(): Turn {
-    if (this.#allowed && this.#overtakes++ < OVERTAKES_MAX) {
+  /** When an answer last brought this waiting request nearer to its own. It tells a long queue from an outage. */
+  advancedAt({ line }: Turn): number {
+    if (line.isStalled(this.#now())) return line.answeredAt;
+    return Math.max(...Array.from(this.#lines.values(), ({ answeredAt }) => answeredAt));
+  }
+
+  /** If the line has stalled, empties its queue. Those who waited get this reply in place of their turn. */
+  turnAway(line: Line, refusal: Received): void {
+    if (!line.isStalled(this.#now())) return;
+    for (let turn; (turn = line.oldest);) {
+      turn.refusal = refusal;
+      this.#dequeue(turn);
+    }
+  }
+
+  #hasRoom(line: Line, nowMs: number): boolean {
+    const used = line.isStalled(nowMs)
+      ? line.running.size
+      : this.#sum((each) => (each.isStalled(nowMs) ? 0 : each.running.size));
+    return used < this.#size();
+  }
+
+  #next(nowMs: number): Turn | undefined {
+    let oldest: Turn | undefined;
+    let newest: Turn | undefined;
+    for (const line of this.#lines.values()) {
+      if (!line.oldest || !line.newest || !this.#hasRoom(line, nowMs)) continue;
+      if (!oldest || line.oldest.number < oldest.number) oldest = line.oldest;
+      if (!newest || line.newest.number > newest.number) newest = line.newest;
+    }
+    if (!oldest) return;
+    if (this.#allowed && !this.#inOrder && this.#overtakes++ < OVERTAKES_MAX) {
       this.#allowed--;
-      return this.#newest!;
+      return newest;
     }
     this.#overtakes = 0;
-    return this.#oldest!;
-  }
-
-  #enqueue(turn: Turn): void {
-    turn.queued = new AbortController();
-    turn.hasWaited = true;
-    turn.older = this.#newest;
-    if (turn.older) turn.older.newer = turn;
-    else this.#oldest = turn;
-    this.#newest = turn;
-    this.waiting++;
+    return oldest;
   }
 
   #dequeue(turn: Turn): void {
-    const { older, newer, queued } = turn;
-    if (older) older.newer = newer;
-    else this.#oldest = newer;
-    if (newer) newer.older = older;
-    else this.#newest = older;
-    this.waiting--;
-    turn.older = turn.newer = turn.queued = undefined;
-    // Without a reason, the runtime would make an error with a stack.
-    queued!.abort(0);
+    if (turn.keepsOrder) this.#inOrder--;
+    turn.line.dequeue(turn);
+  }
+
+  #sum(count: (line: Line) => number): number {
+    let sum = 0;
+    for (const line of this.#lines.values()) sum += count(line);
+    return sum;
   }
 }

@@ -1,10 +1,11 @@
 // Chooses the lane for each request of a client.
 import { isStream } from "../call-fetch.ts";
-import { type Clock, timerSleep } from "../clock.ts";
+import type { Clock } from "../clock.ts";
 import { identityOf, processWide, type Sharer } from "../process-wide.ts";
 import { takesLong } from "../silence.ts";
-import { ClientError, type Queue } from "../transport.ts";
+import { ClientError, type ClientRequest, type Queue } from "../transport.ts";
 import { budgetOf, type ConnectionBudget, type InLane } from "./budget.ts";
+import type { Answerer } from "./line.ts";
 import { QueuedRequest } from "./queued-request.ts";
 
 /** A program's own renewals and heartbeats pass its other calls, but a flood of them must not delay the client's. */
@@ -14,8 +15,10 @@ const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: string; concurrency?: number }): Queue {
   const fetchKind = fetchKindOf(client);
   const size = client.concurrency ?? undefined;
+  const { random } = { ...client.clock };
   let budget: ConnectionBudget | undefined;
-  return (base, { method, path, options = {}, body }, silenceMs, sleep = timerSleep) => {
+  return (base, request, silenceMs, sleep) => {
+    const { method, path, options = {}, body, outcomes } = request;
     const { lane = RENEWS.test(path) ? "upkeep" : "calls" } = options as InLane;
     if (size !== undefined && !(size >= 1)) throw new ClientError(0, "", "concurrency must be at least 1");
     if (size === Infinity || lane === "reserved") return;
@@ -24,8 +27,21 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
     const isSlow = !isRepeatable || takesLong(method, path);
     const apart = `${fetchKind} ${isSlow} ${options.datacenter ?? client.datacenter ?? ""}`;
     budget ??= budgetOf(base, client);
-    return new QueuedRequest({ budget, lane, apart, size, silenceMs, sleep, isRepeatable });
+    // A program that makes one call at a time may rely on the order of its writes, so they all stay in one line.
+    const keepsOrder = size === 1 && lane === "calls" && method !== "GET";
+    const answerer = keepsOrder ? "leader" : answererOf(request);
+    const how = { budget, lane, apart, size, answerer, keepsOrder, silenceMs, sleep, random, isRepeatable, outcomes };
+    return new QueuedRequest(how);
   };
+}
+
+function answererOf({ method, path, options: { consistency, maxStale, cached } = {} }: ClientRequest): Answerer {
+  if (path.startsWith("agent/")) return "agent";
+  if (path.startsWith("status/")) return "server";
+  if (method !== "GET" && path !== "txn") return "leader";
+  // A server whose copy is older than `maxStale` asks the leader, as a cache does when it misses.
+  if (cached || maxStale) return "cache";
+  return consistency === "stale" ? "server" : "leader";
 }
 
 /**

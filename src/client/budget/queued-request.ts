@@ -1,12 +1,19 @@
 // Takes one request through its process's budget: it waits for its turn, and for an agent that is full.
-import { backoffMs, type Sleep, TimeoutError } from "../clock.ts";
-import { CLOSING_MS, LEASE_MS, POLL_MIN_MS, REREAD_EACH_MS, SILENCE_MS } from "../retries-and-timeouts.ts";
-import { isFull, type Received } from "../transport.ts";
+import { backoffMs, type Sleep, startTimer, TimeoutError, timerSleep } from "../clock.ts";
+import { type Attempt, isFull, type Queued, type Received } from "../received.ts";
+import { isOutage, lacksLeader } from "../outage.ts";
+import {
+  CLOSING_MS,
+  LEASE_MS,
+  LOOKS_PER_MS,
+  POLL_MIN_MS,
+  REREAD_EACH_MS,
+  SILENCE_MS,
+  STALL_MS,
+} from "../retries-and-timeouts.ts";
 import type { ConnectionBudget, LaneName } from "./budget.ts";
-import type { RequestLane, Turn } from "./lane.ts";
-
-/** Sends the request once. */
-type Attempt = (url: string) => Promise<Received>;
+import type { RequestLane } from "./lane.ts";
+import type { Answerer, Turn } from "./line.ts";
 
 /** How one request waits. */
 export interface Queueing {
@@ -16,99 +23,138 @@ export interface Queueing {
   readonly apart: string;
   /** The program's own size for each lane. */
   readonly size: number | undefined;
+  readonly answerer: Answerer;
+  /** See `Turn.keepsOrder`. */
+  readonly keepsOrder: boolean;
   readonly silenceMs: number;
-  readonly sleep: Sleep;
+  /** Undefined for real time. */
+  readonly sleep: Sleep | undefined;
+  readonly random: (() => number) | undefined;
   readonly isRepeatable: boolean;
+  /** See `ClientRequest.outcomes`. */
+  readonly outcomes: readonly number[] | undefined;
 }
 
+/** A turn, and the lane in which it was taken. */
+type Place = readonly [RequestLane, Turn];
+
 /** One request's turns. */
-export class QueuedRequest {
+export class QueuedRequest implements Queued {
   readonly #how: Queueing;
-  readonly #turns = new Map<Turn, RequestLane>();
+  /** A blocking query has a second one while it polls. */
+  #places: readonly Place[] = [];
   #isOver = false;
 
   constructor(how: Queueing) {
     this.#how = how;
   }
 
-  /** @param waitMs how long the agent may hold it, if it is a blocking query */
   send(url: string, waitMs: number, attempt: Attempt): Promise<Received> {
     return waitMs ? this.#block(url, waitMs, attempt) : this.#call(this.#how.lane, url, attempt);
   }
 
-  /** Gives up its turns, even if `fetch` ignores an abort. */
   end(isAborted: boolean): void {
     this.#isOver = true;
-    for (const [turn, lane] of this.#turns) {
+    for (const [lane, turn] of this.#places) {
       const leave = (): void => lane.leave(turn, isAborted);
       // Deadlines that began together end together. Each request would open a connection just before its own abort.
-      if (isAborted && !turn.queued && lane.waiting) void this.#how.sleep(CLOSING_MS).then(leave);
+      if (isAborted && !turn.queued && lane.waiting) startTimer(this.#how.sleep, CLOSING_MS, leave);
       else leave();
     }
   }
 
   async #call(name: LaneName, url: string, attempt: Attempt): Promise<Received> {
-    const { budget, silenceMs, sleep } = this.#how;
-    const [lane, turn] = this.#join(name);
-    const since = budget.now();
-    const leftMs = (): number => Math.max(since, lane.answeredAt) + silenceMs - budget.now();
+    const { budget, silenceMs, answerer, keepsOrder } = this.#how;
+    const [lane, turn] = this.#join(name, answerer, keepsOrder);
+    let silentMs = 0;
     while (turn.queued) {
-      await sleep(Math.min(LEASE_MS / 2, leftMs()), turn.queued.signal);
-      if (leftMs() <= 0)
+      // It counts its own timers and not the clock, so a program that stalls loses one timer's worth at most.
+      const ms = Math.min(lookAfterMs(lane, turn), silenceMs / 2, silenceMs - silentMs);
+      const since = budget.now();
+      await this.#pause(turn, ms);
+      const advancedAt = lane.advancedAt(turn);
+      if (advancedAt > since) silentMs = 0;
+      silentMs += Math.min(ms, Math.ceil(budget.now() - Math.max(since, advancedAt)));
+      if (silentMs >= silenceMs && !turn.refusal)
         throw new TimeoutError(`no answer within ${silenceMs} ms (silenceMs) to earlier calls, so it was not sent`);
       lane.advance();
     }
-    const reply = await this.#insist(url, attempt);
-    if (!isFull(reply)) lane.answeredAt = budget.now();
-    if (lane.waiting && name !== "calls") budget.progress++;
+    const reply = turn.refusal ?? (await this.#insist(url, attempt, silentMs));
+    if (!turn.refusal) this.#learn(name, lane, turn, reply);
     this.#leave(lane, turn, reply);
     return reply;
+  }
+
+  /** Tells those who wait what this reply means for them. */
+  #learn(name: LaneName, lane: RequestLane, { line }: Turn, reply: Received): void {
+    const { budget, outcomes } = this.#how;
+    const { status } = reply.response;
+    const isAnswer = outcomes?.includes(status) ? !isFull(reply) : !isOutage({ status, body: reply.text });
+    if (isAnswer) {
+      line.answeredAt = budget.now();
+      if (lane.waiting && name !== "calls") budget.progress++;
+    } else if (lacksLeader(reply.text)) lane.turnAway(line, { ...reply, isBorrowed: true });
   }
 
   /** Its turn may be minutes away. It polls meanwhile, so that it sees a change and ends on time. */
   async #block(url: string, waitMs: number, attempt: Attempt): Promise<Received> {
-    const { budget, sleep } = this.#how;
-    const [lane, turn] = this.#join("blocking");
+    const { budget } = this.#how;
+    // These are meant to go unanswered, so their silence says nothing about who answers. They all share one line.
+    const [lane, turn] = this.#join("blocking", "leader", false);
     const endsAt = budget.now() + waitMs;
     const leftMs = (): number => Math.max(0, endsAt - budget.now());
     let reply: Received | undefined;
     while (turn.queued && !reply) {
-      await sleep(Math.min(leftMs(), Math.max(POLL_MIN_MS, lane.waiting * REREAD_EACH_MS)), turn.queued.signal);
-      const polled = turn.queued && (await this.#call("polls", withWait(url, 0), attempt));
+      await this.#pause(turn, Math.min(leftMs(), Math.max(POLL_MIN_MS, lane.waiting * REREAD_EACH_MS)));
+      const polled = turn.queued ? await this.#call("polls", withWait(url, 0), attempt) : undefined;
       if (polled && (!leftMs() || hasChanged(url, polled))) reply = polled;
       else if (polled?.text === undefined) polled?.response.body?.cancel().catch(() => {});
       url = withWait(url, leftMs());
     }
-    reply ??= await this.#insist(url, attempt);
+    reply ??= await this.#insist(url, attempt, 0);
     this.#leave(lane, turn, reply);
     return reply;
   }
 
-  /** Other processes may have filled the agent. The request keeps its turn while it pauses, to relieve it. */
-  async #insist(url: string, attempt: Attempt): Promise<Received> {
-    const { budget, silenceMs, sleep, isRepeatable } = this.#how;
-    for (let refusals = 0, pausedMs = 0; ; refusals++) {
+  /**
+   * Other processes may have filled the agent. The request keeps its turn while it pauses, to relieve it.
+   * @param pausedMs how long it has waited in vain already
+   */
+  async #insist(url: string, attempt: Attempt, pausedMs: number): Promise<Received> {
+    const { budget, silenceMs, sleep = timerSleep, random, isRepeatable } = this.#how;
+    for (let refusals = 0; ; refusals++) {
       const sentAt = budget.now();
       const reply = await attempt(url);
       budget.noteReply(budget.now() - sentAt, isFull(reply));
       if (!isFull(reply) || !isRepeatable) return reply;
-      const pauseMs = backoffMs(Math.min(refusals - 1, 2));
+      const pauseMs = backoffMs(Math.min(refusals - 1, 2), random);
       if ((pausedMs += pauseMs) > Math.min(silenceMs, SILENCE_MS)) return reply;
       await sleep(pauseMs);
     }
   }
 
-  #join(name: LaneName): [RequestLane, Turn] {
+  /** Ends early if the turn leaves the queue. It needs far less memory than a sleep with a signal. */
+  #pause(turn: Turn, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const stopTimer = startTimer(this.#how.sleep, ms, resolve);
+      turn.wake = () => {
+        stopTimer();
+        resolve();
+      };
+    });
+  }
+
+  #join(name: LaneName, answerer: Answerer, keepsOrder: boolean): Place {
     if (this.#isOver) throw new Error("the request has ended");
     const { budget, apart, size } = this.#how;
     const lane = budget.lane(name, apart, size);
-    const turn = lane.join();
-    this.#turns.set(turn, lane);
-    return [lane, turn];
+    const place = [lane, lane.join(answerer, keepsOrder)] as const;
+    this.#places = this.#places.concat([place]);
+    return place;
   }
 
   #leave(lane: RequestLane, turn: Turn, { response }: Received): void {
-    this.#turns.delete(turn);
+    this.#places = this.#places.filter((place) => place[1] !== turn);
     // Node's `fetch` frees a connection one turn of the event loop after its reply. Until then it opens another.
     if (lane.waiting && response.url && setImmediate) setImmediate(() => lane.leave(turn));
     else lane.leave(turn);
@@ -117,6 +163,14 @@ export class QueuedRequest {
 
 /** Read now, because a program's tests may replace it later. */
 const { setImmediate } = globalThis as { setImmediate?: (task: () => void) => void };
+
+/**
+ * How soon a waiting request looks at its lane again. Behind requests of another line, it must notice when they stall.
+ * Otherwise only their leases can end.
+ */
+function lookAfterMs(lane: RequestLane, { line }: Turn): number {
+  return lane.isOnly(line) ? LEASE_MS / 2 : Math.min(LEASE_MS / 2, Math.max(STALL_MS / 4, line.waiting / LOOKS_PER_MS));
+}
 
 /** A wait of 0 would mean the agent's default. */
 const withWait = (url: string, ms: number): string =>

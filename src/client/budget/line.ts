@@ -1,0 +1,82 @@
+// The requests of one lane that need the same party's answer: those that run, and those that wait.
+import type { Received } from "../received.ts";
+import { STALL_MS } from "../retries-and-timeouts.ts";
+
+/**
+ * Who must answer a request: the leader, any server, the agent's cache with the leader behind it, or the agent itself.
+ * An outage stops some of them and not the others.
+ */
+export type Answerer = "leader" | "server" | "cache" | "agent";
+
+/** One request's place in a lane. */
+export interface Turn {
+  readonly line: Line;
+  /** Counts the lane's requests, in the order in which they came. */
+  readonly number: number;
+  /** Whether later requests must not overtake it. */
+  readonly keepsOrder: boolean;
+  queued: boolean;
+  hasWaited: boolean;
+  /** Called when it leaves the queue. */
+  wake?: () => void;
+  /** What it got in place of a connection, if it was turned away. */
+  refusal?: Received;
+  older?: Turn;
+  newer?: Turn;
+}
+
+/** Knows whether its answerer still answers. */
+export class Line {
+  /** When each running request began, the oldest first. */
+  readonly running: Map<Turn, number> = new Map();
+  waiting = 0;
+  oldest: Turn | undefined;
+  newest: Turn | undefined;
+  answeredAt: number = -Infinity;
+  /** Since when it has had requests running without a break. */
+  #busySince: number | undefined;
+
+  /** Whether it has had requests running for a while, and an answer to none of them. */
+  isStalled(nowMs: number): boolean {
+    return nowMs - Math.max(this.#busySince ?? nowMs, this.answeredAt) >= STALL_MS;
+  }
+
+  start(turn: Turn, nowMs: number): void {
+    this.running.set(turn, nowMs);
+    this.#busySince ??= nowMs;
+  }
+
+  /** Stops counting the requests that began at this time or earlier. */
+  forgetRunningSince(ms: number): void {
+    for (const [turn, since] of this.running) {
+      if (since > ms) break;
+      this.running.delete(turn);
+    }
+  }
+
+  /** Call it after the free connections are given out. Handing one over is no break. */
+  noteIfIdle(): void {
+    if (!this.running.size) this.#busySince = undefined;
+  }
+
+  enqueue(turn: Turn): void {
+    turn.queued = turn.hasWaited = true;
+    turn.older = this.newest;
+    if (turn.older) turn.older.newer = turn;
+    else this.oldest = turn;
+    this.newest = turn;
+    this.waiting++;
+  }
+
+  dequeue(turn: Turn): void {
+    const { older, newer } = turn;
+    if (older) older.newer = newer;
+    else this.oldest = newer;
+    if (newer) newer.older = older;
+    else this.newest = older;
+    this.waiting--;
+    turn.older = turn.newer = undefined;
+    turn.queued = false;
+    turn.wake?.();
+  }
+}

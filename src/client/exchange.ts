@@ -1,0 +1,162 @@
+// One request on its way: its token, its turn in the queue, its limit on silence and its reply.
+import { type callFetch, type ClientFetch, isStream, reason, UNSENT } from "./call-fetch.ts";
+import { isBytes } from "./json.ts";
+import { type Attempt, isFull, type Queued, type Received } from "./received.ts";
+import { ROTATIONS_MAX } from "./retries-and-timeouts.ts";
+import { sendOnce } from "./send-once.ts";
+import { type Silence, waitMsOf } from "./silence.ts";
+
+/** The key under which `fetch` gets a replica's `reload`. Only a test agent looks for it. */
+export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
+
+/** Ends the message of a write whose reply did not arrive. */
+export const MAY_HAVE_HAPPENED = "; the write may have happened";
+
+type TokenFunction = () => string | undefined | Promise<string | undefined>;
+
+/** What an exchange needs of a `ClientRequest`. */
+interface Outgoing {
+  method: string;
+  body?: unknown;
+  options?: {
+    token?: string;
+    signal?: AbortSignal;
+    reload?: unknown;
+    onProgress?: () => void;
+    background?: { fetch: typeof callFetch };
+  };
+}
+
+/** What a request takes from its client. */
+export interface Sender {
+  fetch?: ClientFetch | { fetch: ClientFetch };
+  token?: string | TokenFunction;
+  headers?: Record<string, string>;
+  /** The command line brings a lighter class, which loads faster than Node's. */
+  Headers?: typeof Headers;
+}
+
+/** Sends a request, and knows how far it got. */
+export class Exchange {
+  readonly #sender: Sender;
+  readonly #request: Outgoing;
+  readonly #url: string;
+  readonly #body: unknown;
+  readonly #token: string | TokenFunction | undefined;
+  readonly #silence: Silence;
+  readonly #queued: Queued | undefined;
+  readonly #streams: ((response: Response) => boolean) | undefined;
+  #stage: "getting-token" | "unsent" | "sent" = "unsent";
+
+  /** @param streams tells whether the caller reads the body of this response. @throws TypeError for a bad token */
+  constructor(
+    sender: Sender,
+    request: Outgoing,
+    url: string,
+    silence: Silence,
+    queued: Queued | undefined,
+    streams?: (response: Response) => boolean,
+  ) {
+    const { token = sender.token } = request.options ?? {};
+    this.#sender = sender;
+    this.#request = request;
+    this.#url = url;
+    this.#body = copyOf(request.body);
+    this.#token = token;
+    this.#silence = silence;
+    this.#queued = queued;
+    this.#streams = streams;
+    // A bad header is the caller's mistake, and must not look like an outage.
+    if (typeof token !== "function") this.#headers(token);
+  }
+
+  /** @throws the runtime's error, a TimeoutError or the signal's reason. Then call `fail`. */
+  run(): Promise<Received> {
+    const token = this.#token;
+    return this.#silence.run(() => (typeof token === "function" ? this.#rotate(token) : this.#send(token)));
+  }
+
+  /** Leaves the queue, and says what went wrong. */
+  fail(cause: unknown): string {
+    const { method, options } = this.#request;
+    this.#queued?.end(!!options?.signal?.aborted);
+    const why = reason(cause);
+    if (this.#stage === "getting-token") return `the token function failed: ${why}`;
+    const mayHaveHappened = this.#stage === "sent" && method !== "GET" && !UNSENT.test(why.replace(this.#url, ""));
+    return mayHaveHappened ? why + MAY_HAVE_HAPPENED : why;
+  }
+
+  /** Repeats a refused request if its token has been replaced and deleted while the request waited. */
+  async #rotate(source: TokenFunction): Promise<Received> {
+    // The function runs before the request takes its turn, because it may call the same agent.
+    let token = await this.#ask(source);
+    for (let left = ROTATIONS_MAX; ; left--) {
+      // A bad token is the function's failure.
+      this.#headers(token);
+      const reply = await this.#send(token);
+      if (reply.response.status !== 403 || isStream(this.#body) || !left) return reply;
+      const refused = token;
+      token = await this.#ask(source);
+      if (token === refused) return reply;
+    }
+  }
+
+  async #ask(source: TokenFunction): Promise<string | undefined> {
+    this.#stage = "getting-token";
+    this.#silence.restart();
+    return source();
+  }
+
+  #send(token: string | undefined): Promise<Received> {
+    this.#stage = "unsent";
+    // The queue times its own waits.
+    this.#silence.restart(Infinity);
+    const waitMs = this.#request.method === "GET" ? waitMsOf(this.#url) : 0;
+    const attempt: Attempt = (url) => this.#attempt(url, token, waitMs > 0);
+    return this.#queued?.send(this.#url, waitMs, attempt) ?? attempt(this.#url);
+  }
+
+  async #attempt(url: string, token: string | undefined, blocks: boolean): Promise<Received> {
+    const { method, options = {} } = this.#request;
+    const { reload, onProgress, background } = options;
+    const silence = this.#silence;
+    const signal = silence.signal();
+    const init = {
+      method,
+      headers: this.#headers(token),
+      body: silence.send(this.#body, blocks ? (waitMsOf(url) * 17) / 16 : 0) as BodyInit,
+      // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
+      // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
+      signal,
+      next: { internal: true },
+      ...(reload ? { [RELOAD]: reload } : {}),
+    };
+    const send: typeof callFetch = background?.fetch ?? sendOnce;
+    this.#stage = "sent";
+    const response = await send(this.#sender.fetch, url, init);
+    const text = this.#streams?.(response) ? undefined : await silence.text(response, onProgress);
+    const reply = { response, text };
+    if (isFull(reply)) this.#stage = "unsent";
+    silence.restart(Infinity);
+    return reply;
+  }
+
+  /** @throws TypeError without the token's text, which the runtime's own error would show */
+  #headers(token: string | undefined): Headers {
+    const headers = new (this.#sender.Headers ?? Headers)(this.#sender.headers);
+    try {
+      if (token) headers.set("X-Consul-Token", token);
+      return headers;
+    } catch {
+      throw new TypeError("the token is an invalid header value: remove its line breaks and special characters");
+    }
+  }
+}
+
+/** The caller may reuse its bytes while the request waits. */
+function copyOf(body: unknown): unknown {
+  // A Buffer's own `slice` would not copy them.
+  if (isBytes(body)) return Uint8Array.prototype.slice.call(body);
+  // Plain JavaScript may also pass an ArrayBuffer or another view.
+  return Object(body).byteLength ? structuredClone(body) : body;
+}
