@@ -3,9 +3,9 @@
 /** The part of `fetch` the client uses. */
 export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** How the runtimes word a failure that comes before the first byte of a request. */
+/** How the runtimes word a failure before the first byte of a request. Without a free port, Bun suspects a typo. */
 export const UNSENT: RegExp =
-  /REFUSED|\bconnect\b|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
+  /REFUSED|\bconnect\b|typo in the url|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
 
 /** Matches a URL on this machine. */
 export const LOOPBACK: RegExp = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1])[:/]/;

@@ -11,31 +11,73 @@ const runtime = globalThis as {
 // Fake timers replace it.
 const firstSetTimeout = /* @__PURE__ */ (() => globalThis.setTimeout)();
 
-/** How Deno says that an HTTP/2 server has not begun a request (RFC 9113, 8.7), as nginx does after every 1,000. */
-const NOT_BEGUN = /error received: (not a result of an error|refused stream)/;
+/**
+ * How Deno says that an HTTP/2 server has not begun a request (RFC 9113, 8.7): by a GOAWAY that leaves it out, as nginx
+ * does after every 1,000, or by REFUSED_STREAM. Any other "stream error" proves nothing, even with the code NO_ERROR.
+ */
+const NOT_BEGUN = /connection error received: not a result of an error|stream error received: refused stream/;
 const NOT_BEGUN_MAX = 3;
-/** A program's own `fetch` has never had these transactions as text, and relies on their arriving once. */
-const NEVER_TEXT =
-  /"Verb":"(increment|cas-expiring)"|^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\2}}]$/;
+/** Matches the versions before 2.9.6. */
+const OLD_DENO = /^(1\.|2\.([0-8]\.|9\.[0-5]\b))/;
+/** The limit of `fetch`. */
+const REDIRECTS_MAX = 20;
+/** A transaction that only gets a key and then deletes it. */
+const TAKE = /^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\1}}]$/;
+/** The routes that programs write to all the time. Every agent takes an empty body in chunks there. */
+const FREQUENT_ROUTES = /\/v1\/(kv|session|agent\/(check|service))\//;
 /** Servers keep an idle connection for at least this long. */
 const IDLE_MS = 1000;
 
 let wroteAt = 0;
 
-/** False for a mock or a wrapper, which may read the body as it was given. */
-const mayChangeBody = (fetch: object | undefined = globalThis.fetch, url: string, body: unknown): boolean =>
-  (isRuntimeFetch(fetch) && !("mock" in fetch)) ||
-  (typeof body === "string" && url.includes("/v1/txn") && NEVER_TEXT.test(body));
+/** One request, with what decides how it may be sent. */
+interface Write {
+  fetch: Parameters<typeof callFetch>[0];
+  url: string;
+  init: RequestInit;
+  /** False for an app's own service, of which nothing is known. */
+  isToAgent: boolean;
+  redirects: number;
+}
 
-/** Like `callFetch`, but a request other than a read fails if its connection breaks. */
-export const sendOnce: typeof callFetch = (fetch, url, init) => {
+/** Like `callFetch`, but a request to an agent, other than a read, fails if its connection breaks. */
+export const sendOnce: typeof callFetch = (fetch, url, init) =>
+  send({ fetch, url, init, isToAgent: true, redirects: 0 });
+
+/** The same for a request to an app's own service. */
+export const sendOnceToService: typeof callFetch = (fetch, url, init) =>
+  send({ fetch, url, init, isToAgent: false, redirects: 0 });
+
+function send(write: Write): Promise<Response> {
+  const { fetch, url, init } = write;
   if (/^(GET|HEAD)$/i.test(init.method ?? "GET")) return callFetch(fetch, url, init);
-  if (runtime.Bun) return onBun(fetch, url, init);
-  return runtime.Deno ? onDeno(fetch, url, init) : callFetch(fetch, url, init);
-};
+  if (runtime.Bun) return onBun(write);
+  return runtime.Deno ? onDeno(write) : callFetch(fetch, url, init);
+}
+
+/** False for a mock or a wrapper, which may read the body as it was given. */
+const mayChangeBody = ({ fetch = globalThis.fetch, url, init: { body } }: Write): boolean =>
+  (isRuntimeFetch(fetch) && !("mock" in fetch)) ||
+  (typeof body === "string" && url.includes("/v1/txn") && wasNeverText(body));
+
+/** True for an `increment`, a `cas` with a TTL and a `take`, which no release has given to a `fetch` as text. */
+function wasNeverText(transaction: string): boolean {
+  const has = (verb: string): boolean => transaction.includes(`"Verb":"${verb}"`);
+  return has("increment") || has("cas-expiring") || TAKE.test(transaction);
+}
+
+const takesChunks = ({ url, isToAgent }: Write): boolean => isToAgent && FREQUENT_ROUTES.test(url);
+
+/** A proxy may say so with a 400, which lacks an agent's header. So does an agent for an event, on an old Deno. */
+const refusesChunks = ({ url, isToAgent }: Write, { status, headers }: Response): boolean =>
+  status === 411 ||
+  (status === 400 && isToAgent && (url.includes("/v1/event/fire/") || !headers.has("X-Consul-Default-Acl-Policy")));
+
+const discard = (response: Response): void => void response.body?.cancel().catch(() => {});
 
 /** Bun repeats no stream, and nothing on a new connection. */
-const onBun: typeof callFetch = async (fetch, url, init) => {
+async function onBun(write: Write): Promise<Response> {
+  const { fetch, url, init } = write;
   const { version, semver } = runtime.Bun!;
   // Newer versions repeat only the methods that HTTP calls idempotent.
   if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return callFetch(fetch, url, init);
@@ -44,7 +86,7 @@ const onBun: typeof callFetch = async (fetch, url, init) => {
     // These versions repeat the head of a stream, and then hang.
     OLD_BUN.test(version) ||
     init.redirect ||
-    !mayChangeBody(fetch, url, given) ||
+    !mayChangeBody(write) ||
     !(typeof given === "string" || isBytes(given))
   )
     return onNewBunConnection(fetch, url, init);
@@ -59,48 +101,50 @@ const onBun: typeof callFetch = async (fetch, url, init) => {
     },
   } as never);
   const headers = new Headers(init.headers);
-  // Without it, the body would be chunked, and Consul ignores some such bodies.
-  headers.set("content-length", `${bytes.length}`);
+  // Consul ignores some chunked bodies. But a length of 0 lets the reply come before the stream's end.
+  const isChunked = !bytes.length && takesChunks(write);
+  if (!isChunked) headers.set("content-length", `${bytes.length}`);
   const response = await callFetch(fetch, url, { ...init, headers, body, redirect: "manual" });
-  const location = /30[12378]/.test(`${response.status}`) && response.headers.get("location");
-  if (!location) return response;
-
-  // `fetch` cannot redirect a stream, so this takes the first step: https://fetch.spec.whatwg.org/#http-redirect-fetch
-  response.body?.cancel().catch(() => {});
-  const { href, origin } = new URL(location, url);
-  // Bun's `fetch` also takes files and buckets.
-  if (!/^https?:/.test(href)) return response;
-  headers.delete("content-length");
-  if (origin !== new URL(url).origin)
-    for (const name of ["authorization", "proxy-authorization", "cookie", "host"]) headers.delete(name);
-  const next = response.status === 303 ? { method: "GET", body: null } : { body: bytes };
-  return onNewBunConnection(fetch, href, { ...init, ...next, headers });
-};
+  if (isChunked && refusesChunks(write, response)) {
+    discard(response);
+    return onNewBunConnection(fetch, url, init);
+  }
+  // `fetch` cannot redirect a stream.
+  return follow({ ...write, init: { ...init, body: bytes } }, response);
+}
 
 const onNewBunConnection: typeof callFetch = (fetch, url, init) => callFetch(fetch, url, { ...init, keepalive: false });
 
-/** Deno repeats no Blob, but sends its length and follows redirects with it. */
-const onDeno: typeof callFetch = async (fetch, url, init) => {
+/** Deno repeats no Blob, but sends its length. */
+async function onDeno(write: Write): Promise<Response> {
+  const { fetch, url, init } = write;
   const given = init.body;
   const isText = typeof given === "string";
   if (isStream(given)) return callFetch(fetch, url, init);
-  if (!mayChangeBody(fetch, url, given)) return onNewDenoConnection(fetch, url, init);
+  if (!mayChangeBody(write)) return onNewDenoConnection(fetch, url, init);
   const isForm = given instanceof FormData || given instanceof URLSearchParams;
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
-  // An empty Blob is chunked, which some servers and proxies refuse. So it is the last resort.
-  if (!body.size && !/^(1\.|2\.([0-8]\.|9\.[0-5]\b))/.test(runtime.Deno!.version.deno))
+  // An empty Blob is chunked, which some servers and routes refuse. But a new connection uses up a port.
+  if (!body.size && !takesChunks(write) && !OLD_DENO.test(runtime.Deno!.version.deno))
     return onNewDenoConnection(fetch, url, init);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
+  // If Deno followed a redirect, "not begun" might speak of the GET after a write that has happened.
+  const follows = (init.redirect ?? "follow") === "follow";
+  const response = await untilBegun(fetch, url, { ...init, body, ...(follows && { redirect: "manual" }) });
+  if (!body.size && refusesChunks(write, response)) {
+    discard(response);
+    return onNewDenoConnection(fetch, url, init);
+  }
+  return follows ? follow(write, response) : response;
+}
+
+const untilBegun: typeof callFetch = async (fetch, url, init) => {
   for (let left = NOT_BEGUN_MAX; ; left--) {
     try {
-      const response = await callFetch(fetch, url, { ...init, body });
-      const isRefused = response.status === 411 || (response.status === 400 && url.includes("/v1/event/fire/"));
-      if (body.size || !isRefused) return response;
-      response.body?.cancel().catch(() => {});
-      return callFetch(fetch, url, init);
+      return await callFetch(fetch, url, init);
     } catch (error) {
       if (!left || !NOT_BEGUN.test(reason(error))) throw error;
     }
@@ -108,10 +152,33 @@ const onDeno: typeof callFetch = async (fetch, url, init) => {
 };
 
 const onNewDenoConnection: typeof callFetch = (fetch, url, init) => {
-  const value = "client" in init ? undefined : runtime.Deno!.createHttpClient?.({});
+  // With a pool, a redirect would reuse the connection.
+  const value = "client" in init ? undefined : runtime.Deno!.createHttpClient?.({ poolMaxIdlePerHost: 0 });
   if (!value) return callFetch(fetch, url, init);
   // A program's own `fetch` may have a client with its certificates, which a spread of `init` must not replace.
   const enumerable = !fetch || !/^https/i.test(url);
   const own = Object.defineProperty({ ...init }, "client", { value, enumerable, writable: true });
   return callFetch(fetch, url, own).finally(() => value.close());
 };
+
+/** Takes the next step if the response is a redirect: https://fetch.spec.whatwg.org/#http-redirect-fetch */
+async function follow(write: Write, response: Response): Promise<Response> {
+  const { url, init, redirects } = write;
+  const { status } = response;
+  const location = /30[12378]/.test(`${status}`) && response.headers.get("location");
+  if (!location) return response;
+  discard(response);
+  const { href, origin } = new URL(location, url);
+  // The runtimes' `fetch` also takes files and buckets.
+  if (!/^https?:/.test(href)) return response;
+  if (redirects === REDIRECTS_MAX) throw new TypeError("too many redirects");
+  const headers = new Headers(init.headers);
+  if (origin !== new URL(url).origin)
+    for (const name of ["authorization", "proxy-authorization", "cookie", "host"]) headers.delete(name);
+  const becomesGet = status === 303 || (status < 303 && /^POST$/i.test(init.method!));
+  if (becomesGet)
+    for (const name of ["type", "length", "encoding", "language", "location"]) headers.delete(`content-${name}`);
+  const next = { ...init, headers, ...(becomesGet && { method: "GET", body: null }) };
+  const last = await send({ ...write, url: href, init: next, redirects: redirects + 1 });
+  return Object.defineProperty(last, "redirected", { value: true });
+}

@@ -16,7 +16,7 @@ import {
 } from "../retries-and-timeouts.ts";
 import type { TransportOptions } from "../transport.ts";
 import { callFetch, isStream } from "../call-fetch.ts";
-import { sendOnce } from "../send-once.ts";
+import { sendOnceToService } from "../send-once.ts";
 
 /** How an attempt ended. */
 export type Outcome = Response | Failure;
@@ -25,7 +25,7 @@ export type Outcome = Response | Failure;
 export const IDEMPOTENT: RegExp = /^(GET|HEAD|OPTIONS|PUT|DELETE)$/i;
 /** Matches each runtime's errors for a failed connection attempt, which means that nothing was sent. */
 const NOT_SENT =
-  /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect|blocks port/i;
+  /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect|connect EADDRNOTAVAIL|tcp connect error|typo in the url|blocks port/i;
 /** The errors of workerd and browsers, which do not say whether anything was sent. */
 const MAYBE_SENT = /connection lost|failed to fetch|load failed|NetworkError/i;
 
@@ -66,7 +66,7 @@ export async function sendToPool(
   { visit, retries, count, attemptMs, totalMs = Infinity, ...rules }: Rules,
 ): Promise<Response> {
   const { signal } = init;
-  const send = visit.survives("broken") ? callFetch : sendOnce;
+  const send = visit.survives("broken") ? callFetch : sendOnceToService;
   const end = now() + totalMs;
   let instances = pool.instances();
   const choose = (): Instance => {
@@ -103,7 +103,8 @@ export async function sendToPool(
         throw error;
       }
     }
-    const text = response ? "" : errorText(error);
+    // Deno's errors quote the URL, whose words say nothing about the failure.
+    const text = response ? "" : errorText(error).replace(/https?:\S+/g, "");
     const failure = NOT_SENT.test(text) ? "not-sent" : "broken";
     // An instance may pass on such a status from its own upstream, so the request may have arrived.
     const isUnreachable = response
