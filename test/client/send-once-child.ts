@@ -102,6 +102,8 @@ const SCENARIOS: Record<Scenario, () => Promise<void>> = {
     });
     const web = client.discover("web");
     await web.ready();
+    // Deno's error quotes the path.
+    await failsOnce(() => web.fetch("/v1/kv/connectionrefused", { method: "POST", body: "a" }));
     for (const body of [null, "a", new ArrayBuffer(1), new Blob(["a"]), new URLSearchParams("a=b"), new FormData()])
       for (const request of [{ method: "POST" }, { method: "PUT", idempotent: false }])
         await failsOnce(() => web.fetch("/v1/kv/a", { ...request, body }));
@@ -123,6 +125,18 @@ const SCENARIOS: Record<Scenario, () => Promise<void>> = {
       assert.equal(await behind.delete("n"), true);
     }
     await createClient({ address: `${address}/400` }).event.fire("a");
+  },
+
+  async "behind a redirect"() {
+    const wrapper = (url: string, init: RequestInit): Promise<Response> => fetch(url, init);
+    // This Deno repeats a text even on a new connection.
+    for (const own of process.versions.deno === "2.8.0" ? [undefined] : [undefined, wrapper])
+      for (const steps of ["307", "307/308", "400"]) {
+        const behind = createClient({ address: `${address}/${steps}`, fetch: own }).kv;
+        if (steps === "400") assert.equal(await behind.delete("n"), true);
+        else for (const write of [() => behind.delete("n"), () => behind.put("n", "1")]) await failsOnce(write);
+      }
+    await assert.rejects(createClient({ address: address + "/307".repeat(200) }).kv.put("n", "1"), /redirect/i);
   },
 
   async "a program's own fetch"() {

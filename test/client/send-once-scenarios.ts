@@ -16,6 +16,7 @@ const SCENARIOS = [
   "calls to a service",
   "a migration",
   "redirects, and servers that want a length",
+  "behind a redirect",
   "a program's own fetch",
   "a connection that was closed while the program was busy",
 ] as const;
