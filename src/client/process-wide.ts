@@ -10,28 +10,45 @@ export interface Sharer {
   readonly clock?: object;
 }
 
-type Scopes = WeakMap<object, Map<string, unknown>>;
+interface Shared {
+  /** What each owner has, by name. */
+  readonly owners: WeakMap<object, Map<string, unknown>>;
+  /** How many objects have been given a number. */
+  identities: number;
+}
+
+function shared(): Shared {
+  const key = Symbol.for("proconsul.shared.2");
+  return ((globalThis as Record<symbol, Shared>)[key] ??= { owners: new WeakMap(), identities: 0 });
+}
 
 /** Returns what `owner` has under this name, and makes it if needed. A full owner forgets its oldest entry. */
 function entryOf<T>(owner: object, name: string, make: () => T): T {
-  const scopes = ((globalThis as Record<symbol, Scopes>)[Symbol.for("proconsul.shared.1")] ??= new WeakMap());
-  const entries = scopes.get(owner) ?? new Map<string, unknown>();
-  scopes.set(owner, entries);
+  const { owners } = shared();
+  const entries = owners.get(owner) ?? new Map<string, unknown>();
+  owners.set(owner, entries);
   if (!entries.has(name)) entries.set(name, make());
   if (entries.size > SHARED_MAX) entries.delete(entries.keys().next().value!);
   return entries.get(name) as T;
 }
 
-/**
- * Returns the value that a client shares under this name. A program's own clock may stand still, so it is shared only
- * on that clock. A `fetch` without an address may lead to any agent. At the edge, clients share nothing.
- */
+/** Clients share their values if they have the same owner. */
+function ownerOf(client: Sharer): object {
+  // At the edge, clients share nothing.
+  if (isEdgeRuntime()) return client;
+  // A program's own clock may stand still, which must not hold up clients on another clock.
+  if (client.clock) return client.clock;
+  // A `fetch` without an address may lead to any agent.
+  if (client.fetch && !client.address) return client.fetch;
+  return globalThis;
+}
+
+/** Returns the value that a client shares under this name. */
 export function processWide<T>(client: Sharer, name: string, make: () => T): T {
-  const { address, fetch, clock } = client;
-  return entryOf(isEdgeRuntime() ? client : (clock ?? (address ? null : fetch) ?? globalThis), name, make);
+  return entryOf(ownerOf(client), name, make);
 }
 
 /** Returns a number that stands for this object in the whole process. */
 export function identityOf(value: object): number {
-  return entryOf(value, "identity", () => ++entryOf(Symbol, "identities", () => ({ count: 0 })).count);
+  return entryOf(value, "identity", () => ++shared().identities);
 }
