@@ -25,7 +25,7 @@ export interface HttpListenerOptions extends LimitOptions {
   port: number;
   /** Listen here instead of on the address and port. */
   unix?: UnixSocket;
-  /** Connection limit per client address. A further connection replaces an idle one, or else gets a 429. */
+  /** Connection limit per client address. A further one takes the place of an idle one, or else gets a 429. */
   connectionsPerClientMax: number;
   headersMaxBytes?: number;
   /** How long a request's body may stall, or lag behind the lowest rate. */
@@ -69,9 +69,9 @@ const BUSY = lastWords("429 Too Many Requests\r\nRetry-After: 1", BUSY_TEXT);
 export const FULL_TEXT = "This agent has no room for more connections: its limit of open files is reached\n";
 const FULL = lastWords("503 Service Unavailable", FULL_TEXT);
 const TOO_SLOW = lastWords("408 Request Timeout", "408 Request Timeout");
-const RULES = { from: "client", setting: HTTP_LIMIT, explains: true, fullReply: FULL } as const;
-/** A refused client that sends nothing gets its reply after this long. */
-const REFUSAL_WAIT_MS = 500;
+const RULES = { from: "client", setting: HTTP_LIMIT, explains: true } as const;
+/** How long a client that was too slow has to read its 408. */
+const TOO_SLOW_LINGER_MS = 500;
 /** The status for a malformed request, by parser error code. */
 const BROKEN = new Map([
   ["HPE_HEADER_OVERFLOW", "431 Request Header Fields Too Large"],
@@ -149,9 +149,9 @@ async function listenWith(
   server.removeAllListeners("connection").on("connection", (socket: Socket) => {
     if (socket.destroyed) return;
     const connection = connectionOf(socket);
-    // A request may be on its way. Its client takes this for the reply, and so knows that it has not run.
-    connection.farewell = () => void (socket.writable && socket.end(BUSY));
-    if (connection.isDismissed) refuse(socket, connection.farewell, open);
+    const refusal = connection.lacksDescriptor ? FULL : BUSY;
+    connection.refuseRequest = () => void (socket.writable && socket.end(refusal));
+    if (connection.isDismissed) refuse(socket, connection.refuseRequest, open);
     else if (takesPlain) void new PlainConnection(socket, plain);
     else plain.others(socket);
   });
@@ -172,7 +172,9 @@ async function listenWith(
     else if (socket.writable) socket.end(words);
   });
   let max = options.connectionsPerClientMax;
-  const { admit } = new ConnectionLimit(options, { ...RULES, perClientMax: () => max });
+  // A close before the handshake already shows that no request has run.
+  const explainsFull = tls === undefined || tls === withoutHandshake;
+  const { admit } = new ConnectionLimit(options, { ...RULES, explainsFull, perClientMax: () => max });
   const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, admit });
   return {
     port: listener.port,
@@ -188,15 +190,14 @@ async function listenWith(
   };
 }
 
-/** Discards all input, and replies once it begins: some clients take an earlier reply for a broken connection. */
+/** Discards all input, and replies once it begins. */
 function refuse(socket: Socket, reply: () => void, open: Set<Socket>): void {
-  const timer = setTimeout(reply, REFUSAL_WAIT_MS);
+  // A burst may open more connections than can wait before it writes on any. A bare close would leave the outcome
+  // of their requests unknown. This connection has never been used, so it is in no pool.
+  connectionOf(socket).farewell = reply;
   open.add(socket);
-  socket.on("data", reply).once("end", reply);
-  socket.once("close", () => {
-    clearTimeout(timer);
-    open.delete(socket);
-  });
+  socket.on("data", reply).once("end", () => socket.end());
+  socket.once("close", () => open.delete(socket));
 }
 
 class NodeRequest implements HttpRequest {
@@ -283,7 +284,7 @@ class NodeRequest implements HttpRequest {
     return new Patience(this.#readMs, () => {
       if (socket.writable && !this.#response.headersSent) socket.end(TOO_SLOW);
       // The client may never close its side.
-      setTimeout(() => socket.destroy(), REFUSAL_WAIT_MS).unref();
+      setTimeout(() => socket.destroy(), TOO_SLOW_LINGER_MS).unref();
     });
   }
 }

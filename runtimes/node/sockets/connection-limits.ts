@@ -1,8 +1,8 @@
 // Limits that keep one client from holding too many of a listener's resources. All limits on connections share one
-// rule: evict the connection that has been idle longest, and refuse the new one only if none is idle.
+// rule: the connection that has been idle longest gives up its place, and the new one is refused only if none is idle.
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
-import { type Connection, ConnectionGroup, connectionOf } from "./connection.ts";
+import { type Connection, ConnectionGroup, connectionOf, Overflow } from "./connection.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
 import { atLimit, type LimitReport } from "./limit-report.ts";
 import { addressOf } from "./open-port.ts";
@@ -11,6 +11,8 @@ import { addressOf } from "./open-port.ts";
 const LINGER_MS = 10_000;
 /** The most dismissed connections that a listener keeps open. */
 const LINGERING_MAX = 1024;
+/** The most idle connections that a listener keeps open after they have given up their place. */
+const SET_ASIDE_MAX = 1024;
 
 /** What an agent gives to each of its listeners. */
 export interface LimitOptions {
@@ -29,8 +31,8 @@ export interface LimitRules {
   readonly totalMax?: number;
   /** A connection over these limits is only dismissed, and the protocol tells it why after the handshake. */
   readonly explains?: boolean;
-  /** What a connection is sent if descriptors are lacking. */
-  readonly fullReply?: string;
+  /** The same for a connection for which descriptors are lacking. */
+  readonly explainsFull?: boolean;
 }
 
 /** Admits the connections of one listener. */
@@ -39,7 +41,10 @@ export class ConnectionLimit {
   readonly #rules: LimitRules;
   readonly #all = new ConnectionGroup();
   readonly #byAddress = new Map<string, ConnectionGroup>();
-  readonly #lingering = new Set<Connection>();
+  /** The address of each connection that has a place. */
+  readonly #addresses = new Map<Connection, string>();
+  readonly #lingering = new Overflow(LINGERING_MAX);
+  readonly #setAside = new Overflow(SET_ASIDE_MAX);
 
   constructor(options: LimitOptions, rules: LimitRules) {
     this.#options = options;
@@ -49,7 +54,7 @@ export class ConnectionLimit {
   /** Counts a new connection until it closes, or refuses it. Call it before anything else serves the socket. */
   readonly admit = (socket: Socket): void => {
     const { room, report } = this.#options;
-    const { from, explains, fullReply } = this.#rules;
+    const { from, explains, explainsFull } = this.#rules;
     const connection = connectionOf(socket);
     const address = addressOf(socket);
     socket.on("error", () => {}).once("close", () => connection.closed());
@@ -58,13 +63,14 @@ export class ConnectionLimit {
     if (why !== null && !explains) return connection.destroy();
     if (room?.admit(socket, from, why === null, report) === false) {
       if (why === null) room.refused(address, report);
-      if (fullReply !== undefined) socket.write(fullReply);
-      // In a burst, each client would otherwise hold a descriptor until it had read the reply.
-      return connection.destroy();
+      if (!explainsFull) return connection.destroy();
+      room.keepForRefusal(connection);
     }
     connection.onDismissed(() => this.#linger(connection));
-    if (why === null) this.#count(connection, address);
-    else connection.dismiss();
+    if (why !== null || connection.lacksDescriptor) return connection.dismiss();
+    this.#place(connection, address);
+    connection.onDismissed(() => this.#forget(connection));
+    connection.onClosed(() => this.#forget(connection));
   };
 
   /** Makes room for a connection from this address. Returns why there is none, or null. */
@@ -77,35 +83,56 @@ export class ConnectionLimit {
 
   #makeRoom(group: ConnectionGroup | undefined, max: number): boolean {
     if (max <= 0 || group === undefined || group.size < max) return true;
-    if (group.evict() === undefined) return false;
+    const idle = group.longestIdle();
+    if (idle === undefined) return false;
+    if (idle.refuseRequest === null) idle.evict();
+    else this.#putAside(idle);
     this.#options.report?.evicted();
     return true;
   }
 
-  #count(connection: Connection, address: string): void {
+  /**
+   * Takes a connection's place, but leaves it open. HTTP/1.1 has no safe way to close: a request may cross the close,
+   * and a reply sent ahead is read as the answer to a later request. Its next request asks for a place again.
+   */
+  #putAside(connection: Connection): void {
+    const address = this.#addresses.get(connection) as string;
+    this.#forget(connection);
+    this.#setAside.add(connection);
+    connection.beforeNextRequest = () => {
+      this.#setAside.delete(connection);
+      const why = this.#refusal(address);
+      if (why === null) return this.#place(connection, address);
+      this.#options.report?.refused(address, why);
+      connection.dismiss();
+      connection.refuseRequest?.();
+    };
+  }
+
+  #place(connection: Connection, address: string): void {
     const group = this.#byAddress.get(address) ?? new ConnectionGroup();
     this.#byAddress.set(address, group.add(connection));
+    this.#addresses.set(connection, address);
     this.#all.add(connection);
-    const forget = (): void => {
-      this.#all.delete(connection);
-      if (group.delete(connection) && group.size === 0) this.#byAddress.delete(address);
-    };
-    connection.onDismissed(forget);
-    connection.onClosed(forget);
+  }
+
+  #forget(connection: Connection): void {
+    connection.beforeNextRequest = null;
+    this.#setAside.delete(connection);
+    const address = this.#addresses.get(connection);
+    if (address === undefined) return;
+    this.#addresses.delete(connection);
+    this.#all.delete(connection);
+    const group = this.#byAddress.get(address);
+    if (group?.delete(connection) && group.size === 0) this.#byAddress.delete(address);
   }
 
   #linger(connection: Connection): void {
-    const lingering = this.#lingering;
-    if (lingering.size >= LINGERING_MAX) {
-      const [oldest] = lingering;
-      oldest?.farewell();
-      oldest?.destroy();
-    }
-    lingering.add(connection);
+    this.#lingering.add(connection);
     const timer = setTimeout(() => connection.destroy(), LINGER_MS).unref();
     connection.onClosed(() => {
       clearTimeout(timer);
-      lingering.delete(connection);
+      this.#lingering.delete(connection);
     });
   }
 }

@@ -16,6 +16,12 @@ export class Connection {
   idleSinceMs: number = BUSY;
   /** A limit has refused or evicted it. None of its requests may run. */
   isDismissed = false;
+  /** It was refused for lack of descriptors. */
+  lacksDescriptor = false;
+  /** Answers the request that has just begun with a refusal, and ends. Only HTTP/1.1 sets it. */
+  refuseRequest: (() => void) | null = null;
+  /** Called once, when the next request begins and before it runs. */
+  beforeNextRequest: (() => void) | null = null;
   /** Closes it while it is idle. A protocol that can tell the client that nothing more has run replaces this. */
   farewell: () => void = () => this.destroy();
   readonly #raw: Socket;
@@ -38,6 +44,10 @@ export class Connection {
   /** A request has begun. */
   busy(): void {
     this.idleSinceMs = BUSY;
+    const waiting = this.beforeNextRequest;
+    if (waiting === null) return;
+    this.beforeNextRequest = null;
+    waiting();
   }
 
   /** All requests are answered. */
@@ -87,6 +97,12 @@ export class Connection {
     for (const tell of this.#onClosed.splice(0)) tell();
   }
 
+  /** Closes it while it is idle, to make room. */
+  evict(): void {
+    this.dismiss();
+    this.farewell();
+  }
+
   /** Frees the descriptor at once. */
   destroy(): void {
     // Cancelling an unsent write creates an error.
@@ -114,17 +130,38 @@ export class ConnectionGroup extends Set<Connection> {
   /** No member can be evicted before this time, so a flood of refusals costs no search for each. */
   #searchAtMs = 0;
 
-  /** Closes the member that has been idle longest, and returns it. */
-  evict(): Connection | undefined {
+  /** Returns the member that has been idle longest, which the caller must remove. */
+  longestIdle(): Connection | undefined {
     const nowMs = performance.now();
     if (nowMs < this.#searchAtMs) return undefined;
     let longest: Connection | undefined;
     for (const each of this) if (each.idleSinceMs < (longest?.idleSinceMs ?? nowMs) && each.isQuiet) longest = each;
     this.#searchAtMs = (longest?.idleSinceMs ?? nowMs) + IDLE_MS_MIN;
-    if (longest === undefined || nowMs < this.#searchAtMs) return undefined;
-    longest.dismiss();
-    longest.farewell();
-    return longest;
+    return nowMs < this.#searchAtMs ? undefined : longest;
+  }
+}
+
+/** Connections that stay open outside the limits. When there are too many, the oldest is closed at once. */
+export class Overflow {
+  readonly #members = new Set<Connection>();
+  readonly #max: number;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /** The caller deletes the connection when it closes. */
+  add(connection: Connection): void {
+    if (this.#members.size >= this.#max) {
+      const [oldest] = this.#members;
+      oldest?.farewell();
+      oldest?.destroy();
+    }
+    this.#members.add(connection);
+  }
+
+  delete(connection: Connection): void {
+    this.#members.delete(connection);
   }
 }
 

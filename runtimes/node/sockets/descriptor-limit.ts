@@ -2,7 +2,7 @@
 // cannot extend its log or call other agents, and on some runtimes it stops listening permanently.
 import fs from "node:fs";
 import type { Socket } from "node:net";
-import { type Connection, ConnectionGroup, connectionOf } from "./connection.ts";
+import { type Connection, ConnectionGroup, connectionOf, Overflow } from "./connection.ts";
 import type { LimitReport } from "./limit-report.ts";
 
 /** Roughly how many descriptors an agent needs for its listeners, log and connections to other agents. */
@@ -14,6 +14,8 @@ const RESERVED_MAX = 256;
 /** The share of that reserve that an agent must leave free, and a client that takes the place of another. */
 const LEFT_BY_AGENTS = 0.5;
 const LEFT_BY_SUCCESSORS = 0.75;
+/** The share of that reserve in which refused clients wait for their reply. */
+const REFUSED_PART = 0.125;
 /** How often a refusal is logged. */
 const LOG_MS = 10_000;
 
@@ -40,6 +42,7 @@ export class DescriptorBudget {
   /** The clients of all listeners. An agent's connection is never closed for its descriptor. */
   readonly #clients = new ConnectionGroup();
   readonly #dismissed = new Set<Connection>();
+  readonly #refused: Overflow;
   /** The open connections with a descriptor of the reserve, and `#counted` when the last of them came. */
   #inReserve = 0;
   #countedWhenFull = 0;
@@ -49,6 +52,7 @@ export class DescriptorBudget {
     this.#limit = limit;
     this.#reserved = Math.max(RESERVED_MIN, Math.min(RESERVED_MAX, Math.floor(limit * RESERVED_PART)));
     this.clientsMax = Math.max(1, limit - this.#reserved - OWN);
+    this.#refused = new Overflow(Math.floor(this.#reserved * REFUSED_PART));
     this.#warn = warn;
   }
 
@@ -73,11 +77,18 @@ export class DescriptorBudget {
     return true;
   }
 
+  /** Keeps a connection that was not admitted, so that its request can be refused. A burst holds only a few. */
+  keepForRefusal(connection: Connection): void {
+    connection.lacksDescriptor = true;
+    this.#refused.add(connection);
+    connection.onClosed(() => this.#refused.delete(connection));
+  }
+
   #freeOne(mayEvict: boolean, report: LimitReport | undefined): boolean {
     const [dismissed] = this.#dismissed;
-    const leaving = dismissed ?? (mayEvict ? this.#clients.evict() : undefined);
+    const leaving = dismissed ?? (mayEvict ? this.#clients.longestIdle() : undefined);
     if (leaving !== dismissed) report?.evicted();
-    dismissed?.farewell();
+    leaving?.evict();
     leaving?.destroy();
     return leaving !== undefined;
   }

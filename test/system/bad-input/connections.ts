@@ -106,11 +106,12 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
       });
       try {
         const clients = Array.from({ length: 80 }, () => new RawConnection(open.ports.http));
+        for (const client of clients) client.write("GET / HT");
         await eventually("thirty are refused", () => clients.filter(({ pending }) => !pending).length >= 30);
         const idle = clients.filter(({ pending }) => pending);
         assert.ok(idle.length >= 40 && idle.length <= 50, `${idle.length} are let in`);
         for (const client of clients) if (!client.pending) assert.equal((await client.next())?.status, 429);
-        // None of them sends a request: the agent closes them.
+        // None of them finishes its request: the agent closes them.
         for (const client of idle) assert.equal(await client.ended(timeBound(5000)), true);
         assert.equal((await open.send("GET", "/v1/status/leader")).status, 200);
       } finally {

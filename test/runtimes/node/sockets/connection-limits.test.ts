@@ -21,6 +21,8 @@ const LARGE = "x".repeat(16_000_000);
 const never = new Promise<never>(() => {});
 const ran: string[] = [];
 let sockets = 0;
+let evictions = 0;
+const report = { refused() {}, evicted: () => void evictions++ };
 
 const handle: Handle = async (request) => {
   ran.push(request.target);
@@ -58,7 +60,7 @@ function dial(port: number, isTls: boolean, allowHalfOpen = false): Socket {
 async function listening(t: TestContext, kind: string, connectionsPerClientMax: number) {
   const path = `${dir}/${sockets++}.sock`;
   const unix = kind === "Unix socket" ? { unix: { path, user: "", group: "", mode: "" } } : {};
-  const options = { ...LOCAL, ...unix, connectionsPerClientMax, headersTimeoutMs: HUNG_MS };
+  const options = { ...LOCAL, ...unix, connectionsPerClientMax, headersTimeoutMs: HUNG_MS, report };
   const port = await portOf(kind === "HTTPS" ? tls.listenHttps(handle, options) : listenHttpOnSockets(handle, options));
   return (allowHalfOpen = false) =>
     clientOf(t, port === 0 ? connect({ path, allowHalfOpen }) : dial(port, kind === "HTTPS", allowHalfOpen));
@@ -71,18 +73,37 @@ for (const kind of ["HTTP", "HTTPS", "Unix socket"]) {
   for (const [parser, headers] of Object.entries({ "fast path": [], "node:http": ["TE: trailers"] })) {
     const get = (target: string) => requestBytes("GET", target, "", headers);
 
-    test(`${kind}, ${parser}: the longest idle connection goes, and a late write gets 429`, LIMIT, async (t) => {
+    /** Is answered, and then keeps its connection busy. */
+    const hold = get("/") + get("/block");
+
+    test(`${kind}, ${parser}: the longest idle one loses its place, and a late write gets 429`, LIMIT, async (t) => {
       const open = await listening(t, kind, 2);
       const older = open();
       const idlest = open(true);
       for (const client of [older, idlest, older]) await client.ask(get("/"));
-      await untilAdmitted(open, get("/"));
-      await eventually("the end", () => idlest.isEnded);
-      assert.match(idlest.text, /doneHTTP\/1.1 429 /);
+      const before = evictions;
+      await untilAdmitted(open, hold);
+      assert.match(await older.ask(hold), /done$/);
+      assert.equal(evictions, before + 1, "the other connection had kept its place");
+      assert.match(idlest.text, /done$/);
+      assert.match(await idlest.ask(requestBytes("PUT", "/late", "a", headers)), /^HTTP\/1.1 429 /);
       assert.ok(idlest.text.endsWith(BUSY_TEXT));
-      await new Promise((sent) => idlest.socket.write(requestBytes("PUT", "/late", "a", headers), sent));
-      assert.match(await older.ask(get("/")), /done$/);
       assert.ok(!ran.includes("/late"));
+    });
+
+    test(`${kind}, ${parser}: a quiet program's next write succeeds on its old connection`, LIMIT, async (t) => {
+      const open = await listening(t, kind, 1);
+      const quiet = open(true);
+      await quiet.ask(get("/"));
+      await untilAdmitted(open, get("/"));
+      const idleAtMs = performance.now() + 1000;
+      await eventually("the newcomer is idle in turn", () => performance.now() > idleAtMs);
+      // Like OkHttp and Apache HttpClient, it takes whatever has arrived meanwhile for the reply.
+      assert.match(quiet.text, /done$/);
+      const target = `/quiet/${sockets}`;
+      assert.match(await quiet.ask(requestBytes("PUT", target, "a", headers) + get("/block")), /^HTTP\/1.1 200 /);
+      assert.equal(ran.filter((each) => each === target).length, 1);
+      assert.match(await open().ask(get("/")), /^HTTP\/1.1 429 /, "it counts towards the limit again");
     });
 
     test(`${kind}, ${parser}: nothing in flight is cut to make room`, LIMIT, async (t) => {
@@ -97,8 +118,8 @@ for (const kind of ["HTTP", "HTTPS", "Unix socket"]) {
       // It is the last to fall silent, so any of the others would go first if it counted as idle.
       const idle = open();
       await idle.ask(get("/"));
-      await untilAdmitted(open, get("/"));
-      await eventually("the idle one ends", () => idle.isEnded);
+      await untilAdmitted(open, hold);
+      assert.match(await idle.ask(get("/")), /^HTTP\/1.1 429 /);
     });
   }
 
@@ -112,6 +133,47 @@ for (const kind of ["HTTP", "HTTPS", "Unix socket"]) {
     assert.ok(!ran.includes("/refused"));
   });
 }
+
+test("a refused connection gets no reply until it asks", LIMIT, async (t) => {
+  const open = await listening(t, "HTTP", 2);
+  const get = requestBytes("GET", "/");
+  await open().ask(get + requestBytes("GET", "/block"));
+  await open().ask(get);
+  const waiting = open();
+  const leaving = open();
+  leaving.socket.end();
+  // The idle connection gives way only after a second.
+  await untilAdmitted(open, get);
+  await eventually("the end", () => leaving.isEnded);
+  assert.deepEqual([waiting.text, leaving.text], ["", ""]);
+  assert.match(await waiting.ask(get), /^HTTP\/1.1 (429|200) /);
+});
+
+test("only 1,024 connections stay open without a place, and the others end without a reply", LIMIT, async (t) => {
+  const each = 520;
+  const open = await listening(t, "HTTP", each);
+  const get = requestBytes("GET", "/");
+  const clients: ReturnType<typeof open>[] = [];
+  while (clients.length < 3 * each)
+    await eventually("a new connection is served", async () => {
+      const client = open();
+      return (await client.ask(get)).endsWith("done") && clients.push(client);
+    });
+  const ended = () => clients.filter(({ isEnded }) => isEnded).length;
+  await eventually("the oldest end", () => ended() >= 2 * each - 1024);
+  assert.equal(ended(), 2 * each - 1024);
+  assert.ok(clients.every(({ text }) => text.endsWith("done")));
+});
+
+test("a burst that opens more connections than can wait gets a 429 on each", LIMIT, async (t) => {
+  const open = await listening(t, "HTTP", 1);
+  await once(open().socket, "connect");
+  const clients = Array.from({ length: 1024 + 10 }, () => open());
+  await eventually("the oldest end", () => clients.filter(({ isEnded }) => isEnded).length >= 10);
+  for (const { socket, isEnded } of clients) if (!isEnded) socket.write(requestBytes("PUT", "/refused", "a"));
+  await eventually("all end", () => clients.every(({ isEnded }) => isEnded));
+  assert.ok(clients.every(({ text }) => text.startsWith("HTTP/1.1 429 ")));
+});
 
 test("a connection between two requests is not idle", LIMIT, async (t) => {
   const open = await listening(t, "HTTP", 1);

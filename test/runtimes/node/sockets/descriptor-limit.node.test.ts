@@ -29,6 +29,20 @@ for (const runtime of RUNTIMES) {
       }
       await eventually("it refuses some", () => /Too many open files: refused/.test(agent.log()));
       assert.ok(clients.some(({ closed }) => !closed));
+      const silent = Array.from({ length: LIMIT }, () => new RawConnection(port));
+      clients.push(...silent);
+      await eventually("few refused clients stay", () => silent.filter(({ closed }) => !closed).length <= LIMIT / 10);
+      for (const client of silent) if (client.closed) assert.equal((await client.next())?.status, 503);
+      assert.ok(
+        silent.some(({ pending }) => pending),
+        "those that can wait get no reply before they ask",
+      );
+      await eventually("a request gets 503", async () => {
+        const client = new RawConnection(port);
+        clients.push(client);
+        client.write(request("/v1/kv/a?index=1000&wait=1ms"));
+        return (await client.next())?.status === 503;
+      });
       // This route reads the process's memory usage, which needs a descriptor.
       kept.write(metrics.slice(-2));
       assert.equal((await kept.next())?.status, 200);
@@ -57,6 +71,6 @@ for (const runtime of RUNTIMES) {
         client.write(request("/v1/status/leader"));
         return (await client.next())?.status === 200;
       });
-    assert.equal((await first.next())?.status, 429);
+    assert.equal(await first.next(), null, "it is closed without a reply");
   });
 }
