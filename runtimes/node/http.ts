@@ -173,8 +173,8 @@ async function listenWith(
   });
   let max = options.connectionsPerClientMax;
   // A close before the handshake already shows that no request has run.
-  const explainsFull = tls === undefined || tls === withoutHandshake;
-  const { admit } = new ConnectionLimit(options, { ...RULES, explainsFull, perClientMax: () => max });
+  const fullReply = tls === undefined || tls === withoutHandshake ? FULL : undefined;
+  const { admit } = new ConnectionLimit(options, { ...RULES, fullReply, perClientMax: () => max });
   const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, admit });
   return {
     port: listener.port,

@@ -13,6 +13,8 @@ const LINGER_MS = 10_000;
 const LINGERING_MAX = 1024;
 /** The most idle connections that a listener keeps open after they have given up their place. */
 const SET_ASIDE_MAX = 1024;
+/** Their largest share of the clients' descriptors. */
+const SET_ASIDE_PART = 0.25;
 
 /** What an agent gives to each of its listeners. */
 export interface LimitOptions {
@@ -31,8 +33,8 @@ export interface LimitRules {
   readonly totalMax?: number;
   /** A connection over these limits is only dismissed, and the protocol tells it why after the handshake. */
   readonly explains?: boolean;
-  /** The same for a connection for which descriptors are lacking. */
-  readonly explainsFull?: boolean;
+  /** What a connection is sent if descriptors are lacking, and it cannot even wait for the protocol's refusal. */
+  readonly fullReply?: string | undefined;
 }
 
 /** Admits the connections of one listener. */
@@ -44,17 +46,18 @@ export class ConnectionLimit {
   /** The address of each connection that has a place. */
   readonly #addresses = new Map<Connection, string>();
   readonly #lingering = new Overflow(LINGERING_MAX);
-  readonly #setAside = new Overflow(SET_ASIDE_MAX);
+  readonly #setAside: Overflow;
 
   constructor(options: LimitOptions, rules: LimitRules) {
     this.#options = options;
     this.#rules = rules;
+    this.#setAside = new Overflow(Math.min(SET_ASIDE_MAX, (options.room?.clientsMax ?? Infinity) * SET_ASIDE_PART));
   }
 
   /** Counts a new connection until it closes, or refuses it. Call it before anything else serves the socket. */
   readonly admit = (socket: Socket): void => {
     const { room, report } = this.#options;
-    const { from, explains, explainsFull } = this.#rules;
+    const { from, explains, fullReply } = this.#rules;
     const connection = connectionOf(socket);
     const address = addressOf(socket);
     socket.on("error", () => {}).once("close", () => connection.closed());
@@ -63,8 +66,11 @@ export class ConnectionLimit {
     if (why !== null && !explains) return connection.destroy();
     if (room?.admit(socket, from, why === null, report) === false) {
       if (why === null) room.refused(address, report);
-      if (!explainsFull) return connection.destroy();
-      room.keepForRefusal(connection);
+      if (fullReply === undefined) return connection.destroy();
+      if (!room.keepForRefusal(connection)) {
+        socket.write(fullReply);
+        return connection.destroy();
+      }
     }
     connection.onDismissed(() => this.#linger(connection));
     if (why !== null || connection.lacksDescriptor) return connection.dismiss();

@@ -2,7 +2,7 @@
 // cannot extend its log or call other agents, and on some runtimes it stops listening permanently.
 import fs from "node:fs";
 import type { Socket } from "node:net";
-import { type Connection, ConnectionGroup, connectionOf, Overflow } from "./connection.ts";
+import { type Connection, ConnectionGroup, connectionOf } from "./connection.ts";
 import type { LimitReport } from "./limit-report.ts";
 
 /** Roughly how many descriptors an agent needs for its listeners, log and connections to other agents. */
@@ -42,7 +42,8 @@ export class DescriptorBudget {
   /** The clients of all listeners. An agent's connection is never closed for its descriptor. */
   readonly #clients = new ConnectionGroup();
   readonly #dismissed = new Set<Connection>();
-  readonly #refused: Overflow;
+  /** The refused clients that wait for their reply. */
+  #waiting = 0;
   /** The open connections with a descriptor of the reserve, and `#counted` when the last of them came. */
   #inReserve = 0;
   #countedWhenFull = 0;
@@ -52,7 +53,6 @@ export class DescriptorBudget {
     this.#limit = limit;
     this.#reserved = Math.max(RESERVED_MIN, Math.min(RESERVED_MAX, Math.floor(limit * RESERVED_PART)));
     this.clientsMax = Math.max(1, limit - this.#reserved - OWN);
-    this.#refused = new Overflow(Math.floor(this.#reserved * REFUSED_PART));
     this.#warn = warn;
   }
 
@@ -77,11 +77,16 @@ export class DescriptorBudget {
     return true;
   }
 
-  /** Keeps a connection that was not admitted, so that its request can be refused. A burst holds only a few. */
-  keepForRefusal(connection: Connection): void {
+  /**
+   * Lets a connection that was not admitted wait until its request can be refused. Returns false if too many do.
+   * It pushes out no other: in a burst, Deno would free that descriptor too late, and stop listening.
+   */
+  keepForRefusal(connection: Connection): boolean {
+    if (this.#waiting >= this.#reserved * REFUSED_PART) return false;
+    this.#waiting += 1;
     connection.lacksDescriptor = true;
-    this.#refused.add(connection);
-    connection.onClosed(() => this.#refused.delete(connection));
+    connection.onClosed(() => void (this.#waiting -= 1));
+    return true;
   }
 
   #freeOne(mayEvict: boolean, report: LimitReport | undefined): boolean {

@@ -29,20 +29,6 @@ for (const runtime of RUNTIMES) {
       }
       await eventually("it refuses some", () => /Too many open files: refused/.test(agent.log()));
       assert.ok(clients.some(({ closed }) => !closed));
-      const silent = Array.from({ length: LIMIT }, () => new RawConnection(port));
-      clients.push(...silent);
-      await eventually("few refused clients stay", () => silent.filter(({ closed }) => !closed).length <= LIMIT / 10);
-      for (const client of silent) if (client.closed) assert.equal((await client.next())?.status, 503);
-      assert.ok(
-        silent.some(({ pending }) => pending),
-        "those that can wait get no reply before they ask",
-      );
-      await eventually("a request gets 503", async () => {
-        const client = new RawConnection(port);
-        clients.push(client);
-        client.write(request("/v1/kv/a?index=1000&wait=1ms"));
-        return (await client.next())?.status === 503;
-      });
       // This route reads the process's memory usage, which needs a descriptor.
       kept.write(metrics.slice(-2));
       assert.equal((await kept.next())?.status, 200);
@@ -55,6 +41,26 @@ for (const runtime of RUNTIMES) {
       for (const client of [kept, ...clients]) client.close();
       await agent.stop();
     }
+  });
+
+  test(`an agent on ${runtime} without file descriptors lets a few clients ask before their 503`, async (t) => {
+    const words = ["sh", "-c", `ulimit -n ${LIMIT}; exec "$@"`, "sh", ...toolCommand(runtime)];
+    const agent = await startAgentProcess(words, { config });
+    const clients: RawConnection[] = [];
+    t.after(() => {
+      for (const client of clients) client.close();
+      return agent.stop();
+    });
+    await eventually("one cannot wait", () => {
+      if (clients.some(({ closed }) => closed)) return true;
+      clients.push(new RawConnection(agent.ports.http as number));
+      return false;
+    });
+    const waiting = clients.filter(({ pending }) => pending);
+    for (const client of waiting) client.write(request("/v1/status/leader"));
+    const answers = await Promise.all(waiting.map((client) => client.next()));
+    const refused = answers.filter((answer) => answer?.status === 503).length;
+    assert.ok(refused > 0 && refused < LIMIT / 10, `${refused} waited for their 503`);
   });
 
   test(`an agent on ${runtime} that is out of file descriptors closes idle connections, again and again`, async (t) => {
