@@ -9,6 +9,8 @@ import { explainOldServer } from "../error-replies.ts";
 
 /** How often an idle stream sends a progress message. Up to 1/16 is added as jitter. */
 export const PROGRESS_MS = 25_000;
+/** How long a stale watch waits for a leader to give the history an ID. */
+const STALE_WAIT_MS = 1000;
 
 /** Runs queries in the request's consistency mode. With an index, blocks at most until a progress message is due. */
 export class Querier {
@@ -70,6 +72,16 @@ export class Querier {
 
 /** Ensures that the store's history has an ID, which distinguishes its positions from those of other histories. */
 export async function ensureHistoryId(c: Context): Promise<boolean> {
+  const written = identify(c);
+  if (c.queryOptions().consistency !== "stale") return written;
+  const { timers } = c.agent;
+  return new Promise((resolve) => {
+    const timer = timers.after(STALE_WAIT_MS, () => resolve(false));
+    void written.then(resolve).finally(() => timers.cancel(timer));
+  });
+}
+
+async function identify(c: Context): Promise<boolean> {
   try {
     await c.command(federationIdentify, null);
     return true;

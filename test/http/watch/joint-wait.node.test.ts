@@ -131,3 +131,21 @@ test("keys wait alone if the gateway is too old for a shared query, or blocks so
     assert.deepEqual(await after(100), ["change kv/k1 x"]);
   }
 });
+
+test("the first stale watch of a datacenter does not wait for a leader, and goes on when there is one", async (t) => {
+  const cluster = await Cluster.start(3);
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  await cluster.advance(5000);
+  const alone = cluster.servers.find((node) => node !== leader)!;
+  cluster.cut([alone]);
+  await cluster.advance(5000);
+  const stream = await open(alone, ["kv/flag"], "&stale");
+  await cluster.advance(1500);
+  assert.equal(count(stream.drain(), "state"), 1);
+  cluster.heal();
+  await cluster.run(leader.fetch("PUT", "/v1/kv/flag", "on"));
+  await cluster.advance(15_000);
+  assert.match(stream.drain().join(), /kv\/flag on/);
+  await stream.close();
+});
