@@ -88,9 +88,10 @@ export class RequestLane {
     return Math.max(...Array.from(this.#lines.values(), ({ answeredAt }) => answeredAt));
   }
 
-  /** If the line has stalled, empties its queue. Those who waited get this reply in place of their turn. */
-  turnAway(line: Line, refusal: Received): void {
-    if (!line.isStalled(this.#now())) return;
+  /** If a request's refusal speaks for its whole line, those who wait there get it in place of their turn. */
+  turnAway(refused: Turn, refusal: Received): void {
+    const { line } = refused;
+    if (!line.isStalled(this.#now()) || line.isOvertaken(refused)) return;
     for (let turn; (turn = line.oldest);) {
       turn.refusal = refusal;
       this.#dequeue(turn);

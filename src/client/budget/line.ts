@@ -17,6 +17,8 @@ export interface Turn {
   readonly keepsOrder: boolean;
   queued: boolean;
   hasWaited: boolean;
+  /** Counts the line's requests, in the order in which they began to run. */
+  startNumber?: number;
   /** Called when it leaves the queue. */
   wake?: () => void;
   /** What it got in place of a connection, if it was turned away. */
@@ -35,6 +37,9 @@ export class Line {
   answeredAt: number = -Infinity;
   /** Since when it has had requests running without a break. */
   #busySince: number | undefined;
+  #started = 0;
+  /** The highest `startNumber` that has had an answer. */
+  #newestAnswered = 0;
 
   /** Whether it has had requests running for a while, and an answer to none of them. */
   isStalled(nowMs: number): boolean {
@@ -44,6 +49,17 @@ export class Line {
   start(turn: Turn, nowMs: number): void {
     this.running.set(turn, nowMs);
     this.#busySince ??= nowMs;
+    turn.startNumber = ++this.#started;
+  }
+
+  answered({ startNumber = 0 }: Turn, nowMs: number): void {
+    this.answeredAt = nowMs;
+    this.#newestAnswered = Math.max(this.#newestAnswered, startNumber);
+  }
+
+  /** Whether a request that began after this one has had an answer, as behind a load balancer with one bad agent. */
+  isOvertaken({ startNumber = 0 }: Turn): boolean {
+    return startNumber < this.#newestAnswered;
   }
 
   /** Stops counting the requests that began at this time or earlier. */

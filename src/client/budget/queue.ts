@@ -10,6 +10,8 @@ import { QueuedRequest } from "./queued-request.ts";
 
 /** A program's own renewals and heartbeats pass its other calls, but a flood of them must not delay the client's. */
 const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
+const FOR_AGENT = /^(agent\/|event\/list$)/;
+const FOR_ANY_SERVER = /^(status\/|(catalog|coordinate)\/datacenters$)/;
 
 /** Returns the queue of a client with these options. It throws ClientError if `concurrency` is invalid. */
 export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: string; concurrency?: number }): Queue {
@@ -36,8 +38,8 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
 }
 
 function answererOf({ method, path, options: { consistency, maxStale, cached } = {} }: ClientRequest): Answerer {
-  if (path.startsWith("agent/")) return "agent";
-  if (path.startsWith("status/")) return "server";
+  if (FOR_AGENT.test(path)) return "agent";
+  if (FOR_ANY_SERVER.test(path)) return "server";
   if (method !== "GET" && path !== "txn") return "leader";
   // A server whose copy is older than `maxStale` asks the leader, as a cache does when it misses.
   if (cached || maxStale) return "cache";

@@ -86,14 +86,14 @@ export class QueuedRequest implements Queued {
   }
 
   /** Tells those who wait what this reply means for them. */
-  #learn(name: LaneName, lane: RequestLane, { line }: Turn, reply: Received): void {
+  #learn(name: LaneName, lane: RequestLane, turn: Turn, reply: Received): void {
     const { budget, outcomes } = this.#how;
     const { status } = reply.response;
     const isAnswer = outcomes?.includes(status) ? !isFull(reply) : !isOutage({ status, body: reply.text });
     if (isAnswer) {
-      line.answeredAt = budget.now();
+      turn.line.answered(turn, budget.now());
       if (lane.waiting && name !== "calls") budget.progress++;
-    } else if (lacksLeader(reply.text)) lane.turnAway(line, { ...reply, isBorrowed: true });
+    } else if (lacksLeader(reply.text)) lane.turnAway(turn, { ...reply, isBorrowed: true });
   }
 
   /** Its turn may be minutes away. It polls meanwhile, so that it sees a change and ends on time. */

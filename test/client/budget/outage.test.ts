@@ -11,7 +11,7 @@ const noLeader = () =>
   new Response("No cluster leader", { status: 500, headers: { ...headers, "X-Proconsul-Error": "no-leader" } });
 
 /** An agent that refuses after 7 s the requests whose URLs match, and answers all others after 10 ms. */
-function outage({ held = /^(?!.*(stale|cached|agent\/|status\/))/, refusal = noLeader, ...more } = {}) {
+function outage({ held = /^(?!.*(stale|cached|agent\/|status\/|datacenters))/, refusal = noLeader, ...more } = {}) {
   const clock = new FakeClock();
   const sent: string[] = [];
   const fetch = async (url: string, { method, signal }: RequestInit) => {
@@ -38,6 +38,12 @@ test("writes that wait their turn fail with the first that finds no leader, and 
   }
 });
 
+test("behind a load balancer, one agent without a leader fails only the writes that it gets", async () => {
+  const it = outage({ held: /[05]$/ });
+  const results = await whilst(it.clock, 1_000, it.writes(300));
+  assert.deepEqual([it.sent.length, results.filter((result) => result === true).length], [300, 240]);
+});
+
 test("other slow failures do not prolong the wait of the calls behind them", async () => {
   const it = outage({ refusal: () => new Response("upstream timed out", { status: 504 }) });
   const errors = await whilst(it.clock, 1_000, it.writes(100));
@@ -47,13 +53,14 @@ test("other slow failures do not prolong the wait of the calls behind them", asy
 
 test("calls that need no leader pass the writes that wait for one", async () => {
   const it = outage();
-  const { kv, agent, status } = it.client;
+  const { kv, agent, status, catalog } = it.client;
   void it.writes(100);
   const calls = () => [
     kv.get("flag", { consistency: "stale" }),
     kv.get("flag", { cached: true }),
     agent.deregisterService("web"),
     status.peers(),
+    catalog.datacenters(),
   ];
   await whilst(it.clock, 10, Promise.all(calls()));
   assert.equal(it.clock.now(), 1_010);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConnectionBudget } from "../../../src/client/budget/budget.ts";
 import { RequestLane } from "../../../src/client/budget/lane.ts";
-import { Line } from "../../../src/client/budget/line.ts";
+import { Line, type Turn } from "../../../src/client/budget/line.ts";
 import { QueuedRequest } from "../../../src/client/budget/queued-request.ts";
 import { Silence } from "../../../src/client/silence.ts";
 import { randomDay, RULES } from "./random-day.ts";
@@ -25,7 +25,7 @@ async function assertBroken(rule: keyof typeof RULES): Promise<void> {
 }
 
 test("the days find a refusal that restarts the timers of those who wait", (t) => {
-  t.mock.method(RequestLane.prototype, "turnAway", (line: Line) => {
+  t.mock.method(RequestLane.prototype, "turnAway", ({ line }: Turn) => {
     line.answeredAt = Math.max(...line.running.values());
   });
   return assertBroken("every call ends in time");
