@@ -1,11 +1,17 @@
 // Types and checks for incoming calls from other agents, shared by all runtimes.
+import type { TlsConnection } from "../src/platform.ts";
 import { FORWARD_PATH } from "../src/rpc/forward-request.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH } from "../src/rpc/legacy-calls.ts";
 import { MESSAGE_PATH } from "../src/rpc/raft-message-sender.ts";
 import { ENROLL_PATH } from "../src/rpc/tls-policy.ts";
 
 /** Answers a call: `RunningAgent.peer`. `from` is the IP address that the connection comes from. */
-export type PeerHandle = (path: string, body: Uint8Array, from: string) => Promise<Uint8Array>;
+export type PeerHandle = (
+  path: string,
+  body: Uint8Array,
+  from: string,
+  connection?: TlsConnection,
+) => Promise<Uint8Array>;
 
 /** Maximum size of a call. The largest is a snapshot restore. */
 export const PEER_BODY_BYTES_MAX: number = 1100 * 1024 * 1024;

@@ -1,6 +1,6 @@
 // The caller's end of a stream. It reports the progress of its calls, and their trackers decide when they have failed.
 // A silent stream is closed, and its pending calls have an unknown outcome, as on a broken connection.
-import type { CallCarrier, CallKind, CallTracker, LinkMeter } from "../src/platform.ts";
+import type { CallCarrier, CallKind, CallTracker, LinkMeter, OutgoingConnection } from "../src/platform.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { backoffMs } from "../src/util/backoff.ts";
 import { concat } from "../src/util/bytes.ts";
@@ -20,6 +20,8 @@ export interface StreamOptions extends LinkEvents {
 /** An open stream. */
 export interface OpenStream {
   readonly link: PeerLink;
+  /** As `TlsConnection.binding`, if the stream has one. */
+  readonly binding?: Uint8Array | null;
   /** Sets whether the stream keeps the process alive. It should while a call is in flight. */
   hold(isHeld: boolean): void;
 }
@@ -122,6 +124,8 @@ export class Stream {
   readonly #waiting = new Set<() => void>();
   /** The calls in flight as separate requests. */
   requests = 0;
+  /** Null unless the stream is open and has a channel binding. */
+  connection: OutgoingConnection | null = null;
 
   constructor(address: string, kind: CallKind, open: OpenPeerStream) {
     this.#address = address;
@@ -190,11 +194,23 @@ export class Stream {
       return;
     }
     this.#stream = stream;
+    this.connection = this.#connectionOf(stream);
     this.#failures = 0;
     this.#usedMs = performance.now();
     stream.hold(false);
     this.#beats = setInterval(() => this.#pulse(stream.link), PULSES[this.#kind].beatMs);
     this.#beats.unref();
+  }
+
+  #connectionOf({ binding = null, link }: OpenStream): OutgoingConnection | null {
+    if (binding === null) return null;
+    return {
+      binding,
+      call: (path, body, timeoutMs, tracker) =>
+        link.isClosed
+          ? Promise.reject(this.#error("unreachable", "the connection was closed"))
+          : this.call({ path, body, timeoutMs, tracker }),
+    };
   }
 
   call({ path, body, timeoutMs, tracker }: StreamCall): Promise<Uint8Array> {
@@ -273,6 +289,7 @@ export class Stream {
   #ended(why: string): void {
     const link = this.#stream?.link;
     this.#stream = null;
+    this.connection = null;
     clearInterval(this.#beats);
     if (link === undefined) return;
     const all = [...this.#pending.values()];

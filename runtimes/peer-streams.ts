@@ -1,7 +1,7 @@
 // Calls between agents over streams. Each address has one stream for each kind of call, so no kind waits behind
 // another. Streams open in the background. A call uses a separate HTTP request if no stream is open, if its body is too
 // large for one, or if it is gossip, which goes to many agents.
-import type { CallKind, CallTracker, Peers } from "../src/platform.ts";
+import type { CallKind, CallTracker, OutgoingConnection, Peers, PlannedCall } from "../src/platform.ts";
 import { SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { isPeerPath } from "./peer-call-limits.ts";
@@ -47,6 +47,11 @@ export class StreamPeers implements Peers {
     if (stream.isOpen) return stream.takes(body) ? stream.call(call) : this.#request(address, call);
     stream.open(tracker?.link);
     return kind === "control" ? this.#request(address, call) : this.#callBeside(stream, address, call);
+  }
+
+  connectionFor({ address, path, body, tracker }: PlannedCall): OutgoingConnection | null {
+    const stream = this.#streams[tracker?.kind ?? "request"].get(address);
+    return stream !== undefined && isPeerPath(path) && stream.takes(body) ? stream.connection : null;
   }
 
   #streamTo(address: string, kind: CallKind): Stream {

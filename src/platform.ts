@@ -21,7 +21,17 @@ import type { Sha256 } from "./util/native-hash.ts";
 export type { RotatedFileOptions } from "./config/audit.ts";
 export type { StoredTable, TableStorage } from "./state/storage/stored-tables.ts";
 export type { EngineFacts, HeapUse, HostFacts, HostUsage } from "./types/host-facts.ts";
-export type { CallCarrier, CallKind, CallTracker, Direction, LinkMeter, Peers } from "./types/peers.ts";
+export type {
+  CallCarrier,
+  CallKind,
+  CallTracker,
+  Direction,
+  LinkMeter,
+  OutgoingConnection,
+  Peers,
+  PlannedCall,
+  TlsConnection,
+} from "./types/peers.ts";
 
 /** Everything outside an agent. Times are milliseconds. */
 export interface Platform {

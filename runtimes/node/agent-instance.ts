@@ -192,7 +192,7 @@ export class AgentInstance {
       made = resolve;
     });
     if (this.#options.isAlone !== true)
-      await this.#listenToPeers(async (path, body, from) => (await started).peer(path, body, from), config);
+      await this.#listenToPeers(async (...call) => (await started).peer(...call), config);
     if (config.server && config.ports.gateway > 0) {
       const at = { address: config.bindAddress, port: config.ports.gateway, ...this.#protection("gateway") };
       await this.#open(

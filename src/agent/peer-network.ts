@@ -1,6 +1,6 @@
 // An agent's calls to and from other agents: sealed on its own ports, and protected by a token at gateways.
 import type { AgentConfig } from "../config/config-types.ts";
-import type { Peers } from "../platform.ts";
+import type { Peers, TlsConnection } from "../platform.ts";
 import { CallDrain } from "../rpc/drain-forwarded.ts";
 import { serveAction } from "../rpc/serve-forwarded.ts";
 import { SNAPSHOT_PART_PATH } from "../rpc/forward-request.ts";
@@ -118,8 +118,8 @@ export class PeerNetwork implements Part {
   }
 
   /** Answers a call from another agent. `from` is its IP address. Errors become replies, so it never rejects. */
-  peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
-    return this.unsealed.get(path)?.(bytes, from) ?? this.encryption.peer(path, bytes, from);
+  peer(path: string, bytes: Uint8Array, from: string, connection?: TlsConnection): Promise<Uint8Array> {
+    return this.unsealed.get(path)?.(bytes, from) ?? this.encryption.peer(path, bytes, from, connection);
   }
 
   load(): Promise<void> {

@@ -9,6 +9,7 @@ import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import { ConfiguredWatches } from "../agent/watch/watches.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { loadPatterns } from "../filter/regex.ts";
+import type { TlsConnection } from "../platform.ts";
 import type { GatewayDispatcher } from "../rpc/gateway-incoming.ts";
 import { lazy } from "../util/lazy.ts";
 import { HttpApp } from "./app.ts";
@@ -31,8 +32,9 @@ export interface RunningAgent {
   /**
    * Handles a call that another agent sent with `Peers.call`. Never rejects: errors are encoded in the reply.
    * @param from the caller's IP address.
+   * @param connection the one that the call came on, if it has a channel binding.
    */
-  peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array>;
+  peer(path: string, bytes: Uint8Array, from: string, connection?: TlsConnection): Promise<Uint8Array>;
   /** Authorises and handles calls from datacenters that reach this one through a single address. */
   readonly gateway: GatewayDispatcher;
   /** Called when the platform's timer fires. */
@@ -126,7 +128,7 @@ export async function startAgent<O>(
     handle: (request) => app.handle(request),
     fetch: (request, remoteAddress) => app.fetch(request, remoteAddress),
     dns: (packet, transport, from) => agent.dns.handle(packet, transport, from),
-    peer: (path, bytes, from) => network.peer(path, bytes, from),
+    peer: (...call) => network.peer(...call),
     gateway: network.gateway,
     wake: () => agent.wake(),
     reload: (config) => {

@@ -6,11 +6,14 @@
 //
 // A call that cannot be decrypted gets an unencrypted one-byte reason, the same for every decryption failure. A call
 // that is decrypted but refused (clock skew, replay) gets a sealed error. Both sides log refusals, with a rate limit.
-import type { CallTracker, Peers, Platform } from "../platform.ts";
+//
+// On a TLS connection that has proved the key, calls need no seal (proven-connections.ts).
+import type { CallTracker, Peers, Platform, TlsConnection } from "../platform.ts";
 import { type ErrorSubcode, OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { decodeReply, encodeError } from "./envelope.ts";
+import { IncomingProofs, OutgoingProofs } from "./proven-connections.ts";
 import type { RefusalLog } from "./refusal-log.ts";
 import {
   CLOCK_SKEW_MS,
@@ -77,9 +80,11 @@ export class SealedPeers implements Peers {
   readonly #peers: Peers;
   readonly #options: SealedOptions;
   readonly #targets = new TwoGenerationCache<string, Target>(ADDRESSES_MAX);
+  readonly #proofs: OutgoingProofs;
 
   constructor(peers: Peers, options: SealedOptions) {
     this.#peers = peers;
+    this.#proofs = new OutgoingProofs(options.seal);
     this.#options = options;
   }
 
@@ -94,6 +99,14 @@ export class SealedPeers implements Peers {
     tracker?: CallTracker,
   ): Promise<Uint8Array> {
     const { seal, now } = this.#options;
+    const connection = this.#peers.connectionFor?.({ address, path, body, datacenter, tracker }) ?? null;
+    if (connection !== null && this.#proofs.isProven(connection)) {
+      const reply = await connection.call(path, body, timeoutMs, tracker);
+      if (decodeNotice(reply) === null) return reply;
+      // The peer has removed the key of the proof, and has not run the call. It may have another of our keys.
+      this.#proofs.forget(connection);
+      this.#targets.delete(address);
+    }
     const endMs = now() + timeoutMs;
     /** How many of our keys the peer has rejected. */
     let lacking = 0;
@@ -105,6 +118,7 @@ export class SealedPeers implements Peers {
       const known = this.#targets.get(address);
       const target = known?.version === version ? known : null;
       const key = target?.key ?? (ring[lacking % ring.length] as RingKey);
+      if (connection !== null && target !== null) void this.#proofs.prove(connection, path, key);
       const sealedMs = now();
       const request = await seal.request(path, target?.bootId ?? NOBODY, target === null ? EMPTY : body, key);
       const tracked = target === null && tracker !== undefined ? forProbe(tracker) : tracker;
@@ -201,6 +215,7 @@ export class SealedDispatcher {
   readonly #handle: CallHandler;
   readonly #options: SealedOptions;
   readonly #takesClear: boolean;
+  readonly #proofs: IncomingProofs;
   /** By sender, the newest call that is being opened. */
   readonly #opening = new Map<string, Promise<unknown>>();
 
@@ -209,17 +224,24 @@ export class SealedDispatcher {
     this.#handle = handle;
     this.#options = options;
     this.#takesClear = takesClear;
+    this.#proofs = new IncomingProofs(options.seal);
   }
 
   /** Handles a call. Never rejects. */
-  handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
-    if (isSealed(bytes)) return this.#open(path, bytes, from);
+  handle(path: string, bytes: Uint8Array, from: string, connection?: TlsConnection): Promise<Uint8Array> {
+    if (isSealed(bytes)) return this.#open(path, bytes, from, connection);
+    const proof = connection === undefined ? "unproven" : this.#proofs.stateOf(connection);
+    if (proof === "revoked") return Promise.resolve(encodeNotice(NOT_OURS));
+    if (proof === "proven") {
+      const handle = (): Promise<Uint8Array> => this.#handle(path, bytes, from, true);
+      return this.#opening.get(from)?.then(handle, handle) ?? handle();
+    }
     if (this.#takesClear) return this.#handle(path, bytes, from, false);
     this.#options.refusals.note(from, "a call in the clear: the caller has no `encrypt` key");
     return Promise.resolve(encodeError(inTheClear()));
   }
 
-  async #open(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
+  async #open(path: string, bytes: Uint8Array, from: string, connection?: TlsConnection): Promise<Uint8Array> {
     const { seal, refusals } = this.#options;
     // A large call takes longer to open. Raft would refuse the entries of a small one that overtook it.
     const earlier = this.#opening.get(from);
@@ -249,7 +271,8 @@ export class SealedDispatcher {
     if (request.outcome === "other-target") {
       // Neither case is logged: first contact starts with a probe, and calls to an old run follow every restart.
       if (!equal(request.message.to, NOBODY)) refusals.count += 1;
-      return seal.answer(OTHER_TARGET, path, request, EMPTY);
+      const isProof = connection !== undefined && this.#proofs.take(connection, request);
+      return seal.answer(OTHER_TARGET, path, request, isProof ? connection.binding : EMPTY);
     }
     const refusal = this.#refusal(request);
     refusals.note(from, `from ${request.message.name}: ${refusal.message}`);

@@ -19,6 +19,29 @@ export interface Peers {
     datacenter?: string,
     tracker?: CallTracker,
   ): Promise<Uint8Array>;
+  /** The TLS connection that would carry this call, if it is open already and has a channel binding. */
+  connectionFor?(call: PlannedCall): OutgoingConnection | null;
+}
+
+/** What a transport chooses a connection by. */
+export interface PlannedCall {
+  readonly address: string;
+  readonly path: string;
+  readonly body: Uint8Array;
+  readonly datacenter: string | undefined;
+  readonly tracker: CallTracker | undefined;
+}
+
+/** One TLS connection between two agents. It is the same object for as long as the connection lasts. */
+export interface TlsConnection {
+  /** The channel binding of RFC 9266. Both ends have the same, unless somebody between them ends TLS. */
+  readonly binding: Uint8Array;
+}
+
+/** The caller's end of a TLS connection. */
+export interface OutgoingConnection extends TlsConnection {
+  /** Uses this connection and no other. @throws as `Peers.call`. */
+  call(path: string, body: Uint8Array, timeoutMs: number, tracker?: CallTracker): Promise<Uint8Array>;
 }
 
 /**

@@ -8,6 +8,7 @@ import { type LinkSink, PeerLink } from "../../peer-link.ts";
 import { PACED_HEADER, serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
 import type { OpenPeerStream, OpenStream, StreamOptions } from "../../peer-stream-client.ts";
 import type { PeerHandle } from "../../peer-call-limits.ts";
+import { channelBinding } from "../tls/channel-binding.ts";
 import { callBodies } from "./call-body.ts";
 import type { CallSecurity } from "./listener.ts";
 import { type Dial, dial } from "./dialler.ts";
@@ -189,7 +190,11 @@ const startStream = (socket: Socket, address: string, options: StreamOptions): P
       const mode = { isPaced: PACED.test(said), isOrdered: options.isOrdered };
       const link = new PeerLink(new ChunkSink(socket), options, mode);
       connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
-      resolve({ link, hold: (isHeld) => void (isHeld ? socket.ref() : socket.unref()) });
+      resolve({
+        link,
+        binding: channelBinding(socket),
+        hold: (isHeld) => void (isHeld ? socket.ref() : socket.unref()),
+      });
     };
     socket.on("data", headCame).on("error", failed).on("close", closed);
     socket.write(`${STREAM_START.toString("latin1")}Host: ${address}\r\n${PACED_LINE}${STREAM_HEADERS}\r\n`);
@@ -253,9 +258,11 @@ const HEAD_MS = 10_000;
 
 /** Checks every call on a stream, since each has its own path and a reload can change the rules. */
 function guarded(handle: PeerHandle, socket: Socket, security: CallSecurity): PeerHandle {
+  const binding = channelBinding(socket);
+  const connection = binding === null ? undefined : { binding };
   return (path, body, from) => {
     const why = security.refusal(socket, path);
-    if (why === null) return handle(path, body, from);
+    if (why === null) return handle(path, body, from, connection);
     security.refused(socket, why);
     // If the connection itself is now refused too, close it after this reply so that the caller reconnects.
     if (security.refusal(socket, STREAM_PATH) !== null) setTimeout(() => socket.destroy(), LAST_REPLIES_MS).unref();

@@ -44,6 +44,7 @@ export class NodeTls extends Certificates implements AgentTls {
     this.peers = {
       call: (address, path, body, timeoutMs, sending, datacenter, tracker) =>
         this.#outgoing().peers(path, datacenter).call(address, path, body, timeoutMs, sending, datacenter, tracker),
+      connectionFor: (call) => this.#outgoing().peers(call.path, call.datacenter).connectionFor?.(call) ?? null,
     };
   }
 

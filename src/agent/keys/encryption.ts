@@ -2,7 +2,7 @@
 // configured key is saved to the data directory, and the saved keyring takes precedence from then on.
 // https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/enable
 import type { AgentConfig } from "../../config/config-types.ts";
-import type { Peers, Platform } from "../../platform.ts";
+import type { Peers, Platform, TlsConnection } from "../../platform.ts";
 import { RefusalLog } from "../../rpc/refusal-log.ts";
 import { Seal } from "../../rpc/seal.ts";
 import { isSealed } from "../../rpc/sealed-form.ts";
@@ -111,8 +111,8 @@ export class Encryption {
   }
 
   /** Handles a call from another agent. Never rejects. */
-  peer(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
-    if (this.#dispatcher !== null) return this.#dispatcher.handle(path, bytes, from);
+  peer(path: string, bytes: Uint8Array, from: string, connection?: TlsConnection): Promise<Uint8Array> {
+    if (this.#dispatcher !== null) return this.#dispatcher.handle(path, bytes, from, connection);
     const refusal = noKeyHere(bytes);
     if (refusal === null) return this.#options.handle(path, bytes, from, false);
     this.refusals.note(
