@@ -7,7 +7,7 @@ const BYTES = 32;
 
 /** Null without TLS, on Deno, which cannot export it, and before TLS 1.3, where two connections can share one. */
 export function channelBinding(socket: Socket): Uint8Array | null {
-  const tls: Partial<TLSSocket> = socket;
+  const tls = socket as Partial<TLSSocket>;
   if (tls.exportKeyingMaterial === undefined || tls.getProtocol?.() !== "TLSv1.3") return null;
   return tls.exportKeyingMaterial(BYTES, LABEL, Buffer.alloc(0));
 }
