@@ -4,6 +4,7 @@ import type { CallCarrier, CallKind, CallTracker, LinkMeter, OutgoingConnection 
 import { OperationalError } from "../src/types/error.ts";
 import { backoffMs } from "../src/util/backoff.ts";
 import { concat } from "../src/util/bytes.ts";
+import { InFlight } from "../src/util/in-flight.ts";
 import { PEER_BODY_BYTES_MAX } from "./peer-call-limits.ts";
 import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, kept, PACED_CALL_BYTES_MAX, PART } from "./peer-frames.ts";
 import type { LinkEvents, PeerLink } from "./peer-link.ts";
@@ -109,7 +110,7 @@ export class Stream {
   readonly #address: string;
   readonly #kind: CallKind;
   readonly #openStream: OpenPeerStream;
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new InFlight<number, Pending>();
   #stream: OpenStream | null = null;
   #meter: LinkMeter | undefined;
   #isOpening = false;
@@ -292,7 +293,7 @@ export class Stream {
     this.connection = null;
     clearInterval(this.#beats);
     if (link === undefined) return;
-    const all = [...this.#pending.values()];
+    const all = this.#pending.values();
     this.#pending.clear();
     for (const { timer, reject, writes } of all) {
       clearTimeout(timer);

@@ -1,10 +1,12 @@
 // Notifies listeners that something may have changed.
 import type { Timers } from "../host/timers.ts";
+import { InFlight } from "../util/in-flight.ts";
 
 /** The listeners and waiters for one source of changes. */
 export class ChangeSignal {
   readonly #timers: Timers;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new InFlight<number, () => void>();
+  #added = 0;
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -12,10 +14,9 @@ export class ChangeSignal {
 
   /** Calls `listener` on every change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
-    // Wrap the listener so that it can be registered twice.
-    const own = (): void => listener();
-    this.#listeners.add(own);
-    return () => this.#listeners.delete(own);
+    const key = this.#added++;
+    this.#listeners.set(key, listener);
+    return () => this.#listeners.delete(key);
   }
 
   /** Resolves at the next change, or after `timeoutMs`. */
@@ -32,6 +33,6 @@ export class ChangeSignal {
   }
 
   tell(): void {
-    for (const listener of Array.from(this.#listeners)) listener();
+    for (const listener of this.#listeners.values()) listener();
   }
 }

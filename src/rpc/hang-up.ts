@@ -3,6 +3,7 @@
 // if it is lost, or the server is too old for it, the query runs to its end, or to that of its slice (`route.ts`).
 import type { Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
+import { InFlight } from "../util/in-flight.ts";
 import type { QueryOptions } from "./answer.ts";
 import { isRequestId, type RequestId } from "./deduplicate-commands.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
@@ -65,7 +66,7 @@ export function onGoneIfLong(request: AnyRequest, timers: Timers | undefined): O
 
 /** The long queries that other agents have open at one server. */
 export class OpenQueries {
-  readonly #open = new Map<string, () => void>();
+  readonly #open = new InFlight<string, () => void>();
 
   /**
    * Runs a read. A hang-up ends it only while it waits or does long work: a client may still want a short one.

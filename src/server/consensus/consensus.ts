@@ -21,6 +21,7 @@ import type {
 import { noLeader } from "../../rpc/errors.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { assert, unreachable } from "../../util/assert.ts";
+import { InFlight } from "../../util/in-flight.ts";
 import type { ConsensusHost, Proposal } from "./consensus-host.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { LogCompactor } from "./log-compactor.ts";
@@ -41,8 +42,8 @@ export class Consensus {
   readonly #log: LogStore;
   readonly #machine: Raft;
   readonly #driver: MachineHost<RaftInput, RaftEffect>;
-  readonly #waiting = new Map<number, Proposal>();
-  readonly #accepted = new Map<number, { proposal: Proposal; term: number }>();
+  readonly #waiting = new InFlight<number, Proposal>();
+  readonly #accepted = new InFlight<number, { proposal: Proposal; term: number }>();
   readonly #reads = new Map<number, { ready(index: number): void; failed(error: OperationalError): void }>();
   /** Confirmed reads whose index is not applied yet, oldest first. */
   readonly #earlyReads: { refs: readonly number[]; index: number }[] = [];
@@ -289,7 +290,7 @@ export class Consensus {
         this.#transfers.delete(effect.ref);
         return;
       case "truncated":
-        for (const [index, { proposal }] of this.#accepted) {
+        for (const [index, { proposal }] of this.#accepted.entries()) {
           if (index < effect.fromIndex) continue;
           this.#accepted.delete(index);
           proposal.failed(effect.lost ? (this.#overQuota ?? diskFull()) : outcomeUnknown());
@@ -358,7 +359,7 @@ export class Consensus {
     const { token, snapshot, then } = effect;
     this.#host.install(snapshot);
     // We cannot tell whether the snapshot includes these proposals.
-    for (const [index, { proposal }] of this.#accepted) {
+    for (const [index, { proposal }] of this.#accepted.entries()) {
       if (index > snapshot.index) continue;
       this.#accepted.delete(index);
       proposal.failed(outcomeUnknown());
@@ -477,7 +478,7 @@ export class Consensus {
   }
 
   #failAll(error: OperationalError): void {
-    const proposals = [...this.#waiting.values(), ...[...this.#accepted.values()].map(({ proposal }) => proposal)];
+    const proposals = [...this.#waiting.values(), ...this.#accepted.values().map(({ proposal }) => proposal)];
     this.#waiting.clear();
     this.#accepted.clear();
     this.#heldReply?.end();
