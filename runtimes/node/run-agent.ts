@@ -11,7 +11,7 @@ import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
-import { collectBuffersEarly } from "./host/collect-buffers.ts";
+import { collectEarly } from "./host/collect-early.ts";
 import { heapWatch, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
@@ -73,7 +73,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     // Watch the memory during startup too. Bun's heap has no limit of its own.
     const warn = (message: string): void => report({ type: "log", level: "warn", module: "agent", message });
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
-    else if (read.config.server) collectBuffersEarly();
+    else collectEarly(read.config.server);
     setInterval(residentWatch(warn), HEAP_CHECK_MS).unref();
     const running = await instance.start(isAlone ? undefined : await devRegistrations(read.config, process.env, warn));
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
