@@ -10,6 +10,7 @@ import { bulkSha256 } from "../util/bulk-sha256.ts";
 import type { Room } from "../util/byte-pool.ts";
 import { concat, equal } from "../util/bytes.ts";
 import { crc32c } from "../util/crc32c.ts";
+import type { Sha256 } from "../util/native-hash.ts";
 
 /**
  * Writer and reader refuse longer payloads. The limit is high because records are never split and users control their
@@ -87,13 +88,18 @@ type Expecting = "header" | "frame header" | "payload" | "trailer" | "end";
 
 /** Reads a frame stream from chunks of any size. */
 export class FrameReader {
-  readonly #hash = bulkSha256();
+  readonly #hash: Sha256 | null;
   #parts: Uint8Array[] = [];
   #have = 0;
   #expecting: Expecting = "header";
   #need: number = HEADER.length;
   #crc = 0;
   #count = 0;
+
+  /** @param isValidated these bytes have passed a reader before, so the checksums of their frames are enough. */
+  constructor(isValidated = false) {
+    this.#hash = isValidated ? null : bulkSha256();
+  }
 
   /** Whole frames read so far. */
   get count(): number {
@@ -144,7 +150,7 @@ export class FrameReader {
         return null;
       case "payload":
         if (crc32c(taken) !== this.#crc) throw damaged(`the checksum of frame ${this.#count + 1} differs`);
-        this.#hash.update(taken);
+        this.#hash?.update(taken);
         this.#count += 1;
         this.#expect("frame header", FRAME_HEADER_BYTES);
         return taken;
@@ -167,7 +173,8 @@ export class FrameReader {
     if (crc32c(taken) !== this.#crc) throw damaged("the checksum of its trailer differs");
     const count = viewOf(taken).getBigUint64(0);
     if (count !== BigInt(this.#count)) throw damaged(`it holds ${this.#count} frames of ${count}`);
-    if (!equal(taken.subarray(COUNT_BYTES), this.#hash.digest())) throw damaged("its SHA-256 differs");
+    if (this.#hash !== null && !equal(taken.subarray(COUNT_BYTES), this.#hash.digest()))
+      throw damaged("its SHA-256 differs");
     this.#expect("end", 0);
   }
 

@@ -105,3 +105,18 @@ test("misusing a frame writer fails an assertion", () => {
   assert.throws(() => writer.push(utf8("x")), AssertionError);
   assert.throws(() => writer.finish(), AssertionError);
 });
+
+test("binary frames: a second reading skips the SHA-256, and still finds every flipped bit and truncation", () => {
+  const stream = written(payloads);
+  const reread = (bytes: Uint8Array): Uint8Array[] => {
+    const reader = new FrameReader(true);
+    const found = reader.push(bytes);
+    reader.finish();
+    return found;
+  };
+  assert.deepEqual(reread(stream).map(hex), payloads.map(hex));
+  for (let at = 0; at < stream.length; at++) {
+    assert.throws(() => reread(stream.with(at, stream[at]! ^ (1 << (at % 8)))), isDamage, `byte ${at}`);
+    assert.throws(() => reread(stream.subarray(0, at)), isDamage, `${at} bytes`);
+  }
+});

@@ -152,13 +152,16 @@ export class AccessRewrite {
 }
 
 /** The decoded frames of a snapshot. The first item of the first one is the log position, and not a record. */
-async function* batchesOf(timers: Timers, snapshot: Chunks): AsyncGenerator<[Uint8Array, SnapshotRecord[], number]> {
-  const reader = new FrameReader();
+async function* batchesOf(
+  timers: Timers,
+  snapshot: Chunks,
+  reader: FrameReader,
+): AsyncGenerator<[Uint8Array, SnapshotRecord[], number]> {
   const pace = pacer(timers);
   let from = 1;
   for await (const slice of slicesOf(snapshot, STEP_BYTES)) {
     for (const frame of reader.push(slice)) {
-      const batch = decode(frame);
+      const batch = decode(frame, { lasting: true });
       if (!Array.isArray(batch)) throw new OperationalError("invalid-request", "the snapshot is damaged");
       yield [frame, batch as SnapshotRecord[], from];
       from = 0;
@@ -171,7 +174,7 @@ async function* batchesOf(timers: Timers, snapshot: Chunks): AsyncGenerator<[Uin
 /** The bytes of a snapshot that has been validated, rewritten. */
 export async function* rewritten(timers: Timers, snapshot: Chunks, rewrite: AccessRewrite): AsyncGenerator<Uint8Array> {
   const writer = new FrameWriter();
-  for await (const [frame, batch, from] of batchesOf(timers, snapshot)) {
+  for await (const [frame, batch, from] of batchesOf(timers, snapshot, new FrameReader(true))) {
     const kept = batch.map((record, at) => (at < from ? record : rewrite.take(record)));
     if (kept.every((record, at) => record === batch[at])) yield writer.push(frame);
     else if (kept.some((record) => record !== null)) yield writer.push(encode(kept.filter((each) => each !== null)));
@@ -183,7 +186,7 @@ export async function* rewritten(timers: Timers, snapshot: Chunks, rewrite: Acce
 
 /** Says what a restore of the snapshot would do to access. @throws OperationalError if it is damaged. */
 export async function previewAccess(timers: Timers, snapshot: Chunks, rewrite: AccessRewrite): Promise<AccessReport> {
-  for await (const [, batch, from] of batchesOf(timers, snapshot))
+  for await (const [, batch, from] of batchesOf(timers, snapshot, new FrameReader()))
     for (const record of batch.slice(from).filter(isAccessRecord)) {
       checkSnapshotRecord(record);
       rewrite.take(record);

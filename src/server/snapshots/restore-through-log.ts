@@ -2,6 +2,7 @@
 // gigabytes, so it is split into parts, one per entry, which each server decodes as it applies them. A server blocks
 // for only one part at a time, and heartbeats pass in between. The last part replaces the store.
 // A server on table storage is alone in its group, and logs no parts: see restore-into-tables.ts.
+import { FrameReader } from "../../codec/snapshot-frame.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Author, Command } from "../../state/command.ts";
@@ -44,6 +45,9 @@ interface Unfinished {
   readonly index: number;
 }
 
+/** The leader has validated the snapshot before it logged the first part. */
+const loggedDecoder = (): SnapshotDecoder => new SnapshotDecoder(undefined, null, new FrameReader(true));
+
 /** Assembles a restore from its parts. It depends only on the log, so all servers agree at each entry. */
 export class RestoreReader {
   #unfinished: Unfinished | null = null;
@@ -67,7 +71,7 @@ export class RestoreReader {
 
   /** Applies a part. Returns the store after the last part, false if earlier parts are missing, otherwise true. */
   take({ term, index }: Pick<Entry, "term" | "index">, { offset, isLast, data }: RestorePart): StateStore | boolean {
-    const before = offset === 0 ? { decoder: new SnapshotDecoder(), term, offset, index } : this.#unfinished;
+    const before = offset === 0 ? { decoder: loggedDecoder(), term, offset, index } : this.#unfinished;
     this.#unfinished = null;
     if (data.length === 0) return true;
     if (before?.offset !== offset) return false;
@@ -177,11 +181,17 @@ export class RestoreWriter {
     this.#open = restore;
     try {
       let offset = 0;
+      // The next part is read while the one before is committed.
+      let writing = Promise.resolve();
       for await (const { data, isLast } of parts) {
+        await writing;
         rewrite?.check();
-        await this.#writePart(offset, isLast, data, by);
+        writing = this.#writePart(offset, isLast, data, by);
+        // It may fail before it is awaited.
+        writing.catch(() => {});
         offset += data.length;
       }
+      await writing;
       this.#open = null;
     } catch (error) {
       void this.#callOff(restore);

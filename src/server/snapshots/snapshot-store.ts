@@ -133,7 +133,7 @@ export async function validateSnapshot(timers: Timers, snapshot: Chunks): Promis
 export class SnapshotDecoder {
   /** Replaces each checked record. Null leaves it out. */
   rewrite: ((record: SnapshotRecord) => SnapshotRecord | null) | null = null;
-  readonly #reader = new FrameReader();
+  readonly #reader: FrameReader;
   readonly #restorer: StateRestorer;
   readonly #check: ((record: SnapshotRecord) => void) | undefined;
   #point: SnapshotPoint | null = null;
@@ -142,7 +142,12 @@ export class SnapshotDecoder {
    * @param check validates each record, and throws to reject it.
    * @param storage receives the rows. Without it, the store is built in memory.
    */
-  constructor(check?: (record: SnapshotRecord) => void, storage: StateStorage | null = null) {
+  constructor(
+    check?: (record: SnapshotRecord) => void,
+    storage: StateStorage | null = null,
+    reader: FrameReader = new FrameReader(),
+  ) {
+    this.#reader = reader;
     this.#restorer = new StateRestorer(storage);
     this.#check = check;
   }
