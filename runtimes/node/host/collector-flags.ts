@@ -6,9 +6,11 @@
 
 const MIB = 1024 * 1024;
 /** A server may grow by this much between full collections, or by the size of its objects if that is more. */
-const ROOM_BYTES = 128 * MIB;
+const ROOM_BYTES = 64 * MIB;
 const STEP_PERCENT = 25;
 const CLIENT_YOUNG_BYTES = 16 * MIB;
+/** A server's young generation stops growing at this size, or at half of its objects if that is more. */
+const SERVER_YOUNG_BYTES = 32 * MIB;
 
 const GROWTH = "heap-growing-percent";
 const YOUNG_GROWTH = "semi-space-growth-factor";
@@ -43,10 +45,11 @@ export function collectorFlags(
   isServer: boolean,
 ): Record<string, number | boolean> {
   const percent = (100 * Math.max(ROOM_BYTES, objects)) / (objects + buffers);
+  const youngBytes = isServer ? Math.max(SERVER_YOUNG_BYTES, objects / 2) : CLIENT_YOUNG_BYTES;
   return {
     [GROWTH]: isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : STEP_PERCENT,
     // Its limit is fixed at the start, but its growth can be stopped.
-    [YOUNG_GROWTH]: !isServer && young >= CLIENT_YOUNG_BYTES ? 1 : 2,
+    [YOUNG_GROWTH]: young >= youngBytes ? 1 : 2,
     // Values may far exceed the heap's limit. If they counted then, V8 would collect all the time.
     [COUNTS_BUFFERS]: objects + buffers < limit,
     // A young collection then frees dead buffers after 16 MiB instead of 128.

@@ -24,6 +24,14 @@ test("a client agent's young generation stays small", () => {
   assert.ok(tuned <= 32 && untuned > 32, `${tuned} and ${untuned} MiB`);
 });
 
+test("a server's young generation grows only with its store", () => {
+  const growth = (objectsMiB: number) =>
+    collectorFlags({ objects: objectsMiB * MIB, buffers: 0, young: 32 * MIB, limit: 4096 * MIB }, true)[
+      "semi-space-growth-factor"
+    ];
+  assert.deepEqual([growth(30), growth(800)], [1, 2]);
+});
+
 test("many values get a quarter as much garbage, and do not count against a smaller heap", () => {
   const flags = collectorFlags({ objects: 30 * MIB, buffers: 1_000 * MIB, young: 0, limit: 256 * MIB }, true);
   assert.deepEqual([flags["heap-growing-percent"], flags["external-memory-accounted-in-global-limit"]], [25, false]);
