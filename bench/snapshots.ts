@@ -2,6 +2,7 @@
 // `snapshot restore`, with CPU times and peak memory. It runs the built command, as users do, and one side at a time.
 //
 //   npm run build && node bench/snapshots.ts --side consul=consul --runtimes node,bun,deno [--values 1000] [--random]
+//   [--secured]
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, statSync } from "node:fs";
@@ -9,12 +10,27 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import { root, RUN } from "./agent/servers.ts";
-import { cpuMsOf, folder, newPorts, type Program, startAgent, startDatacenter, until } from "./ordinary/datacenter.ts";
+import {
+  cpuMsOf,
+  folder,
+  newPorts,
+  type Program,
+  secure,
+  startAgent,
+  startDatacenter,
+  until,
+} from "./ordinary/datacenter.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "./turns.ts";
 
 const { runtimes, side } = TURN_FLAGS;
 const { values: flags } = parseArgs({
-  options: { runtimes, side, values: { type: "string", default: "1000" }, random: { type: "boolean" } },
+  options: {
+    runtimes,
+    side,
+    values: { type: "string", default: "1000" },
+    random: { type: "boolean" },
+    secured: { type: "boolean" },
+  },
 });
 const VALUES = Number(flags.values);
 const VALUE_BYTES = 250_000;
@@ -59,6 +75,11 @@ async function caughtUp(leader: Program, servers: readonly Program[]): Promise<v
   for (const server of servers) await until("mark", () => server.ask("GET", `${path}?stale`));
 }
 
+async function appliedIndex(server: Program): Promise<number> {
+  const { Stats } = await server.ask<{ Stats: { raft: { applied_index: string } } }>("GET", "/v1/agent/self");
+  return Number(Stats.raft.applied_index);
+}
+
 /** The CPU time of the commands that have ended: `cutime` and `cstime` of proc(5). */
 function commandsCpuMs(): number {
   const fields = readFileSync("/proc/self/stat", "utf8").split(") ")[1]!.split(" ");
@@ -89,9 +110,11 @@ async function measure(command: readonly string[]): Promise<Map<string, number>>
     const joining = `-retry-join=127.0.0.1:${leader.ports["serf-lan"]}`;
     const added = startAgent(command, newPorts(), ["-server", "-node=new", `-data-dir=${join(home, "new")}`, joining]);
     servers.push(added);
-    // Until it has a leader, a server may forward even a stale read.
-    await until("leader", () => added.ask("GET", "/v1/status/leader"));
-    await caughtUp(leader, [added]);
+    // A server may forward even a stale read, so only its own index shows that it has the data.
+    for (let rounds = 0; rounds < 2; rounds++) {
+      const index = await appliedIndex(leader);
+      await until("catching up", async () => (await appliedIndex(added)) >= index, 200);
+    }
     await caughtUp(leader, [added]);
   }
 
@@ -99,15 +122,17 @@ async function measure(command: readonly string[]): Promise<Map<string, number>>
   const snapshot = (verb: string): Promise<unknown> =>
     promisify(execFile)(command[0]!, [...command.slice(1), "snapshot", verb, address, file]);
 
-  await step("two writes of each", () => writeAll(leader, 2));
+  // The new server joins at once, while the others are still busy with the writes.
+  await writeAll(leader, 1);
+  await step("a new server", () => whileRewriting(leader, addServer()));
   await step("snapshot save", () => whileRewriting(leader, snapshot("save")));
   figures.set("snapshot save: MB", statSync(file).size / 1e6);
-  await step("a new server", () => whileRewriting(leader, addServer()));
   await step("snapshot restore", () => snapshot("restore").then(() => caughtUp(leader, servers)));
   await Promise.all(servers.map((each) => each.kill()));
   return figures;
 }
 
+if (flags.secured) secure([...RUN["node"]!, join(root, "dist/cli.js")]);
 const sides = new Map<string, Map<string, number>>();
 for (const [name, command] of sidesOf(flags))
   sides.set(name, await measure(command?.split(" ") ?? [...RUN[name]!, join(root, "dist/cli.js")]));
