@@ -233,7 +233,7 @@ export const LACKS_LATIN1_SHORTCUT: boolean = isBun;
 /**
  * The engine is not V8. Its heap has no limit, so host/heap-watch.ts compares the process with the machine, and
  * run-agent.ts gives no warning of a full heap. It has no sampling heap profiler, so profiles/profiler.ts counts
- * objects. It keeps dead buffers for long, so host/collect-early.ts collects sooner.
+ * objects. It keeps garbage for long, so host/collect-early.ts collects sooner.
  * This is Bun's design, and no version will end it.
  */
 export const LACKS_V8_HEAP: boolean = isBun;

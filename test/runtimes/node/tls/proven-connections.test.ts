@@ -79,7 +79,8 @@ async function keylessConnection(address: string) {
 }
 
 test("once a TLS connection has proved the key, small and large calls need no seal", async () => {
-  const [from, to] = [caller(), await listener()];
+  const from = caller();
+  const to = await listener();
   await untilProven(from, to);
   const { ran } = to.seen;
   await from.call(to.address, new Uint8Array(3_000_000).fill(7));
@@ -87,7 +88,8 @@ test("once a TLS connection has proved the key, small and large calls need no se
 });
 
 test("calls stay sealed if an end cannot read the channel binding", async () => {
-  const [from, to] = [caller(), await listener([KEY], { readsBinding: !canBind })];
+  const from = caller();
+  const to = await listener([KEY], { readsBinding: !canBind });
   for (let calls = 1; calls <= 100; calls++) {
     await from.call(to.address);
     assert.deepEqual(to.seen, { ran: calls, wasSealed: true });
@@ -95,7 +97,8 @@ test("calls stay sealed if an end cannot read the channel binding", async () => 
 });
 
 test("a valid certificate with a wrong key is refused, however often it calls", async () => {
-  const [from, to] = [caller([OTHER_KEY]), await listener()];
+  const from = caller([OTHER_KEY]);
+  const to = await listener();
   for (let i = 0; i < 20; i++) await assert.rejects(from.call(to.address), { anySubcode: "gossip-key" });
   assert.equal(to.seen.ran, 0);
 });
@@ -144,7 +147,8 @@ test("a listener that echoes a proof does not get calls without a seal", async (
 
 test("no call fails or runs twice while the key is rotated, and the new key is proved again", async () => {
   for (const isListenerFirst of [true, false]) {
-    const [from, to] = [caller(), await listener()];
+    const from = caller();
+    const to = await listener();
     await untilProven(from, to);
     for (const keys of [[KEY, OTHER_KEY], [OTHER_KEY, KEY], [OTHER_KEY]])
       for (const { seal } of isListenerFirst ? [to, from] : [from, to]) {
@@ -158,7 +162,8 @@ test("no call fails or runs twice while the key is rotated, and the new key is p
 });
 
 test("a proven connection is refused from the moment at which its key is removed", async () => {
-  const [from, to] = [caller(), await listener([KEY, OTHER_KEY])];
+  const from = caller();
+  const to = await listener([KEY, OTHER_KEY]);
   await untilProven(from, to);
   const { ran } = to.seen;
   to.seal.setKeys([OTHER_KEY]);
@@ -167,7 +172,8 @@ test("a proven connection is refused from the moment at which its key is removed
 });
 
 test("a caller that has removed a key sends nothing readable to a listener that has only that key", async () => {
-  const [from, to] = [caller([KEY, OTHER_KEY]), await listener()];
+  const from = caller([KEY, OTHER_KEY]);
+  const to = await listener();
   await untilProven(from, to);
   from.seal.setKeys([OTHER_KEY]);
   await assert.rejects(from.call(to.address), { anySubcode: "gossip-key" });
@@ -175,7 +181,8 @@ test("a caller that has removed a key sends nothing readable to a listener that 
 });
 
 test("a proven connection is refused from the moment at which its certificate is revoked", async () => {
-  const [from, to] = [caller(), await listener()];
+  const from = caller();
+  const to = await listener();
   await untilProven(from, to);
   const { ran } = to.seen;
   to.tls.setTrust({ authorities: [], retired: [readFileSync(server.files.ca_file, "utf8")], generation: 1 });
