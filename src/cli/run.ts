@@ -5,13 +5,11 @@ import { FlagValues, parseFlags } from "../config/flag-parser.ts";
 import { OperationalError } from "../types/error.ts";
 import { findCommand, loadCommands } from "./command-table.ts";
 import { CliError, type CliFeatures, type Command, Invocation, UsageError } from "./command.ts";
-import { versionText } from "./commands/version.ts";
 import { errorText } from "./error-text.ts";
 import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
 import { flagsFirst, ignoredOperands, operandsFault } from "./operand-count.ts";
 import { printable } from "./escape-control-characters.ts";
-import { helpFor } from "./shell-hints.ts";
 
 const NO_SUCH_COMMAND = 127;
 
@@ -21,6 +19,7 @@ export async function runCli(io: CliIo, features: CliFeatures): Promise<number> 
   const named = args.findIndex((word) => !isHelpFlag(word));
   const first = args[named];
   if (first === "-v" || first === "-version" || first === "--version") {
+    const { versionText } = await import("./commands/version.ts");
     io.stdout(`${versionText(io.version)}\n`);
     return 0;
   }
@@ -45,7 +44,7 @@ async function explain(io: CliIo, table: readonly Command[], args: readonly stri
   const group = findCommand(table, args);
   const words = group === null ? args : wordsAfter(group, args);
   const [word] = words;
-  const help = group === null ? programHelp(table) : helpFor(io.env, commandHelp(table, group));
+  const help = group === null ? programHelp(table) : await helpOf(io, table, group);
   if ((group === null ? words.slice(0, 1) : words).some(isHelpFlag)) {
     io.stdout(`${help}\n`);
     return 0;
@@ -54,6 +53,10 @@ async function explain(io: CliIo, table: readonly Command[], args: readonly stri
   else if (word.startsWith("-")) io.stderr(`${group === null ? misplacedFlag(table, words) : help}\n`);
   else io.stderr(`${unknownCommand(table, group === null ? "" : `${group.name} `, word)}\n`);
   return group === null ? NO_SUCH_COMMAND : 1;
+}
+
+async function helpOf(io: CliIo, table: readonly Command[], command: Command): Promise<string> {
+  return (await import("./shell-hints.ts")).helpFor(io.env, commandHelp(table, command));
 }
 
 function wordsAfter({ name }: Command, args: readonly string[]): readonly string[] {
@@ -82,7 +85,7 @@ async function runCommand(
 ): Promise<number> {
   const parsed = parseWords(command, words);
   if ("help" in parsed) {
-    io.stdout(`${helpFor(io.env, commandHelp([], command))}\n`);
+    io.stdout(`${await helpOf(io, [], command)}\n`);
     return 0;
   }
   if ("fault" in parsed) {
