@@ -22,7 +22,8 @@ const never = new Promise<never>(() => {});
 const ran: string[] = [];
 let sockets = 0;
 let evictions = 0;
-const report = { refused() {}, evicted: () => void evictions++ };
+let refusals = 0;
+const report = { refused: () => void refusals++, evicted: () => void evictions++ };
 
 const handle: Handle = async (request) => {
   ran.push(request.target);
@@ -119,7 +120,10 @@ for (const kind of ["HTTP", "HTTPS", "Unix socket"]) {
       const idle = open();
       await idle.ask(get("/"));
       await untilAdmitted(open, hold);
-      assert.match(await idle.ask(get("/")), /^HTTP\/1.1 429 /);
+      // It must ask for a place again. It gets one only if the large reply has left meanwhile.
+      const asked = refusals + evictions;
+      await idle.ask(get("/"));
+      assert.equal(refusals + evictions, asked + 1, "it had lost its place");
     });
   }
 
@@ -167,8 +171,15 @@ test("only 1,024 connections stay open without a place, and the others end witho
 
 test("a burst that opens more connections than can wait gets a 429 on each", LIMIT, async (t) => {
   const open = await listening(t, "HTTP", 1);
-  await once(open().socket, "connect");
-  const clients = Array.from({ length: 1024 + 10 }, () => open());
+  await open().ask(requestBytes("GET", "/") + requestBytes("GET", "/block"));
+  const before = refusals;
+  const clients: ReturnType<typeof open>[] = [];
+  // In steps, because the kernel drops what exceeds the listener's backlog, and tries again only seconds later.
+  for (let step = 0; step < 11; step++) {
+    clients.push(...Array.from({ length: 94 }, () => open()));
+    await eventually("the refusals", () => refusals - before === clients.length);
+  }
+  assert.equal(clients.length, 1024 + 10);
   await eventually("the oldest end", () => clients.filter(({ isEnded }) => isEnded).length >= 10);
   for (const { socket, isEnded } of clients) if (!isEnded) socket.write(requestBytes("PUT", "/refused", "a"));
   await eventually("all end", () => clients.every(({ isEnded }) => isEnded));
