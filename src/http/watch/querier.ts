@@ -2,6 +2,7 @@
 import { noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { federationIdentify } from "../../endpoint/federation.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
+import { noLeader } from "../../rpc/errors.ts";
 import { onAbort } from "../../rpc/request.ts";
 import type { FeedPosition } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
@@ -72,18 +73,10 @@ export class Querier {
 
 /** Ensures that the store's history has an ID, which distinguishes its positions from those of other histories. */
 export async function ensureHistoryId(c: Context): Promise<boolean> {
-  const written = identify(c);
-  if (c.queryOptions().consistency !== "stale") return written;
-  const { timers } = c.agent;
-  return new Promise((resolve) => {
-    const timer = timers.after(STALE_WAIT_MS, () => resolve(false));
-    void written.then(resolve).finally(() => timers.cancel(timer));
-  });
-}
-
-async function identify(c: Context): Promise<boolean> {
   try {
-    await c.command(federationIdentify, null);
+    const written = Promise.resolve(c.command(federationIdentify, null));
+    const isStale = c.queryOptions().consistency === "stale";
+    await (isStale ? c.agent.timers.within(STALE_WAIT_MS, written, noLeader) : written);
     return true;
   } catch {
     // Without a leader the watch still works, but cannot be resumed.
