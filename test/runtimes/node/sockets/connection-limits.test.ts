@@ -122,8 +122,10 @@ for (const kind of ["HTTP", "HTTPS", "Unix socket"]) {
       await untilAdmitted(open, hold);
       // It must ask for a place again. It gets one only if the large reply has left meanwhile.
       const asked = refusals + evictions;
-      await idle.ask(get("/"));
+      const evicted = evictions;
+      const reply = await idle.ask(get("/"));
       assert.equal(refusals + evictions, asked + 1, "it had lost its place");
+      assert.match(reply, evictions === evicted ? /^HTTP\/1.1 429 / : /^HTTP\/1.1 200 /);
     });
   }
 
