@@ -121,11 +121,12 @@ export class RaftCore {
 
   /**
    * Whether the election timer runs. A witness in the follower role has no timer, and campaigns only in response to a
-   * vote request (witness.ts). A non-voter uses the timer only to notice that its leader is gone.
+   * vote request (witness.ts). A non-voter, or a server without a log, uses it only to notice that its leader is gone.
    */
   get isTimed(): boolean {
     if (this.isWitness && this.role === "follower") return false;
-    return this.mayCampaign || (this.leader !== null && findServer(this.configuration, this.id) !== undefined);
+    if (this.mayCampaign) return true;
+    return this.leader !== null && (this.log.lastIndex === 0 || findServer(this.configuration, this.id) !== undefined);
   }
 
   /** True when this server alone is a majority. */

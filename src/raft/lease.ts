@@ -36,14 +36,16 @@ const contactOf = (core: RaftCore, lead: Leadership, progress: Progress): number
 
 /**
  * False when a majority of voters has been silent for an election timeout, or for longer if they are only slow:
- * check-quorum (thesis §6.2).
+ * check-quorum (thesis §6.2). A voter that has lost its data answers, but helps to commit nothing.
  */
 export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
   const awaitedUntil = (progress: Progress): number =>
-    Math.max(
-      contactOf(core, lead, progress) + core.timings.electionTimeoutMs,
-      patientUntilMs(core, progress.id, progress.lastContactMs),
-    );
+    progress.state === "lost"
+      ? -Infinity
+      : Math.max(
+          contactOf(core, lead, progress) + core.timings.electionTimeoutMs,
+          patientUntilMs(core, progress.id, progress.lastContactMs),
+        );
   return core.now < lead.reached(core, Infinity, awaitedUntil);
 }
 

@@ -310,6 +310,16 @@ test("data loss: entries that a voter has lost no longer count toward a commit",
   );
 });
 
+test("data loss: a leader whose other voters have lost their data steps down, though they answer", () => {
+  const machine = new Machine();
+  machine.lead("b");
+  for (let beat = 0; beat < 100 && machine.raft.role === "leader"; beat++) {
+    for (const id of ["b", "c"]) machine.from(id, ok(1, { success: false, lastIndex: 0 }));
+    machine.after(10);
+  }
+  assert.equal(machine.raft.role, "follower");
+});
+
 test("data loss: the leader ignores a delayed rejection that predates the follower's last acknowledgement", () => {
   const machine = new Machine();
   machine.lead("b");
