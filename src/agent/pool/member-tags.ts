@@ -37,6 +37,12 @@ export const RECONNECT_TIMEOUT_TAG = "rc_tm";
 /** The tag that says that an agent understands gossip's digests. Versions 0.1.0 and 0.2.0 do not. */
 export const DIGEST_TAG = "ft_digest";
 
+/** The tag in which a `-dev` server says where it keeps its log. Versions up to 0.5.0 do not. */
+export const DEV_TAG = "dev";
+
+/** The tags of a server that wants no vote. */
+export const READ_REPLICA_TAGS: Tags = { nonvoter: "1", read_replica: "1" };
+
 /** The tag that carries the node address of a leaf. */
 const ADDRESS_TAG = "addr";
 
@@ -70,7 +76,7 @@ export function memberTags(config: AgentConfig, more: Iterable<[string, string]>
       ["ft_si", "1"],
     );
     if (config.bootstrap || config.dev) tags.push(["bootstrap", "1"]);
-    if (config.readReplica) tags.push(["nonvoter", "1"], ["read_replica", "1"]);
+    if (config.readReplica) tags.push(...Object.entries(READ_REPLICA_TAGS));
     if (config.bootstrapExpect > 0) tags.push(["expect", String(config.bootstrapExpect)]);
   }
   // A leaf has no gossip address, but the catalog still needs one for its node.

@@ -44,3 +44,8 @@ export function replicaReadiness(server: Server, now: () => number): CallServer[
     return onlyIf === "current" ? untilCurrent() : undefined;
   };
 }
+
+/** Client agents of 0.3.0 to 0.5.0 would send all their stale reads to a `-dev` server that has no vote. */
+export const devReadiness: CallServer["ready"] = (onlyIf) => {
+  if (onlyIf !== undefined) throw notFollowing();
+};

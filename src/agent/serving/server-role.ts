@@ -33,6 +33,7 @@ import type { Failover } from "./failover-call.ts";
 import { writeFirstAutopilot } from "./initial-autopilot-settings.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { devFounding, looksForGroup } from "./dev-founding.ts";
+import { DevVote } from "./dev-vote.ts";
 import { GroupForming } from "./group-forming.ts";
 import { failoverOf } from "./prepared-query-failover.ts";
 import { serverSettings } from "./server-settings.ts";
@@ -77,6 +78,8 @@ export class ServerRole implements Role {
   readonly #agent: ServingAgent;
   readonly #logger: Logger;
   readonly #reconciler: MemberReconciler;
+  /** Null without `-dev`, and if a program gives the servers their first configuration. */
+  readonly #devVote: DevVote | null = null;
   /** Servers that left and were pruned, by id. Autopilot must still see that they left, or they keep their votes. */
   readonly #pruned = new Map<string, MemberView>();
 
@@ -136,8 +139,11 @@ export class ServerRole implements Role {
     });
     const parts = [forming, this.#reconciler, this.#leaderNews(), forming.witness, forming.directory, this.downloads];
     for (const part of parts) server.add(part);
-    if (bootstrap === undefined && looksForGroup(config))
-      server.add(devFounding({ ...shared, server, members: () => lan.serverMembers }));
+    if (bootstrap !== undefined || !config.dev) return;
+    const members = (): MemberView[] => lan.serverMembers;
+    const configuration = (): Configuration => server.raft.configuration;
+    server.add((this.#devVote = new DevVote({ config, configuration, members, tagsChanged: () => this.#retag() })));
+    if (looksForGroup(config)) server.add(devFounding({ ...shared, server, members }));
   }
 
   /** The leader, to which this server forwards writes. */
@@ -164,6 +170,8 @@ export class ServerRole implements Role {
 
   async loadTags(): Promise<Tags> {
     await this.forming.load();
+    if (this.#devVote !== null && looksForGroup(this.#agent.config))
+      this.#devVote.abstains = this.forming.cluster.value === "";
     return this.#tags;
   }
 
@@ -206,6 +214,7 @@ export class ServerRole implements Role {
     if (this.server.leading) this.#reconciler.reconcile(member);
     else if (member.id !== this.#agent.config.nodeId) this.forming.seek();
     if (member.server === null) return;
+    this.#devVote?.groupChanged();
     this.forming.directory.memberChanged();
     if (this.server.leading && member.status === "left") this.server.group.left();
   }
@@ -301,7 +310,7 @@ export class ServerRole implements Role {
   }
 
   get #tags(): Tags {
-    const tags = memberTags(this.#agent.config, this.#agent.moreTags);
+    const tags = Object.assign(memberTags(this.#agent.config, this.#agent.moreTags), this.#devVote?.tags);
     if (this.forming.cluster.value !== "") tags[CLUSTER_TAG] = this.forming.cluster.value;
     return tags;
   }

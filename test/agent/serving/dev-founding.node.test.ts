@@ -44,11 +44,16 @@ test("servers that all join each other found one group", (t) => {
   return assertOneGroup(devServers(t, [all, all, all]), [2, 1, 0]);
 });
 
-test("it does not wait for a server that would never found a group", (t) =>
-  assertOneGroup(
-    devServers(t, [[1], [0]], (at) => at === 1),
-    [0, 1],
-  ));
+test("it does not wait for a server that would never found a group, and then gives up its vote", async (t) => {
+  const cluster = devServers(t, [[1], [0]], (at) => at === 1);
+  for (const node of cluster.nodes) await node.start(null);
+  await cluster.advance(40_000);
+  for (const { server } of cluster.nodes)
+    assert.deepEqual(
+      cluster.nodes.map(({ id }) => server.group.servers.find((each) => each.id === id)?.voter),
+      [true, false],
+    );
+});
 
 test("one that finds nobody still answers its first write", async (t) => {
   const cluster = devServers(t, [[1], []]);
