@@ -11,6 +11,7 @@ import { idleSettingWarnings } from "../../src/config/idle-settings.ts";
 import { exposureWarning, cannotJoinAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
 import { FILES, secretSettings } from "../../src/features/setup/init-files.ts";
+import type { HttpRequest } from "../../src/http/request.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
@@ -87,6 +88,8 @@ export interface InstanceOptions {
   backupStore?: StateStore | undefined;
   /** Called before the first port opens. @param advice set if a new agent would never find a leader */
   starting(config: AgentConfig, advice: string | null): void;
+  /** Called before each request to the HTTP and HTTPS ports is handled. */
+  noteRequest?: ((request: HttpRequest) => void) | undefined;
   /** Called when the agent has stopped by itself. The caller must then call `close`. */
   stopped(exitCode: number): void;
 }
@@ -300,6 +303,12 @@ export class AgentInstance {
 
   async #listen(running: RunningAgent, config: AgentConfig): Promise<void> {
     const { httpConfig, limits } = config;
+    const { noteRequest } = this.#options;
+    const noted: RunningAgent["handle"] = (request) => {
+      noteRequest?.(request);
+      return running.handle(request);
+    };
+    const handle = noteRequest === undefined ? running.handle : noted;
     const httpOptions = (at: ListenAddress, name: ListenerName): HttpListenerOptions => ({
       ...(at.type === "tcp"
         ? { address: at.host, port: at.port }
@@ -318,7 +327,7 @@ export class AgentInstance {
           ? `the client's URL for this agent must begin with http://, as in http://${at.host}:${at.port}`
           : `the client's address for this agent must be unix://${at.path}`;
       this.#http.push(
-        await this.#runtime.listenHttp(running.handle, {
+        await this.#runtime.listenHttp(handle, {
           ...httpOptions(at, "http"),
           spokeTls: (from) =>
             running.agent.logs.log("warn", "agent.http", "a client attempted TLS on a plain HTTP port", {
@@ -334,8 +343,7 @@ export class AgentInstance {
     }
     const tls = this.#tls;
     if (tls === undefined) return;
-    for (const at of config.addresses.https)
-      this.#http.push(await tls.listenHttps(running.handle, httpOptions(at, "https")));
+    for (const at of config.addresses.https) this.#http.push(await tls.listenHttps(handle, httpOptions(at, "https")));
     for (const at of config.addresses.dnsTls.filter((each) => each.type === "tcp")) {
       const options = { address: at.host, port: at.port, ...this.#limits("dns_tls") };
       await this.#open("ports.dns_tls", listenDnsTcp(running.dns, options, tls.dnsAcceptor()));

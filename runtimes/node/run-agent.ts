@@ -2,6 +2,7 @@
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
+import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -17,6 +18,7 @@ import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
+import { LateCluster, mayStartAfresh } from "./late-cluster.ts";
 import { isTerminal, print } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
 import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "./workarounds.ts";
@@ -68,14 +70,19 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   let stopHandling: (() => void) | undefined;
   try {
     const tool = selfCommand();
-    instance = new AgentInstance({ ...read, runtime, flags, isAlone, tool, backupStore, starting, stopped: end });
-    const { report } = instance.sink;
+    const warn = (message: string): void =>
+      instance?.sink.report({ type: "log", level: "warn", module: "agent", message });
+    const late = !isAlone && mayStartAfresh(read.config) ? new LateCluster() : null;
+    const noteRequest = late?.noteRequest;
+    const options = { ...read, runtime, flags, isAlone, tool, backupStore, starting, noteRequest, stopped: end };
+    instance = new AgentInstance(options);
     // Watch the memory during startup too. Bun's heap has no limit of its own.
-    const warn = (message: string): void => report({ type: "log", level: "warn", module: "agent", message });
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
     else collectEarly(read.config.server);
     setInterval(residentWatch(warn), HEAP_CHECK_MS).unref();
-    const running = await instance.start(isAlone ? undefined : await devRegistrations(read.config, process.env, warn));
+    const kept = isAlone ? undefined : await devRegistrations(read.config, process.env, warn);
+    const registrations = kept ?? (late === null ? undefined : new MemoryBlobs());
+    let running = await instance.start(registrations);
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
     if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, HEAP_CHECK_MS, read.config.server).unref();
     stopHandling = handleSignals(instance, running, end);
@@ -87,6 +94,13 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
         `cannot notify systemd, which will stop this agent: set Type=exec in the [Service] section of its unit`,
         { error: mute },
       );
+    while ((await Promise.race([ended, late?.appears(running.agent)])) === true) {
+      stopHandling();
+      await instance.close();
+      instance = new AgentInstance(options);
+      running = await instance.start(registrations);
+      stopHandling = handleSignals(instance, running, end);
+    }
     return await ended;
   } catch (error) {
     const why = error instanceof OperationalError ? error.message : (blameRuntime(error) ?? (error as Error).stack);

@@ -1,0 +1,61 @@
+// A `-dev` server that finds nobody at the addresses of `retry_join` founds its own group, and two groups never merge.
+// So if an agent appears there later, and nobody has given this one any data, the command starts it afresh.
+import type { Agent } from "../../src/agent/agent.ts";
+import { looksForGroup } from "../../src/agent/serving/dev-founding.ts";
+import type { AgentConfig } from "../../src/config/agent-config.ts";
+import type { HttpRequest } from "../../src/http/request.ts";
+import { PING_PATH } from "../../src/rpc/ping.ts";
+import { OperationalError } from "../../src/types/error.ts";
+
+const PAUSE_MS = 1000;
+const PING_MS = 2000;
+const READS = new Set(["GET", "HEAD", "OPTIONS"]);
+/** The agent's own services and checks outlast a fresh start. */
+const REGISTRATION = /^\/v1\/agent\/(?:service|check)\/(?:register|deregister|pass|warn|fail|update)\b/;
+
+/** True if a fresh start can only lose what arrives over HTTP, or from other members. */
+export const mayStartAfresh = (config: AgentConfig): boolean =>
+  looksForGroup(config) && config.server && config.dataDir === "" && config.ports.gateway <= 0;
+
+/** Watches the addresses, and the requests that the agent gets. */
+export class LateCluster {
+  #hasData = false;
+
+  /** Call it before each HTTP request is handled. */
+  readonly noteRequest = ({ method, target }: HttpRequest): void => {
+    this.#hasData ||= !READS.has(method) && !REGISTRATION.test(target);
+  };
+
+  /** Resolves with true once the agent should start afresh. Its server then takes no more writes. */
+  async appears(agent: Agent): Promise<boolean> {
+    const { server, log, timers } = agent;
+    // Those that answer from the start have had their chance, so one that refuses this agent causes no loop.
+    const known = await answering(agent);
+    for (;;) {
+      await timers.sleep(PAUSE_MS);
+      const address = (await answering(agent)).find((each) => !known.includes(each));
+      if (agent.lan.size > 1 || agent.members(true).length > 1) return false;
+      if (address === undefined || server.isVirgin) continue;
+      if (this.#hasData) {
+        const advice = 'To join a cluster there, save its data, for example with "kv export", and restart it';
+        log.warn(`an agent now answers at retry_join, but this -dev server has taken writes. ${advice}`, { address });
+        return false;
+      }
+      log.info("an agent now answers at retry_join, so this -dev server starts afresh to join it", { address });
+      server.stop();
+      return true;
+    }
+  }
+}
+
+/** It pings and does not join, because its group would add the empty servers that it met. */
+async function answering({ config, lan, network }: Agent): Promise<string[]> {
+  const { found = [] } = (await lan.gossip?.addresses.resolveKnown(config.retryJoin.addresses)) ?? {};
+  const answers = (address: string): Promise<boolean> =>
+    network.memberClient.call({ id: "", address }, PING_PATH, new Uint8Array(0), PING_MS).then(
+      () => true,
+      (error: unknown) => error instanceof OperationalError && error.isAnswer,
+    );
+  const results = await Promise.all(found.map(answers));
+  return found.filter((_, at) => results[at]);
+}

@@ -1,0 +1,63 @@
+// `-dev -retry-join` starts before the agent that it is to join, as in a Compose file.
+import assert from "node:assert/strict";
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { eventually } from "../../support/eventually.ts";
+import { freePorts } from "../../support/ports.ts";
+import {
+  type AgentProcess,
+  type RuntimeName,
+  RUNTIMES,
+  startAgentProcess,
+  toolCommand,
+} from "../../system/conformance/agent-process.ts";
+
+const get = (agent: AgentProcess, path: string): Promise<string> =>
+  fetch(`${agent.base}/v1/${path}`).then(
+    (response) => response.text(),
+    () => "",
+  );
+
+async function put(agent: AgentProcess, path: string, body: string): Promise<void> {
+  assert.equal((await fetch(`${agent.base}/v1/${path}`, { method: "PUT", body })).status, 200);
+}
+
+/** The early agent has founded its own group when this returns. */
+async function early(t: TestContext, runtime: RuntimeName) {
+  const found = await freePorts(5);
+  const names = ["http", "dns", "server", "serf-lan", "serf-wan"];
+  const ports = Object.fromEntries(names.map((name, at) => [name, found[at]!]));
+  const args = [`-retry-join=127.0.0.1:${ports["serf-lan"]}`];
+  const dev = await startAgentProcess(toolCommand(runtime), { node: "early", args });
+  t.after(() => dev.stop());
+  const startTarget = async (): Promise<AgentProcess> => {
+    const after = { dir: mkdtempSync(join(tmpdir(), "proconsul-agent-")), ports };
+    const durable = { role: "client", args: ["-server", "-bootstrap-expect=1"] } as const;
+    const target = await startAgentProcess(toolCommand("node"), { node: "late", after, ...durable });
+    t.after(() => target.stop());
+    return target;
+  };
+  return { dev, startTarget };
+}
+
+for (const runtime of RUNTIMES)
+  test(`on ${runtime}, it joins the late server with its services, and that server outlives it`, async (t) => {
+    const { dev, startTarget } = await early(t, runtime);
+    await put(dev, "agent/service/register", '{"Name":"web"}');
+    const target = await startTarget();
+    await put(target, "kv/a", "late");
+    await eventually("it has the server's key", async () => (await get(dev, "kv/a?raw")) === "late");
+    await eventually("its service is there", async () => (await get(target, "catalog/service/web")).includes("early"));
+    await dev.kill!();
+    await put(target, "kv/b", "1");
+  });
+
+test("one that has taken a write keeps it, and says why it stays apart", async (t) => {
+  const { dev, startTarget } = await early(t, "node");
+  await put(dev, "kv/a", "early");
+  await startTarget();
+  await eventually("it says so", () => dev.log().includes("this -dev server has taken writes"));
+  assert.equal(await get(dev, "kv/a?raw"), "early");
+});
