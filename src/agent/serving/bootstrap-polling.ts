@@ -50,6 +50,7 @@ export interface BootstrapDirectoryOptions {
   readonly address: string;
   /** The least number of servers in the first configuration. With 0, the other servers' values count. */
   readonly expect: number;
+  readonly isDev?: boolean;
   /** The other servers of the pool. */
   peers(): readonly Peer[];
   log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
@@ -71,6 +72,8 @@ export class BootstrapDirectory {
   #changing = false;
   /** The servers that did not answer in the last round. */
   #silent: readonly Peer[] = [];
+  /** The ids of those that answered this server's latest call. */
+  readonly #reached = new Set<string>();
   #waitingTimer: Timer | null = null;
   #saidWaiting = "";
   #saidLost = false;
@@ -127,14 +130,17 @@ export class BootstrapDirectory {
     const asked = peers();
     const ids = new Set(asked.map(({ id }) => id));
     for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
+    for (const id of this.#reached) if (!ids.has(id)) this.#reached.delete(id);
     const levels = new Map<string, SpokenLevels>();
     const ask = async (peer: Peer): Promise<void> => {
       try {
         const answer = unwrapped(decode(await client.call(peer, HELLO_PATH, hello, TIMEOUT_MS)));
         this.#note(answer);
         levels.set(answer.member.id, spokenLevels(answer.levels));
+        this.#reached.add(answer.member.id);
       } catch (error) {
         // The next round tries again.
+        this.#reached.delete(peer.id);
         this.#unanswered(peer, error);
       }
     };
@@ -170,6 +176,7 @@ export class BootstrapDirectory {
       configuration: raft.configuration,
       first: raft.configurationIndex === 1 ? raft.configuration : founders.first,
       knows: founders.pledge.map(({ id }) => id).sort(),
+      ...(state === "empty" && { reached: [...this.#reached] }),
       cluster: this.#options.cluster.value,
       levels: this.#options.level.own,
     };
@@ -194,16 +201,18 @@ export class BootstrapDirectory {
       pledge: this.#options.founders.pledge,
       candidates: empty
         .filter((hello) => !isOutdated(hello))
-        .map(({ member: { id, name }, address, expect, ownExpect, knows }) => ({
+        .map(({ member: { id, name }, address, expect, ownExpect, knows, reached }) => ({
           id,
           name,
           address,
           expect: ownExpect ?? expect,
           pledged: knows,
+          reached,
         })),
       started: all.filter(({ state }) => state !== "empty").map(({ member }) => member.name),
       silent: this.#silent.filter((peer) => peer.isReadReplica !== true).map(({ address }) => address),
       outdated: empty.filter(isOutdated).map(({ member }) => member.name),
+      isDev: this.#options.isDev === true && isReadReplica(own.member),
     };
   }
 

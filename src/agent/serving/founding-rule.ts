@@ -16,6 +16,8 @@ export interface Candidate extends Founder {
   readonly expect: number;
   /** The sorted ids in its pledge. */
   readonly pledged: readonly string[];
+  /** The ids of the servers that answer its calls. Versions up to 0.5.0 do not say. */
+  readonly reached?: readonly string[] | undefined;
 }
 
 /** What an empty server knows after a round of polling. */
@@ -30,6 +32,8 @@ export interface Prospect {
   readonly silent: readonly string[];
   /** The names of empty servers that cannot found a group, because they are old and have no `bootstrap_expect`. */
   readonly outdated: readonly string[];
+  /** This server runs with `-dev`, and founds a group of its own if it finds none. */
+  readonly isDev?: boolean;
 }
 
 const has = (servers: readonly Founder[], id: string): boolean => servers.some((each) => each.id === id);
@@ -43,10 +47,21 @@ function enough(candidates: readonly Candidate[]): readonly Candidate[] {
   return content.some(({ expect }) => expect > 1) ? content : [];
 }
 
+/**
+ * The candidates that this server can call, and the given one cannot. That one makes no pledge until it can, so a
+ * pledge that named it would be stuck.
+ */
+function unreachedBy({ id, pledged, reached }: Candidate, { ownId, candidates }: Prospect): Candidate[] {
+  if (reached === undefined || pledged.length > 0) return [];
+  const callable = [ownId, ...(candidates.find((each) => each.id === ownId)?.reached ?? [])];
+  return candidates.filter((other) => other.id !== id && callable.includes(other.id) && !reached.includes(other.id));
+}
+
 /** Returns the pledge to make now, or null if the present one stands. */
-export function nextPledge({ ownId, pledge, candidates, started, silent }: Prospect): Founder[] | null {
+export function nextPledge(prospect: Prospect): Founder[] | null {
+  const { ownId, pledge, candidates, started, silent } = prospect;
   if (started.length > 0 || silent.length > 0) return null;
-  const chosen = enough(candidates);
+  const chosen = enough(candidates.filter((each) => unreachedBy(each, prospect).length === 0));
   if (!has(chosen, ownId)) return null;
   // A name with a new id has a new data directory, so whatever the old id began is gone.
   const absent = pledge.filter(({ id, name }) => !chosen.some((each) => each.id === id || each.name === name));
@@ -66,13 +81,15 @@ export function agreedFounders(prospect: Prospect): Candidate[] | null {
   return started.length === 0 && has(agreed, ownId) && agreed.length === pledge.length ? agreed : null;
 }
 
-/** Says what an empty server waits for. */
+/** Says what an empty server waits for, or "" if it is about to take the next step. */
 export function whyWaiting(prospect: Prospect): string {
   const { ownId, pledge, candidates, started, silent, outdated } = prospect;
   if (started.length > 0) return `waiting for the leader of the existing cluster (${list(started)}) to add this server`;
+  if (prospect.isDev === true) return "";
   if (!has(candidates, ownId)) return "waiting for other servers to form a cluster, since this one is a read replica";
   if (silent.length > 0)
     return `waiting for an answer from ${list(silent)}, which may belong to a cluster: check that the server port can be reached`;
+  if (nextPledge(prospect) !== null || agreedFounders(prospect) !== null) return "";
   const absent = pledge.filter(({ id }) => !has(candidates, id));
   if (absent.length > 0)
     return (
@@ -83,6 +100,11 @@ export function whyWaiting(prospect: Prospect): string {
     const agreed = agreeing(prospect);
     const others = pledge.filter(({ id }) => !has(agreed, id));
     return `waiting for ${namesOf(others)} to agree on a cluster of ${namesOf(pledge)}: see their logs`;
+  }
+  for (const each of candidates) {
+    const unreached = unreachedBy(each, prospect);
+    if (unreached.length > 0)
+      return `waiting for ${each.name}, whose calls do not reach ${namesOf(unreached)}: let it reach their server ports, or start another server`;
   }
   const expecting = candidates.filter(({ expect }) => expect > 1);
   if (expecting.length === 0)

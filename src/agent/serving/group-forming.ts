@@ -62,7 +62,8 @@ export class GroupForming implements ServerPart {
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
       expect: config.readReplica ? 0 : config.bootstrapExpect,
-      peers: () => this.#peers,
+      isDev: config.dev,
+      peers: () => this.peers,
     });
     this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });
     this.#seeker = new ServerSeeker({

@@ -20,6 +20,8 @@ export interface Hello {
   configuration: Configuration;
   /** The sorted ids in its pledge. Versions up to 0.4.0 send the empty servers that they see at the moment. */
   knows: readonly string[];
+  /** From an empty server: the ids of the servers that answer its calls. Versions up to 0.5.0 do not send it. */
+  reached?: readonly string[];
   /** Its cluster id; "" if unknown. */
   cluster: string;
   /** `SpokenLevels`. Version 0.1.0 does not send it. */
@@ -41,7 +43,10 @@ export const isReadReplica = ({ server }: Member): boolean => server?.meta["read
 /** Validates a received `Hello`. */
 export function isHello(hello: unknown): hello is Hello {
   if (typeof hello !== "object" || hello === null) return false;
-  const { member, address, state, configuration, knows, cluster, ownExpect, first } = hello as Record<string, unknown>;
+  const { member, address, state, configuration, knows, cluster, ownExpect, first, reached } = hello as Record<
+    string,
+    unknown
+  >;
   const isKnown = state === "empty" || state === "begun" || state === "working";
   // An empty server sends an empty configuration, which `isConfiguration` rejects.
   const { servers } = (configuration ?? {}) as { servers?: unknown };
@@ -54,10 +59,12 @@ export function isHello(hello: unknown): hello is Hello {
     (isEmpty || isConfiguration(configuration)) &&
     (ownExpect === undefined || Number.isInteger(ownExpect)) &&
     (first === undefined || first === null || isConfiguration(first)) &&
-    Array.isArray(knows) &&
-    knows.every((id) => typeof id === "string")
+    (reached === undefined || isIdList(reached)) &&
+    isIdList(knows)
   );
 }
+
+const isIdList = (ids: unknown): boolean => Array.isArray(ids) && ids.every((id) => typeof id === "string");
 
 function isMember(member: unknown): member is Member {
   if (typeof member !== "object" || member === null) return false;

@@ -1,6 +1,7 @@
 // Servers with any mix of `bootstrap_expect` form one cluster, or say what they wait for.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { whyWaiting } from "../../../src/agent/serving/founding-rule.ts";
 import { createAgent } from "../../../src/index.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
@@ -132,4 +133,29 @@ test("a server that went away before there were enough is not waited for", async
   await cluster.nodes[0]!.crash();
   await start(cluster.nodes.slice(2));
   await untilOne(cluster, cluster.nodes.slice(1));
+});
+
+test("a server that answers but cannot call the others is named, and its replacement founds the cluster", async (t) => {
+  const cluster = machines(t, "3 3 3 3");
+  const [one, two, mute, spare] = cluster.nodes as [Node, Node, Node, Node];
+  const carry = cluster.carry.bind(cluster);
+  cluster.carry = (from, to, ...rest) =>
+    carry(from, from === mute && to.endsWith(":8300") ? "10.9.9.9:1" : to, ...rest);
+  await start([one, two, mute]);
+  await cluster.advance(20_000);
+  assert.deepEqual(said(one, /^waiting for/), [
+    "waiting for s3, whose calls do not reach s1, s2: let it reach their server ports, or start another server",
+  ]);
+  await mute.crash();
+  await start([spare]);
+  await untilOne(cluster, [one, two, spare]);
+});
+
+test("a server that is about to pledge or to bootstrap names no reason to wait", () => {
+  const founders = ["a", "b", "c"].map((id) => ({ id, name: id }));
+  for (const pledge of [[], founders]) {
+    const pledged = pledge.map(({ id }) => id);
+    const candidates = founders.map((each) => ({ ...each, address: each.id, expect: 3, pledged }));
+    assert.equal(whyWaiting({ ownId: "a", pledge, candidates, started: [], silent: [], outdated: [] }), "");
+  }
 });
