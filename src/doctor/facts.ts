@@ -3,6 +3,7 @@ import { type Meaning, means } from "../types/error-phrases.ts";
 import type { Exposure } from "../util/describe-exposure.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import type { BrokenLink, RefusedCluster } from "../types/broken-link.ts";
+import type { EmptiedVoters } from "../types/emptied-voters.ts";
 import type { RouteHealth } from "../types/route-health.ts";
 import type { QuotaReport } from "../types/usage.ts";
 import type { XdsUnobeyedLists } from "../types/xds.ts";
@@ -217,6 +218,8 @@ export interface AgentFacts {
   ChecksTokens?: boolean;
   /** Set on a voter that has lost its log and kept its ID. */
   LostLog?: boolean;
+  /** From a server without a leader. Agents before 0.6.0 do not say. */
+  Emptied?: EmptiedVoters;
   /** `acl.enable_token_persistence`. Older agents do not say. */
   KeepsTokens?: boolean;
   /** The folder of init.hcl, if there is one. */

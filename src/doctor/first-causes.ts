@@ -1,4 +1,5 @@
 // Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
+import { describeEmptied, type EmptiedVoters, endsQuorum } from "../types/emptied-voters.ts";
 import type { Meaning } from "../types/error-phrases.ts";
 import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
@@ -72,6 +73,11 @@ export function firstCauses(facts: Facts): Cause[] {
     // If no server accepts this agent, the fault is likely to be here.
     return servers.length === 0 ? [] : [causeOf(fault, servers, agent, isLost && withFault("").length === 0)];
   });
+  const { Emptied } = agent;
+  // An empty server does not know who votes.
+  const downVoters = down.filter(({ Voter }) => Voter || Voters === 0);
+  if (Emptied !== undefined && 2 * (Emptied.Names.length + downVoters.length) >= Emptied.Voters)
+    return [...causes, emptiedQuorum(agent, Emptied, downVoters), ...(agent.LostLog === true ? [lostLog(agent)] : [])];
   if (agent.LostLog === true) causes.push(lostLog(agent));
   const lacksQuorum = Voters > 0 && 2 * down.filter(({ Voter }) => Voter).length >= Voters;
   return isLost && (causes.length === 0 || lacksQuorum) ? [...causes, quorum(agent, down)] : causes;
@@ -189,6 +195,20 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
   return 2 * down.filter(({ Voter }) => Voter).length >= Voters && Voters > 0
     ? { ...cause, Otherwise: recovery(agent) }
     : cause;
+}
+
+function emptiedQuorum(agent: AgentFacts, emptied: EmptiedVoters, down: readonly ServerProbe[]): Cause {
+  const Problem = `${agent.Node} reaches no leader. ${describeEmptied(emptied)}.`;
+  const isHere = emptied.Survivors.includes(agent.Node);
+  const steps = recovery(isHere ? agent : null);
+  const where = `Run this on ${isHere ? agent.Node : emptied.Survivors[0]}. The empty servers then join as new ones.`;
+  const Otherwise = { ...steps, Remedy: `${steps.Remedy} ${where}` };
+  if (endsQuorum(emptied))
+    return {
+      ...critical("quorum", Problem, `If ${some(emptied.Names)} can get their disks back, nothing is lost.`),
+      Otherwise,
+    };
+  return { ...critical("quorum", Problem, `Nothing is lost if ${names(down)} can run again.`, START), Otherwise };
 }
 
 function recovery(agent: AgentFacts | null): NonNullable<Finding["Otherwise"]> {

@@ -5,7 +5,7 @@ import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
 import type { Gate } from "../rpc/acl-gate.ts";
-import type { PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
+import type { Peer, PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
 import type { KVRuleInput } from "../types/records.ts";
 import type { Meter } from "../util/metric-instruments.ts";
 import type { Remote } from "./federation/datacenter-link.ts";
@@ -56,6 +56,10 @@ export interface ServerOptions extends ServerSettings {
   replicationToken(to?: string): Asker;
   /** The member of the LAN pool that has a server's id, or null. */
   member(id: string): ServerMember | null;
+  /** The other live servers of the LAN pool, whether the group has them or not. */
+  others?(): readonly Peer[];
+  /** Why no leader can be elected, if the other servers' replies show that. Otherwise "". */
+  whyLeaderless?(): string;
   /** Where the server's metrics go. */
   meter: Meter;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;

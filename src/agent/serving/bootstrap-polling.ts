@@ -13,9 +13,11 @@ import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
+import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";
 import { OperationalError } from "../../types/error.ts";
 import { BUILD, LEVELS } from "../../version.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
+import { emptiedVoters } from "./emptied-voters.ts";
 import { agreedFounders, nextPledge, type Prospect, whyWaiting } from "./founding-rule.ts";
 import type { Founders } from "./founding-servers.ts";
 import { type GroupLevel, spokenLevels, type SpokenLevels } from "./group-level.ts";
@@ -77,6 +79,7 @@ export class BootstrapDirectory {
   #waitingTimer: Timer | null = null;
   #saidWaiting = "";
   #saidLost = false;
+  #saidEmptied = "";
   #saidOutdated = false;
 
   constructor(options: BootstrapDirectoryOptions) {
@@ -148,6 +151,7 @@ export class BootstrapDirectory {
     await Promise.all(asked.map(ask));
     this.#silent = asked.filter(({ id }) => !levels.has(id));
     await this.#found();
+    this.#sayIfEmptied();
     this.#isAsking = false;
     // A lone server needs no timer: `memberChanged` restarts polling.
     if (this.#stopped || peers().length === 0) return;
@@ -238,8 +242,8 @@ export class BootstrapDirectory {
     if (!server.isVirgin) return;
     this.#waitingTimer = timers.after(WAITING_MS, () => {
       if (!server.isVirgin || this.#saidLost) return;
-      const why = whyWaiting(this.#prospect());
-      if (why !== this.#saidWaiting) log("info", why);
+      const why = this.#saidEmptied === "" ? whyWaiting(this.#prospect()) : "";
+      if (why !== "" && why !== this.#saidWaiting) log("info", why);
       this.#saidWaiting = why;
       this.#explainLater();
     });
@@ -280,6 +284,18 @@ export class BootstrapDirectory {
       `the servers of this datacenter use format version ${group}, and version ${BUILD} supports only up to ${LEVELS.max}: upgrade this server`,
       { said_by: address },
     );
+  }
+
+  /** The voters that have returned without their data. Null if there is none, or if this server knows a leader. */
+  get emptied(): EmptiedVoters | null {
+    if (this.#stopped || this.#options.server.leader !== null) return null;
+    return emptiedVoters([this.#description(), ...this.#hellos.filter(({ member }) => this.#reached.has(member.id))]);
+  }
+
+  #sayIfEmptied(): void {
+    const advice = emptiedAdvice(this.emptied);
+    if (advice !== "" && advice !== this.#saidEmptied) this.#options.log("error", advice);
+    this.#saidEmptied = advice;
   }
 
   /** True while the group counts on a log that this server no longer has. */

@@ -161,7 +161,7 @@ export class GroupForming implements ServerPart {
     const giveUp = this.#level.ask(need);
     try {
       // Without a live server to ask, there is no round of polling.
-      if (server.alone || this.#peers.length === 0) await this.#level.heard(new Map());
+      if (server.alone || this.peers.length === 0) await this.#level.heard(new Map());
       for (let round = 0; server.state.level < level; round++) {
         if (!server.leading) throw notLeader();
         const held = this.#whyHeld(need, earlierHold);
@@ -221,7 +221,7 @@ export class GroupForming implements ServerPart {
   }
 
   /** The other servers of the pool that can be called. */
-  get #peers(): Peer[] {
+  get peers(): Peer[] {
     const { lan, config } = this.#options;
     return serversOf(lan.serverMembers, config.datacenter).filter(({ id }) => id !== config.nodeId);
   }
@@ -229,7 +229,7 @@ export class GroupForming implements ServerPart {
   /** True if this server leads, or the leader is a member of the pool. */
   get #isWithLeader(): boolean {
     const { leading, leaderPeer } = this.#options.server;
-    return leading || (leaderPeer !== null && this.#peers.some(({ id }) => id === leaderPeer.id));
+    return leading || (leaderPeer !== null && this.peers.some(({ id }) => id === leaderPeer.id));
   }
 
   /** The hosts of the group's servers. They usually all use the same gossip port. */

@@ -13,6 +13,7 @@ import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
 import { discardStagedSnapshots } from "../../server/snapshots/staged-snapshot.ts";
+import { emptiedAdvice } from "../../types/emptied-voters.ts";
 import type { AccessReport, Restored, RestoreOptions } from "../../types/restore-access.ts";
 import { AccessRewrite, previewAccess } from "../../server/acl/rewrite-restored-access.ts";
 import type { UserMap } from "../../types/records.ts";
@@ -113,6 +114,8 @@ export class ServerRole implements Role {
       address: (id) => this.forming.directory.addressOf(id),
       replicationToken: (to) => this.replicationToken(to),
       member: (id) => this.#serverMember(id),
+      others: () => this.forming.peers,
+      whyLeaderless: () => emptiedAdvice(this.forming.directory.emptied),
     }));
     const forming = (this.forming = new GroupForming({
       ...shared,
@@ -321,7 +324,6 @@ export class ServerRole implements Role {
     Promise.all([this.#agent.lan.pool.setTags(tags), this.wan.setTags(tags)]).catch(() => {});
   }
 
-  /** The pool member for a server of the Raft group. */
   #notePruned(event: MemberEventKind, view: MemberView): void {
     const id = view.tags.id ?? "";
     this.#pruned.delete(id);
@@ -331,6 +333,7 @@ export class ServerRole implements Role {
     for (const each of this.#pruned.keys()) if (!inGroup.has(each)) this.#pruned.delete(each);
   }
 
+  /** The pool member for a server of the Raft group. */
   #serverMember(id: string): ServerMember | null {
     const { lan, config } = this.#agent;
     const isOwn = id === lan.pool.self.tags.id;

@@ -13,6 +13,7 @@ import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { formerSelf, changedNodeIdAdvice } from "../consensus/changed-node-id.ts";
 import type { Consensus } from "../consensus/consensus.ts";
+import type { ServerOptions } from "../server-options.ts";
 import { parsePeers, PEERS_FILE, PEERS_INFO, PEERS_INFO_FILE } from "./peers-file.ts";
 import { newestOf, planRecovery, type RecoveryPlan, type RecoveryStatus } from "./recovery-plan.ts";
 
@@ -52,7 +53,7 @@ type Order =
   | { type: "dropped"; at: string };
 
 /** What `Recovery` needs from the server. */
-export interface RecoveryHost {
+export interface RecoveryHost extends Pick<ServerOptions, "others" | "whyLeaderless"> {
   readonly platform: Pick<Platform, "blobs" | "raftFiles" | "now" | "wall" | "alarmAt">;
   readonly timers: Timers;
   readonly client: PeerClient;
@@ -120,7 +121,7 @@ export class Recovery {
       if (raft.lastIndex === 0)
         throw new OperationalError(
           "invalid-request",
-          `raft/${PEERS_FILE}: this server holds no log, so there is nothing to recover. Delete the file: it joins as a new server`,
+          `raft/${PEERS_FILE}: this server holds no log, so it cannot recover the group. Delete the file, and recover on a server that has its data. This one then joins as a new server`,
         );
       const voters = peers.filter(({ voter }) => voter);
       if (voters.length === 1 && voters[0]!.id === id) void this.#try(() => this.#leadBy(peers, raft.term));
@@ -138,14 +139,18 @@ export class Recovery {
         former: former.id,
       });
       this.#host.consensus().recover({ servers: [{ id, address, voter: true }] }, server.raft.term);
-    } else if (this.advice !== "")
+    } else if (this.#idAdvice !== "")
       timers.after(STRANGER_MS, () => {
-        if (!this.#stopped && this.advice !== "") log("error", this.advice);
+        if (!this.#stopped && this.#idAdvice !== "") log("error", this.#idAdvice);
       });
   }
 
   /** Why no leader can be elected and how to fix it. "" if there is a leader or the cause is unknown. */
   get advice(): string {
+    return this.#idAdvice || (this.#host.whyLeaderless?.() ?? "");
+  }
+
+  get #idAdvice(): string {
     const { id, server } = this.#host;
     return server.raft.leader === null ? changedNodeIdAdvice(server.raft, id) : "";
   }
@@ -177,8 +182,9 @@ export class Recovery {
     const asked = new Set<string>();
     const own = this.#status();
     known.set(own.id, own);
-    // A reply may list servers that this one does not know.
-    for (let servers = own.servers; servers.length > 0;) {
+    // A server without a log knows only the pool. A reply may list servers that this one does not know.
+    const first = own.lastIndex === 0 ? (this.#host.others?.() ?? []) : own.servers;
+    for (let servers: readonly Peer[] = first; servers.length > 0;) {
       const more = servers.filter(({ id }) => !known.has(id) && !asked.has(id) && !this.isDropped(id));
       for (const { id } of more) asked.add(id);
       const found = await this.#ask(more);
@@ -436,7 +442,7 @@ export class Recovery {
     };
   }
 
-  async #ask(servers: readonly Server[]): Promise<RecoveryStatus[]> {
+  async #ask(servers: readonly Peer[]): Promise<RecoveryStatus[]> {
     const asked = servers.map(async ({ id, address }) => {
       const at = this.#peers === null ? (this.#host.addressOf(id) ?? address) : address;
       const answer = await this.#send({ id, address: at }, { type: "status" }).catch(() => null);

@@ -103,7 +103,8 @@ function refusalOf(
   quorum: number,
   voters: number,
 ): string {
-  if (lead === null) return "no server that answers holds a log: there is nothing to recover";
+  if (lead === null)
+    return "no server that answers holds a log: start one that still has its data, or else restore a backup";
   const led = statuses.find(({ leader }) => leader !== null);
   if (led !== undefined)
     return `the group has a leader, according to ${led.name || led.id}: remove dead servers with "operator raft remove-peer"`;

@@ -146,6 +146,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const resident = host?.resident?.();
     const disk = usage?.disk;
     const LostDatacenters = lostDatacenters(agent);
+    const Emptied = config.server ? agent.serverRole.forming.directory.emptied : null;
     const LockOut = followers.get(agent)?.facts();
     // A Worker's settings are not its owner's words.
     const idle = isWorker ? [] : idleSettingWarnings(config);
@@ -180,6 +181,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       ...(Workers.length > 0 && { Workers }),
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
       ...(config.server && agent.serverRole.forming.directory.hasLostLog && { LostLog: true }),
+      ...(Emptied && { Emptied }),
       KeepsTokens: config.acl.enableTokenPersistence,
       ...(config.tls.isManaged &&
         caFile.endsWith(`/${CA_FILE}`) && { ConfigDir: caFile.slice(0, -CA_FILE.length - 1) }),
