@@ -1,8 +1,8 @@
 // Counts what a simulated day uses on Cloudflare: a quiet production, a small one and one of ten times its size, and
-// then single operations and expiring keys. The Worker runs in workerd on a virtual clock, so the rows are SQLite's own counts
-// (test/system/cloudflare-limits). docs/operating/cloudflare-costs.md is made from these counts.
+// then single operations, idle watchers and expiring keys. The Worker runs in workerd on a virtual clock, so the rows
+// are SQLite's own counts (test/system/cloudflare-limits). docs/operating/cloudflare-costs.md is made from these counts.
 //
-//   node bench/cloudflare-day.ts [--hours 24] [--only small,operations,expiring] [--version fbef0ca0] [--evicted]
+//   node bench/cloudflare-day.ts [--hours 24] [--only small,operations,watchers,expiring] [--version fbef0ca0] [--evicted]
 //
 // With fewer hours, the day's work is cut down in proportion, and the counts are scaled up to a day. With
 // --evicted, the object loses its memory whenever it is idle, instead of after ten seconds.
@@ -66,6 +66,17 @@ console.table(table);
 if (isWanted("operations")) {
   console.log("One operation, after the object has slept:");
   console.table(await runStage(code, { ...options, variables: {} }, "operationCosts", null));
+}
+if (isWanted("watchers")) {
+  const costs: Record<string, object> = {};
+  for (const by of ["stream", "blocking query"] as const) {
+    for (const hasCheck of [false, true]) {
+      const name = `${by}, ${hasCheck ? "with a check every 10 s" : "without checks"}`;
+      costs[name] = await runStage(code, { ...options, variables: {} }, "idleWatcher", { by, hasCheck });
+    }
+  }
+  console.log("What one idle watcher adds to a day:");
+  console.table(costs);
 }
 if (isWanted("expiring") && values.version === undefined) {
   const costs: Record<string, object> = {};

@@ -1,6 +1,7 @@
 // The Worker that runs a scenario on a stage. run-stage.ts starts it, and posts the scenario's name and input.
 import type { ObjectSocket, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
 import { playSteps } from "./check-steps.ts";
+import { idleWatcher } from "./idle-watcher.ts";
 import { operationCosts } from "./operation-costs.ts";
 import { productionDay } from "./production-day.ts";
 import { playScript } from "./script.ts";
@@ -11,6 +12,7 @@ export { connect } from "./scope.ts";
 
 /** The scenarios, by name. */
 export interface Scenarios {
+  idleWatcher: typeof idleWatcher;
   operationCosts: typeof operationCosts;
   playScript: typeof playScript;
   playSteps: typeof playSteps;
@@ -18,7 +20,7 @@ export interface Scenarios {
   productionDay: typeof productionDay;
 }
 
-const SCENARIOS: Scenarios = { operationCosts, playScript, playSteps, playTimeline, productionDay };
+const SCENARIOS: Scenarios = { idleWatcher, operationCosts, playScript, playSteps, playTimeline, productionDay };
 
 /** Returns the class of the object that holds a stage. */
 export function stageFor(product: Product): new (state: ObjectState) => object {
