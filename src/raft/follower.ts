@@ -97,6 +97,9 @@ function confirm(core: RaftCore, to: string, message: AppendEntries, index: numb
 }
 
 function refuse(core: RaftCore, to: string, message: AppendEntries): void {
+  // The hint is the last index at which the two logs can still agree. Terms never decrease along a log, so the leader
+  // has no term above `prevTerm` up to `prevIndex`, and none of our entries with a higher term can match. So it is safe
+  // to skip them all. The leader applies the same rule to its own log with `hintTerm`, and probes there.
   const hintIndex = core.log.lastNotAbove(message.prevIndex, message.prevTerm);
   core.reply(to, {
     type: "append-response",
