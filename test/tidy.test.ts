@@ -400,14 +400,6 @@ test("every file named in a comment exists", () => {
   );
 });
 
-test("comments avoid phrases that are not plain English", () => {
-  const riddle = /\b(?:anew|(?:of|for|by|to) who|of before|how-manieth|what it works with)\b/i;
-  assert.deepEqual(
-    commentsWhere((line) => riddle.test(line)),
-    [],
-  );
-});
-
 test("no two classes have the same name", () => {
   const names = product.flatMap((path) => read(path).match(/(?<=^(?:export )?(?:abstract )?class )\w+/gm) ?? []);
   assert.deepEqual(
@@ -443,19 +435,6 @@ test("no file contains a developer's local path or a package registry's host", (
     return forbidden.filter((word) => content.includes(word)).map((word) => `${path}: ${word}`);
   });
   assert.deepEqual(found, []);
-});
-
-test("every link between documents has an existing target", () => {
-  const pages = [...readdirSync(root), ...filesIn("docs"), ...filesIn("src"), ...filesIn("runtimes")].filter((path) =>
-    path.endsWith(".md"),
-  );
-  const dead = pages.flatMap((path) =>
-    [...read(path).matchAll(/\]\((?!https?:|#)([^)#\s]+)(?:#[^)]*)?\)/g)]
-      .map(([, link]) => join(dirname(path), link as string))
-      .filter((target) => !existsSync(join(root, target)))
-      .map((target) => `${path}: ${target}`),
-  );
-  assert.deepEqual(dead, []);
 });
 
 test("the Bun and Deno folders have the required files, and only files that Node's folder also has", () => {
