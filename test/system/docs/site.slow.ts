@@ -83,6 +83,8 @@ describe("the manual's site", () => {
       for (const [query, wanted] of [
         ["How do I rotate the gossip keys?", "docs/operating/encryption.md"],
         ["max_format_version", "docs/operating/upgrading.md"],
+        ["how do I change the port", "docs/operating/network.md"],
+        ["bind: address already in use", "docs/operating/network.md"],
         ["kuberntes", "docs/containers.md"],
         ["moved from Consul", "docs/operating/moving-from-consul.md"],
       ]) {
