@@ -15,6 +15,9 @@ export function commandsPage(): string {
   return page(
     "Commands",
     "Put options before arguments. Run any command with `-h` for details and examples.",
+    "A command whose output pipe closes finishes its work and keeps its exit code, so `kv import … | head -1` imports every key. " +
+      "Only `monitor`, `kv get` and `kv export` stop early, with exit code 0. If writing to standard output fails for another " +
+      "reason, such as a full disk, the command reports that when it finishes, and exits with an error.",
     table(
       ["command", "purpose"],
       topLevel.map(({ name, synopsis }) => [`[${code(name)}](#${name})`, plain(synopsis)]),
