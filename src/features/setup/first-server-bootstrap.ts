@@ -2,7 +2,7 @@
 // file that is then deleted, so a server that loses its log cannot found a second datacenter.
 import { ACL_LEVEL } from "../../acl/rights.ts";
 import type { Agent } from "../../agent/agent.ts";
-import { serverAddress } from "../../agent/pool/member-address.ts";
+import { groupOfOne } from "../../agent/serving/dev-founding.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { text } from "../../util/bytes.ts";
 import { registrationAccess } from "./adopt/registration-token.ts";
@@ -49,7 +49,7 @@ export async function founding(agent: Agent): Promise<ServerPart> {
     });
   };
   return {
-    started: () => server.bootstrap({ servers: [{ id: config.nodeId, address: serverAddress(config), voter: true }] }),
+    started: () => server.bootstrap(groupOfOne(config)),
     led: step,
     commandDone: step,
   };

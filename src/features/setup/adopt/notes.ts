@@ -1,5 +1,6 @@
 // Tells the operator of an adopted server what stops working without their help.
 import { blobName } from "../../../agent/local/persistence.ts";
+import { parseMemory } from "../../../agent/pool/saved-members.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { some } from "../../../doctor/finding.ts";
@@ -21,8 +22,8 @@ export async function adoptionNotes(
   const hasMoved = store.nodeNamed(node)?.Address !== advertiseAddress;
   const moved = services.filter(({ Address }) => hasMoved && Address === "");
   const agents = poolNodes(datacenter, store, [node]);
-  const wanMembers = text((await blobs.read("serf/remote.snapshot")) ?? new Uint8Array());
-  const others = Array.from(wanMembers.matchAll(/^alive: \S+\.(\S+) /gm), ([, name = ""]) => name);
+  const wan = parseMemory(text((await blobs.read("serf/remote.snapshot")) ?? new Uint8Array()));
+  const others = wan.members.filter(({ isAlive }) => isAlive).map(({ name }) => name.slice(name.lastIndexOf(".") + 1));
   return [
     "Every app that uses the HTTP API now needs a token, also to renew a lock or a TTL check. DNS needs none.",
     ...listing(

@@ -2,7 +2,7 @@
 import { tokenHash } from "../../../acl/hash.ts";
 import { managementToken } from "../../../acl/new-token.ts";
 import type { ServerSeed } from "../../../cli/io.ts";
-import { serverAddress } from "../../../agent/pool/member-address.ts";
+import { groupOfOne } from "../../../agent/serving/dev-founding.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { nameOf } from "../../../server/snapshots/snapshot-file-names.ts";
 import type { Command } from "../../../state/command.ts";
@@ -77,7 +77,7 @@ export function rebuiltStore(
 
   // A new ID gives the group a new cluster id, by which agents refuse an old server that returns.
   const nodeId = uuid(host.random(16));
-  const configuration = { servers: [{ id: nodeId, address: serverAddress(config), voter: true }] };
+  const configuration = groupOfOne({ ...config, nodeId });
   const point = { index: store.lastIndex, term: 1, configuration, configurationIndex: store.lastIndex };
   const snapshot = stateToRestore(store.snapshot(), store.lastIndex, point);
   return {
