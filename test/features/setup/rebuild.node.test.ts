@@ -67,6 +67,22 @@ test("a rebuild refuses the backup of another datacenter of the same name", asyn
   assert.ok((await readRebuild(call)).index > 1_000_000);
 });
 
+test("a rebuild says that a backup is from before the adoption, and its remedy brings the data back", async (t) => {
+  const open = await datacenter(t, "open");
+  await open.ok("PUT kv/colour", "red");
+  const secured = await datacenter(t, "init");
+  const files = { rebuild: utf8((await secured.ok(`PUT ${ROUTE}`)).File), snapshot: await open.save() };
+  const flags = { has: (name: string) => name in files, string: (name: string) => (name in files ? name : "") };
+  const call = { flags, io: { readFile: async (name: string) => files[name] } } as unknown as Invocation;
+  const refusal = await readRebuild(call).then(() => "", String);
+  assert.match(refusal, /from before dc1 was secured.*Nothing was changed.*proconsul init -datacenter=dc1\n/s);
+  const fresh = await datacenter(t, "init");
+  const restored = await fresh.cli(/proconsul (snapshot restore .*)/.exec(refusal)![1]!, files.snapshot);
+  assert.equal(restored.code, 0, restored.err);
+  assert.equal(atob((await fresh.ok("GET kv/colour"))[0].Value), "red");
+  assert.equal((await fresh.ask("GET kv/colour", "")).status, 403);
+});
+
 test("a rebuild keeps the deadlines of keys", async (t) => {
   const dc = await datacenter(t, "init");
   await dc.ok("PUT kv/code?ttl=1h", "1");

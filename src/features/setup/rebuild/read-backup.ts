@@ -1,8 +1,9 @@
 // Reads the backup for `init -rebuild`, and checks that it belongs to the recovery file. It writes nothing.
-import { ANONYMOUS_ACCESSOR_ID } from "../../../acl/builtin.ts";
+import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
 import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { localTime } from "../../../cli/moment.ts";
 import { asciiFileText } from "../../../config/file-text.ts";
+import { forShell } from "../../../doctor/finding.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import { SnapshotDecoder } from "../../../server/snapshots/snapshot-store.ts";
 import { checkSnapshotRecord } from "../../../state/record-form.ts";
@@ -75,17 +76,34 @@ async function fromArchive(
   return { store, index: await indexAfterRestore(archive, replayed.survey, view.index) };
 }
 
+/** No agent's token is in such a backup, so the file's keys would bring no agent back. A restore loses nothing more. */
+function withoutAcls({ flags }: Invocation, datacenter: string): string {
+  const given = (name: string): string => (flags.has(name) ? ` -${name}=${forShell(flags.string(name))}` : "");
+  // The archive's URL may hold a password.
+  const restore = flags.has("snapshot")
+    ? `proconsul snapshot restore ${forShell(flags.string("snapshot"))}`
+    : `proconsul backup restore${given("timeline")}${given("at")} ARCHIVE_URL`;
+  return (
+    `The backup has no ACLs, so it is from before ${datacenter} was secured, or of another datacenter of that name. ` +
+    "Nothing was changed. Rebuild from a later backup if you have one. Otherwise set up a new datacenter, start its " +
+    `agent, and restore this backup there:\n  proconsul init -datacenter=${datacenter}\n  ${restore}\n` +
+    "Apps then need new tokens, and other machines new invitations."
+  );
+}
+
 function check(call: Invocation, recovery: Recovery, store: StateStore): void {
   const { datacenter, foundedMs, savedMs } = recovery;
   const mark = savedMark(store, datacenter);
   const changed = mark === null ? [] : changesBetween(mark.fingerprint, fingerprintOf(recovery));
   const isSameKeys = mark !== null && changed.length === 0;
-  const isSameOrigin =
-    store.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime === foundedMs &&
-    store.nodes().value.some(({ Datacenter }) => Datacenter === datacenter);
+  const isSameName = store.nodes().value.some(({ Datacenter }) => Datacenter === datacenter);
+  const isSameOrigin = isSameName && store.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime === foundedMs;
+  const hasAcls = store.aclPolicy(GLOBAL_MANAGEMENT_ID).value !== null;
   if (!isSameKeys && !isSameOrigin)
     throw new CliError(
-      `The backup is not of the datacenter ${datacenter} that the recovery file was saved from. Nothing was changed.`,
+      isSameName && !hasAcls
+        ? withoutAcls(call, datacenter)
+        : `The backup is not of the datacenter ${datacenter} that the recovery file was saved from. Nothing was changed.`,
     );
   if (mark === null || isSameKeys || mark.savedMs <= savedMs) return;
   const outdated = `A newer recovery file was saved ${localTime(mark.savedMs)}. This one differs in ${changed.join(", ")}.`;
