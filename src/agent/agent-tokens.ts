@@ -2,6 +2,7 @@
 // https://developer.hashicorp.com/consul/api-docs/agent#update-acl-tokens
 import type { Asker } from "../acl/rights.ts";
 import type { AclConfig, AclTokens } from "../config/config-types.ts";
+import type { WatchDefinition } from "../config/definitions/watch-definition.ts";
 import type { Blobs } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { text, utf8 } from "../util/bytes.ts";
@@ -43,6 +44,8 @@ export const tokenKind = (name: string): TokenKind | undefined =>
 
 /** The tokens of one agent. An empty token is the anonymous one. */
 export class AgentTokens {
+  /** A feature may set this, to give a token to a configured watch that names none. "" leaves it the default token. */
+  forWatch?: (watch: WatchDefinition) => Asker;
   readonly #tokens: AclTokens;
   /** Null without `enable_token_persistence`. */
   readonly #blobs: Blobs | null;

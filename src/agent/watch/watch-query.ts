@@ -74,9 +74,9 @@ export function watchedRead(watch: WatchDefinition, source: WatchSource, lastEve
   }
 }
 
-const originOf = ({ token, datacenter }: WatchDefinition, { tokens }: WatchSource): Origin => ({
-  asker: token || tokens.default,
-  datacenter,
+const originOf = (watch: WatchDefinition, { tokens }: WatchSource): Origin => ({
+  asker: watch.token || tokens.forWatch?.(watch) || tokens.default,
+  datacenter: watch.datacenter,
 });
 
 const untilAborted = (signal: AbortSignal | undefined): QueryOptions => ({
@@ -105,7 +105,8 @@ function query<A, R>(
     const asked = Promise.resolve(route.query(newRequest(endpoint, args, originOf(watch, source), read)));
     const answer = await (signal === undefined ? asked : unlessAborted(asked, signal));
     ({ fingerprint } = answer.shared);
-    return { ...NO_META, index: answer.index, value: shape(answer.shared.read.value) };
+    const value = shape(answer.shared.read.value);
+    return { ...NO_META, index: answer.index, value, filteredByAcls: answer.shared.isFiltered === true };
   };
 }
 

@@ -60,8 +60,15 @@ export class ConfiguredWatches {
     const { source, logger, timers } = this.#options;
     const { type, handler } = watch;
     if (handler === null) return;
+    // Whoever names a token has chosen what the watch sees.
+    let mayWarn = watch.token === "";
     const changes = changesOf(watchedRead(watch, source, delivered?.get(at)), {
       signal,
+      onAnswer({ filteredByAcls }) {
+        if (!filteredByAcls || !mayWarn) return;
+        mayWarn = false;
+        logger.warn("ACLs hide results from a watch that names no token", { type, watch_handler: nameOf(handler) });
+      },
       sleep: (ms) => timers.sleep(ms, signal),
       onError: (error, retryMs) =>
         logger.error("Watch errored", { type, error: reasonOf(error), retry: `${retryMs / MS_PER_SECOND}s` }),

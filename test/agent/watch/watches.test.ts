@@ -221,6 +221,25 @@ test("a watch retries a failed read with a backoff from 5 seconds up to 3 minute
     assert.equal(event?.level, "error");
   }));
 
+test("the agent warns once if ACLs hide results from a watch that names no token", async (t) => {
+  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
+  const watches = [
+    { type: "nodes", args: ["blind"] },
+    { type: "nodes", args: ["seeing"], token: "root" },
+  ];
+  const agent = await startTestAgent({ settings: { acl, watches }, platform: { exec: new Programs() } });
+  t.after(() => agent.stop());
+  for (const Node of ["a", "b"]) {
+    await agent.fetch("PUT", "/v1/catalog/register?token=root", { Node, Address: "10.0.0.9" });
+    await agent.advance(10_000);
+  }
+  const warnings = agent.platform.logs.filter(({ message }) => message.startsWith("ACLs hide results"));
+  assert.deepEqual(
+    warnings.map(({ fields }) => fields?.["watch_handler"]),
+    ["blind"],
+  );
+});
+
 test("a watch of an unknown datacenter logs an error and runs no handler", () =>
   withAgent([{ type: "nodes", datacenter: "dc9" }], async (agent, programs) => {
     assert.deepEqual(programs.calls, []);
