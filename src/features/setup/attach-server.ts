@@ -3,6 +3,7 @@ import type { Agent } from "../../agent/agent.ts";
 import type { Part } from "../../agent/agent-part.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { text } from "../../util/bytes.ts";
+import { readWatchToken, secretFor } from "./adopt/watch-token.ts";
 import { AgentAuthority } from "./agent-ca.ts";
 import { callIn } from "./join-and-renew-calls.ts";
 import { inviters } from "./endpoints.ts";
@@ -53,8 +54,10 @@ export async function attachServer(agent: Agent): Promise<Part> {
   const rebuiltAt = await platform.blobs.read(FILES.rebuiltAt);
   server.add(new InvitedWorkers(agent, rebuiltAt === null ? 0 : Number(text(rebuiltAt))));
   server.add(endingTokens(agent));
+  const watchToken = await readWatchToken(platform.blobs);
+  if (watchToken !== null) agent.tokens.forWatch = (watch) => secretFor(watch, watchToken, agent.datacenter);
   const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
-  if (isNew) server.add(await founding(agent));
+  if (isNew) server.add(await founding(agent, watchToken));
   server.add(reachingLevel4(agent, isNew));
   recoveryIssuers.set(agent, async () =>
     (await import("./rebuild/issue-recovery-file.ts")).recoveryIssuer(agent, signer),

@@ -5,25 +5,27 @@ import type { Agent } from "../../agent/agent.ts";
 import { groupOfOne } from "../../agent/serving/dev-founding.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { text } from "../../util/bytes.ts";
-import { registrationAccess } from "./adopt/registration-token.ts";
+import { registrationAccess, watchAccess } from "./adopt/adopted-tokens.ts";
+import type { WatchToken } from "./adopt/watch-token.ts";
 import { FILES, readOwn } from "./init-files.ts";
 import { newToken } from "./machine-tokens.ts";
 
 const RETRY_MS = 1000;
 
 /** The part for a server that has the permission. */
-export async function founding(agent: Agent): Promise<ServerPart> {
+export async function founding(agent: Agent, watchToken: WatchToken | null): Promise<ServerPart> {
   const { config, platform, server, timers, log, datacenter } = agent;
   const { aclDuties } = server;
   const { tokens } = config.acl;
   const holder = { node: config.nodeName, datacenter, origin: "init" };
-  aclDuties.firstTokens = (["agent", "dns"] as const).map((kind) => newToken(kind, holder, platform, tokens[kind]));
+  const own = (["agent", "dns"] as const).map((kind) => newToken(kind, holder, platform, tokens[kind]));
   const registrationToken = await readOwn(platform.blobs, FILES.mayFound);
-  if (registrationToken !== "") {
-    const { policy, token } = registrationAccess(config, registrationToken, platform);
-    aclDuties.firstPolicies = [policy];
-    aclDuties.firstTokens = [...aclDuties.firstTokens, token];
-  }
+  const adopted = [
+    ...(registrationToken === "" ? [] : [registrationAccess(config, registrationToken, platform)]),
+    ...(watchToken === null ? [] : [watchAccess(config, watchToken, platform)]),
+  ];
+  aclDuties.firstPolicies = adopted.map(({ policy }) => policy);
+  aclDuties.firstTokens = [...own, ...adopted.map(({ token }) => token)];
   const file = await platform.blobs.read(FILES.managementToken);
   // A secret from the operator's own configuration is treated as in Consul.
   aclDuties.createsManagementOnce = file !== null && text(file).trim() === tokens.initialManagement;

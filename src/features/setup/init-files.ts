@@ -19,6 +19,8 @@ export const FILES = {
   rotation: "rotation.json",
   /** Lets this server start a new group, once. On an adopted server, it holds the token of its registrations. */
   mayFound: "may-found",
+  /** On an adopted server that had watches: a `WatchToken`. */
+  watchToken: "watch-token.json",
   /** On a rebuilt server: the keys of the archive. */
   backupKey: "backup.key",
   /** Makes a rebuilt server call the nodes of its catalog, at the gossip ports that it lists. */

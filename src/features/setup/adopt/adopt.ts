@@ -1,5 +1,5 @@
 // `init -adopt`: secures a stopped, open, single server in place. It adds the files of a first server, and gives the
-// stored registrations a token. The log, the snapshots and the journal stay as they are, so it can always be repeated.
+// registrations and watches tokens. The log, snapshots and journal stay as they are, so it can always be repeated.
 import { GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
 import { KEYRING_BLOB } from "../../../agent/keys/encryption.ts";
 import { withReplacedTokens } from "../../../agent/local/stored-tokens.ts";
@@ -20,9 +20,10 @@ import {
   writeAdopted,
 } from "../init/initialize.ts";
 import type { Machine } from "../init/write-init-hcl.ts";
-import { adoptionNotes } from "./notes.ts";
-import { faultOfOwnFiles } from "./own-files.ts";
+import { adoptionNotes, ownWorkNotes } from "./notes.ts";
+import { readOwnFiles } from "./own-files.ts";
 import { replayStored } from "./replay-stored.ts";
+import { newWatchToken } from "./watch-token.ts";
 
 /** The names that flags have given, or "". */
 export interface GivenNames {
@@ -51,9 +52,13 @@ export async function adopt(
     await checkNotSetUp(request, host);
     const { store, nodeName, datacenter } = await readOpenServer(data, given);
     const first = firstMachine({ ...request, config: { ...request.config, nodeName, datacenter } }, host).machine;
-    const fault = await faultOfOwnFiles(first, configDir, host);
-    if (fault !== null) throw refusal(fault);
-    const notes = await adoptionNotes(store, first.config, data.blobs, configDir);
+    const own = await readOwnFiles(first, configDir, host);
+    if ("fault" in own) throw refusal(own.fault);
+    const watchToken = newWatchToken(own.config, store, uuid(clock.random(16)));
+    const notes = [
+      ...(await adoptionNotes(store, first.config, data.blobs, configDir)),
+      ...(await ownWorkNotes(store, own, watchToken, data.blobs, configDir)),
+    ];
 
     await host.makeDir(configDir, 0o755);
     await host.makeDir(`${configDir}/${CA_DIR}`, 0o755);
@@ -66,6 +71,8 @@ export async function adopt(
     const token = uuid(clock.random(16));
     for await (const [name, bytes] of withReplacedTokens(data.blobs, () => true, token))
       await host.write(blobPath(data.blobs, name), text(bytes), SECRET);
+    const watchFile = `${dataDir}/${FILES.watchToken}`;
+    await (watchToken === null ? host.remove(watchFile) : host.write(watchFile, JSON.stringify(watchToken), SECRET));
     const machine = await writeAdopted(first, token, host, clock);
     await host.remove(`${dataDir}/${ADOPTING}`);
     return { machine, notes };

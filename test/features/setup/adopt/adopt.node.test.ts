@@ -8,11 +8,12 @@ import { openBlobs } from "../../../../runtimes/node/storage/blobs.ts";
 import { openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
 import { anonymousToken } from "../../../../src/acl/builtin-records.ts";
 import { adopt } from "../../../../src/features/setup/adopt/adopt.ts";
+import { replayStored } from "../../../../src/features/setup/adopt/replay-stored.ts";
 import { checkUnused } from "../../../../src/features/setup/init/initialize.ts";
 import { MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import { utf8 } from "../../../../src/util/bytes.ts";
 import { FaultDisk } from "../../../runtimes/node/storage/fault-disk.ts";
-import { startTestAgent, testConfig } from "../../../support/agent.ts";
+import { startTestAgent, type TestBody, testConfig } from "../../../support/agent.ts";
 import { temporaryDir } from "../../../support/eventually.ts";
 import { datacenter } from "../secured.ts";
 
@@ -90,6 +91,70 @@ test("an adoption that fails at any write leaves the data, and a repeat finishes
     }
   }
   assert.ok(failures > 10, `${failures} steps`);
+});
+
+for (const hasSnapshot of [false, true])
+  test(`an adoption's replay reaches the server's state hash, ${hasSnapshot ? "from a snapshot" : "from the log alone"}`, async (t) => {
+    const disk = new FaultDisk();
+    const often = { raft_snapshot_threshold: 1, raft_snapshot_interval: "10s", raft_trailing_logs: 1 };
+    const agent = await agentOn(disk, hasSnapshot ? often : {});
+    t.after(() => agent.stop());
+    const put = async (path: string, body?: TestBody) => {
+      const reply = await agent.fetch("PUT", `/v1/${path}`, body);
+      assert.equal(reply.status, 200, reply.text);
+      return reply;
+    };
+    const compare = async (): Promise<void> => {
+      await agent.settle();
+      const fileSystem = disk.powerCut([]);
+      const blobs = await openBlobs("/data", { fileSystem });
+      // The server takes a snapshot after a restore, which would spare the replay that part of the log.
+      if (!hasSnapshot) for (const name of await blobs.list("snapshots/")) await blobs.delete(name);
+      const log = await (await openLogStore("/data/raft", { fileSystem })).load();
+      const { store } = await replayStored({ blobs, log, close: async () => {} });
+      const { state } = agent.agent.server;
+      assert.deepEqual([store.lastIndex, store.hash()], [state.lastIndex, state.hash()]);
+    };
+    for (const round of [1, 2]) {
+      await put("kv/colour?ttl=1h", `red ${round}`);
+      const saved = (await agent.fetch("GET", "/v1/snapshot")).bytes;
+      await put("kv/colour?cas=1", "refused");
+      await put(`kv/lock?acquire=${(await put("session/create")).json().ID}`);
+      await compare();
+      await put("snapshot", saved);
+      await put("catalog/register", { Node: `external-${round}`, Address: "10.0.0.9" });
+      await compare();
+      await agent.advance(30_000);
+    }
+    assert.ok(disk.paths().some((path) => path.includes("snapshots")));
+  });
+
+test("an adoption names the checks and queries that would not go on, until a file keeps them", async (t) => {
+  const disk = new FaultDisk();
+  const checks = [{ name: "disk", ttl: "1h" }];
+  const agent = await agentOn(disk, { enable_script_checks: true, checks });
+  await agent.fetch("PUT", "/v1/agent/check/register", { Name: "load", Args: ["true"], Interval: "1h" });
+  await agent.fetch("PUT", "/v1/agent/check/register", { Name: "beat", TTL: "1h" });
+  await agent.fetch("POST", "/v1/query", { Name: "near", Token: "old", Service: { Service: "web" } });
+  await agent.advance(10_000);
+  const left = disk.powerCut([]);
+  await agent.stop();
+  const notesWith = async (settings: object): Promise<string> => {
+    const server = await stored(t, left);
+    mkdirSync(server.request.configDir);
+    writeFileSync(`${server.request.configDir}/own.json`, JSON.stringify(settings));
+    return (await server.adopt()).notes.join("\n");
+  };
+  const watches = [{ type: "key", key: "a", token: "old", args: ["true"] }];
+  const lacking = await notesWith({ watches, services: [{ name: "db", token: "old" }] });
+  assert.match(lacking, /the start deletes them.*set enable_script_checks there: load\.$/m);
+  assert.match(lacking, /These checks stay only if .*: disk\.$/m);
+  assert.match(lacking, /These watches may fail.*: key a\.$/m);
+  assert.match(lacking, /name a token that does not exist.*: db\.$/m);
+  assert.match(lacking, /prepared queries .*: near\.$/m);
+  assert.match(lacking, /-dev turns them on: ui_config.enabled, ports.grpc, enable_debug\.$/m);
+  assert.doesNotMatch(lacking, /backups/);
+  assert.doesNotMatch(await notesWith({ enable_script_checks: true, checks }), /These (?:checks|watches)/);
 });
 
 test("an adoption refuses other names, and data with ACLs", async (t) => {
