@@ -9,6 +9,7 @@ import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
 import { RECORDS_LEVEL } from "../../version.ts";
+import { adoptedTokensOf } from "./adopt/adopted-tokens.ts";
 import { machineTokens } from "./machine-tokens.ts";
 
 /** Three times the life of a certificate, which a client agent may renew after its expiry. */
@@ -29,8 +30,10 @@ export function countAbsences(state: StateStore, datacenter: string, today: stri
       .some((other) => other.CreateIndex > token.CreateIndex && other.CreateTime > token.CreateTime);
     if (!isReplaced && state.nodeNamed(Node) !== null) return CountedOn === "" ? [] : counted(state, token, 0, "");
     if (today === null || today === CountedOn) return [];
-    if (AbsentDays >= GRACE_DAYS) return [{ type: "acl.token-delete", id: token.AccessorID }];
-    return counted(state, token, AbsentDays + 1, today);
+    if (AbsentDays < GRACE_DAYS) return counted(state, token, AbsentDays + 1, today);
+    // A node that is still there may be the adopted machine itself, with new tokens.
+    const adopted = Purpose === "agent" && state.nodeNamed(Node) === null ? adoptedTokensOf(state, Node) : [];
+    return [token, ...adopted].map(({ AccessorID: id }) => ({ type: "acl.token-delete", id }));
   });
 }
 

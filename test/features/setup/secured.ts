@@ -14,8 +14,13 @@ export const MANAGES: object = { Policies: [{ Name: "global-management" }] };
 const tls = { setCertificate: () => {}, expiries: () => [] } as unknown as AgentTls;
 let started = 0;
 
-/** Each has its own seed and starts at its own time, like real datacenters. */
-export async function datacenter(t: TestContext, kind: "open" | "by hand" | "init", more: TestAgentOptions = {}) {
+/** Each has its own seed and starts at its own time, like real datacenters. `files` join those of `init`. */
+export async function datacenter(
+  t: TestContext,
+  kind: "open" | "by hand" | "init",
+  more: TestAgentOptions = {},
+  files: Record<string, string> = {},
+) {
   const owner = crypto.randomUUID();
   const agentToken = crypto.randomUUID();
   const dnsToken = crypto.randomUUID();
@@ -28,6 +33,7 @@ export async function datacenter(t: TestContext, kind: "open" | "by hand" | "ini
     await blobs.write(FILES.authority, utf8(await newAuthority(new TestPlatform({ startMs }))));
     await blobs.write(FILES.mayFound, utf8(""));
     await blobs.write(FILES.managementToken, utf8(`${owner}\n`));
+    for (const [name, content] of Object.entries(files)) await blobs.write(name, utf8(content));
     options.config = { tls: { ...testConfig(options).tls, isManaged: true } };
     options.platform = { ...options.platform, tls };
   }

@@ -11,6 +11,7 @@ import type { AclToken } from "../../../types/acl.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { NodeService } from "../../../types/records.ts";
 import { messageOf } from "../../../util/error-reason.ts";
+import { adoptedTokensOf } from "../adopt/adopted-tokens.ts";
 import { invitationDelete } from "../endpoints.ts";
 import { GLOBAL_DNS_ACCESSOR } from "../global-dns-token.ts";
 import { machineTokensOf, replicationTokens, workerTokens } from "../machine-tokens.ts";
@@ -51,7 +52,11 @@ export async function exposedCredentialsOf(
   const isReplicationToken = ({ AccessorID }: AclToken): boolean => spared.has(AccessorID);
   const isOnlyFor = ({ NodeIdentities: own = [] }: AclToken): boolean =>
     own.length > 0 && own.every(({ NodeName, Datacenter }) => Datacenter === datacenter && isAmong(nodes, NodeName));
-  const own = [...nodes.flatMap((node) => machineTokensOf(server.state, node, datacenter)), ...all.filter(isOnlyFor)];
+  const own = [
+    ...nodes.flatMap((node) => machineTokensOf(server.state, node, datacenter)),
+    ...nodes.flatMap((node) => adoptedTokensOf(server.state, node)),
+    ...all.filter(isOnlyFor),
+  ];
   // A compromised server knows this one too. The primary then makes another.
   if (newToken !== "") own.push(...all.filter(({ AccessorID }) => AccessorID === GLOBAL_DNS_ACCESSOR));
   const powerful =
