@@ -287,12 +287,12 @@ for (const isWiped of [false, true]) {
   test(`a server that restarts and misses the bootstrap ${what}`, async () => {
     const cluster = await Cluster.startByJoin(3, { seed: 4 });
     try {
-      const late = cluster.nodes[1]!;
+      const empty = (): Node[] => cluster.nodes.filter((node) => node.server.isVirgin);
+      await cluster.until(() => empty().length === 1, "two have begun");
+      const [late] = empty() as [Node];
       const rest = others(cluster, late);
       const founders = async (node: Node): Promise<string> => text((await node.raftFiles.read("founders")) ?? utf8(""));
-      for (const node of cluster.nodes) while ((await founders(node)).split("\n").length < 2) await cluster.advance(1);
-      await cluster.advance(250);
-      assert.ok(late.server.isVirgin);
+      assert.equal((await founders(late)).split("\n").length, 2);
       await late.crash();
       if (isWiped) late.wipe();
       await put(cluster, await cluster.untilLeader(rest), "a", "1");
