@@ -1,4 +1,5 @@
-// Sends one outbound HTTP request with a timeout and reads the start of the reply, for HTTP checks and watch handlers.
+// Sends one outbound HTTP request with a timeout, for checks, watch handlers, alerts and metric sinks. It reads the
+// whole reply, because a server whose client hangs up logs a broken pipe.
 // Uses the platform's HTTP client if it has one, and `fetch` otherwise.
 import type { Timers } from "../host/timers.ts";
 import { inTime, unlessAborted } from "../host/unless-aborted.ts";
@@ -6,15 +7,23 @@ import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../platform.ts
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
 import { readUpTo } from "../util/chunks.ts";
+import { Tail } from "../util/tail.ts";
+
+/** A longer body is taken for endless. Reading it until the timeout would keep the agent's one thread busy. */
+const READ_BYTES_MAX = 64 * 1024 * 1024;
+/** The least that a chunk counts for, which limits the time that a flood of short ones takes. */
+const CHUNK_COST = 1024;
+/** Chunks that have already arrived are read without a break, so other work gets a turn after this many. */
+const TURN_CHUNKS = 2048;
 
 /** An HTTP request without its abort signal. */
 export type Asked = Omit<HttpProbeRequest, "signal">;
 
-/** The start of a reply. */
+/** A reply. */
 export interface Exchange {
   status: number;
   reason: string;
-  /** The first bytes of the body. */
+  /** The part of the body that was kept. */
   body: Uint8Array;
   /** The Retry-After header. */
   retryAfter?: string | undefined;
@@ -26,19 +35,33 @@ export interface ExchangeMeans {
   timers: Timers;
 }
 
+/** How long an exchange may take, and what it keeps of the body. */
+export interface ExchangeLimits {
+  timeoutMs: number;
+  bodyBytesMax: number;
+  /** A caller that wants the start gets it at once, and the rest is read after that. */
+  keeps: "start" | "end";
+}
+
 /**
- * Sends a request and reads at most `bodyBytesMax` of the reply. Ends within `timeoutMs`, or when `signal` aborts.
+ * Sends a request and reads the reply. Ends within `timeoutMs`, or when `signal` aborts. A body that is cut off or does
+ * not end is no error: the headers arrived, so the status is still valid.
  * @throws Error if there is no reply. The innermost cause gives the reason.
  */
-export async function exchange(
+export function exchange(
   asked: Asked,
-  { timeoutMs, bodyBytesMax }: { timeoutMs: number; bodyBytesMax: number },
-  means: ExchangeMeans,
+  { timeoutMs, bodyBytesMax, keeps }: ExchangeLimits,
+  { platform, timers }: ExchangeMeans,
   signal: AbortSignal,
 ): Promise<Exchange> {
-  return inTime(means.timers, timeoutMs, signal, async (inner) => {
-    const { status, reason, body, retryAfter } = await send({ ...asked, signal: inner }, means.platform);
-    return { status, reason, retryAfter, body: await readHead(body, bodyBytesMax, inner) };
+  return new Promise((resolve, reject) => {
+    inTime(timers, timeoutMs, signal, async (inner) => {
+      const { status, reason, body, retryAfter } = await send({ ...asked, signal: inner }, platform);
+      const answer = (kept: Uint8Array): void => resolve({ status, reason, retryAfter, body: kept });
+      const reader = new BodyReader(body, timers, inner);
+      if (keeps === "start") answer(await reader.start(bodyBytesMax));
+      answer(await reader.end(keeps === "end" ? bodyBytesMax : 0));
+    }).catch(reject);
   });
 }
 
@@ -72,19 +95,42 @@ function beyondFetch({ url, method, headers, body, tlsSkipVerify, tlsServerName 
   return tlsServerName === "" ? null : "set the name for TLS (tls_server_name)";
 }
 
-/** Reads at most `maxBytes` of a body. If the body is cut off, returns the bytes received so far. */
-async function readHead(
-  body: ReadableStream<Uint8Array> | null,
-  maxBytes: number,
-  signal: AbortSignal,
-): Promise<Uint8Array> {
-  if (body === null) return new Uint8Array(0);
-  const reader = body.getReader();
-  // An error only ends the body: the headers arrived, so the status is still valid.
-  const read = () => unlessAborted(reader.read(), signal).catch(() => ({}));
-  // One less, so that a full head does not wait for another chunk.
-  const { chunks } = await readUpTo(read, maxBytes - 1);
-  // Do not wait for the connection to close.
-  void reader.cancel().catch(() => {});
-  return concat(chunks).subarray(0, maxBytes);
+/** Reads a body until it ends, fails or is aborted. */
+class BodyReader {
+  readonly #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  readonly #timers: Timers;
+  readonly #signal: AbortSignal;
+
+  constructor(body: ReadableStream<Uint8Array> | null, timers: Timers, signal: AbortSignal) {
+    this.#reader = body?.getReader();
+    this.#timers = timers;
+    this.#signal = signal;
+  }
+
+  /** The first bytes. */
+  async start(bytesMax: number): Promise<Uint8Array> {
+    // One less, so that a full start does not wait for another chunk.
+    const { chunks } = await readUpTo(() => this.#read(), bytesMax - 1);
+    return concat(chunks).subarray(0, bytesMax);
+  }
+
+  /** Reads the rest, and returns its last bytes. */
+  async end(bytesMax: number): Promise<Uint8Array> {
+    const tail = new Tail(bytesMax);
+    for (let count = 1, cost = 0; cost < READ_BYTES_MAX || tail.total < bytesMax; count++) {
+      const { value } = await this.#read();
+      if (value === undefined) break;
+      tail.push(value);
+      cost += Math.max(value.length, CHUNK_COST);
+      if (count % TURN_CHUNKS === 0) await this.#timers.sleep(1, this.#signal);
+    }
+    // Do not wait for the connection to close.
+    void this.#reader?.cancel().catch(() => {});
+    return tail.bytes();
+  }
+
+  async #read(): Promise<{ value?: Uint8Array }> {
+    if (this.#reader === undefined || this.#signal.aborted) return {};
+    return unlessAborted(this.#reader.read(), this.#signal).catch(() => ({}));
+  }
 }

@@ -9,7 +9,7 @@ export interface CheckQueue<Probes, Signal> {
   /**
    * Calls `attempt` when a connection is free, and again if the platform's limits spoiled that try. Resolves to null if
    * `signal` aborts first.
-   * @param isSlow the check's last run failed after holding its connection for long, so others go first.
+   * @param isSlow the check's last run held its connection for long, so others go first.
    */
   run<T extends { isSlow: boolean }>(
     isSlow: boolean,

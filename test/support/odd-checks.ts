@@ -6,6 +6,7 @@ import { createServer } from "node:net";
 import type { TlsOptions, TLSSocket } from "node:tls";
 import { gzipSync } from "node:zlib";
 import { type CertificateKind, type OddServers, OK, type Reply } from "./odd-servers.ts";
+import { PAGE } from "./paged-body.ts";
 
 type Definition = Record<string, unknown>;
 type Start = (servers: OddServers) => Promise<Definition>;
@@ -144,6 +145,11 @@ const BODIES = [
   passes("body: longer than its length", headers("Content-Length: 1", "and more")),
   passes("body: with 204", http("HTTP/1.1 204 None\r\nContent-Length: 2\r\n\r\nok")),
   passes("body: with HEAD", http(OK, undefined, { Method: "HEAD" })),
+  passes("body: 400 KB", headers(`Content-Length: ${PAGE.length}`, PAGE), { output: `Output: ${PAGE.slice(-4096)}` }),
+  passes(
+    "body: stalls after 400 KB",
+    http((_request, socket) => void socket.write(`HTTP/1.1 200 OK\r\n\r\n${PAGE}`), undefined, { Timeout: "2s" }),
+  ),
   passes("body: endless", http(endless("HTTP/1.1 200 OK\r\n\r\n", "more"), undefined, { Timeout: "2s" })),
   passes(
     "body: never comes",

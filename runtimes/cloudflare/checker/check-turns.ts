@@ -20,7 +20,7 @@ interface Probes {
 interface Turn {
   isSlow: boolean;
   readonly signal: AbortSignal;
-  readonly attempt: CheckAttempt<Probes, AbortSignal, { isSlow: boolean }>;
+  readonly attempt: CheckAttempt<Probes, AbortSignal, { isSlow: boolean; status?: string }>;
   end(outcome: { isSlow: boolean } | null): void;
   fail(error: unknown): void;
 }
@@ -145,8 +145,9 @@ export class CheckTurns implements CheckQueue<Probes, AbortSignal> {
       );
       if (turn.signal.aborted) turn.end(null);
       else if (run.cut.signal.aborted) this.#queueOf(turn).unshift(turn);
-      // It may have spent its time in Cloudflare's queue.
-      else if (isCrowded && outcome.isSlow) this.#waiting.slow.push(Object.assign(turn, { isSlow: true }));
+      // A failure may have spent its time in Cloudflare's queue.
+      else if (isCrowded && outcome.isSlow && outcome.status === "critical")
+        this.#waiting.slow.push(Object.assign(turn, { isSlow: true }));
       else turn.end(outcome);
     } catch (error) {
       turn.fail(error);

@@ -9,7 +9,7 @@ import { unlessAborted } from "../../../src/host/unless-aborted.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { dialReason } from "../sockets/dial-error.ts";
 import { httpCall } from "../http/client.ts";
-import { Tail } from "./run-program.ts";
+import { Tail } from "../../../src/util/tail.ts";
 
 type DockerSpec = CheckSpec & { kind: "docker" };
 

@@ -4,6 +4,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { ExecOptions, ExecResult } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { Tail } from "../../../src/util/tail.ts";
 import { killChild, launchOf } from "../host/launch.ts";
 
 /** How long to wait for output after the program exits. One of its children may hold the pipe open forever. */
@@ -124,30 +125,5 @@ class Run {
     this.#options.signal?.removeEventListener("abort", this.#kill);
     this.#child.stdout?.destroy();
     this.#child.stderr?.destroy();
-  }
-}
-
-/** The last bytes of a stream. */
-export class Tail {
-  readonly #max: number;
-  #chunks: Uint8Array[] = [];
-  #kept = 0;
-  total = 0;
-
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  push(chunk: Uint8Array): void {
-    this.total += chunk.length;
-    this.#chunks.push(chunk);
-    this.#kept += chunk.length;
-    while (this.#chunks.length > 1 && this.#kept - (this.#chunks[0] as Uint8Array).length >= this.#max)
-      this.#kept -= (this.#chunks.shift() as Uint8Array).length;
-  }
-
-  bytes(): Uint8Array {
-    const all = Buffer.concat(this.#chunks);
-    return new Uint8Array(all.subarray(Math.max(0, all.length - this.#max)));
   }
 }

@@ -80,7 +80,7 @@ async function probeHttp(spec: HttpSpec, means: ProbeMeans, signal: AbortSignal)
     isCheck: true,
   };
   try {
-    const answer = await exchange(asked, { timeoutMs, bodyBytesMax }, means, signal);
+    const answer = await exchange(asked, { timeoutMs, bodyBytesMax, keeps: "end" }, means, signal);
     return httpOutcome(method, url, answer.status, answer.reason, text(answer.body));
   } catch (error) {
     return httpFailure(method, url, reasonOf(error));

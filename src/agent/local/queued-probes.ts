@@ -7,7 +7,7 @@ import { probe, type ProbeMeans, type ProbeOutcome } from "./check-probe.ts";
 
 /** The result of a probe that may have waited. */
 export interface QueuedOutcome extends ProbeOutcome {
-  /** It failed after holding its connection for long. Its next run must leave room for the others. */
+  /** It failed after holding its connection for long, or held it to the timeout. Its next run must leave room. */
   isSlow?: boolean;
 }
 
@@ -41,9 +41,10 @@ export class QueuedProbes {
       if (isLate) this.#warn(id, startAt - dueAt);
       const fetch: Platform["fetch"] = (request) => platform.fetch(request);
       const { status, output, bypass } = await probe(spec, { platform: { fetch, ...probes }, timers }, inner);
+      const longMs = status === "critical" ? Math.min(SLOW_MS, spec.timeoutMs) : spec.timeoutMs;
       // A timer may fire a little before the clock says so.
-      const isLong = timers.now - startAt >= 0.9 * Math.min(SLOW_MS, spec.timeoutMs);
-      return { status, output: isLate ? output + LATE_NOTE : output, bypass, isSlow: isLong && status === "critical" };
+      const isLong = timers.now - startAt >= 0.9 * longMs;
+      return { status, output: isLate ? output + LATE_NOTE : output, bypass, isSlow: isLong };
     });
   }
 

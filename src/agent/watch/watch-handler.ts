@@ -11,7 +11,7 @@ import { statusWithCause } from "../../util/unsent-status.ts";
 import { exchange } from "../http-exchange.ts";
 import { systemShell } from "../../util/system-shell.ts";
 
-/** Limit on captured output: the last bytes of a program's output, or the first bytes of an HTTP reply. */
+/** Limit on captured output: the last bytes of a program's output or of an HTTP reply. */
 const OUTPUT_BYTES = 4096;
 
 /** Dependencies of `callHandler`. */
@@ -85,7 +85,7 @@ async function sendTo(
     tlsSkipVerify,
     withoutAgentTls: true,
   };
-  const answer = await exchange(asked, { timeoutMs, bodyBytesMax: OUTPUT_BYTES }, means, signal);
+  const answer = await exchange(asked, { timeoutMs, bodyBytesMax: OUTPUT_BYTES, keeps: "end" }, means, signal);
   const captured = text(answer.body);
   if (answer.status < 200 || answer.status > 299)
     throw new Error(`status ${statusWithCause(answer.status)}: ${captured}`);

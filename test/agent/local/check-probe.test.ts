@@ -9,6 +9,8 @@ import type { CheckSpec } from "../../../src/check/spec.ts";
 import type { ExecOptions, ExecResult, Http2Place, HttpProbeRequest } from "../../../src/platform.ts";
 import { hex, utf8 } from "../../../src/util/bytes.ts";
 import { noTiming } from "../../support/check-timing.ts";
+import { eventually } from "../../support/eventually.ts";
+import { PAGE, pagedBody } from "../../support/paged-body.ts";
 import { settle, VirtualTime } from "./local-fixture.ts";
 
 const spec = (given: Record<string, unknown>): CheckSpec =>
@@ -90,22 +92,42 @@ test("HTTP check: 429 is a warning, and other error statuses are critical", asyn
   assert.equal((await run(http(), { fetch: async () => new Response(null, { status: 204 }) })).status, "passing");
 });
 
-test("HTTP check: a body is read up to the limit, then cancelled", async () => {
-  let pulled = 0;
-  let cancelled = false;
-  const body = new ReadableStream<Uint8Array>({
-    pull(controller) {
-      pulled += 1;
-      controller.enqueue(utf8("0123456789"));
-    },
-    cancel() {
-      cancelled = true;
-    },
+test("HTTP check: a long body is read to its end, which is kept", async () => {
+  const page = pagedBody();
+  const outcome = await run(http({ outputBytesMax: 25 }), { fetch: async () => new Response(page.body) });
+  assert.equal(outcome.output.split("Output: ")[1], PAGE.slice(-25));
+  assert.equal(await page.ending, "read");
+});
+
+for (const [bytes, chunksMax] of [
+  [1, 70_000],
+  [1 << 20, 70],
+])
+  test(`HTTP check: a flood in chunks of ${bytes} bytes passes, and is cancelled before the timeout`, async () => {
+    const chunk = utf8("x".repeat(bytes));
+    let pulled = 0;
+    let cancelled = false;
+    const body = new ReadableStream<Uint8Array>({
+      pull(controller) {
+        pulled += 1;
+        controller.enqueue(chunk);
+      },
+      cancel: () => void (cancelled = true),
+    });
+    const bench = new Bench().start(http({ outputBytesMax: 25 }), { fetch: async () => new Response(body) });
+    for (let ms = 0; ms < 9000 && bench.outcome === null; ms++) await bench.time.advance(1);
+    assert.match(bench.outcome?.output ?? "", /200 OK Output: x{25}$/);
+    assert.ok(cancelled && pulled < chunksMax, `${pulled} chunks of an endless body`);
   });
-  const outcome = await run(http({ outputBytesMax: 25 }), { fetch: async () => new Response(body) });
-  assert.match(outcome.output, / Output: 0123456789012345678901234$/);
+
+test("HTTP check: a body of many small chunks lets other work run", async () => {
+  const body = new ReadableStream<Uint8Array>({ pull: (controller) => controller.enqueue(utf8("x")) });
+  const bench = new Bench().start(http(), { fetch: async () => new Response(body) });
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(bench.outcome, null);
+  bench.stop.abort();
   await settle();
-  assert.ok(cancelled && pulled < 6, `${pulled} chunks of an endless body`);
+  assert.equal(bench.time.timers.pending, 0);
 });
 
 test("HTTP check: a truncated body does not change the status", async () => {
@@ -367,8 +389,12 @@ test("HTTP check: a probe works against a real server", async () => {
     assert.equal((await run(http({ url: `${base}/busy` }), real)).status, "warning");
     assert.equal((await run(http({ url: `${base}/away` }), real)).status, "passing");
     assert.equal((await run(http({ url: `${base}/away`, disableRedirects: true }), real)).status, "critical");
-    const endless = await run(http({ url: `${base}/endless` }), real);
-    assert.equal(endless.output.length, `HTTP GET ${base}/endless: 200 OK Output: `.length + 4096);
+    const endless = new Bench().start(http({ url: `${base}/endless` }), real);
+    await eventually("the endless body is given up", async () => {
+      await endless.time.advance(1);
+      return endless.outcome !== null;
+    });
+    assert.equal(endless.outcome?.output.length, `HTTP GET ${base}/endless: 200 OK Output: `.length + 4096);
     const put = await run(http({ url: `${base}/ok`, method: "PUT", body: "ping" }), real);
     assert.equal(put.status, "passing");
     assert.equal(seen.at(-1)?.headers["content-length"], "4");

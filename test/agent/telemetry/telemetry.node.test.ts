@@ -4,6 +4,7 @@ import { prometheusText } from "../../../src/agent/telemetry/metrics-format.ts";
 import type { AgentTls } from "../../../src/platform.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig } from "../../support/agent.ts";
+import { pagedBody } from "../../support/paged-body.ts";
 import { fakeHost } from "../../support/host.ts";
 
 async function start(t: TestContext, telemetry: object, platform: TestAgentOptions["platform"] = {}) {
@@ -77,6 +78,33 @@ test("a hanging telemetry sink is logged once, and delays shutdown by at most ha
     ["warn", "info"],
   );
   assert.equal(metrics.counter("telemetry.sink.failed", "", [["sink", "statsite"]]).totalSum, 3);
+});
+
+test("the OTLP sink reads a long reply to its end, and still finds the rejection at its start", async (t) => {
+  const page = pagedBody('{"partialSuccess":{"rejectedDataPoints":"7","errorMessage":"');
+  const { server } = await start(
+    t,
+    { otlp_endpoint: "http://otel:4318" },
+    { fetch: async () => new Response(page.body) },
+  );
+  await server.advance(10_000);
+  assert.equal(await page.ending, "read");
+  assert.match(JSON.stringify(server.platform.logs), /rejected 7 data points/);
+});
+
+test("the OTLP sink leaves no stalled reply open when the agent stops", async (t) => {
+  let open = 0;
+  const fetch = async () => {
+    open += 1;
+    const start = (controller) => controller.enqueue(new Uint8Array(2000));
+    return new Response(new ReadableStream({ start, cancel: () => void (open -= 1) }));
+  };
+  const { server } = await start(t, { otlp_endpoint: "http://otel:4318" }, { fetch });
+  await server.advance(10_000);
+  assert.equal(open, 1);
+  await server.stop();
+  await server.settle();
+  assert.equal(open, 0);
 });
 
 test("the OTLP sink sends cumulative totals, and logs a rejection without the credentials", async (t) => {

@@ -5,6 +5,7 @@ import type { ExecOptions, ExecResult } from "../../../src/platform.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
 import { Cluster } from "../../server/cluster.ts";
 import { startTestAgent, testConfig, type TestAgent } from "../../support/agent.ts";
+import { PAGE, pagedBody } from "../../support/paged-body.ts";
 
 interface Call {
   args: readonly string[];
@@ -372,6 +373,21 @@ test("a watch sends the value and its index to an HTTP handler", async () => {
   } finally {
     await agent.stop();
   }
+});
+
+test("a watch reads its HTTP handler's long reply to the end, which is logged", async (t) => {
+  const page = pagedBody();
+  const agent = await startTestAgent({
+    settings: {
+      watches: [{ type: "nodes", handler_type: "http", http_handler_config: { path: "http://hook.test/" } }],
+    },
+    platform: { fetch: async () => new Response(page.body, { status: 500 }) },
+  });
+  t.after(() => agent.stop());
+  assert.equal(await page.ending, "read");
+  await agent.settle();
+  const failure = agent.platform.logs.find(({ message }) => message === "Failed to run watch handler");
+  assert.equal(failure?.fields?.["error"], `status 500: ${PAGE.slice(-4096)}`);
 });
 
 test("a watch's script handler reports an error on a runtime that cannot run programs", async () => {

@@ -230,7 +230,7 @@ test("a Worker's HTTP checks have limits on redirects, body size and time", asyn
   const web = createHttpServer((request, response) => {
     if (request.url === "/loop") response.writeHead(302, { Location: "/loop" }).end();
     else if (request.url === "/away") response.writeHead(307, { Location: `http://127.0.0.1:${otherPort}/` }).end();
-    else if (request.url === "/large") response.end("x".repeat(100_000));
+    else if (request.url === "/large") response.end(`${"x".repeat(400_000)}the end`);
     else if (request.url === "/endless") response.write("begun");
   });
   const base = `http://127.0.0.1:${await listen(web)}`;
@@ -265,6 +265,7 @@ test("a Worker's HTTP checks have limits on redirects, body size and time", asyn
   // The check ran once, or twice if a new minute began in the meantime.
   assert.deepEqual([...new Set(secrets)], [undefined]);
   assert.ok((outputs[2]?.Output.length ?? 0) < 4300);
+  assert.match(outputs[2]?.Output ?? "", /xthe end$/);
   assert.match(outputs[3]?.Output ?? "", /no answer within 2s/);
   assert.match(outputs[4]?.Output ?? "", /302 Found/);
 });

@@ -42,6 +42,7 @@ function world(t: TestContext, storage = new FakeStorage()) {
   };
   const probes = new QueuedProbes({ platform, timers, logger });
   const results = new Map<string, string | undefined>();
+  const slow = new Set<string>();
   const { signal } = new AbortController();
   return {
     calls,
@@ -49,11 +50,15 @@ function world(t: TestContext, storage = new FakeStorage()) {
     open,
     network,
     results,
+    slow,
     lines,
     run(names: string[], isSlow = false): void {
       for (const name of names) {
         const { spec } = boundedSpec(check({ Name: name, HTTP: `http://${name}/`, Interval: "5s" }).spec, 0);
-        void probes.run(name, spec, isSlow, signal).then((outcome) => results.set(name, outcome?.status));
+        void probes.run(name, spec, isSlow, signal).then((outcome) => {
+          results.set(name, outcome?.status);
+          if (outcome?.isSlow) slow.add(name);
+        });
       }
     },
     alert: (name: string) => send({ platform, timers }, { url: `http://${name}/`, headers: [], body: "{}" }, signal),
@@ -132,7 +137,7 @@ test("Worker: an alert that meets the limit goes out in the next event, and late
   assert.deepEqual([woken.results.size, woken.network.refused, woken.calls.alarmInMs], [40, 0, 0]);
 });
 
-test("Worker: an alert gets its receiver's Retry-After, and the unread body is dropped", async (t) => {
+test("Worker: an alert gets its receiver's Retry-After, and a stalled body is dropped at the timeout", async (t) => {
   const it = world(t);
   const sent = it.alert("hook");
   await settle();
@@ -140,8 +145,23 @@ test("Worker: an alert gets its receiver's Retry-After, and the unread body is d
   const body = new ReadableStream({ cancel: () => void (isDropped = true) });
   it.open.get("hook")!(new Response(body, { status: 429, headers: { "Retry-After": "60" } }));
   assert.equal((await sent).pauseMs, 60_000);
+  await settle();
+  assert.equal(isDropped, false);
+  await it.time.advance(10_000);
   await eventually("the body is dropped", async () => isDropped);
 });
+
+for (const others of [0, 6])
+  test(`Worker: a check whose body never ends passes, but counts as slow, beside ${others} other calls`, async (t) => {
+    const it = world(t);
+    for (const name of names("other", others)) void it.calls.fetch(new Request(`http://${name}/`));
+    it.run(["stream"]);
+    await settle();
+    it.open.get("stream")!(new Response(new ReadableStream()));
+    await settle();
+    await it.time.advance(10_000);
+    assert.deepEqual([it.results.get("stream"), it.slow.has("stream")], ["passing", true]);
+  });
 
 test("Worker: a TCP check closes its socket at the timeout, and opens no other while that one lingers", async () => {
   const sockets: { signal: AbortSignal; opened(): void }[] = [];

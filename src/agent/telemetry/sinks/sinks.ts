@@ -44,7 +44,7 @@ export class Sinks {
       if (send === undefined) log.warn(`this runtime cannot send metrics to ${name}: use telemetry.otlp_endpoint`);
       else this.#add(name, (interval, signal) => send(address, statsdLines(metrics, interval, isDatadog), signal));
     }
-    if (otlp !== null) this.#add("otlp", otlpSender(this.#agent, otlp));
+    if (otlp !== null) this.#add("otlp", otlpSender(this.#agent, otlp, this.#stopped.signal));
   }
 
   /** Pushes the unfinished interval. */
@@ -54,6 +54,8 @@ export class Sinks {
     metrics.endInterval();
     await Promise.all(this.#pushes);
     timers.cancel(timer);
+    // A reply may still be arriving.
+    this.#stopped.abort();
   }
 
   async #resolve(address: StatsdSink["address"]): Promise<void> {
@@ -88,7 +90,7 @@ export class Sinks {
   }
 }
 
-function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["otlp"]>): Send {
+function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["otlp"]>, stopped: AbortSignal): Send {
   const { config, platform, metrics } = agent;
   const startMs = platform.wall();
   const resource: Labels = [
@@ -102,12 +104,12 @@ function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["ot
   // A redirect could take the credentials in the headers to another host.
   const request = { url: otlp.url, method: "POST", headers, followRedirects: false };
   const tls = { tlsServerName: "", tlsSkipVerify: false, withoutAgentTls: true };
-  const limits = { timeoutMs: TIMEOUT_MS, bodyBytesMax: REPLY_BYTES_MAX };
+  const limits = { timeoutMs: TIMEOUT_MS, bodyBytesMax: REPLY_BYTES_MAX, keeps: "start" } as const;
   let resumeMs = 0;
-  return async ({ gauges }, signal) => {
+  return async ({ gauges }) => {
     if (platform.now() < resumeMs) throw new Error(`${otlp.url} asked for a pause`);
     const body = otlpBody(metrics, gauges, { resource, startMs, endMs: platform.wall() }, otlp.hasUnits);
-    const reply = await exchange({ ...request, ...tls, body }, limits, agent, signal);
+    const reply = await exchange({ ...request, ...tls, body }, limits, agent, stopped);
     if (reply.status >= 429) resumeMs = platform.now() + pauseMs(platform.wall(), reply.retryAfter);
     // The reply's body is not logged, because it may quote a credential.
     const hint = reply.status === 404 && !otlp.url.endsWith("/v1/metrics") ? ": add /v1/metrics to otlp_endpoint" : "";

@@ -46,7 +46,8 @@ export async function send(
       tlsSkipVerify: false,
       withoutAgentTls: true,
     };
-    const { status, retryAfter = "" } = await exchange(asked, { timeoutMs: SEND_MS, bodyBytesMax: 0 }, means, signal);
+    const limits = { timeoutMs: SEND_MS, bodyBytesMax: 0, keeps: "start" } as const;
+    const { status, retryAfter = "" } = await exchange(asked, limits, means, signal);
     if (status >= 200 && status < 300) return { outcome: "delivered", status, error: "", pauseMs: 0 };
     const askedMs = /^\d+$/.test(retryAfter)
       ? 1000 * Number(retryAfter)
