@@ -29,3 +29,31 @@ function listedObjects(value: unknown): number {
 
 const tooMany = (what: string): OperationalError =>
   new OperationalError("payload-too-large", `Request body has more than ${ITEMS_MAX} ${what}: send fewer`);
+
+/** The longest name of a host. */
+const NODE_CHARS_MAX = 255;
+
+/**
+ * Whether a decoded request holds more than this many bytes. What a route repeats for each record does not count again:
+ * the names of fields, and the node of a check.
+ */
+export function isLargerThan(request: unknown, bytesMax: number): boolean {
+  const names = new Set<string>();
+  let left = bytesMax;
+  const count = (value: unknown): void => {
+    if (typeof value === "string" || value instanceof Uint8Array) left -= value.length;
+    else if (Array.isArray(value)) {
+      left -= 2 * value.length;
+      if (left >= 0) for (const item of value) count(item);
+    } else if (typeof value === "object")
+      for (const name in value) {
+        if (left < 0) return;
+        const field = (value as Record<string, unknown>)[name];
+        if (!names.has(name)) left -= name.length;
+        names.add(name);
+        if (name !== "Node" || typeof field !== "string" || field.length > NODE_CHARS_MAX) count(field);
+      }
+  };
+  count(request);
+  return left < 0;
+}

@@ -4,8 +4,9 @@ import type { AgentConfig } from "../config/config-types.ts";
 import type { ActionChecks, CallArgs, GatewayRoute } from "../endpoint/gateway-checks.ts";
 import type { GatewayGuard } from "../rpc/gateway-incoming.ts";
 import type { AnyEndpoint, AnyRequest } from "../rpc/request.ts";
-import { OperationalError } from "../types/error.ts";
+import { bodyTooLarge, OperationalError } from "../types/error.ts";
 import { BLOCKED, isBlocked, mayWriteFrom, refuseBlocked, RESTRICTED } from "./access-guard.ts";
+import { BODY_BYTES_MAX, isLargerThan } from "./body-limits.ts";
 import { BODY_FACTOR, checkValueSize } from "./routes/txn.ts";
 
 /** What a feature adds to the guard. */
@@ -15,6 +16,9 @@ export interface GuardedFeature {
 }
 
 type Checks = GatewayRoute & Partial<ActionChecks> & { readonly isWrite?: boolean };
+
+/** The default of `max_header_bytes`. A call also carries what was in the URL, and the defaults that its route added. */
+const HEAD_BYTES = 1024 * 1024;
 
 /** A program written for 0.4.0 or earlier may have put an endpoint without the field into `agent.endpoints`. */
 const checksOf = (endpoint: AnyEndpoint): Checks => endpoint.gateway ?? { route: null };
@@ -35,6 +39,7 @@ export function gatewayGuard(config: AgentConfig, features: readonly GuardedFeat
       if (!mayWrite && isWrite(request)) throw new OperationalError("permission-denied", RESTRICTED);
       const { values } = checksOf(request.endpoint);
       if (values) checkSizes(config, values(request.args));
+      if (isWrite(request)) checkWhole(config, request);
     },
   };
 }
@@ -62,15 +67,25 @@ function checkPath(config: AgentConfig, features: readonly GuardedFeature[], req
   for (const feature of features) feature.checkAtGateway?.(config, request, path);
 }
 
-function checkSizes({ kvMaxValueBytes, txnMaxRequestBytes }: AgentConfig, writes: readonly unknown[]): void {
+function checkSizes(config: AgentConfig, writes: readonly unknown[]): void {
   let bytes = 0;
   for (const write of writes) {
     const { key, value }: CallArgs = Object(write);
     if (!(value instanceof Uint8Array)) continue;
-    checkValueSize(String(key), value, kvMaxValueBytes);
+    checkValueSize(String(key), value, config.kvMaxValueBytes);
     bytes += value.length;
   }
-  const max = Math.max(kvMaxValueBytes, txnMaxRequestBytes) * BODY_FACTOR;
+  const max = txnBytesMax(config);
   if (bytes > max)
     throw new OperationalError("payload-too-large", `Transaction is too large (${bytes} > ${max} bytes)`);
+}
+
+const txnBytesMax = ({ kvMaxValueBytes, txnMaxRequestBytes }: AgentConfig): number =>
+  Math.max(kvMaxValueBytes, txnMaxRequestBytes) * BODY_FACTOR;
+
+/** Refuses a write that no request to its route could have held. */
+function checkWhole(config: AgentConfig, { endpoint, args }: AnyRequest): void {
+  const { route, values, bytesMax = values ? txnBytesMax(config) : BODY_BYTES_MAX } = checksOf(endpoint);
+  if (route !== null && isLargerThan(args, bytesMax + Math.max(HEAD_BYTES, config.httpConfig.headerBytesMax)))
+    throw bodyTooLarge(bytesMax);
 }

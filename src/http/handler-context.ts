@@ -20,7 +20,7 @@ import {
 } from "../rpc/answer.ts";
 import { failsIfGone, newRequest, type Origin, type Source } from "../rpc/request.ts";
 import type { Route } from "../rpc/route.ts";
-import { OperationalError } from "../types/error.ts";
+import { bodyTooLarge, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
 import type { Decoder } from "../util/decode-json.ts";
@@ -132,7 +132,7 @@ export class Context implements Origin {
     if (this.#body === null) return (this.#body = this.request.body(limitBytes));
     return this.#body.then((bytes) => {
       if (bytes.length <= limitBytes) return bytes;
-      throw new OperationalError("payload-too-large", `Request body too large, max size: ${limitBytes} bytes`);
+      throw bodyTooLarge(limitBytes);
     });
   }
 

@@ -8,7 +8,7 @@ import { features } from "../../src/features/all.ts";
 import { gatewayGuard, routeOf } from "../../src/http/gateway-guard.ts";
 import { type AnyEndpoint, askedBy, newRequest } from "../../src/rpc/request.ts";
 import { Cluster } from "../server/cluster.ts";
-import { type TestBody, testConfig } from "../support/agent.ts";
+import { startTestAgent, type TestBody, testConfig } from "../support/agent.ts";
 
 const EDGE = "https://edge.example";
 const gatewayToken = "a-token-of-the-gateway";
@@ -139,8 +139,77 @@ test("every write of keys refuses too large a value, or is listed here", () => {
     .filter((endpoint) => endpoint.kind !== "query")
     .filter((endpoint) => /\b(?:kv|txn)\b/.test(`${endpoint.name} ${routeOf(endpoint, {})}`))
     .filter((endpoint) => [write, [write]].every((args) => refusal(settings, endpoint, args) !== "payload-too-large"));
-  // An undo has no such limit on the HTTP port either. The others carry no value.
+  // An undo has its own limits, as on the HTTP port. The others carry no value.
   assert.deepEqual(unchecked.map(({ name }) => name).sort(), ["history.forget", "history.undo", "kv.delete"]);
+});
+
+const MIB = 1024 * 1024;
+
+test("every write refuses more than its HTTP route can carry, or is listed here", () => {
+  const writes = [...callableEndpoints.values()].filter(
+    (endpoint) => routeOf(endpoint, {}) !== null && refusal({}, endpoint, {}, false) !== null,
+  );
+  assert.ok(writes.length > 50);
+  const taking = (args: unknown): string[] =>
+    writes.flatMap((endpoint) => (refusal({}, endpoint, args) === "payload-too-large" ? [] : [endpoint.name])).sort();
+  // A snapshot is measured while it is unpacked.
+  const snapshots = ["snapshot.restore", "snapshot.restore-access", "snapshot.upload"];
+  const forms = (bytes: number): unknown[] => [
+    { body: new Uint8Array(bytes) },
+    [{ service: { Tags: Array(bytes / 1024).fill("x".repeat(1024)) } }],
+    { Meta: { ["x".repeat(bytes)]: "" } },
+    { Node: "x".repeat(bytes) },
+  ];
+  for (const args of forms(10 * MIB)) assert.deepEqual(taking(args), snapshots);
+  for (const args of forms(3 * MIB)) assert.deepEqual(taking(args), ["history.undo", "migration.write", ...snapshots]);
+  for (const args of forms(MIB)) assert.equal(taking(args).length, writes.length);
+});
+
+test("the gateway takes the largest writes that the HTTP port takes", async (t) => {
+  const ask = await throughGateway(t, {});
+  const Checks = Array.from({ length: 16_000 }, (_, at) => ({ Name: `c${at}`.padEnd(20, "x") }));
+  assert.equal(await ask("PUT catalog/register", { Node: "n".repeat(200), Address: "10.0.0.9", Checks }), 200);
+  assert.equal(await ask("PUT kv/a", "x".repeat(512 * 1024)), 200);
+  assert.equal(await ask("PUT event/fire/e", "x".repeat(300)), 200);
+});
+
+test("the fixed limits of a route also hold for a call between agents", async (t) => {
+  const server = await startTestAgent();
+  t.after(() => server.stop());
+  const { agent } = server;
+  const codeOf = async (name: string, args: unknown): Promise<unknown> => {
+    const endpoint = callableEndpoints.get(name)!;
+    const request = newRequest(endpoint, args, askedBy("")) as never;
+    try {
+      await (endpoint.kind === "command" ? agent.route.command(request) : agent.route.act(request));
+      return null;
+    } catch (error) {
+      return (error as { code?: string }).code ?? error;
+    }
+  };
+  const undo = (key: string, count: number, bytes: number) => ({
+    key,
+    recurse: true,
+    cas: agent.server.state.kvPrefixSnapshot(key).index,
+    writes: Array.from({ length: count }, (_, at) => ({ key: key + at, value: new Uint8Array(bytes), flags: 0 })),
+  });
+  const event = { ID: crypto.randomUUID(), Name: "e", NodeFilter: "", ServiceFilter: "", TagFilter: "", Version: 1 };
+  // This platform cannot reach a Consul, so a relayed write that fits gets no further.
+  for (const [name, argsWith, codeAtLimit = null] of [
+    ["history.undo", (over: number) => undo("a", 1, 8 * MIB - "a0".length + over)],
+    ["history.undo", (over: number) => undo("b", 16_384 + over, 0)],
+    [
+      "migration.write",
+      (over: number) => ({ method: "PUT", target: "/v1/kv/a", body: new Uint8Array(8 * MIB + over) }),
+      "unsupported",
+    ],
+    ["event.fire", (over: number) => ({ ...event, Payload: new Uint8Array(300 + over) })],
+  ] as const)
+    assert.deepEqual(
+      [await codeOf(name, argsWith(1)), await codeOf(name, argsWith(0))],
+      ["payload-too-large", codeAtLimit],
+      name,
+    );
 });
 
 test("an endpoint that declares too little does not compile, and its kind still tells whether it writes", () => {

@@ -2,11 +2,14 @@
 import { toWrite } from "../../acl/rights.ts";
 import { encode } from "../../codec/value.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
-import { OperationalError } from "../../types/error.ts";
+import { bodyTooLarge, OperationalError } from "../../types/error.ts";
 import { decodeEvent, encodeEvent, type ReceivedEvent, USER_EVENT } from "../recent-user-events.ts";
 import { type AgentAction, type Listing, LOCAL_READ, visibleRows } from "./action.ts";
 import { untilChanged } from "./local-blocking-reads.ts";
 import { loadIfItFits } from "./unloaded-removal.ts";
+
+/** The payload size that fits in one gossip message along with the filters. */
+export const PAYLOAD_BYTES_MAX = 300;
 
 /** Sends an event to every agent of a datacenter. */
 export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
@@ -26,6 +29,7 @@ export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
     // Validate the event, because it may come from another agent.
     const checked = decodeEvent(encode(event), 0);
     if (checked === null) throw new OperationalError("invalid-request", "an event between agents is malformed");
+    if ((checked.Payload?.length ?? 0) > PAYLOAD_BYTES_MAX) throw bodyTooLarge(PAYLOAD_BYTES_MAX);
     return lan.pool.fire(USER_EVENT, encodeEvent(checked), false);
   },
 };

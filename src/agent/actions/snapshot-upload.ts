@@ -46,7 +46,7 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
   at: "leader",
   isWrite: true,
   name: "snapshot.upload",
-  gateway: { route: "/v1/snapshot", values: null },
+  gateway: { route: "/v1/snapshot", values: null, bytesMax: Infinity },
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   isUnlimited: true,

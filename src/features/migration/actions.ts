@@ -4,6 +4,7 @@ import type { AgentAction } from "../../agent/actions/action.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
 import type { CallArgs } from "../../endpoint/gateway-checks.ts";
+import { bodyTooLarge } from "../../types/error.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../types/migration.ts";
 import {
   type ConsulCall,
@@ -15,6 +16,8 @@ import {
 
 const STEP_TIMEOUT_MS = 10 * 60_000;
 const RELAY_TIMEOUT_MS = 60_000;
+/** The largest body that is passed on. Consul applies its own, lower limits. */
+export const RELAYED_BYTES_MAX: number = 8 * 1024 * 1024;
 
 const serverOf = async (agent: Agent): Promise<MigrationServer> =>
   (await migrationOf(agent).load()).server as MigrationServer;
@@ -86,8 +89,11 @@ export const migrationWrite: AgentAction<ConsulCall, ConsulReply | null> = {
   at: "leader",
   isWrite: true,
   name: "migration.write",
-  gateway: { route: relayedPath, values: null },
-  run: async (agent, call, { asker }) => (await serverOf(agent)).write(call, asker),
+  gateway: { route: relayedPath, values: null, bytesMax: RELAYED_BYTES_MAX },
+  async run(agent, call, { asker }) {
+    if ((call?.body?.length ?? 0) > RELAYED_BYTES_MAX) throw bodyTooLarge(RELAYED_BYTES_MAX);
+    return (await serverOf(agent)).write(call, asker);
+  },
 };
 
 /** Tells the leader whether this server is still sending a snapshot to Consul. */

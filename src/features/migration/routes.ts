@@ -7,7 +7,7 @@ import type { RouteRow } from "../../http/route-table.ts";
 import { OperationalError } from "../../types/error.ts";
 import { MIGRATION_CHECKS, MIGRATION_STEPS, type MigrationStep } from "../../types/migration.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
-import { isRelayedPath, migrationStatus, migrationStep } from "./actions.ts";
+import { isRelayedPath, migrationStatus, migrationStep, RELAYED_BYTES_MAX } from "./actions.ts";
 import { type ConsulReply, HOLD_MAX_MS, migrationOf } from "./agent-migration.ts";
 
 const SUMMARIES: Record<MigrationStep, string> = {
@@ -65,9 +65,6 @@ function holdMsOf({ query }: Context): number {
   throw new OperationalError("invalid-request", "Invalid timeout: use a duration from 1s to 2m");
 }
 
-/** Consul applies its own, lower limits. */
-const BODY_BYTES_MAX = 8 * 1024 * 1024;
-
 /** Returns the handler that passes a route to Consul while the store refuses it. */
 export function relaying(agent: Agent, row: RouteRow): RouteRow["handle"] {
   if (!isRelayedPath(row.path)) return row.handle;
@@ -86,7 +83,7 @@ export function relaying(agent: Agent, row: RouteRow): RouteRow["handle"] {
 async function frontReply(agent: Agent, c: Context, row: RouteRow): Promise<Reply> {
   const { request, asker, datacenter, startedMs } = c;
   const { method, target } = request;
-  const body = method === "GET" ? undefined : await c.body(BODY_BYTES_MAX);
+  const body = method === "GET" ? undefined : await c.body(RELAYED_BYTES_MAX);
   return (await migrationOf(agent).load()).serve({
     asker,
     datacenter,

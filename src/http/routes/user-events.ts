@@ -1,5 +1,5 @@
 // /v1/event: https://developer.hashicorp.com/consul/api-docs/event.
-import { eventFire, eventList } from "../../agent/actions/events.ts";
+import { eventFire, eventList, PAYLOAD_BYTES_MAX } from "../../agent/actions/events.ts";
 import { compilePattern, loadPatterns } from "../../filter/regex.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
@@ -25,9 +25,6 @@ export const eventRoutes: readonly RouteRow[] = [
     handle: list,
   },
 ];
-
-/** The payload size that fits in one gossip message along with the filters. */
-const PAYLOAD_BYTES_MAX = 300;
 
 async function fire(c: Context): Promise<Reply> {
   const { query } = c;

@@ -34,9 +34,9 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "an undo that writes the key remov
 export const HISTORY_VALUE_BYTES_MAX: number = 64 * 1024;
 const PAGE_BYTES = 4 * 1024 * 1024;
 /** An undo is one log entry, which blocks every server while it is applied. */
-export const UNDO_KEYS_MAX = 16_384;
-/** The total size of the values in that entry. */
-export const UNDO_BYTES_MAX: number = 8 * 1024 * 1024;
+const UNDO_KEYS_MAX = 16_384;
+/** The total size of the keys and values in that entry. */
+const UNDO_BYTES_MAX = 8 * 1024 * 1024;
 
 /** What a history is about. */
 export interface HistorySelection {
@@ -231,15 +231,26 @@ const undoForm = record<UndoArgs>({
   writes: list(record<KeyWrite>({ key: text, value: nullable(bytes), flags: uint64 })),
 });
 
+/** @throws OperationalError `payload-too-large` */
+export function checkUndoSize(writes: readonly KeyWrite[]): void {
+  const size = writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
+  if (writes.length <= UNDO_KEYS_MAX && size <= UNDO_BYTES_MAX) return;
+  throw new OperationalError(
+    "payload-too-large",
+    `This undo would write ${writes.length} keys and ${size} bytes, but the limits are ${UNDO_KEYS_MAX} and ${UNDO_BYTES_MAX}: undo one subfolder at a time`,
+  );
+}
+
 /** Writes keys of a range in one transaction. Returns false, and writes nothing, if the range has changed. */
 export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
   kind: "command",
   name: "history.undo",
   // As on the HTTP port, an undo may bring back values that are above today's limits.
-  gateway: { route: "/v1/history/undo/kv/*", isWrite: true, values: null },
+  gateway: { route: "/v1/history/undo/kv/*", isWrite: true, values: null, bytesMax: UNDO_BYTES_MAX },
   needs: (range) => [toWriteRange(range)],
   prepare({ state }, args) {
     checkForm(undoForm(args) ?? (args.writes.every(({ key }) => inRange(args, key)) ? null : "writes"));
+    checkUndoSize(args.writes);
     const { index, value } = args.recurse ? state.kvPrefixSnapshot(args.key) : state.kvGet(args.key);
     // A read of an empty folder or a missing key has a later index than its last change.
     let isEmpty = args.recurse || value === null;

@@ -23,13 +23,12 @@ import { equal } from "../../../util/bytes.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { historyAvailability } from "../availability/query.ts";
 import {
+  checkUndoSize,
   hasNewHolder,
   historyForget,
   historyRead,
   historyUndo,
   type KeyWrite,
-  UNDO_BYTES_MAX,
-  UNDO_KEYS_MAX,
 } from "../endpoints/search-undo-forget.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
 import { keptKeys, type KeptKeys, skipTest } from "../endpoints/keys-for-undo.ts";
@@ -238,7 +237,6 @@ function* undoWrites(now: readonly KVEntry[], { entries: then, skipped }: KeptKe
   const isSkipped = skipTest(skipped);
   const deletions = [] as KeyWrite[];
   const sets = [] as KeyWrite[];
-  let bytes = 0;
   for (let n = 0, t = 0; n < now.length || t < then.length;) {
     const key = t === then.length || (n < now.length && now[n]!.Key < then[t]!.Key) ? now[n]!.Key : then[t]!.Key;
     const present = now[n]?.Key === key ? now[n++] : undefined;
@@ -250,14 +248,11 @@ function* undoWrites(now: readonly KVEntry[], { entries: then, skipped }: KeptKe
     if (old === undefined) deletions.push({ key, value: null, flags: 0 });
     else if (!isExpiring && present?.Flags === old.Flags && equal(present.Value, old.Value)) continue;
     else sets.push({ key, value: old.Value, flags: old.Flags });
-    bytes += key.length + (old?.Value.length ?? 0);
   }
-  const count = deletions.length + sets.length;
-  if (count <= UNDO_KEYS_MAX && bytes <= UNDO_BYTES_MAX) return deletions.concat(sets);
-  throw new OperationalError(
-    "payload-too-large",
-    `This undo would write ${count} keys and ${bytes} bytes, but the limits are ${UNDO_KEYS_MAX} and ${UNDO_BYTES_MAX}: undo one subfolder at a time`,
-  );
+  const writes = deletions.concat(sets);
+  // The leader checks this too, but only after the writes have been sent to it.
+  checkUndoSize(writes);
+  return writes;
 }
 
 async function entriesOf(
