@@ -21,7 +21,7 @@ import {
 import type { Enrolment } from "./enrolment-server.ts";
 import { withoutIssuers } from "./root-rotation.ts";
 import { type HeldCertificate, loadCertificate, saveCertificate } from "./saved-certificate.ts";
-import { leafRenewalTime } from "./service-certificates.ts";
+import { clockFloor, leafRenewalTime } from "./service-certificates.ts";
 import type { Issued, SigningRequest } from "./signing-request.ts";
 
 const WATCH_MS = 600_000;
@@ -48,6 +48,7 @@ export class ClientCertificate {
   readonly #stopping = new AbortController();
   #held: HeldCertificate | null = null;
   #renewAtMs = 0;
+  #floorMs = 0;
   #hasLoadFailed = false;
   #isStarted = false;
 
@@ -66,7 +67,7 @@ export class ClientCertificate {
       if (saved === null || saved.held.notAfterMs <= platform.wall())
         return await this.#obtain((request) => this.#enrol(request));
       this.#use(saved.held);
-      if (saved.isOutdated) this.#renewAtMs = 0;
+      if (saved.isOutdated || platform.wall() < saved.held.notBeforeMs) this.#renewAtMs = 0;
     } catch (error) {
       this.#hasLoadFailed = true;
       this.#warn(error);
@@ -108,6 +109,7 @@ export class ClientCertificate {
     if (this.#held === null || mayBeRejected) await this.#obtain((request) => this.#enrol(request));
     if (this.#held === null || this.#stopping.signal.aborted) return since;
     const index = await this.#watchRoots(this.#held, since, failures > 0);
+    if (platform.wall() < this.#floorMs) this.#renewAtMs = 0;
     if (platform.wall() >= this.#renewAtMs)
       await this.#obtain(async (request) => route.act(newRequest(caSign, request, askedBy(tokens.agent))));
     return index;
@@ -164,6 +166,7 @@ export class ClientCertificate {
     this.#options.tls.setRoots(held.roots);
     this.#held = held;
     this.#renewAtMs = Math.max(leafRenewalTime(held, random), platform.wall() + RENEWAL_GAP_MS);
+    this.#floorMs = clockFloor(held.notBeforeMs, platform.wall());
   }
 
   #warn(error: unknown): void {

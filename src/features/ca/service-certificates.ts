@@ -17,6 +17,8 @@ import { checkHolder, type Issued, newSigningRequest, type SigningRequest } from
 const CACHED_MAX = 4096;
 const RETRY_MS = 5000;
 const RATE_LIMIT_RETRIES = 8;
+/** A clock that goes back by less is only being adjusted. */
+const CLOCK_STEP_MS = 60_000;
 
 interface Entry {
   readonly leaf: LeafCertificate;
@@ -25,6 +27,8 @@ interface Entry {
   /** The index of the roots that this certificate was last checked against. */
   rootsIndex: number;
   renewAtMs: number;
+  /** See `clockFloor`. */
+  floorMs: number;
 }
 
 /** The cache of one agent. The caller must have checked the asker's right to the service. */
@@ -83,7 +87,7 @@ export class ServiceCertificates {
       entry.rootsIndex = roots.index;
       if (roots.shared.read.value.ActiveRootID !== entry.rootId) entry.renewAtMs = 0;
     }
-    if (entry !== undefined && platform.wall() < entry.renewAtMs) return entry;
+    if (entry !== undefined && platform.wall() >= entry.floorMs && platform.wall() < entry.renewAtMs) return entry;
     let renewal = this.#renewals.get(service);
     if (renewal === undefined) {
       renewal = this.#renew(service, origin, roots?.index ?? 1).finally(() => this.#renewals.delete(service));
@@ -93,6 +97,8 @@ export class ServiceCertificates {
       if (entry === undefined || entry.notAfterMs <= platform.wall()) throw error;
       log.warn("failed to renew a service's certificate", { service, error });
       entry.renewAtMs = Math.min(entry.notAfterMs, platform.wall() + RETRY_MS * (1 + 5 * random.float()));
+      // If only this agent's clock is wrong, others still accept the certificate.
+      entry.floorMs = clockFloor(entry.floorMs, platform.wall());
       return entry;
     });
   }
@@ -116,7 +122,8 @@ export class ServiceCertificates {
     };
     // The minimum prevents a busy loop if this agent's clock is far ahead.
     const renewAtMs = Math.max(leafRenewalTime(issued, random), platform.wall() + RETRY_MS);
-    const entry = { leaf, rootId: issued.rootId, notAfterMs: issued.notAfterMs, rootsIndex, renewAtMs };
+    const floorMs = clockFloor(issued.notBeforeMs, platform.wall());
+    const entry = { leaf, rootId: issued.rootId, notAfterMs: issued.notAfterMs, rootsIndex, renewAtMs, floorMs };
     this.#entries.set(service, entry);
     return entry;
   }
@@ -139,6 +146,12 @@ export class ServiceCertificates {
     return readRoots(this.#agent, askedBy(""), { ...read, consistency: "default", cache: ANY_AGE });
   }
 }
+
+/**
+ * A certificate is renewed if the clock goes back to before this time, because it is then not yet valid. The time lies
+ * before `nowMs`, so that an agent whose clock is behind the CA's does not renew again and again.
+ */
+export const clockFloor = (notBeforeMs: number, nowMs: number): number => Math.min(notBeforeMs, nowMs - CLOCK_STEP_MS);
 
 /** When to renew: after 60 to 90 percent of the lifetime, so that agents do not all ask at once. */
 export const leafRenewalTime = ({ notBeforeMs, notAfterMs }: Issued, random: Random): number =>

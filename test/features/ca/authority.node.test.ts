@@ -6,9 +6,10 @@ import { gunzipSync } from "node:zlib";
 import { encode } from "../../../src/codec/value.ts";
 import { caOf } from "../../../src/features/ca/parts.ts";
 import { loadPki, type Names } from "../../../src/features/ca/pki/index.ts";
+import { clockFloor } from "../../../src/features/ca/service-certificates.ts";
 import type { CaRoot, CaRoots } from "../../../src/types/ca.ts";
 import { eventually } from "../../support/eventually.ts";
-import { chainsTo, CONFIG, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf, skip, start } from "./support.ts";
+import { chainsTo, CONFIG, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf, setBack, skip, start } from "./support.ts";
 
 const pki = await loadPki();
 const consul = (Config: object = {}): object => ({ Provider: "consul", Config });
@@ -55,6 +56,25 @@ test("a leaf certificate has a single SPIFFE ID, and is cached until its renewal
   const next = await blocked;
   assert.ok(next.ModifyIndex > leaf.ModifyIndex && next.ValidBefore > leaf.ValidBefore);
   assert.notEqual(next.PrivateKeyPEM, leaf.PrivateKeyPEM);
+});
+
+test("a leaf certificate is replaced when the clock goes back to before its start", async (t) => {
+  const agent = await start(t);
+  const root = (await rootsOf(agent)).Roots[0] as CaRoot;
+  skip(agent, 48 * HOUR_MS);
+  const leaf = await leafOf(agent);
+  setBack(agent, 30_000);
+  assert.deepEqual(await leafOf(agent), leaf);
+  setBack(agent, 24 * HOUR_MS);
+  const next = await leafOf(agent);
+  assert.ok(Date.parse(next.ValidAfter) <= agent.platform.wall(), next.ValidAfter);
+  assert.ok(next.ModifyIndex > leaf.ModifyIndex && chainsTo(next.CertPEM, root.RootCert));
+  assert.deepEqual(await leafOf(agent), next);
+});
+
+test("an agent whose clock is behind the CA's does not take each new certificate for a reason to renew", () => {
+  const nowMs = 1000 * HOUR_MS;
+  assert.ok(clockFloor(nowMs + HOUR_MS, nowMs) < nowMs);
 });
 
 test("a CA rotation cross-signs the new root, and keeps the old root until its leaf certificates expire", async (t) => {

@@ -1,5 +1,6 @@
 // Who gets a certificate: ACLs, auto_encrypt and auto_config. Real TLS is in test/features/ca/auto-certificates.slow.ts.
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { test, type TestContext } from "node:test";
 import { introduce, type Welcome } from "../../../src/features/ca/enrolment-call.ts";
 import { SECRET_PATH } from "../../../src/features/ca/key-encryption-secrets.ts";
@@ -11,7 +12,7 @@ import { callerRefusal, serverRefusal } from "../../../src/rpc/tls-policy.ts";
 import { type TestAgent, testConfig } from "../../support/agent.ts";
 import { eventually } from "../../support/eventually.ts";
 import { authorizing, introToken } from "./intro-token.ts";
-import { CONFIG, HOUR_MS, LEAF, ok, ROOTS, skip, start } from "./support.ts";
+import { CONFIG, HOUR_MS, LEAF, ok, ROOTS, setBack, skip, start } from "./support.ts";
 
 const ROOT = "99999999-2222-3333-4444-555555555555";
 const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: ROOT } };
@@ -99,6 +100,27 @@ test("a client agent renews its certificate in time, and reuses it on restart wh
     [0, 1, 1],
   );
 });
+
+for (const isRestarted of [false, true])
+  test(`a client agent renews its certificate after the clock went back${isRestarted ? " while it was off" : ""}`, async (t) => {
+    const server = await startServer(t, { auto_encrypt: { allow_tls: true } });
+    const chains: string[] = [];
+    const platform = { tls: fakeTls(chains), peers: peersOf(server) };
+    const options = { flags: CLIENT, settings: AUTO_ENCRYPT, blobs: new MemoryBlobs(), seed: 2, platform };
+    // The first client agent starts a day ahead of the next.
+    skip(server, 24 * HOUR_MS);
+    const wall = () => server.platform.wall();
+    let client = await start(t, { ...options, platform: { ...platform, wall } });
+    const tick = (ms: number) => Promise.all([server.advance(ms), client.advance(ms)]).then(() => false);
+    await eventually("the client watches the roots", () => server.agent.server.blocked > 0 || tick(1));
+    if (isRestarted) await client.stop();
+    setBack(server, 24 * HOUR_MS);
+    if (isRestarted) client = await start(t, { ...options, seed: 3, platform: { ...platform, wall } });
+    const wentBackMs = wall();
+    await eventually("the client has renewed", () => new Set(chains).size === 2 || tick(isRestarted ? 1 : 10_000));
+    assert.ok(wall() - wentBackMs < HOUR_MS);
+    assert.ok(Date.parse(new X509Certificate(chains.at(-1)!).validFrom) <= wall());
+  });
 
 test("CVE-2021-41803: an intro token enrols only its own node, even with special characters in the name", async (t) => {
   const server = await startServer(t, { acl, auto_config: authorizing() });

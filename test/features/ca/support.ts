@@ -50,3 +50,9 @@ export function skip({ platform, running }: TestAgent, ms: number): void {
   platform.turnTo = (at) => turnTo(at - ms);
   running.wake();
 }
+
+/** Moves only the wall clock, as a correction by NTP does. */
+export function setBack({ platform }: TestAgent, ms: number): void {
+  const wall = platform.wall.bind(platform);
+  platform.wall = () => wall() - ms;
+}
