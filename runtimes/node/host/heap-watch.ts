@@ -1,11 +1,11 @@
 // Warns when the heap is nearly full. Garbage collection then dominates, and a start can take a minute, not seconds.
 // It also warns when the machine or container is nearly full, because the values of keys lie outside the heap.
 import { totalmem } from "node:os";
-import { getHeapStatistics } from "node:v8";
+import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../../src/platform.ts";
 import { cacheBytesFor } from "../../../src/util/memory-budget.ts";
 import { ifAvailable } from "./system-answers.ts";
-import { IGNORES_V8_FLAGS_IN_NODE_OPTIONS, LACKS_V8_HEAP } from "../workarounds.ts";
+import { IGNORES_V8_FLAGS_IN_NODE_OPTIONS, LACKS_V8_HEAP, v8Version } from "../workarounds.ts";
 
 /** The heap usage that triggers the warning, and the usage below which it is re-armed. From 80%, V8 may give up. */
 const FULL = 0.7;
@@ -14,19 +14,45 @@ const MIB = 1024 * 1024;
 /** Deno ignores this flag in NODE_OPTIONS. */
 const FLAGS_VARIABLE = IGNORES_V8_FLAGS_IN_NODE_OPTIONS ? "DENO_V8_FLAGS" : "NODE_OPTIONS";
 
-/** V8's limit includes 3 × 64 MiB for the young generation, but only the old generation fills up. */
-const YOUNG_BYTES = 192 * MIB;
+/** What decides how V8 divides its heap. */
+export interface HeapSetting {
+  /** V8's version. */
+  readonly v8: string;
+  readonly memoryBytes: number;
+  /** The process's flags. Of two with the same name, the later wins. */
+  readonly flags: string;
+}
 
-/** The heap's usage and limit, in bytes. */
-export type HeapFacts = Pick<ReturnType<typeof getHeapStatistics>, "used_heap_size" | "heap_size_limit">;
+/**
+ * The limit of the old generation, which is the one that fills up. V8 reports only `wholeBytes`, which includes three
+ * semi-spaces for the young generation.
+ */
+export function oldGenerationBytes(wholeBytes: number, { v8, memoryBytes, flags }: HeapSetting): number {
+  const given = (name: string): number => {
+    const found = [...flags.replaceAll("_", "-").matchAll(new RegExp(`-max-${name}-size[= ](\\d+)`, "g"))];
+    return Number(found.at(-1)?.[1] ?? 0) * MIB;
+  };
+  if (given("old-space") > 0 && given("old-space") < wholeBytes) return given("old-space");
+  // By default a semi-space is a share of the first 4 GiB of memory, which differs between Node 22, 24 and 26.
+  const major = Number.parseInt(v8);
+  const share = major < 13 ? 256 : major === 13 ? 64 : 128;
+  const young = 3 * (given("semi-space") || Math.min(memoryBytes, 4096 * MIB) / share);
+  // If V8 divides a given total by itself, the young generation gets at most 3 parts in 35.
+  return given("heap") > 0 || young >= wholeBytes ? (wholeBytes * 32) / 35 : wholeBytes - young;
+}
 
-const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFacts): HeapUse => ({
-  used,
-  limit: Math.max(whole - YOUNG_BYTES, whole / 8),
-});
+function oldGeneration(): HeapUse {
+  const { used_heap_size: all, heap_size_limit: whole } = getHeapStatistics();
+  const young = getHeapSpaceStatistics().filter((space) => space.space_name.startsWith("new_"));
+  const flags = [ifAvailable(() => process.env[FLAGS_VARIABLE]), ...process.execArgv].join(" ");
+  return {
+    used: young.reduce((used, space) => used - space.space_used_size, all),
+    limit: oldGenerationBytes(whole, { v8: v8Version(), memoryBytes: memoryLimit(), flags }),
+  };
+}
 
 /** Implements `HostFacts.heap`. Bun's heap has no limit, so there it compares the process with the machine. */
-export const heapUse = (): HeapUse => (LACKS_V8_HEAP ? residentUse() : oldGeneration(getHeapStatistics()));
+export const heapUse = (): HeapUse => (LACKS_V8_HEAP ? residentUse() : oldGeneration());
 
 /** Implements `HostFacts.resident`. */
 export function residentUse(): HeapUse {
@@ -46,14 +72,12 @@ function memoryLimit(): number {
 export const cacheBytes = (): number => cacheBytesFor(memoryLimit(), heapUse().limit);
 
 /** Returns a function to call periodically. @param warn called once each time the heap becomes nearly full */
-export function heapWatch(warn: (message: string) => void, facts: () => HeapFacts = getHeapStatistics): () => void {
-  return whenFull(
-    () => oldGeneration(facts()),
-    (figures) =>
-      warn(
-        `The heap is nearly full: ${figures}. Everything takes much longer, and the agent may run out of memory. ` +
-          `Raise the limit, for example with ${FLAGS_VARIABLE}=--max-old-space-size=4096 (MiB), or store less data`,
-      ),
+export function heapWatch(warn: (message: string) => void, use: () => HeapUse = oldGeneration): () => void {
+  return whenFull(use, (figures) =>
+    warn(
+      `The heap is nearly full: ${figures}. Everything takes much longer, and the agent may run out of memory. ` +
+        `Raise the limit, for example with ${FLAGS_VARIABLE}=--max-old-space-size=4096 (MiB), or store less data`,
+    ),
   );
 }
 

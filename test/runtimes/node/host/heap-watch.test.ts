@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { heapWatch, residentUse, residentWatch } from "../../../../runtimes/node/host/heap-watch.ts";
+import {
+  heapWatch,
+  oldGenerationBytes,
+  residentUse,
+  residentWatch,
+} from "../../../../runtimes/node/host/heap-watch.ts";
 
 test("the agent warns once, with advice, when its heap is nearly full", () => {
   const told: string[] = [];
@@ -8,7 +13,7 @@ test("the agent warns once, with advice, when its heap is nearly full", () => {
   const size = 256 * 1024 * 1024;
   const look = heapWatch(
     (message) => told.push(message),
-    () => ({ used_heap_size: part * size, heap_size_limit: size + 192 * 1024 * 1024 }),
+    () => ({ used: part * size, limit: size }),
   );
   for (part of [0.5, 0.9, 0.95, 0.65, 0.9, 0.5, 0.7]) look();
   assert.equal(told.length, 2);
@@ -27,4 +32,29 @@ test("the agent warns once when values outside the heap fill its machine", () =>
   assert.equal(told.length, 1);
   assert.match(told[0] as string, /machine or container: \d+ of 128 MiB/);
   assert.ok(Number.isFinite(residentUse().limit));
+});
+
+test("the heap's limit leaves out the young generation, whose size depends on V8, the machine and the flags", () => {
+  const MIB = 1024 * 1024;
+  // V8's version, the machine's memory, the flags, the limit that V8 reports, and that of the old generation.
+  for (const [v8, memory, flags, whole, old] of [
+    ["12.4", 24_000, "--max-old-space-size=64", 112, 64],
+    ["13.6", 24_000, "--max-old-space-size=64", 256, 64],
+    ["14.6", 24_000, "--max-old-space-size=64", 160, 64],
+    ["14.6", 24_000, "--max-old-space-size=4096 --max_old_space_size 64", 160, 64],
+    ["12.4", 24_000, "", 4144, 4096],
+    ["13.6", 24_000, "", 4288, 4096],
+    ["14.6", 24_000, "", 4192, 4096],
+    ["13.6", 1024, "", 560, 512],
+    ["14.6", 2048, "", 1072, 1024],
+    ["13.6", 24_000, "--max-semi-space-size=4", 268, 256],
+    ["13.6", 24_000, "--max-heap-size=350", 350, 320],
+    // Deno does not show the flags of its command line.
+    ["15.0", 24_000, "", 160, 64],
+  ] as const)
+    assert.equal(
+      oldGenerationBytes(whole * MIB, { v8, memoryBytes: memory * MIB, flags }) / MIB,
+      old,
+      `${v8} ${flags}`,
+    );
 });
