@@ -46,3 +46,10 @@ test("`npm ci` adds the tests' tools with glibc, and says that it leaves them ou
   assert.deepEqual([code, out], [0, ""]);
   assert.match(err, /need glibc, so they are left out/);
 });
+
+// A task's `deno` is then the one in node_modules, which Deno would run as if it were JavaScript.
+test("`deno task agent` starts after `npm ci`", async () => {
+  const { code, out, err } = await runProgram([join(root, "node_modules/deno/deno"), "task", "agent", "version"], root);
+  assert.equal(code, 0, err.slice(0, 500));
+  assert.match(out, /^Proconsul v/);
+});
