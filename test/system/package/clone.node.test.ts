@@ -6,6 +6,7 @@ import { after, test } from "node:test";
 import lock from "../../../package-lock.json" with { type: "json" };
 import { temporaryDir } from "../../support/eventually.ts";
 import { root } from "../../support/suites.ts";
+import { captures, pages, read } from "../docs/files.ts";
 import { runProgram, succeed } from "./built-package.ts";
 
 const folder = temporaryDir();
@@ -52,4 +53,24 @@ test("`deno task agent` starts after `npm ci`", async () => {
   const { code, out, err } = await runProgram([join(root, "node_modules/deno/deno"), "task", "agent", "version"], root);
   assert.equal(code, 0, err.slice(0, 500));
   assert.match(out, /^Proconsul v/);
+});
+
+test("git ignores the folders and files with secrets that the manual's commands make in a clone", async () => {
+  const manual = pages
+    .filter((page) => /^(?:README|docs\/(?!reference))/.test(page))
+    .map(read)
+    .join("\n");
+  const folders = captures(manual, /(?:-data-dir|-config-dir|dataDir:)[ =]"?\.\/([\w/-]+)/g).map((path) => `${path}/a`);
+  const files = captures(manual, /[ "=]([\w-]+(?:\.(?:key|token|recovery|snap|plan)|-key\.pem))(?![\w.(])/g);
+  const paths = [...new Set([...folders, ...files])];
+  assert.ok(["data/a", "etc/a", "backup.key"].every((path) => paths.includes(path)));
+  const ignored = (await runProgram(["git", "check-ignore", ...paths], root)).out.split("\n");
+  assert.deepEqual(
+    paths.filter((path) => !ignored.includes(path)),
+    [],
+  );
+  assert.equal(
+    await succeed(["git", "ls-files", "--cached", "--ignored", "--exclude-per-directory=.gitignore"], root),
+    "",
+  );
 });
