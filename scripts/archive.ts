@@ -28,6 +28,18 @@ const SOURCES =
 /** Hidden files may hold secrets, such as an example's `.dev.vars`. */
 const LOCAL = /^(?:node_modules$|\.)/;
 const IS_NODE = !process.versions["bun"] && !process.versions["deno"];
+/** What each step of the build makes, by the name of its script. */
+const STEP_NAMES = new Map([
+  ["clean", "an empty folder"],
+  ["page", "the web UI"],
+  ["copy-packaging", "the files for systemd and monitoring"],
+  ["tsup", "the library, its types and the command (the longest step)"],
+  ["agent-script", "the agent"],
+  ["commonjs", "the client for CommonJS"],
+  ["worker", "the Worker"],
+  ["licences", "the licences"],
+  ["pack", "the archive"],
+]);
 
 type Versions = Record<string, string>;
 type Manifest = { version: string } & Partial<
@@ -57,7 +69,9 @@ function provideTools(copy: string): void {
   const isInClone = ([name, version]: [string, string]): boolean =>
     existsSync(join(root, "node_modules", name, "package.json")) &&
     readJson("node_modules", name, "package.json").version === version;
-  if (!Object.entries(versions).every(isInClone) || !linkModules(copy)) installPackages(copy, versions);
+  if (Object.entries(versions).every(isInClone) && linkModules(copy)) return;
+  console.error("  Installing the build's tools into a temporary folder.");
+  installPackages(copy, versions);
 }
 
 /** Returns false if the file system has no links. */
@@ -91,7 +105,10 @@ function build(copy: string): void {
     ? process.execPath
     : join(copy, "node_modules", NODE_PACKAGE, "bin", process.platform === "win32" ? "node.exe" : "node");
   const env = { ...process.env, PROCONSUL_BUILD_COMMIT: buildCommit() };
-  for (const step of [...readJson("package.json").scripts!["build"]!.split(" && "), "node scripts/pack.ts"]) {
+  const steps = [...readJson("package.json").scripts!["build"]!.split(" && "), "node scripts/pack.ts"];
+  for (const [at, step] of steps.entries()) {
+    const script = /^(?:node scripts\/)?([\w-]*)/.exec(step)![1]!;
+    console.error(`  ${at + 1}/${steps.length} ${STEP_NAMES.get(script) ?? step}`);
     const words = step.replace(/^tsup\b/, "node node_modules/tsup/dist/cli-default.js").split(" ");
     if (words.shift() !== "node") throw new Error(`scripts/archive.ts cannot run the build step "${step}"`);
     const { status, error, stderr } = spawnSync(node, words, {

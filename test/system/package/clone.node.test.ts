@@ -1,6 +1,6 @@
 // What a clone gets on other machines: with Git for Windows, with musl, and on other processors.
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import lock from "../../../package-lock.json" with { type: "json" };
@@ -73,4 +73,18 @@ test("git ignores the folders and files with secrets that the manual's commands 
     await succeed(["git", "ls-files", "--cached", "--ignored", "--exclude-per-directory=.gitignore"], root),
     "",
   );
+});
+
+test("the build for `new worker` announces each step before it runs", async () => {
+  const clone = join(folder.path, "steps");
+  for (const name of ["archive.ts", "build-commit.ts", "setup.mjs"])
+    cpSync(join(root, "scripts", name), join(clone, "scripts", name));
+  mkdirSync(join(clone, "node_modules"));
+  const build = "node scripts/page.ts && node scripts/missing.ts";
+  writeFileSync(join(clone, "package.json"), JSON.stringify({ type: "module", scripts: { build } }));
+  writeFileSync(join(clone, "package-lock.json"), JSON.stringify({ packages: {} }));
+  writeFileSync(join(clone, "scripts/page.ts"), "");
+  const { out, err } = await runProgram([process.execPath, "scripts/archive.ts"], clone);
+  assert.equal(out, "");
+  assert.match(err, /^Building .*\n {2}1\/3 the web UI\n {2}2\/3 node scripts\/missing.ts\nCannot build/);
 });
