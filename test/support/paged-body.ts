@@ -2,7 +2,7 @@
 import { utf8 } from "../../src/util/bytes.ts";
 
 /** Every line is different. */
-export const PAGE = Array.from({ length: 40_000 }, (_, at) => `${String(at).padStart(9, "0")}\n`).join("");
+export const PAGE: string = Array.from({ length: 40_000 }, (_, at) => `${String(at).padStart(9, "0")}\n`).join("");
 
 /** `start` and then `PAGE`, in chunks that are made only when they are asked for. */
 export function pagedBody(start = ""): { body: ReadableStream<Uint8Array>; ending: Promise<"read" | "cancelled"> } {
