@@ -21,7 +21,7 @@ export interface GatewayRoute {
 interface GatewayValues {
   /** Lists each `{ key, value }` that the call writes, for the limits on sizes. Null if they do not apply. */
   readonly values: ((args: unknown) => readonly unknown[]) | null;
-  /** The most that a write's route takes or makes, in bytes. The default is the limit of a JSON body or a transaction. */
+  /** The most bytes that a write's route takes or makes. The default is that of a JSON body or a transaction. */
   readonly bytesMax?: number;
 }
 

@@ -17,7 +17,7 @@ export interface GuardedFeature {
 
 type Checks = GatewayRoute & Partial<ActionChecks> & { readonly isWrite?: boolean };
 
-/** The default of `max_header_bytes`. A call also carries what was in the URL, and the defaults that its route added. */
+/** The default of `max_header_bytes`. A call also carries its URL, and the defaults that its route added. */
 const HEAD_BYTES = 1024 * 1024;
 
 /** A program written for 0.4.0 or earlier may have put an endpoint without the field into `agent.endpoints`. */
