@@ -67,6 +67,7 @@ const ALLOWED: Record<string, number> = {
   "src/features/mesh/xds/resources/unobeyed.ts": 2,
   "src/features/mesh/xds/tracing-fallback.ts": 2,
   "src/features/page/access/check-rules.ts": 2,
+  "src/features/setup/adopt/adopted-tokens.ts": 1,
   "src/features/setup/worker/tunnel.ts": 1,
   "src/features/stack/order.ts": 1,
   "src/features/stack/plan.ts": 1,
