@@ -41,7 +41,11 @@ export function refusalAdvice(
   const isUntold = flags.configPaths.length === 0 && !has("bootstrap", "bootstrap_expect", "retry_join");
   if (has("server") && isUntold)
     add(first, "the number of servers to begin with; -retry-join <address> to join others");
-  return [`Add ${reasons.join(" and ")}`];
+  const advice = `Add ${reasons.join(" and ")}`;
+  // Such an agent would be a client without a server. In a clone, any flag ends the implied -dev.
+  return isUntold && !has("server", "data_dir")
+    ? [advice, "Or, to try it out, add -dev (which keeps nothing)"]
+    : [advice];
 }
 
 /** Returns a hint for a new agent that can neither join nor bootstrap a datacenter, otherwise null. */

@@ -30,6 +30,7 @@ const refused: readonly [string, string[]][] = [
   ["-server -data-dir=./d -retry-join=10.0.0.9", [`Add ${bind}`]],
   ["-server -bootstrap-expect=1 -bind=10.0.0.5", [`Add ${dataDir}`]],
   ["-bootstrap-expect=1 -data-dir=./d -bind=10.0.0.5", ["Add -server (only servers can bootstrap a datacenter)"]],
+  ["-http-port=9500 -bind=10.0.0.5", [`Add ${dataDir}`, "Or, to try it out, add -dev (which keeps nothing)"]],
   ["-data-dir=./d -bind=nonsense", []],
 ];
 
