@@ -28,8 +28,6 @@ export interface Peer {
   readonly datacenter?: string;
   /** Set if the pool lists it as a read replica. */
   readonly isReadReplica?: boolean;
-  /** Set on a read replica that runs with `-dev`. It is there for its own callers. */
-  readonly isDev?: boolean;
 }
 
 /** Dispatches incoming calls to their handlers. */

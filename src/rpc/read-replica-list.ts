@@ -54,7 +54,7 @@ export class ReadReplicaList implements ReadReplicas {
 
   /** Takes all live servers. */
   update(servers: readonly Peer[]): void {
-    this.#list.update(servers.filter(({ isReadReplica, isDev }) => isReadReplica === true && isDev !== true));
+    this.#list.update(servers.filter(({ isReadReplica }) => isReadReplica === true));
     // Most datacenters have none, and need no timer.
     if (this.#isShuffled || this.#isStopped || this.#list.peers.length === 0) return;
     this.#isShuffled = true;

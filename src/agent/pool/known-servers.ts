@@ -1,7 +1,7 @@
 // Finds the servers among a pool's members.
 import type { MemberView } from "../../gossip/types.ts";
 import type { Peer } from "../../rpc/peer-calls.ts";
-import { DEV_TAG, isReadReplica, serverTags } from "./member-tags.ts";
+import { isReadReplica, serverTags } from "./member-tags.ts";
 
 /** Returns the live servers of a datacenter. */
 export function serversOf(members: readonly MemberView[], datacenter: string): Peer[] {
@@ -9,8 +9,7 @@ export function serversOf(members: readonly MemberView[], datacenter: string): P
     const server = member.status === "alive" ? serverTags(member) : null;
     if (server === null || server.datacenter !== datacenter) return [];
     const { id, address } = server;
-    if (!isReadReplica(member.tags)) return [{ id, address }];
-    return [{ id, address, isReadReplica: true, ...(member.tags[DEV_TAG] !== undefined && { isDev: true }) }];
+    return [isReadReplica(member.tags) ? { id, address, isReadReplica: true } : { id, address }];
   });
 }
 

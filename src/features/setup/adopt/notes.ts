@@ -95,6 +95,7 @@ export async function ownWorkNotes(
       "These watches may fail, because they name a token or another datacenter",
       watches.filter((watch) => !isServed(watch)).map(nameOf),
     ),
+    "A check that calls this agent's API fails until it sends a token.",
     "A watch that you add or change later needs a token, or its handler gets empty lists.",
     ...listing("These services and checks name a token that does not exist, so remove it from their files", [
       ...config.services.filter(namesToken).map(({ id }) => id),

@@ -82,7 +82,8 @@ function withoutAcls({ flags }: Invocation, datacenter: string): string {
   // The archive's URL may hold a password.
   const restore = flags.has("snapshot")
     ? `proconsul snapshot restore ${forShell(flags.string("snapshot"))}`
-    : `proconsul backup restore${given("timeline")}${given("at")} ARCHIVE_URL`;
+    : "proconsul recovery-file backup -key-file backup.key RECOVERY_FILE   # if the archive is encrypted\n" +
+      `  proconsul backup restore${given("timeline")}${given("at")} [-key-file backup.key] ARCHIVE_URL`;
   return (
     `The backup has no ACLs, so it is from before ${datacenter} was secured, or of another datacenter of that name. ` +
     "Nothing was changed. Rebuild from a later backup if you have one. Otherwise set up a new datacenter, start its " +
