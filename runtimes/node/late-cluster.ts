@@ -10,8 +10,8 @@ import { OperationalError } from "../../src/types/error.ts";
 const PAUSE_MS = 1000;
 const PING_MS = 2000;
 const READS = new Set(["GET", "HEAD", "OPTIONS"]);
-/** The agent's own services and checks outlast a fresh start. */
-const REGISTRATION = /^\/v1\/agent\/(?:service|check)\/(?:register|deregister|pass|warn|fail|update)\b/;
+/** The agent's own services, checks and maintenance modes outlast a fresh start. */
+const REGISTRATION = /^\/v1\/agent\/(?:service\/|check\/|maintenance\b)/;
 
 /** True if a fresh start can only lose what arrives over HTTP, or from other members. */
 export const mayStartAfresh = (config: AgentConfig): boolean =>

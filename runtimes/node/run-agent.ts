@@ -95,11 +95,15 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
         { error: mute },
       );
     while ((await Promise.race([ended, late?.appears(running.agent)])) === true) {
+      const release = holdSignals();
       stopHandling();
       await instance.close();
-      instance = new AgentInstance(options);
+      // The files may have been reloaded since the first start.
+      const again = readConfig(flags);
+      instance = new AgentInstance({ ...options, ...("errors" in again ? {} : again) });
       running = await instance.start(registrations);
       stopHandling = handleSignals(instance, running, end);
+      release();
     }
     return await ended;
   } catch (error) {
@@ -110,6 +114,20 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     stopHandling?.();
     await instance?.close();
   }
+}
+
+/** Keeps the signals that come between two runs. The returned function passes them to the second run's handlers. */
+function holdSignals(): () => void {
+  const caught: NodeJS.Signals[] = [];
+  const holders = (["SIGINT", "SIGTERM", "SIGHUP"] as const).map((signal) => ({
+    signal,
+    hold: (): void => void caught.push(signal),
+  }));
+  for (const { signal, hold } of holders) process.on(signal, hold);
+  return () => {
+    for (const { signal, hold } of holders) process.off(signal, hold);
+    for (const signal of caught) process.emit(signal, signal);
+  };
 }
 
 /** Handles signals as Consul does. Returns a function that removes the handlers. */

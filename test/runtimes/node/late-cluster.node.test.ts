@@ -54,6 +54,17 @@ for (const runtime of RUNTIMES)
     await put(target, "kv/b", "1");
   });
 
+test("a signal between its two runs reaches the second", async (t) => {
+  const { dev, startTarget } = await early(t, "node");
+  await put(dev, "agent/maintenance?enable=true", "");
+  const starting = startTarget();
+  await eventually("it starts afresh", () => dev.log().includes("starts afresh"));
+  process.kill(dev.pid!, "SIGHUP");
+  const target = await starting;
+  await eventually("it has joined", async () => (await get(target, "health/node/early")).includes("_node_maintenance"));
+  await eventually("it has had the signal", () => dev.log().includes("hangup"));
+});
+
 test("one that has taken a write keeps it, and says why it stays apart", async (t) => {
   const { dev, startTarget } = await early(t, "node");
   await put(dev, "kv/a", "early");
