@@ -97,7 +97,7 @@ function lostLog({ Node, DataDir }: AgentFacts): Cause {
   return critical(
     "lost-log",
     Problem,
-    DataDir === "" ? `${Remedy} Remove its node_id first.` : Remedy,
+    `${Remedy} Remove its node_id first${DataDir === "" ? "" : ", if its settings or flags have one"}.`,
     ...ask,
     RESTART,
   );
@@ -201,7 +201,7 @@ function emptiedQuorum(agent: AgentFacts, emptied: EmptiedVoters, down: readonly
   const Problem = `${agent.Node} reaches no leader. ${describeEmptied(emptied)}.`;
   const isHere = emptied.Survivors.includes(agent.Node);
   const steps = recovery(isHere ? agent : null);
-  const where = `Run this on ${isHere ? agent.Node : emptied.Survivors[0]}. The empty servers then join as new ones.`;
+  const where = `Run this on ${isHere ? agent.Node : emptied.Survivors[0]}. The empty servers then join if they have new IDs. Run doctor on any that does not.`;
   const Otherwise = { ...steps, Remedy: `${steps.Remedy} ${where}` };
   if (endsQuorum(emptied))
     return {

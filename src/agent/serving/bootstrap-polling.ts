@@ -15,6 +15,7 @@ import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";
 import { OperationalError } from "../../types/error.ts";
+import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { BUILD, LEVELS } from "../../version.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 import { emptiedVoters } from "./emptied-voters.ts";
@@ -36,6 +37,7 @@ const QUICK_ROUNDS = 8;
 const WAITING_MS = 5000;
 
 const OUTDATED = "a read replica cannot join while a voter runs version 0.2.0 or older: upgrade all servers";
+const LEFT_OUT = `a server was not added, because a recovery left its node ID out. Remove node_id from its settings and flags, ${JOIN_AS_NEW}`;
 
 /** Dependencies of `BootstrapDirectory`. */
 export interface BootstrapDirectoryOptions {
@@ -388,6 +390,7 @@ export class BootstrapDirectory {
       for (const { hello } of this.#known.values()) {
         const { id } = hello.member;
         const known = configured.get(id);
+        if (group.recovery.isDropped(id) && hello.state === "empty") this.#turnAway(hello, LEFT_OUT);
         if (group.recovery.isDropped(id) || group.recovery.isUnchecked(id)) continue;
         const { max, unheld = max } = spokenLevels(hello.levels);
         if (known === undefined && unheld < level.needed) this.#turnAway(hello);

@@ -61,7 +61,17 @@ for (const [isRenewed, awayMs] of [
     assert.match((await cli(s1, "operator raft recover")).text, /Done: s3 leads/);
     await cluster.untilLeader([s3]);
     assert.equal((await cluster.run(s3.fetch("GET", "/v1/kv/a?raw"))).text, "kept");
-    if (!isRenewed) return assert.match((await cli(s1, "doctor")).text, /s1 has lost its Raft log and kept its ID/);
+    if (!isRenewed) {
+      assert.match((await cli(s1, "doctor")).text, /s1 has lost its Raft log and kept its ID.*Remove its node_id/);
+      const refusals = () => s3.logs.filter(({ message }) => message.includes("a recovery left its node ID out"));
+      await cluster.until(() => refusals().length === 2, "the leader says why they stay out");
+      for (const node of [s1, s2]) {
+        await node.crash();
+        node.wipe();
+        node.renew();
+        await node.restart();
+      }
+    }
     await cluster.until(() => s3.server.group.servers.filter(({ voter }) => voter).length === 3, "all vote", 60_000);
     await cluster.untilEqual();
   });
