@@ -79,6 +79,10 @@ function brokenRule(
   return null;
 }
 
+/** True if the `agree` rules apply to every change of this member. */
+export const isAlwaysChecked = ({ tags }: MemberRecord, rules: readonly MergeRule[]): boolean =>
+  rules.some((rule) => rule.type === "agree" && rule.always?.every((tag) => tags[tag] !== undefined) === true);
+
 /** The inputs of the admission checks. */
 export interface Admission {
   readonly versions: Versions;

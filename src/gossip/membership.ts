@@ -1,6 +1,6 @@
 // Transitions between alive, suspect, dead and left (SWIM §4.2, with memberlist's rules). Updates with an older
 // incarnation are ignored. Only a member itself raises its incarnation, to refute claims about it.
-import { vetoOf } from "./admission.ts";
+import { isAlwaysChecked, vetoOf } from "./admission.ts";
 import { reportConflict } from "./name-conflict.ts";
 import type { GossipCore } from "./core.ts";
 import { incarnationAfter, isBefore } from "./incarnation.ts";
@@ -74,7 +74,10 @@ export function onAlive(core: GossipCore, update: Alive): void {
   // Gossip reaches the dead, so a server of a replaced cluster needs no join. "" checks that, and names no joiner.
   const isNew = known === undefined || !isReachable(known);
   if (isNew || !sameRecord(known.record, record)) {
-    const veto = vetoOf(record, core.admission, [], isNew ? "" : null);
+    // With this member as the joiner, its own tags count too.
+    const isStrict = known !== undefined && isAlwaysChecked(known.record, core.admission.mergeRules);
+    const joiner = isStrict ? core.name : isNew ? "" : null;
+    const veto = vetoOf(record, core.admission, [], joiner);
     if (veto !== null) return core.drop(veto.reason);
   }
   if (known !== undefined && isMoved && !isNameFree(core, known, record)) {

@@ -323,12 +323,20 @@ export interface GossipLimits {
  * - `unique`: no other member may have the same value, unless it has left.
  * - `agree`: live members that have the tag and share a value of `within` must agree on the tag. It is checked only
  *   when pools merge: when a member joins or returns after a failure. Only that member and those matching `by` count.
+ *   A member with all the tags in `always` is checked at every change: it may restart as another before it is missed.
  *
  * `message` may use the placeholders `{name}`, `{value}`, `{within}` and `{other}` (the conflicting member).
  */
 export type MergeRule =
   | { type: "one-of"; tag: string; values: readonly string[]; message: string }
-  | { type: "agree"; tag: string; within: string; by: { tag: string; value: string }; message: string }
+  | {
+      type: "agree";
+      tag: string;
+      within: string;
+      by: { tag: string; value: string };
+      always?: readonly string[];
+      message: string;
+    }
   | { type: "unique"; tag: string; message: string };
 
 /** The options of a `Gossip` machine. */

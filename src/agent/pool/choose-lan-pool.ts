@@ -18,7 +18,7 @@ import { SERVER_TAG } from "./join-refusals.ts";
 import { serversOf } from "./known-servers.ts";
 import type { LanPool } from "./lan-pool.ts";
 import type { LeafPool } from "./leaf-pool.ts";
-import { isServer } from "./member-tags.ts";
+import { DEV_TAG, isReadReplica, isServer } from "./member-tags.ts";
 import type { PoolConstructors } from "./pool-constructors.ts";
 import type { JoinResult } from "./retry-join.ts";
 
@@ -115,9 +115,10 @@ export class LanPools {
     return this.gossip?.status.tagged(tag, value) ?? this.pool.members.filter(({ tags }) => isServer(tags));
   }
 
-  /** The servers that a client agent can use. */
+  /** The servers that a client agent can use. A `-dev` server without a vote is there only for its own callers. */
   get servers(): Peer[] {
-    return this.leaf?.servers ?? serversOf(this.serverMembers, this.#given.datacenter);
+    const isUsable = ({ tags }: MemberView): boolean => tags[DEV_TAG] === undefined || !isReadReplica(tags);
+    return this.leaf?.servers ?? serversOf(this.serverMembers.filter(isUsable), this.#given.datacenter);
   }
 }
 

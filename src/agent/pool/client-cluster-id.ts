@@ -9,7 +9,7 @@ import { CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
 import { formerServerAddresses } from "./known-servers.ts";
 import type { LanPools } from "./choose-lan-pool.ts";
 import type { Logger } from "../telemetry/logger.ts";
-import { memberTags, serverTags } from "./member-tags.ts";
+import { DEV_TAG, memberTags, serverTags } from "./member-tags.ts";
 import { clientPauseMs, ServerSeeker } from "./rejoin-without-server.ts";
 
 /** The parts of the agent that `ClientCluster` uses. */
@@ -81,7 +81,9 @@ export class ClientCluster {
     const servers = lan.serverMembers.filter(isServer);
     if (servers.length > 0) {
       timers.cancel(this.#timer);
-      const [said] = servers.flatMap(({ tags }) => tags[CLUSTER_TAG] ?? []).sort();
+      // A cluster in memory ends with its servers. Its id would only make them wait for it after their restart.
+      const lasting = servers.filter(({ tags }) => tags[DEV_TAG] !== "memory");
+      const [said] = lasting.flatMap(({ tags }) => tags[CLUSTER_TAG] ?? []).sort();
       if (said !== undefined && said !== this.#id.value) this.#id.take(said);
     } else if (this.#timer?.pending !== true)
       this.#timer = timers.after(ALONE_MS, () => this.#forget("no server was seen for two minutes"));

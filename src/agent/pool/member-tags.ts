@@ -31,7 +31,7 @@ export const MEMBER_VERSIONS: Versions = {
   delegateCurrent: 4,
 };
 
-/** The tag in which a client agent sets how long it stays in the pool after failing. */
+/** The tag in which an agent sets how long it stays in the pool after failing. */
 export const RECONNECT_TIMEOUT_TAG = "rc_tm";
 
 /** The tag that says that an agent understands gossip's digests. Versions 0.1.0 and 0.2.0 do not. */

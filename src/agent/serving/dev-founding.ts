@@ -13,6 +13,8 @@ import { serverAddress } from "../pool/member-address.ts";
 /** Long enough for a second attempt to join, and shorter than a request waits for a leader by default. */
 const SEARCH_MS = 5000;
 
+const WAITS = "this -dev server waits for the cluster of another member. With -bootstrap, it would start its own";
+
 /** Reports whether this is a `-dev` server that looks for a group before it founds one. */
 export function looksForGroup({ dev, bootstrap, retryJoin }: AgentConfig): boolean {
   return dev && !bootstrap && retryJoin.addresses.length > 0;
@@ -28,21 +30,31 @@ export interface DevFoundingOptions extends Pick<ServerOptions, "log"> {
   readonly config: AgentConfig;
   readonly timers: Timers;
   readonly server: Server;
-  /** The servers of the LAN pool. */
+  /** The members of the LAN pool. */
   members(): readonly MemberView[];
 }
 
-/** Founds a group if the search finds none. Of several servers that search together, the smallest id does. */
+/**
+ * Founds a group if the search finds none. Of several servers that search together, the smallest id does. It would take
+ * over a client agent whose servers are down, or a server that waits for its peers, so it waits beside those too.
+ */
 export function devFounding({ config, timers, server, members, log }: DevFoundingOptions): ServerPart {
   let timer: Timer | null = null;
+  let hasExplained = false;
   const goesFirst = ({ status, tags }: MemberView): boolean => {
-    const { id = "", bootstrap, [CLUSTER_TAG]: cluster = "" } = tags;
-    return status === "alive" && id !== config.nodeId && (cluster !== "" || (bootstrap === "1" && id < config.nodeId));
+    const { id = "", bootstrap, expect = "0", [CLUSTER_TAG]: cluster = "" } = tags;
+    if (status !== "alive" || id === config.nodeId) return false;
+    return cluster !== "" || Number(expect) > 1 || (bootstrap === "1" && id < config.nodeId);
   };
   const wait = (): void => void (timer = timers.after(SEARCH_MS, decide));
   const decide = (): void => {
     if (!server.isVirgin) return;
-    if (members().some(goesFirst)) return wait();
+    const member = members().find(goesFirst)?.name;
+    if (member !== undefined) {
+      if (!hasExplained) log("info", WAITS, { member });
+      hasExplained = true;
+      return wait();
+    }
     log("warn", "found no cluster to join, so this -dev server starts its own");
     server.bootstrap(groupOfOne(config));
   };

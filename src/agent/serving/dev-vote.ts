@@ -5,7 +5,10 @@ import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { serverWithId } from "../pool/known-servers.ts";
-import { DEV_TAG, READ_REPLICA_TAGS } from "../pool/member-tags.ts";
+import { DEV_TAG, READ_REPLICA_TAGS, RECONNECT_TIMEOUT_TAG } from "../pool/member-tags.ts";
+
+/** The others soon forget one that has failed. Otherwise they would keep calling whatever starts at its address. */
+const ABSTAINING_TAGS: Tags = { ...READ_REPLICA_TAGS, [RECONNECT_TIMEOUT_TAG]: "1m0s" };
 
 /** Where a `-dev` server keeps its log. Other servers have no such tag. */
 type DevLog = "memory" | "disk";
@@ -36,7 +39,7 @@ export class DevVote implements ServerPart {
 
   /** What it adds to the server's member tags. */
   get tags(): Tags {
-    return { [DEV_TAG]: this.#log, ...(this.abstains && READ_REPLICA_TAGS) };
+    return { [DEV_TAG]: this.#log, ...(this.abstains && ABSTAINING_TAGS) };
   }
 
   started(): void {

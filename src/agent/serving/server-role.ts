@@ -146,7 +146,7 @@ export class ServerRole implements Role {
     const members = (): MemberView[] => lan.serverMembers;
     const configuration = (): Configuration => server.raft.configuration;
     server.add((this.#devVote = new DevVote({ config, configuration, members, tagsChanged: () => this.#retag() })));
-    if (looksForGroup(config)) server.add(devFounding({ ...shared, server, members }));
+    if (looksForGroup(config)) server.add(devFounding({ ...shared, server, members: () => lan.pool.members }));
   }
 
   /** The leader, to which this server forwards writes. */

@@ -88,3 +88,61 @@ for (const client of ["client", "old-client"])
       [],
     );
   });
+
+/** Starts a server whose data was in memory again. */
+async function startAfresh(node: Node): Promise<void> {
+  await node.crash();
+  node.wipe();
+  node.renew();
+  await node.restart();
+}
+
+test("a server that waits for its peers is not taken over", async (t) => {
+  const cluster = await started(t, "real memory", 3);
+  assert.ok(cluster.nodes.every(({ server }) => server.isVirgin));
+  assert.equal(cluster.nodes[1]!.logs.filter(({ message }) => message.includes("waits for the cluster of")).length, 1);
+});
+
+for (const awayMs of [0, 2000, 20_000])
+  test(`a client agent stays with a server that is down, if -dev restarts after ${awayMs} ms`, async (t) => {
+    const cluster = await started(t, "real memory client");
+    const [real, dev, client] = cluster.nodes as [Node, Node, Node];
+    await real.crash();
+    await dev.crash();
+    await cluster.advance(awayMs);
+    await startAfresh(dev);
+    await cluster.advance(60_000);
+    assert.equal(await put(client), 500);
+    await real.restart();
+    await cluster.advance(30_000);
+    assert.equal(await put(client), 200);
+    assert.equal((await cluster.run(real.fetch("GET", "/v1/kv/a?raw"))).text, client.name);
+  });
+
+test("a -dev server that becomes another cluster before it is missed does not enter the pool as that", async (t) => {
+  const cluster = await started(t, "real memory client");
+  const [real, dev, client] = cluster.nodes as [Node, Node, Node];
+  const { pool } = dev.running!.agent.lan;
+  await pool.setTags({ ...pool.self.tags, cluster: "0" });
+  await cluster.advance(3000);
+  for (const node of [real, client])
+    assert.deepEqual(new Set(node.running!.agent.members(false).map(({ Tags }) => Tags.cluster)), new Set([real.id]));
+});
+
+test("the pool forgets a failed -dev server within two minutes", async (t) => {
+  const cluster = await started(t, "real memory");
+  await cluster.nodes[1]!.crash();
+  await cluster.until(() => cluster.nodes[0]!.running!.agent.members(false).length === 1, "it is gone", 110_000);
+});
+
+for (const log of ["memory", "disk"])
+  test(`a client agent follows its only server, which is -dev in ${log}, through an empty restart`, async (t) => {
+    const cluster = await started(t, `${log} client`);
+    const [dev, client] = cluster.nodes as [Node, Node];
+    assert.equal(client.running!.agent.lan.pool.self.tags.cluster, log === "disk" ? dev.id : undefined);
+    await dev.crash();
+    await cluster.until(() => client.running!.agent.lan.servers.length === 0, "the client has missed it");
+    await startAfresh(dev);
+    await cluster.advance(30_000);
+    assert.equal(await put(client), 200);
+  });
