@@ -39,8 +39,10 @@ export async function visit(program: string, harness: Pick<Harness, "base" | "re
   words.push("--disable-background-networking", "--disable-component-update", "--disable-sync");
   // Chromium refuses to run as root with its sandbox on.
   if (process.getuid?.() === 0) words.push("--no-sandbox");
-  const child = spawn(program, [...words, `--user-data-dir=${profile}`, harness.base], { stdio: "ignore" });
-  const ended = new Promise<number | null>((resolve) => child.once("exit", resolve));
+  const child = spawn(program, [...words, `--user-data-dir=${profile}`, harness.base], { stdio: "pipe" });
+  // Its helpers outlive it for a moment, and write to the profile. They share its pipes, so "close" waits for them.
+  for (const stream of [child.stdout, child.stderr]) stream.resume();
+  const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
   const late = setTimeout(() => child.kill("SIGKILL"), REPORT_MS);
   try {
     const died = ended.then((code): never => {
