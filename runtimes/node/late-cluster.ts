@@ -3,6 +3,7 @@
 import type { Agent } from "../../src/agent/agent.ts";
 import { looksForGroup } from "../../src/agent/serving/dev-founding.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
+import { canonicalTarget } from "../../src/http/canonical-path.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { PING_PATH } from "../../src/rpc/ping.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -12,6 +13,16 @@ const PING_MS = 2000;
 const READS = new Set(["GET", "HEAD", "OPTIONS"]);
 /** The agent's own services, checks and maintenance modes outlast a fresh start. */
 const REGISTRATION = /^\/v1\/agent\/(?:service\/|check\/|maintenance\b)/;
+
+/** It judges the path that the router sees, because dot segments can lead to any other route. */
+function isRegistration(target: string): boolean {
+  try {
+    return REGISTRATION.test(canonicalTarget(target, true));
+  } catch {
+    // The router reports the invalid path.
+    return false;
+  }
+}
 
 /** True if a fresh start can only lose what arrives over HTTP, or from other members. */
 export const mayStartAfresh = (config: AgentConfig): boolean =>
@@ -23,7 +34,7 @@ export class LateCluster {
 
   /** Call it before each HTTP request is handled. */
   readonly noteRequest = ({ method, target }: HttpRequest): void => {
-    this.#hasData ||= !READS.has(method) && !REGISTRATION.test(target);
+    this.#hasData ||= !READS.has(method) && !isRegistration(target);
   };
 
   /** Resolves with true once the agent should start afresh. Its server then takes no more writes. */

@@ -1,6 +1,8 @@
 // `-dev -retry-join` starts before the agent that it is to join, as in a Compose file.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
+import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -70,5 +72,17 @@ test("one that has taken a write keeps it, and says why it stays apart", async (
   await put(dev, "kv/a", "early");
   await startTarget();
   await eventually("it says so", () => dev.log().includes("this -dev server has taken writes"));
+  assert.equal(await get(dev, "kv/a?raw"), "early");
+});
+
+test("it also keeps a write whose path only begins like a registration", async (t) => {
+  const { dev, startTarget } = await early(t, "node");
+  const path = "/v1/agent/service/../../kv/a";
+  const sent = request({ host: "127.0.0.1", port: dev.ports["http"], method: "PUT", path, agent: false });
+  const [response] = await once(sent.end("early"), "response");
+  assert.equal(response.resume().statusCode, 200);
+  await startTarget();
+  await eventually("it has decided", () => dev.log().includes("an agent now answers"));
+  assert.doesNotMatch(dev.log(), /starts afresh/);
   assert.equal(await get(dev, "kv/a?raw"), "early");
 });
