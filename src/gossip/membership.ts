@@ -74,7 +74,7 @@ export function onAlive(core: GossipCore, update: Alive): void {
   // Gossip reaches the dead, so a server of a replaced cluster needs no join. "" checks that, and names no joiner.
   const isNew = known === undefined || !isReachable(known);
   if (isNew || !sameRecord(known.record, record)) {
-    // With this member as the joiner, its own tags count too.
+    // A strict check names the local member as the joiner, so that the record must agree with its tags too.
     const isStrict = known !== undefined && isAlwaysChecked(known.record, core.admission.mergeRules);
     const joiner = isStrict ? core.name : isNew ? "" : null;
     const veto = vetoOf(record, core.admission, [], joiner);

@@ -54,6 +54,7 @@ export interface BootstrapDirectoryOptions {
   readonly address: string;
   /** The least number of servers in the first configuration. With 0, the other servers' values count. */
   readonly expect: number;
+  /** This server runs with `-dev`. */
   readonly isDev?: boolean;
   /** The other servers of the pool. */
   peers(): readonly Peer[];

@@ -35,8 +35,8 @@ export interface DevFoundingOptions extends Pick<ServerOptions, "log"> {
 }
 
 /**
- * Founds a group if the search finds none. Of several servers that search together, the smallest id does. It would take
- * over a client agent whose servers are down, or a server that waits for its peers, so it waits beside those too.
+ * Founds a group if the search finds none. Of several servers that search together, the smallest id does. It also waits
+ * beside a client agent whose servers are down, or a server that expects peers, since a new group would take them over.
  */
 export function devFounding({ config, timers, server, members, log }: DevFoundingOptions): ServerPart {
   let timer: Timer | null = null;
