@@ -25,6 +25,8 @@ const REDIRECTS_MAX = 20;
 const TAKE = /^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\1}}]$/;
 /** The routes that programs write to all the time. Every agent takes an empty body in chunks there. */
 const FREQUENT_ROUTES = /\/v1\/(kv|session|agent\/(check|service))\//;
+/** Besides 411, proxies and firewalls refuse a chunked request with these statuses. None of them has passed it on. */
+const PROXY_REFUSALS = [400, 403, 406, 501];
 /** Servers keep an idle connection for at least this long. */
 const IDLE_MS = 1000;
 
@@ -68,10 +70,13 @@ function wasNeverText(transaction: string): boolean {
 
 const takesChunks = ({ url, isToAgent }: Write): boolean => isToAgent && FREQUENT_ROUTES.test(url);
 
-/** A proxy may say so with a 400, which lacks an agent's header. So does an agent for an event, on an old Deno. */
-const refusesChunks = ({ url, isToAgent }: Write, { status, headers }: Response): boolean =>
-  status === 411 ||
-  (status === 400 && isToAgent && (url.includes("/v1/event/fire/") || !headers.has("X-Consul-Default-Acl-Policy")));
+/** A proxy's refusal lacks an agent's header. An agent refuses chunks only for an event, which an old Deno sends. */
+function refusesChunks({ url, isToAgent }: Write, { status, headers }: Response): boolean {
+  if (status === 411) return true;
+  if (!isToAgent) return false;
+  if (status === 400 && url.includes("/v1/event/fire/")) return true;
+  return PROXY_REFUSALS.includes(status) && !headers.has("X-Consul-Default-Acl-Policy");
+}
 
 const discard = (response: Response): void => void response.body?.cancel().catch(() => {});
 

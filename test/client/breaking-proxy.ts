@@ -16,7 +16,7 @@ export interface Plan {
 
 /**
  * `GET /plan?JSON` sets the plan, and returns the writes that have arrived under the last one. `GET /hang-up` closes
- * its connection soon after the reply. `/307/PATH` and the like redirect to `/PATH`, and a 4xx refuses chunks.
+ * its connection soon after the reply. `/307/PATH` and the like redirect to `/PATH`, and higher statuses refuse chunks.
  */
 export async function breakingProxy(agent: TestAgent): Promise<{ address: string; close(): void }> {
   let plan: Plan | null = null;

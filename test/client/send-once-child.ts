@@ -131,9 +131,9 @@ const SCENARIOS: Record<Scenario, () => Promise<void>> = {
     const wrapper = (url: string, init: RequestInit): Promise<Response> => fetch(url, init);
     // This Deno repeats a text even on a new connection.
     for (const own of process.versions.deno === "2.8.0" ? [undefined] : [undefined, wrapper])
-      for (const steps of ["307", "307/308", "400"]) {
+      for (const steps of ["307", "307/308", "400", "403", "406", "501"]) {
         const behind = createClient({ address: `${address}/${steps}`, fetch: own }).kv;
-        if (steps === "400") assert.equal(await behind.delete("n"), true);
+        if (+steps >= 400) assert.equal(await behind.delete("n"), true);
         else for (const write of [() => behind.delete("n"), () => behind.put("n", "1")]) await failsOnce(write);
       }
     await assert.rejects(createClient({ address: address + "/307".repeat(200) }).kv.put("n", "1"), /redirect/i);
