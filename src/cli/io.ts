@@ -39,6 +39,11 @@ export interface CliIo {
    * that is a terminal.
    */
   readonly statusLine?: ((text: string) => void) | undefined;
+  /**
+   * Says that the output is data. If it goes to a terminal, there is no status line from now on, because under
+   * `ssh -t` or `docker exec -t`, that would end up in the same file.
+   */
+  printsData?(): void;
   /** Sets what a terminal is told if a signal ends the process. "" is nothing. Absent like `statusLine`. */
   readonly interruptNote?: ((text: string) => void) | undefined;
   /** Resolves when the output so far has been taken. Absent if output never queues up. */

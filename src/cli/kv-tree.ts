@@ -12,6 +12,7 @@ const NOT_FOUND = 404;
 /** Yields the entries in order, some at a time. @throws ClientError, or CliError if the answer is incomplete. */
 export async function* readTree(call: Invocation, prefix: string): AsyncGenerator<KeyValue[]> {
   const { transport } = await call.client();
+  call.io.printsData?.();
   const transfer = new Transfer(call.io, transport, "Reading keys");
   try {
     yield* entriesOf(call, transport, transfer, prefix);

@@ -21,7 +21,7 @@ import type {
   VersionInfo,
 } from "../../../src/cli/io.ts";
 import { drain, exitWith, outputs } from "./command-output.ts";
-import { hasStatusLine, lineEnded, setInterruptNote, setStatusLine } from "./status-line.ts";
+import { hasStatusLine, keepOutOfData, lineEnded, setInterruptNote, setStatusLine } from "./status-line.ts";
 import { killChild, launchOf } from "../host/launch.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 
@@ -41,6 +41,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     endWithReader: () => void stdout.closed.then(() => exitWith(0)),
     isTerminal: (stream) => process[stream].isTTY === true,
     statusLine: hasStatusLine() ? setStatusLine : undefined,
+    printsData: keepOutOfData,
     interruptNote: hasStatusLine() ? setInterruptNote : undefined,
     drain,
     followUpload,

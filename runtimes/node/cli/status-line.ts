@@ -9,6 +9,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 let shown = "";
 /** Other output has begun a line, which a redraw would overwrite. */
 let isMidLine = false;
+let isOff = false;
 let note = "";
 let hearsSignals = false;
 let isStdoutFile: boolean | undefined;
@@ -21,11 +22,16 @@ export function setStatusLine(text: string): void {
   // A line that wraps could not be erased. The margin is for the "^C" that the terminal adds.
   const width = Math.max(0, (process.stderr.columns || 80) - 3);
   // The figures after the label matter more.
-  const line = isMidLine ? "" : (text.length > width ? text.replace(/^[^:]*: /, "") : text).slice(0, width);
+  const line = isMidLine || isOff ? "" : (text.length > width ? text.replace(/^[^:]*: /, "") : text).slice(0, width);
   if (line === shown) return;
   if (!hearsSignals) eraseOnSignals();
   shown = line;
   process.stderr.write(ERASE + line);
+}
+
+/** See `CliIo.printsData`. */
+export function keepOutOfData(): void {
+  isOff = process.stdout.isTTY === true;
 }
 
 /** Sets the line that is printed if a signal ends the process. */

@@ -51,6 +51,7 @@ standard input. The file may also be a snapshot of Consul.
     const path = call.operand("FILE");
     const format = flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new CliError(`Invalid format: ${format}`);
+    if (format === "json") call.io.printsData?.();
     const kvDepth = flags.number("kvdepth", 2);
     const kvFilter = flags.string("kvfilter");
     const types = new Map<string, Sum>();

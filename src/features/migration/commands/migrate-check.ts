@@ -81,6 +81,7 @@ files in -config. Check one server and one client agent of each kind.
   async run(call) {
     const format = call.flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');
+    if (format === "json") call.io.printsData?.();
     const { readConsulSnapshotFile } = await import("../consul-snapshot.ts");
     const config = await configOf(call);
     const startMs = call.io.now();
