@@ -31,14 +31,16 @@ export interface UploadStep {
 export type UploadResult = "takes-file" | RestoreResult | AccessReport | null | void;
 
 interface Upload {
-  readonly id: string;
   readonly file: BlobWriter;
   length: number;
   timer: Timer | null;
 }
 
-/** Each agent takes one upload at a time. A new one replaces it, so an abandoned one blocks nobody. */
-const uploads = new WeakMap<object, Upload>();
+/** A dry run must not end a restore. A further upload replaces the idlest, so abandoned ones block nobody. */
+const UPLOADS_MAX = 4;
+
+/** Each agent's uploads, by their ids. */
+const uploads = new WeakMap<object, Map<string, Upload>>();
 
 /** A Worker refuses it like a released version, and then gets the snapshot in one call. */
 export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
@@ -56,34 +58,36 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
     if (platform.tables !== undefined) throw unknownEndpoint(snapshotUpload.name);
     if (typeof id !== "string" || !/^[0-9a-f]{32}$/.test(id)) throw malformedCall();
     const name = STAGED_PREFIX + id;
-    const take = (): Upload | undefined => {
-      const upload = uploads.get(agent);
-      uploads.delete(agent);
+    if (!uploads.has(agent)) uploads.set(agent, new Map());
+    const open = uploads.get(agent)!;
+    const take = (taken: string): Upload | undefined => {
+      const upload = open.get(taken);
+      open.delete(taken);
       timers.cancel(upload?.timer ?? null);
       return upload;
     };
-    const drop = (): void =>
-      void take()
+    const drop = (dropped: string): void =>
+      void take(dropped)
         ?.file.abort()
         .catch(() => {});
-    if (step === "start") {
-      const file = await blobs.create(name);
-      drop();
-      uploads.set(agent, { id, file, length: 0, timer: null });
+    if (step === "cancel") return drop(id);
+    if (step === "start" && !open.has(id)) {
+      open.set(id, { file: await blobs.create(name), length: 0, timer: null });
+      if (open.size > UPLOADS_MAX) drop(open.keys().next().value!);
     }
-    const upload = uploads.get(agent);
-    if (step === "cancel") return upload?.id === id ? drop() : undefined;
-    if (upload?.id !== id || upload.length !== offset)
+    const upload = open.get(id);
+    if (upload?.length !== offset)
       throw new OperationalError("refused", "the upload was interrupted by another restore or a new leader: try again");
-    timers.cancel(upload.timer);
-    upload.timer = timers.after(RESTORE_TIMEOUT_MS, drop);
+    // The map keeps its order, so the one that has been idle longest comes first.
+    open.set(id, take(id)!);
+    upload.timer = timers.after(RESTORE_TIMEOUT_MS, () => drop(id));
     if (step === "start") return isFile === true ? "takes-file" : undefined;
     if (step instanceof Uint8Array) {
       upload.length += step.length;
       return await upload.file.write(step);
     }
     if (step !== "restore" && step !== "restore-access") throw malformedCall();
-    take();
+    take(id);
     async function* stored(): AsyncGenerator<Uint8Array> {
       yield* (await blobs.open(name)) ?? [];
     }

@@ -75,6 +75,36 @@ describe("snapshot upload", () => {
     }
   });
 
+  /** Sends all but the end of the file through the client agent. The result sends the rest. */
+  async function pausedRestore(query = ""): Promise<() => Promise<Response>> {
+    const { readable: body, writable } = new TransformStream();
+    const writer = writable.getWriter();
+    const init = { method: "PUT", body, duplex: "half" } as RequestInit;
+    const reply = Promise.resolve(client!.running!.fetch(new Request(`http://agent/v1/snapshot${query}`, init)));
+    await cluster.run(writer.write(file.slice(0, -100)));
+    await cluster.advance(1000);
+    return () => {
+      writer.write(file.slice(-100)).then(() => writer.close(), String);
+      return cluster.run(reply);
+    };
+  }
+
+  test("a dry run does not end a restore that is being uploaded", async () => {
+    await ask(server!, "kv/marker", { method: "PUT", body: "after" });
+    const finish = await pausedRestore();
+    assert.equal((await ask(client!, "snapshot?dry-run", { method: "PUT", body: file })).status, 200);
+    assert.deepEqual([(await finish()).status, await marker()], [200, "before"]);
+  });
+
+  test("a fifth upload replaces the one that has been idle longest", async () => {
+    const paused = [];
+    for (let count = 0; count < 5; count++) paused.push(await pausedRestore("?dry-run"));
+    const statuses = [];
+    for (const finish of paused) statuses.push((await finish()).status);
+    assert.deepEqual(statuses, [500, 200, 200, 200, 200]);
+    assert.deepEqual(await server!.running!.agent.platform.blobs.list("backups/"), []);
+  });
+
   test("snapshot restore: a leader on an older version gets the snapshot in one call", async () => {
     isReleased = true;
     assert.equal((await restore(client!, file)).status, 200);
