@@ -65,8 +65,8 @@ function accessBy(
 }
 
 /**
- * The tokens that its adoption gave to a node. The store records no purpose for them, so their description tells. If
- * that was edited, their policy's does: only the founding makes tokens before the built-in policies.
+ * The tokens that its adoption gave to a node. The store records no purpose for them, so their description or their
+ * policy's tells. A clone has those too, but only the founding makes tokens before the built-in policies.
  */
 export function adoptedTokensOf(state: StateStore, node: string): AclToken[] {
   const namesNode = (record: { readonly Description: string } | null): boolean => {
@@ -74,7 +74,8 @@ export function adoptedTokensOf(state: StateStore, node: string): AclToken[] {
     return name !== undefined && fold(name) === fold(node);
   };
   const foundedAt = state.aclPolicy(GLOBAL_MANAGEMENT_ID).value?.CreateIndex ?? 0;
-  const hasItsPolicy = ({ CreateIndex, Policies = [] }: AclToken): boolean =>
-    CreateIndex < foundedAt && Policies.some(({ ID }) => namesNode(state.aclPolicy(ID).value));
-  return state.aclTokens().value.filter((token) => token.Local && (namesNode(token) || hasItsPolicy(token)));
+  const hasItsPolicy = ({ Policies = [] }: AclToken): boolean =>
+    Policies.some(({ ID }) => namesNode(state.aclPolicy(ID).value));
+  const first = state.aclTokens().value.filter(({ Local, CreateIndex }) => Local && CreateIndex < foundedAt);
+  return first.filter((token) => namesNode(token) || hasItsPolicy(token));
 }

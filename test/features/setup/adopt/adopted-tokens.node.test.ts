@@ -27,10 +27,12 @@ for (const isEdited of [false, true])
       Local: true,
       Policies: [{ Name: "adopted-registrations" }],
     });
+    const { AccessorID } = (await dc.ask("GET acl/token/self", secrets[0])).json();
+    const { SecretID: clone } = await dc.ok(`PUT acl/token/${AccessorID}/clone`, {});
     await revoke(agent, await exposedCredentialsOf(agent, ["n10"], "", false), dc.owner);
     assert.deepEqual(await dc.valid(...secrets), [true, true]);
     await revoke(agent, await exposedCredentialsOf(agent, ["N1"], "", false), dc.owner);
-    assert.deepEqual(await dc.valid(...secrets, ofAnApp), [false, false, true]);
+    assert.deepEqual(await dc.valid(...secrets, ofAnApp, clone), [false, false, true, true]);
   });
 
 for (const isGone of [true, false])
