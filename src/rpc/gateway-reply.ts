@@ -3,10 +3,12 @@ import { concat } from "../util/bytes.ts";
 import type { SingleCall } from "./link/single-call.ts";
 
 /** Returns the whole body, and reports each piece as progress. */
-export async function readReply({ body }: Response, call: SingleCall): Promise<Uint8Array> {
+export async function readReply(response: Response, call: SingleCall): Promise<Uint8Array> {
+  const reader = response.body?.getReader?.();
+  // Mocks and node-fetch have no web stream.
+  if (!reader) return new Uint8Array(await response.arrayBuffer());
   const chunks: Uint8Array[] = [];
-  const reader = body?.getReader();
-  for (let next = await reader?.read(); next?.done === false; next = await reader!.read()) {
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
     chunks.push(next.value);
     call.received(next.value.length);
   }

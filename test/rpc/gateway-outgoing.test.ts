@@ -48,6 +48,19 @@ test("gateway transport: a call is a POST with the token, and other addresses by
   assert.equal(timers.pending, 0);
 });
 
+test("gateway transport: a reply needs no web stream, which a platform's own fetch may lack", async () => {
+  for (const body of [undefined, {}]) {
+    const reply = {
+      ok: true,
+      status: 200,
+      headers: new Headers(),
+      body,
+      arrayBuffer: async () => Uint8Array.of(7).buffer,
+    };
+    assert.deepEqual(await call(make(async () => reply as Response).peers), Uint8Array.of(7));
+  }
+});
+
 test("gateway transport: a reply may take any time while it keeps arriving, and fails once it stops", async () => {
   for (const ends of [true, false]) {
     let body: ReadableStreamDefaultController<Uint8Array>;
