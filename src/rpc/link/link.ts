@@ -9,6 +9,8 @@ export const LOWEST_BYTES_PER_MS = 2;
 export const UNSEEN_BYTES_PER_MS = 16;
 /** How long a peer that answers at once may be silent, on a link without delay. */
 const SILENCE_MS = 1000;
+/** A server of another datacenter may be a Worker, which has to start first. */
+const REMOTE_SILENCE_MS = 1500;
 /** The same on a link to elsewhere that is not measured yet. The first call there needs several handshakes. */
 export const FIRST_SILENCE_MS = 2000;
 /** The limit on what round trips add to a wait. */
@@ -85,7 +87,8 @@ export class Link implements LinkMeter {
    */
   silenceMs(workMs?: number, unseenBytes: number = this.largeBytes): number {
     const slackMs = Math.min(SLACK_MS_MAX, 6 * (this.roundTripMs ?? 0) + 2 * this.#latestMs);
-    const leastMs = workMs ?? (this.#isRemote && this.roundTripMs === null ? FIRST_SILENCE_MS : SILENCE_MS);
+    const remoteMs = this.roundTripMs === null ? FIRST_SILENCE_MS : REMOTE_SILENCE_MS;
+    const leastMs = workMs ?? (this.#isRemote ? remoteMs : SILENCE_MS);
     return leastMs + slackMs + unseenBytes / UNSEEN_BYTES_PER_MS;
   }
 }
