@@ -2,7 +2,7 @@
 import type { FailingCheck, JournalKind, JournalRow } from "../../types/journal.ts";
 import { systemClock, within } from "../clock.ts";
 import { serializable } from "../json.ts";
-import { canUnpack } from "../watch/frames.ts";
+import { canUnpack, isDamagedFrame } from "../watch/frames.ts";
 import { messagesOf } from "../watch/watch-stream.ts";
 import { ClientError, type Query, type ReadOptions, foreignReplyError, type Transport } from "../transport.ts";
 
@@ -62,6 +62,9 @@ export function changesArea(transport: Transport): ChangesArea {
   };
 }
 
+/** Something on their way treats a stream as text, which damages its compressed frames. */
+const needsText = /* @__PURE__ */ new WeakSet<Transport>();
+
 /** @param isBrief whether only the state is wanted, which an agent sends without a pause */
 async function* stream<T>(
   transport: Transport,
@@ -70,12 +73,14 @@ async function* stream<T>(
   options: ReadOptions,
   isBrief = false,
 ): AsyncGenerator<WatchMessage<T>, void> {
+  const gzip = canUnpack() && !needsText.has(transport);
+  let hasBegun = false;
   let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   try {
     const { body, headers, status } = await transport.send({
       method: "GET",
       path,
-      query: { ...query, gzip: canUnpack() },
+      query: { ...query, gzip },
       options,
     });
     reader = body?.getReader();
@@ -90,15 +95,21 @@ async function* stream<T>(
     for await (const message of reader ? messagesOf(read) : []) {
       isWatch ||= !!message.Event;
       if (message.Event === "end") throw new ClientError(0, "", `the stream has ended: ${message.Reason}`);
-      if (message.Event !== undefined) yield serializable(message) as WatchMessage<T>;
+      if (message.Event === undefined) continue;
+      hasBegun = true;
+      yield serializable(message) as WatchMessage<T>;
     }
     throw isWatch ? new ClientError(0, "", "the stream has ended") : foreignReplyError(`/v1/${path}`, status, "");
   } catch (error) {
-    if (!options.signal?.aborted) throw error;
+    if (options.signal?.aborted) return;
+    if (!gzip || !isDamagedFrame(error)) throw error;
+    needsText.add(transport);
+    if (hasBegun) throw error;
   } finally {
     // An error means that the connection is already closed.
     reader?.cancel().catch(() => {});
   }
+  yield* stream(transport, path, query, options, isBrief);
 }
 
 async function stateOf<T>(messages: AsyncIterable<WatchMessage<T>>, options: ReadOptions = {}): Promise<T[]> {

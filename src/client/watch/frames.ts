@@ -8,6 +8,10 @@ type Bytes = Uint8Array<ArrayBuffer>;
 export type ReadPiece = () => Promise<ReadableStreamReadResult<Uint8Array>>;
 
 const LENGTH_DIGITS = 8;
+const DAMAGED = "the stream is damaged: a proxy may have changed its bytes";
+
+/** True for the error of `unpacked`. */
+export const isDamagedFrame = (error: unknown): boolean => error instanceof ClientError && error.message === DAMAGED;
 
 /** False before Bun 1.3.3, and in the edge runtime of Next.js, whose class only throws. */
 export const canUnpack = (): boolean => "DecompressionStream" in globalThis && !("EdgeRuntime" in globalThis);
@@ -63,6 +67,6 @@ async function gunzip(pieces: Uint8Array[]): Promise<Uint8Array> {
     const text = packed.pipeThrough(new globalThis.DecompressionStream("gzip"));
     return new Uint8Array(await new Response(text).arrayBuffer());
   } catch (cause) {
-    throw new ClientError(200, "", "the stream is damaged: a proxy may have changed its bytes", { cause });
+    throw new ClientError(200, "", DAMAGED, { cause });
   }
 }

@@ -1,5 +1,6 @@
 // `?gzip` sends the large messages of a stream as frames, and the client's parser reads them.
 import assert from "node:assert/strict";
+import { createClient } from "../../../src/client/admin.ts";
 import { messagesOf } from "../../../src/client/watch/watch-stream.ts";
 import { gzipWhole } from "../../../src/host/gzip-whole.ts";
 import { asFrames, frameOf } from "../../../src/http/watch/packed.ts";
@@ -90,4 +91,24 @@ test("frames and text may be split anywhere, and a frame that is cut off yields 
 test("a frame that a proxy has treated as text is refused like a reply that is no stream", async () => {
   const changed = bytesOf(new TextDecoder().decode(await frameOf(event(LARGE))));
   await assert.rejects(parsed(changed, 100), { status: 200, message: /a proxy may have changed its bytes/ });
+});
+
+test("behind such a proxy, the client's stream of changes asks for plain events", async () => {
+  await agent.fetch("PUT", "/v1/kv/a", LARGE);
+  const asked: boolean[] = [];
+  const fetch = async (url: string) => {
+    const { pathname, search, searchParams } = new URL(url);
+    asked.push(searchParams.has("gzip"));
+    const { body } = await agent.running.handle(agent.request("GET", pathname + search, undefined, GZIP));
+    const text = (body as ReadableStream).pipeThrough(new TextDecoderStream());
+    return new Response(text.pipeThrough(new TextEncoderStream()), {
+      headers: { "Content-Type": "text/event-stream" },
+    });
+  };
+  const { changes } = createClient({ fetch });
+  for (const messages of [changes.watch(["kv/a"]), changes.watch(["kv/a"])]) {
+    assert.equal(atob((await messages.next()).value.Changes[0].Value.Value), LARGE);
+    await messages.return();
+  }
+  assert.deepEqual(asked, [true, false, false]);
 });
