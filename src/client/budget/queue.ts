@@ -12,6 +12,7 @@ import { QueuedRequest } from "./queued-request.ts";
 const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 const FOR_AGENT = /^(agent\/|event\/list$)/;
 const FOR_ANY_SERVER = /^(status\/|(catalog|coordinate)\/datacenters$)/;
+const FOR_PRIMARY = /^(acl|config|connect\/intentions)\b/;
 
 /** Returns the queue of a client with these options. It throws ClientError if `concurrency` is invalid. */
 export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: string; concurrency?: number }): Queue {
@@ -33,7 +34,7 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
     const keepsOrder = size === 1 && lane === "calls" && method !== "GET";
     const answerer = keepsOrder ? "leader" : answererOf(request);
     const how = { budget, lane, apart, size, answerer, keepsOrder, silenceMs, sleep, random, isRepeatable, outcomes };
-    return new QueuedRequest(how);
+    return new QueuedRequest({ ...how, isForPrimary: FOR_PRIMARY.test(path) });
   };
 }
 

@@ -26,6 +26,8 @@ export interface Queueing {
   readonly answerer: Answerer;
   /** See `Turn.keepsOrder`. */
   readonly keepsOrder: boolean;
+  /** It may go on to the primary datacenter, so its "no leader" says nothing about the calls behind it. */
+  readonly isForPrimary: boolean;
   readonly silenceMs: number;
   /** Undefined for real time. */
   readonly sleep: Sleep | undefined;
@@ -87,13 +89,13 @@ export class QueuedRequest implements Queued {
 
   /** Tells those who wait what this reply means for them. */
   #learn(name: LaneName, lane: RequestLane, turn: Turn, reply: Received): void {
-    const { budget, outcomes } = this.#how;
+    const { budget, outcomes, isForPrimary } = this.#how;
     const { status } = reply.response;
     const isAnswer = outcomes?.includes(status) ? !isFull(reply) : !isOutage({ status, body: reply.text });
     if (isAnswer) {
       turn.line.answered(turn, budget.now());
       if (lane.waiting && name !== "calls") budget.progress++;
-    } else if (lacksLeader(reply.text)) lane.turnAway(turn, { ...reply, isBorrowed: true });
+    } else if (!isForPrimary && lacksLeader(reply.text)) lane.turnAway(turn, { ...reply, isBorrowed: true });
   }
 
   /** Its turn may be minutes away. It polls meanwhile, so that it sees a change and ends on time. */

@@ -44,6 +44,13 @@ test("behind a load balancer, one agent without a leader fails only the writes t
   assert.deepEqual([it.sent.length, results.filter((result) => result === true).length], [300, 240]);
 });
 
+test("a primary datacenter without a leader fails no write that stays in this one", async () => {
+  const it = outage({ held: /config/, concurrency: 1 });
+  const entry = it.client.transport.ask({ method: "PUT", path: "config", body: "{}" }).catch(({ body }) => body);
+  const results = await whilst(it.clock, 1_000, Promise.all([entry, it.writes(2)]));
+  assert.deepEqual(results, ["No cluster leader", [true, true]]);
+});
+
 test("other slow failures do not prolong the wait of the calls behind them", async () => {
   const it = outage({ refusal: () => new Response("upstream timed out", { status: 504 }) });
   const errors = await whilst(it.clock, 1_000, it.writes(100));
