@@ -46,6 +46,8 @@ export class Exchange {
   readonly #silence: Silence;
   readonly #queued: Queued | undefined;
   readonly #streams: ((response: Response) => boolean) | undefined;
+  /** A copy of the client's, because a program may change those for each call. */
+  #given: Headers | undefined;
   #stage: "getting-token" | "unsent" | "sent" = "unsent";
 
   /** @param streams tells whether the caller reads the body of this response. @throws TypeError for a bad token */
@@ -67,7 +69,7 @@ export class Exchange {
     this.#queued = queued;
     this.#streams = streams;
     // A bad header is the caller's mistake, and must not look like an outage.
-    if (typeof token !== "function") this.#headers(token);
+    if (typeof token !== "function") this.#headers(token, sender.headers);
   }
 
   /** @throws the runtime's error, a TimeoutError or the signal's reason. Then call `fail`. */
@@ -92,7 +94,7 @@ export class Exchange {
     let token = await this.#ask(source);
     for (let left = ROTATIONS_MAX; ; left--) {
       // A bad token is the function's failure.
-      this.#headers(token);
+      this.#headers(token, this.#sender.headers);
       const reply = await this.#send(token);
       if (reply.response.status !== 403 || isStream(this.#body) || !left) return reply;
       const refused = token;
@@ -109,6 +111,7 @@ export class Exchange {
 
   #send(token: string | undefined): Promise<Received> {
     this.#stage = "unsent";
+    this.#given = this.#sender.headers && this.#headers(undefined, this.#sender.headers);
     // The queue times its own waits.
     this.#silence.restart(Infinity);
     const waitMs = this.#request.method === "GET" ? waitMsOf(this.#url) : 0;
@@ -123,7 +126,7 @@ export class Exchange {
     const signal = silence.signal();
     const init = {
       method,
-      headers: this.#headers(token),
+      headers: this.#headers(token, this.#given),
       body: silence.send(this.#body, blocks ? (waitMsOf(url) * 17) / 16 : 0) as BodyInit,
       // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
       // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
@@ -134,7 +137,9 @@ export class Exchange {
     const send: typeof callFetch = background?.fetch ?? sendOnce;
     this.#stage = "sent";
     const response = await send(this.#sender.fetch, url, init);
-    const text = this.#streams?.(response) ? undefined : await silence.text(response, onProgress);
+    const text = this.#streams?.(response)
+      ? undefined
+      : await silence.text(response, response.ok ? onProgress : undefined);
     const reply = { response, text };
     if (isFull(reply)) this.#stage = "unsent";
     silence.restart(Infinity);
@@ -142,8 +147,8 @@ export class Exchange {
   }
 
   /** @throws TypeError without the token's text, which the runtime's own error would show */
-  #headers(token: string | undefined): Headers {
-    const headers = new (this.#sender.Headers ?? Headers)(this.#sender.headers);
+  #headers(token: string | undefined, given: Headers | Sender["headers"]): Headers {
+    const headers = new (this.#sender.Headers ?? Headers)(given);
     try {
       if (token) headers.set("X-Consul-Token", token);
       return headers;

@@ -38,3 +38,15 @@ test("a clock's `now` may be a method that uses `this`", async () => {
   const { kv } = createClient({ fetch: () => settle(1).then(() => Response.json(true)), clock });
   assert.equal(await kv.put("a", ""), true);
 });
+
+test("a call that waits its turn has the headers from when it was made", async () => {
+  const headers = { "X-Trace": "" };
+  const seen: unknown[] = [];
+  const fetch = async (_: string, init: RequestInit) => {
+    seen.push(new Headers(init.headers).get("X-Trace"));
+    return Response.json(true);
+  };
+  const { kv } = createClient({ fetch, headers, concurrency: 1 });
+  await Promise.all(["1", "2", "3"].map((trace) => kv.put((headers["X-Trace"] = trace), "")));
+  assert.deepEqual(seen, ["1", "2", "3"]);
+});
