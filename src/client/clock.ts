@@ -16,6 +16,9 @@ export interface Clock {
   random(): number;
 }
 
+/** The runtime's own, which fake timers replace. */
+export const firstSetTimeout: typeof setTimeout = /* @__PURE__ */ (() => globalThis.setTimeout)();
+
 /** Calls `listener` when the signal aborts, or at once if it has. Stops listening when `until` aborts. */
 export function onAbort(signal: AbortSignal | null | undefined, listener: () => void, until: AbortSignal): void {
   if (signal?.aborted) listener();

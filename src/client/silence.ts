@@ -1,6 +1,6 @@
 // Ends a request when the agent has been silent for too long. Every sign of progress restarts the timer.
 import type { Clock, Sleep } from "./clock.ts";
-import { either, startTimer, TimeoutError, timerSleep } from "./clock.ts";
+import { either, firstSetTimeout, startTimer, TimeoutError, timerSleep } from "./clock.ts";
 import { SILENCE_PARTS, UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
 
 /** Timers fire at once if they are set for longer. */
@@ -58,8 +58,8 @@ export class Silence {
     this.#stopTimer?.();
     const ms = this.#ms + extraMs;
     if (ms > TIMER_MAX_MS) return;
-    // A program's own clock cannot stall.
-    const parts = this.#sleep ? 1 : SILENCE_PARTS;
+    // A program's own clock cannot stall, and nor can a test's fake timers.
+    const parts = this.#sleep || globalThis.setTimeout !== firstSetTimeout ? 1 : SILENCE_PARTS;
     const wait = (partsLeft: number): void => {
       if (partsLeft) this.#stopTimer = startTimer(this.#sleep, ms / parts, () => wait(partsLeft - 1));
       else this.#fail(new TimeoutError(`no answer within ${Math.round(ms)} ms (silenceMs)`));

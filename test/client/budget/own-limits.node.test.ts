@@ -19,16 +19,20 @@ test("a program with a small heap gets the refusal of a full queue, and does not
   assert.match(stdout, /\d+ calls wait for this agent already, so this one was not sent/);
 });
 
-test("a program's own stall does not count as the agent's silence", async (t) => {
-  let now = 0;
-  t.mock.method(performance, "now", () => now);
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+test("a program's own stall does not count as the agent's silence", async () => {
   const { promise: isAwake, resolve: wake } = Promise.withResolvers<void>();
-  const { kv } = createClient({ fetch: () => isAwake.then(() => Response.json(true)) });
+  const { kv } = createClient({ fetch: () => isAwake.then(() => Response.json(true)), silenceMs: 500 });
   const writes = Promise.all(names(40).map((key) => kv.put(key, "")));
   // Timers that are overdue run before the replies that have arrived meanwhile.
-  t.mock.timers.tick((now = 60_000));
-  await new Promise(setImmediate);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+  await new Promise((resolve) => setTimeout(resolve));
   wake();
   assert.ok((await writes).every(Boolean));
+});
+
+test("one tick of fake timers ends a call to a silent agent", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const read = createClient({ fetch: () => new Promise(() => {}) }).kv.get("a");
+  t.mock.timers.tick(20_000);
+  await assert.rejects(read, /no answer within 20000 ms/);
 });
