@@ -2,14 +2,14 @@
 // though it may have been applied. Neither has an option against that, but each never repeats one kind of body.
 // Where that body is not possible, the write gets a new connection. Only Deno before 2.9.6 repeats it there.
 import { callFetch, isRuntimeFetch, isStream, OLD_BUN, reason } from "./call-fetch.ts";
+import { firstSetTimeout } from "./clock.ts";
 import { isBytes } from "./json.ts";
 
 const runtime = globalThis as {
   Bun?: { version: string; semver: { order(a: string, b: string): number } };
   Deno?: { version: { deno: string }; createHttpClient?(options: object): { close(): void } };
+  navigator?: { userAgent?: string };
 };
-// Fake timers replace it.
-const firstSetTimeout = /* @__PURE__ */ (() => globalThis.setTimeout)();
 
 /**
  * How Deno says that an HTTP/2 server has not begun a request (RFC 9113, 8.7): by a GOAWAY that leaves it out, as nginx
@@ -29,6 +29,9 @@ const FREQUENT_ROUTES = /\/v1\/(kv|session|agent\/(check|service))\//;
 const PROXY_REFUSALS = [400, 403, 406, 501];
 /** Servers keep an idle connection for at least this long. */
 const IDLE_MS = 1000;
+
+/** The errors of a GET to which a write was redirected. That write has happened, whatever they say. */
+export const afterWrite: WeakSet<object> = /* @__PURE__ */ new WeakSet();
 
 let wroteAt = 0;
 
@@ -54,7 +57,15 @@ function send(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
   if (/^(GET|HEAD)$/i.test(init.method ?? "GET")) return callFetch(fetch, url, init);
   if (runtime.Bun) return onBun(write);
-  return runtime.Deno ? onDeno(write) : callFetch(fetch, url, init);
+  if (runtime.Deno) return onDeno(write);
+  return runtime.navigator?.userAgent?.startsWith("Node.js") ? unchanged(write) : callFetch(fetch, url, init);
+}
+
+/** For a runtime that repeats nothing. Its error would not say that a service has already answered with a redirect. */
+async function unchanged(write: Write): Promise<Response> {
+  const { fetch, url, init, isToAgent } = write;
+  if (isToAgent || init.redirect || isStream(init.body) || !mayChangeBody(write)) return callFetch(fetch, url, init);
+  return follow(write, await callFetch(fetch, url, { ...init, redirect: "manual" }));
 }
 
 /** False for a mock or a wrapper, which may read the body as it was given. */
@@ -85,7 +96,7 @@ async function onBun(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
   const { version, semver } = runtime.Bun!;
   // Newer versions repeat only the methods that HTTP calls idempotent.
-  if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return callFetch(fetch, url, init);
+  if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return unchanged(write);
   const given = init.body ?? "";
   if (
     // These versions repeat the head of a stream, and then hang.
@@ -184,6 +195,9 @@ async function follow(write: Write, response: Response): Promise<Response> {
   if (becomesGet)
     for (const name of ["type", "length", "encoding", "language", "location"]) headers.delete(`content-${name}`);
   const next = { ...init, headers, ...(becomesGet && { method: "GET", body: null }) };
-  const last = await send({ ...write, url: href, init: next, redirects: redirects + 1 });
+  const last = await send({ ...write, url: href, init: next, redirects: redirects + 1 }).catch((error: unknown) => {
+    if (becomesGet) afterWrite.add(Object(error));
+    throw error;
+  });
   return Object.defineProperty(last, "redirected", { value: true });
 }

@@ -4,6 +4,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import type { TestAgent } from "../../runtimes/testing/index.ts";
+import { freePorts } from "../support/ports.ts";
 
 /** The first two lose the write, and the others its reply. */
 export const MOMENTS = ["before the body", "before the write", "after the write", "during the reply"] as const;
@@ -17,8 +18,10 @@ export interface Plan {
 /**
  * `GET /plan?JSON` sets the plan, and returns the writes that have arrived under the last one. `GET /hang-up` closes
  * its connection soon after the reply. `/307/PATH` and the like redirect to `/PATH`, and higher statuses refuse chunks.
+ * `/see-other` takes a write, and redirects to a closed port.
  */
 export async function breakingProxy(agent: TestAgent): Promise<{ address: string; close(): void }> {
+  const [closedPort] = await freePorts(1);
   let plan: Plan | null = null;
   let writes: string[] = [];
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<unknown> => {
@@ -29,6 +32,10 @@ export async function breakingProxy(agent: TestAgent): Promise<{ address: string
       return (writes = []);
     }
     if (url === "/hang-up") return response.end(() => setTimeout(() => socket.destroy(), 100));
+    if (url === "/see-other") {
+      writes.push(`${method} ${url}`);
+      return response.writeHead(303, { location: `http://127.0.0.1:${closedPort}/` }).end();
+    }
     const [, status, path = url] = /^\/(\d+)(.*)/.exec(url) ?? [];
     if (status && (+status < 400 || request.headers["transfer-encoding"]))
       return response.writeHead(+status, { location: path }).end();

@@ -16,7 +16,7 @@ import {
 } from "../retries-and-timeouts.ts";
 import type { TransportOptions } from "../transport.ts";
 import { callFetch, isStream } from "../call-fetch.ts";
-import { sendOnceToService } from "../send-once.ts";
+import { afterWrite, sendOnceToService } from "../send-once.ts";
 
 /** How an attempt ended. */
 export type Outcome = Response | Failure;
@@ -105,7 +105,7 @@ export async function sendToPool(
     }
     // Deno's errors quote the URL, whose words say nothing about the failure.
     const text = response ? "" : errorText(error).replace(/https?:\S+/g, "");
-    const failure = NOT_SENT.test(text) ? "not-sent" : "broken";
+    const failure = NOT_SENT.test(text) && !afterWrite.has(error as object) ? "not-sent" : "broken";
     // An instance may pass on such a status from its own upstream, so the request may have arrived.
     const isUnreachable = response
       ? response.status >= UNREACHABLE_STATUS && isGatewayError(response)
