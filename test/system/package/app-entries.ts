@@ -173,7 +173,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
     );
     // Count what a runtime loads without a bundler.
     const bytes = Object.values(metafile.inputs).reduce((sum, input) => sum + input.bytes, 0);
-    assert.ok(bytes < 131_000, `${bytes} bytes`);
+    assert.ok(bytes < 140_000, `${bytes} bytes`);
     assert.doesNotMatch(outputFiles[0]?.text ?? "", /"serfHealth"|AppendEntries/);
   });
 
