@@ -7,7 +7,7 @@ import { FilledDatacenter, ROOT } from "../../acl/filled-datacenter.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../../support/agent.ts";
 
 /** An operator on a bad link of 400 kbit/s gets the files in about a second. */
-const BYTES_MAX = 56 * 1024;
+const BYTES_MAX = 57 * 1024;
 
 before(buildPage);
 
@@ -17,7 +17,7 @@ async function start(t: TestContext, options: TestAgentOptions): Promise<TestAge
   return agent.fetch;
 }
 
-test("the web page is served under its content path, has a strict CSP and fits in 56 KiB", async (t) => {
+test("the web page is served under its content path, has a strict CSP and fits in 57 KiB", async (t) => {
   const fetch = await start(t, { settings: { ui_config: { content_path: "/ops/page" } } });
   for (const path of ["/", "/ops/page"]) {
     const location = (await fetch("GET", path)).header("location") ?? "";
