@@ -65,6 +65,7 @@ export interface Route {
   /** What an error calls the other side. */
   readonly name: string;
   readonly listOverheadMax?: number;
+  readonly putOverheadMax?: number;
 }
 
 async function smallCall({ caller, holder, query }: Route): Promise<() => Promise<unknown>> {
@@ -76,10 +77,10 @@ async function smallCall({ caller, holder, query }: Route): Promise<() => Promis
 
 /** A value of the largest size crosses the link. */
 export async function largePut(scene: Scene, route: Route): Promise<void> {
-  const { caller, holder, query } = route;
+  const { caller, holder, query, putOverheadMax } = route;
   const value = randomBytes(500_000);
   await smallCall(route);
-  await carries(scene, [[caller], holder], value.length, () => put(caller, `large?${query}`, value));
+  await carries(scene, [[caller], holder], value.length, () => put(caller, `large?${query}`, value), putOverheadMax);
   assert.ok(value.equals(await (await ask(holder, "GET", "kv/large?raw")).bytes()), "the value differs");
 }
 

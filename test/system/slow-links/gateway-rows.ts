@@ -84,7 +84,9 @@ async function toInvited(scene: Scene): Promise<Route> {
 
 async function fromInvited(scene: Scene): Promise<Route> {
   const { dc1, edge } = await invited(scene);
-  return { caller: edge, holder: dc1, query: "dc=dc1", name: "'dc1'", listOverheadMax: TUNNEL_OVERHEAD_MAX };
+  const route = { caller: edge, holder: dc1, query: "dc=dc1", name: "'dc1'", listOverheadMax: TUNNEL_OVERHEAD_MAX };
+  // Deno's WebSocket offers no compression, so the Worker cannot use it either.
+  return scene.runtime === "deno" ? { ...route, putOverheadMax: TUNNEL_OVERHEAD_MAX } : route;
 }
 
 const bothWays = (way: string, setups: readonly Setup[], route: (scene: Scene) => Promise<Route>): Row[] => [
