@@ -61,11 +61,11 @@ function send(write: Write): Promise<Response> {
   return runtime.navigator?.userAgent?.startsWith("Node.js") ? unchanged(write) : callFetch(fetch, url, init);
 }
 
-/** For a runtime that repeats nothing. Its error would not say that a service has already answered with a redirect. */
-async function unchanged(write: Write): Promise<Response> {
+/** Leaves the body as it is. It follows a service's redirects, or an error would not say that one has come. */
+async function unchanged(write: Write, call: typeof callFetch = callFetch): Promise<Response> {
   const { fetch, url, init, isToAgent } = write;
-  if (isToAgent || init.redirect || isStream(init.body) || !mayChangeBody(write)) return callFetch(fetch, url, init);
-  return follow(write, await callFetch(fetch, url, { ...init, redirect: "manual" }));
+  if (isToAgent || init.redirect || isStream(init.body) || !mayChangeBody(write)) return call(fetch, url, init);
+  return follow(write, await call(fetch, url, { ...init, redirect: "manual" }));
 }
 
 /** False for a mock or a wrapper, which may read the body as it was given. */
@@ -105,7 +105,7 @@ async function onBun(write: Write): Promise<Response> {
     !mayChangeBody(write) ||
     !(typeof given === "string" || isBytes(given))
   )
-    return onNewBunConnection(fetch, url, init);
+    return unchanged(write, onNewBunConnection);
 
   const bytes = typeof given === "string" ? new TextEncoder().encode(given) : given;
   // Bun drops the connection if the reply comes before the stream's end, and its own kind of stream ends soonest.
@@ -143,7 +143,7 @@ async function onDeno(write: Write): Promise<Response> {
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
   // An empty Blob is chunked, which some servers and routes refuse. But a new connection uses up a port.
   if (!body.size && !takesChunks(write) && !OLD_DENO.test(runtime.Deno!.version.deno))
-    return onNewDenoConnection(fetch, url, init);
+    return unchanged(write, onNewDenoConnection);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
@@ -152,7 +152,7 @@ async function onDeno(write: Write): Promise<Response> {
   const response = await untilBegun(fetch, url, { ...init, body, ...(follows && { redirect: "manual" }) });
   if (!body.size && refusesChunks(write, response)) {
     discard(response);
-    return onNewDenoConnection(fetch, url, init);
+    return unchanged(write, onNewDenoConnection);
   }
   return follows ? follow(write, response) : response;
 }

@@ -104,8 +104,10 @@ const SCENARIOS: Record<Scenario, () => Promise<void>> = {
     await web.ready();
     // Deno's error quotes the path.
     await failsOnce(() => web.fetch("/v1/kv/connectionrefused", { method: "POST", body: "a" }));
-    const redirected = await under(null, () => web.fetch("/see-other", { method: "POST", body: "a" }));
-    assert.deepEqual([redirected.writes, redirected.error !== ""], [["POST /see-other"], true]);
+    for (const body of ["a", null]) {
+      const { writes, error } = await under(null, () => web.fetch("/see-other", { method: "POST", body }));
+      assert.deepEqual([writes, error !== ""], [["POST /see-other"], true]);
+    }
     const moved = await web.fetch("/307/v1/kv/moved", { method: "PUT", idempotent: false, body: "a" });
     assert.deepEqual([await moved.json(), moved.redirected, moved.url], [true, true, `${address}/v1/kv/moved`]);
     for (const body of [null, "a", new ArrayBuffer(1), new Blob(["a"]), new URLSearchParams("a=b"), new FormData()])
