@@ -6,6 +6,7 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
+import { noteAccepted } from "./http/accept-first.ts";
 import { Patience } from "./http/patience.ts";
 import { bodyChunks, endedEarly, limitFlowing } from "./http/stream-request.ts";
 import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
@@ -174,7 +175,11 @@ async function listenWith(
   let max = options.connectionsPerClientMax;
   // A close before the handshake already shows that no request has run.
   const fullReply = tls === undefined || tls === withoutHandshake ? FULL : undefined;
-  const { admit } = new ConnectionLimit(options, { ...RULES, fullReply, perClientMax: () => max });
+  const limit = new ConnectionLimit(options, { ...RULES, fullReply, perClientMax: () => max });
+  const admit = (socket: Socket): void => {
+    noteAccepted();
+    limit.admit(socket);
+  };
   const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, admit });
   return {
     port: listener.port,

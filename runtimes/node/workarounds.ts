@@ -179,6 +179,12 @@ export const WEB_SOCKET_HAS_OWN_TLS_OPTIONS: boolean = isBun;
 // Sockets
 
 /**
+ * A port accepts only one connection in a turn of the event loop, so http/accept-first.ts keeps those turns short.
+ * Present in Node 24. Try http/accept-first.node.test.ts.
+ */
+export const ACCEPTS_ONE_AT_A_TIME: boolean = !isBun && !isDeno;
+
+/**
  * The `recvBufferSize` of `node:dgram` does not reach the kernel, and is allocated for each packet instead. dns.ts
  * leaves it out. Present in Deno 2.9.6. Try dns/udp-buffers.test.ts.
  */

@@ -1,0 +1,40 @@
+// Lets a busy port accept the connections that wait for it. libuv accepts one in each turn of the event loop, so a new
+// client would wait a long turn for each one ahead of it, and its heartbeat could come too late. While connections
+// arrive in every turn, requests therefore wait, which keeps the turns short.
+import { setImmediate } from "node:timers";
+import { ACCEPTS_ONE_AT_A_TIME } from "../workarounds.ts";
+
+/** A connection in each of this many turns shows that more are waiting. */
+const QUEUE_TURNS = 3;
+/** Requests wait for this many turns at most. A limit in time would let no connection in on a starved machine. */
+const TURNS_MAX = 64;
+
+let turns = 0;
+let hasAccepted = false;
+let isCounting = false;
+let waiting: (() => void)[] = [];
+
+/** Reports a connection that was accepted in this turn. */
+export function noteAccepted(): void {
+  if (!ACCEPTS_ONE_AT_A_TIME) return;
+  if (!isCounting) setImmediate(endTurn);
+  isCounting = hasAccepted = true;
+}
+
+/** Whether requests should wait now. */
+export const isAccepting = (): boolean => turns >= QUEUE_TURNS;
+
+/** Calls `resume` when the present wait ends. It must not throw. */
+export function afterAccepting(resume: () => void): void {
+  waiting.push(resume);
+}
+
+function endTurn(): void {
+  isCounting = hasAccepted && ++turns < TURNS_MAX;
+  hasAccepted = false;
+  if (isCounting) return void setImmediate(endTurn);
+  turns = 0;
+  const resumes = waiting;
+  waiting = [];
+  for (const resume of resumes) resume();
+}
