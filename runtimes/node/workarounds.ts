@@ -176,6 +176,9 @@ export const FETCH_LACKS_SOCKS_AND_ALL_PROXY: boolean = !isBun && !isDeno;
  */
 export const WEB_SOCKET_HAS_OWN_TLS_OPTIONS: boolean = isBun;
 
+/** The `User-Agent` of the runtime's `fetch`. backup/store-access.ts sends it with large uploads. */
+export const FETCH_USER_AGENT: string = isBun || isDeno ? navigator.userAgent : "node";
+
 // Sockets
 
 /**

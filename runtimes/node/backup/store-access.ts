@@ -11,11 +11,17 @@ import type { StorageLink } from "../../storage/storage-link.ts";
 import type { Environment } from "../checks/proxy-environment.ts";
 import { httpsFetch, needsOwnFetch, needsRuntimeProxy, withRedirects } from "../tls/outside-fetch.ts";
 import { machineRoots } from "../tls/machine-authorities.ts";
+import { FETCH_USER_AGENT } from "../workarounds.ts";
 
 /** The pauses between them add up to between 3 and 6 seconds. */
 const ATTEMPTS = 7;
 /** A runtime's `fetch` may give an upload only five minutes, in which the lowest rate carries little more than this. */
 const RUNTIME_UPLOAD_BYTES_MAX = 512 * 1024;
+/** What the runtime's `fetch` sends. A firewall that lets small uploads through must know the large ones too. */
+const RUNTIME_HEADERS = new Map([
+  ["accept", "*/*"],
+  ["user-agent", FETCH_USER_AGENT],
+]);
 
 /** A `Response` with one of these statuses takes no body. */
 const BODILESS_STATUSES = new Set([204, 205, 304]);
@@ -40,7 +46,10 @@ export function processSender(env: Environment, link: StorageLink, authority?: s
   const once = async (url: URL, init: RequestInit): Promise<Response> => {
     const request = new Request(url, init);
     const isLarge = init.body instanceof Uint8Array && init.body.length > RUNTIME_UPLOAD_BYTES_MAX;
-    const response = await (needsOwnFetch(url, env) || (isLarge && !needsRuntimeProxy(env))
+    const isOwn = needsOwnFetch(url, env);
+    const replacesRuntime = !isOwn && isLarge && !needsRuntimeProxy(env);
+    if (replacesRuntime) for (const [name, value] of RUNTIME_HEADERS) request.headers.set(name, value);
+    const response = await (isOwn || replacesRuntime
       ? (ownFetch ??= httpsFetch(authority ? [...machineRoots().map(String), authority] : undefined, env, streamed))(
           request,
         )
