@@ -14,12 +14,12 @@ export const MAY_HAVE_HAPPENED = "; the write may have happened";
 
 type TokenFunction = () => string | undefined | Promise<string | undefined>;
 
-/** What an exchange needs of a `ClientRequest`. */
+/** What an exchange needs of a `ClientRequest`, and the token that goes with it. */
 interface Outgoing {
   method: string;
   body?: unknown;
+  token: string | TokenFunction | undefined;
   options?: {
-    token?: string;
     signal?: AbortSignal;
     reload?: unknown;
     onProgress?: () => void;
@@ -30,7 +30,6 @@ interface Outgoing {
 /** What a request takes from its client. */
 export interface Sender {
   fetch?: ClientFetch | { fetch: ClientFetch };
-  token?: string | TokenFunction;
   headers?: Record<string, string>;
   /** The command line brings a lighter class, which loads faster than Node's. */
   Headers?: typeof Headers;
@@ -42,12 +41,11 @@ export class Exchange {
   readonly #request: Outgoing;
   readonly #url: string;
   readonly #body: unknown;
-  readonly #token: string | TokenFunction | undefined;
   readonly #silence: Silence;
   readonly #queued: Queued | undefined;
   readonly #streams: ((response: Response) => boolean) | undefined;
-  /** A copy of the client's, because a program may change those for each call. */
-  #given: Headers | undefined;
+  /** Kept only if the client has headers, which a program may change for each call. A long queue would hold many. */
+  #kept: Headers | undefined;
   #stage: "getting-token" | "unsent" | "sent" = "unsent";
 
   /** @param streams tells whether the caller reads the body of this response. @throws TypeError for a bad token */
@@ -59,22 +57,20 @@ export class Exchange {
     queued: Queued | undefined,
     streams?: (response: Response) => boolean,
   ) {
-    const { token = sender.token } = request.options ?? {};
     this.#sender = sender;
     this.#request = request;
     this.#url = url;
     this.#body = copyOf(request.body);
-    this.#token = token;
     this.#silence = silence;
     this.#queued = queued;
     this.#streams = streams;
     // A bad header is the caller's mistake, and must not look like an outage.
-    if (typeof token !== "function") this.#headers(token, sender.headers);
+    if (typeof request.token !== "function") this.#checkHeaders(request.token);
   }
 
   /** @throws the runtime's error, a TimeoutError or the signal's reason. Then call `fail`. */
   run(): Promise<Received> {
-    const token = this.#token;
+    const { token } = this.#request;
     return this.#silence.run(() => (typeof token === "function" ? this.#rotate(token) : this.#send(token)));
   }
 
@@ -94,7 +90,7 @@ export class Exchange {
     let token = await this.#ask(source);
     for (let left = ROTATIONS_MAX; ; left--) {
       // A bad token is the function's failure.
-      this.#headers(token, this.#sender.headers);
+      this.#checkHeaders(token);
       const reply = await this.#send(token);
       if (reply.response.status !== 403 || isStream(this.#body) || !left) return reply;
       const refused = token;
@@ -111,7 +107,6 @@ export class Exchange {
 
   #send(token: string | undefined): Promise<Received> {
     this.#stage = "unsent";
-    this.#given = this.#sender.headers && this.#headers(undefined, this.#sender.headers);
     // The queue times its own waits.
     this.#silence.restart(Infinity);
     const waitMs = this.#request.method === "GET" ? waitMsOf(this.#url) : 0;
@@ -126,7 +121,7 @@ export class Exchange {
     const signal = silence.signal();
     const init = {
       method,
-      headers: this.#headers(token, this.#given),
+      headers: this.#kept ?? this.#headers(token),
       body: silence.send(this.#body, blocks ? (waitMsOf(url) * 17) / 16 : 0) as BodyInit,
       // Next.js repeats an answer within a render unless there is a signal, and caches what is not internal.
       // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
@@ -146,8 +141,15 @@ export class Exchange {
     return reply;
   }
 
+  /** Checks the headers as they are now, before the request waits. */
+  #checkHeaders(token: string | undefined): void {
+    const given = this.#sender.headers;
+    const headers = this.#headers(token, given);
+    this.#kept = given && headers;
+  }
+
   /** @throws TypeError without the token's text, which the runtime's own error would show */
-  #headers(token: string | undefined, given: Headers | Sender["headers"]): Headers {
+  #headers(token: string | undefined, given?: Sender["headers"]): Headers {
     const headers = new (this.#sender.Headers ?? Headers)(given);
     try {
       if (token) headers.set("X-Consul-Token", token);

@@ -1,5 +1,5 @@
 // Tells an outage, which background work waits out, from a refusal, which it must not hide.
-import { type ClientError, ofKnownDatacenter } from "./transport.ts";
+import type { ClientError } from "./transport.ts";
 
 /** True if the agent was reached and turned the request down. Asking again at once would not help. */
 export function isRefusal(error: unknown): boolean {
@@ -27,7 +27,7 @@ export function isOutage(error: unknown): boolean {
   // Without a cause, the request was never sent.
   if (!status) return !!cause;
   // The name is mistyped, unless that datacenter has answered before. Servers forget one whose members have all left.
-  if (body?.includes("No path to datacenter")) return ofKnownDatacenter.has(error as object);
+  if (body?.includes("No path to datacenter")) return "wasReached" in (error as object);
   return status === 408 || status === 429 || status > 500 || (status === 500 && !BAD_INPUT.test(`${body}`));
 }
 

@@ -58,11 +58,14 @@ function send(write: Write): Promise<Response> {
   if (/^(GET|HEAD)$/i.test(init.method ?? "GET")) return callFetch(fetch, url, init);
   if (runtime.Bun) return onBun(write);
   if (runtime.Deno) return onDeno(write);
-  return runtime.navigator?.userAgent?.startsWith("Node.js") ? unchanged(write) : callFetch(fetch, url, init);
+  return runtime.navigator?.userAgent?.startsWith("Node.js") ? withGivenBody(write) : callFetch(fetch, url, init);
 }
 
-/** Leaves the body as it is. It follows a service's redirects, or an error would not say that one has come. */
-async function unchanged(write: Write, call: typeof callFetch = callFetch): Promise<Response> {
+/**
+ * Sends the body as it was given. Redirects of an app's service are followed here, because the runtime's error would
+ * not tell whether the write failed or only the GET after it.
+ */
+async function withGivenBody(write: Write, call: typeof callFetch = callFetch): Promise<Response> {
   const { fetch, url, init, isToAgent } = write;
   if (isToAgent || init.redirect || isStream(init.body) || !mayChangeBody(write)) return call(fetch, url, init);
   return follow(write, await call(fetch, url, { ...init, redirect: "manual" }));
@@ -96,7 +99,7 @@ async function onBun(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
   const { version, semver } = runtime.Bun!;
   // Newer versions repeat only the methods that HTTP calls idempotent.
-  if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return unchanged(write);
+  if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return withGivenBody(write);
   const given = init.body ?? "";
   if (
     // These versions repeat the head of a stream, and then hang.
@@ -105,7 +108,7 @@ async function onBun(write: Write): Promise<Response> {
     !mayChangeBody(write) ||
     !(typeof given === "string" || isBytes(given))
   )
-    return unchanged(write, onNewBunConnection);
+    return withGivenBody(write, onNewBunConnection);
 
   const bytes = typeof given === "string" ? new TextEncoder().encode(given) : given;
   // Bun drops the connection if the reply comes before the stream's end, and its own kind of stream ends soonest.
@@ -143,7 +146,7 @@ async function onDeno(write: Write): Promise<Response> {
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
   // An empty Blob is chunked, which some servers and routes refuse. But a new connection uses up a port.
   if (!body.size && !takesChunks(write) && !OLD_DENO.test(runtime.Deno!.version.deno))
-    return unchanged(write, onNewDenoConnection);
+    return withGivenBody(write, onNewDenoConnection);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
@@ -152,7 +155,7 @@ async function onDeno(write: Write): Promise<Response> {
   const response = await untilBegun(fetch, url, { ...init, body, ...(follows && { redirect: "manual" }) });
   if (!body.size && refusesChunks(write, response)) {
     discard(response);
-    return unchanged(write, onNewDenoConnection);
+    return withGivenBody(write, onNewDenoConnection);
   }
   return follows ? follow(write, response) : response;
 }

@@ -119,9 +119,6 @@ export class ClientError extends Error {
   }
 }
 
-/** The errors of requests to a datacenter that has answered before. */
-export const ofKnownDatacenter: WeakSet<object> = /* @__PURE__ */ new WeakSet();
-
 export type Query = Record<string, string | Uint64 | boolean | readonly string[] | undefined>;
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
@@ -275,7 +272,8 @@ export class Transport {
       return { response, text };
     }
     [error.code, error.subcode] = response.headers?.get("X-Proconsul-Error")?.split("/") ?? [];
-    if (datacenter && this.#reached.has(datacenter)) ofKnownDatacenter.add(error);
+    // `isOutage` looks for this mark. It is not enumerable, so it stays out of logs.
+    if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
     if (reply.text === undefined) response.body?.cancel?.().catch(() => {});
     throw isStranger ? Object.assign(error, { isStranger }) : error;
   }
@@ -301,12 +299,15 @@ export class Transport {
 
   /** Sends a request, and reads the reply's body unless it `streams`. */
   #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
-    const { method, path, options = {} } = request;
+    const { method, path, body, options = {} } = request;
+    const { token: given = this.#defaults.token } = options;
+    // It asks the method, which a program may have replaced.
+    const token = typeof given === "function" ? () => this.token(options) : given;
     const [ms, sleep] = this.limit(options);
     const limitMs = !options.silenceMs && takesLong(method, path) ? Infinity : ms;
     const silence = new Silence(limitMs, sleep, options.signal, !!streams);
     const queued = this.#queue?.(this.#base, request, limitMs, sleep);
-    const exchange = new Exchange(this.#defaults, request, url, silence, queued, streams);
+    const exchange = new Exchange(this.#defaults, { method, body, token, options }, url, silence, queued, streams);
     return exchange.run().catch((cause: unknown) => {
       const why = exchange.fail(cause);
       throw options.signal?.aborted ? cause : new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });

@@ -140,6 +140,23 @@ test("a token function is asked for each request that has no token of its own", 
   );
 });
 
+test("a program that replaces the transport's method token is asked in place of its token function", async () => {
+  const agent = new FakeAgent(() => ({ body: [] }));
+  const { kv, transport } = createClient({ fetch: agent.fetch, token: () => "first" });
+  transport.token = async () => "replaced";
+  await kv.get("k");
+  assert.equal(agent.asked[0]!.headers.get("X-Consul-Token"), "replaced");
+});
+
+test("a reply is progress for a replica, but the text of an error is not", async () => {
+  for (const status of [200, 500]) {
+    let pieces = 0;
+    const { transport } = createClient({ fetch: async () => new Response("[]", { status }) });
+    await transport.read("kv/a", { onProgress: () => pieces++ } as object).catch(() => {});
+    assert.equal(pieces, status === 200 ? 1 : 0);
+  }
+});
+
 test("nothing is sent if the token function fails or is late", async () => {
   const agent = new FakeAgent(() => ({ body: "true" }));
   let give!: (token: string) => void;

@@ -62,7 +62,7 @@ export function changesArea(transport: Transport): ChangesArea {
   };
 }
 
-/** Something on their way treats a stream as text, which damages its compressed frames. */
+/** The transports that ask for no compression, because a proxy that treats streams as text has damaged a frame. */
 const needsText = /* @__PURE__ */ new WeakSet<Transport>();
 
 /** @param isBrief whether only the state is wanted, which an agent sends without a pause */

@@ -33,8 +33,21 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
     // A program that makes one call at a time may rely on the order of its writes, so they all stay in one line.
     const keepsOrder = size === 1 && lane === "calls" && method !== "GET";
     const answerer = keepsOrder ? "leader" : answererOf(request);
-    const how = { budget, lane, apart, size, answerer, keepsOrder, silenceMs, sleep, random, isRepeatable, outcomes };
-    return new QueuedRequest({ ...how, isForPrimary: FOR_PRIMARY.test(path) });
+    const isForPrimary = FOR_PRIMARY.test(path);
+    return new QueuedRequest({
+      budget,
+      lane,
+      apart,
+      size,
+      answerer,
+      keepsOrder,
+      isForPrimary,
+      silenceMs,
+      sleep,
+      random,
+      isRepeatable,
+      outcomes,
+    });
   };
 }
 
