@@ -12,7 +12,7 @@ import type {
   Platform,
   ReportEvent,
 } from "../../src/platform.ts";
-import { readReply } from "../../src/rpc/gateway-reply.ts";
+import { readReply } from "../../src/rpc/read-reply.ts";
 import { SingleCall } from "../../src/rpc/link/single-call.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { webCipher } from "./cipher.ts";
@@ -95,7 +95,7 @@ async function call(
       body: body as Uint8Array<ArrayBuffer>,
       signal,
     });
-    const bytes = await readReply(response, progress);
+    const bytes = await readReply(response, (length) => progress.received(length));
     if (response.ok) return bytes;
     throw new OperationalError("outcome-unknown", `${address}: it answered ${response.status}`);
   } catch (error) {

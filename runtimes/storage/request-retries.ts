@@ -1,8 +1,8 @@
 // Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
 // and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
 import { LOWEST_BYTES_PER_MS } from "../../src/rpc/link/link.ts";
+import { readReply } from "../../src/rpc/read-reply.ts";
 import { backoffMs } from "../../src/util/backoff.ts";
-import { concat } from "../../src/util/bytes.ts";
 import { reasonOf } from "../../src/util/error-reason.ts";
 import type { StorageLink } from "./storage-link.ts";
 
@@ -130,7 +130,9 @@ async function exchange(
       transfer?.received(bytes);
       arriving?.(receivedBytes, Number(response.headers.get("content-length")) || null);
     };
-    return { response, bytes: await bodyOf(response, abort.signal, received) };
+    // The headers are progress too.
+    received(0);
+    return { response, bytes: await readReply(response, received, abort.signal) };
   };
   signal?.addEventListener("abort", giveUp);
   try {
@@ -147,22 +149,6 @@ async function exchange(
     signal?.removeEventListener("abort", giveUp);
     transfer?.end();
   }
-}
-
-/** Reads a whole body, and reports its start and each chunk. */
-async function bodyOf(response: Response, signal: AbortSignal, received: (bytes: number) => void): Promise<Uint8Array> {
-  const reader = response.body?.getReader?.();
-  // Not every `fetch` closes the connection by itself.
-  signal.addEventListener("abort", () => void reader?.cancel().catch(() => {}));
-  received(0);
-  // Mocks and node-fetch have no web stream.
-  if (!reader) return new Uint8Array(await response.arrayBuffer());
-  const chunks: Uint8Array[] = [];
-  for (let next = await reader.read(); !next.done; next = await reader.read()) {
-    chunks.push(next.value);
-    received(next.value.length);
-  }
-  return concat(chunks);
 }
 
 /** Any status shows that the storage can be reached. */

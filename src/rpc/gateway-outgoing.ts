@@ -6,7 +6,7 @@ import type { CallCarrier, CallTracker, Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { text } from "../util/bytes.ts";
 import { unsentCause } from "../util/unsent-status.ts";
-import { readReply } from "./gateway-reply.ts";
+import { readReply } from "./read-reply.ts";
 import { SingleCall } from "./link/single-call.ts";
 import { CERTIFICATE_REQUIRED } from "./tls-policy.ts";
 
@@ -117,7 +117,7 @@ export class GatewayPeers implements Peers {
         }),
         address,
       );
-      const bytes = await readReply(response, call);
+      const bytes = await readReply(response, (length) => call.received(length));
       if (response.ok) return bytes;
       if (response.status === CERTIFICATE_REQUIRED)
         throw new OperationalError("unreachable", `${address}: ${text(bytes.subarray(0, REASON_BYTES_MAX))}`);
