@@ -78,8 +78,9 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
     const upload = open.get(id);
     if (upload?.length !== offset)
       throw new OperationalError("refused", "the upload was interrupted by another restore or a new leader: try again");
-    // The map keeps its order, so the one that has been idle longest comes first.
-    open.set(id, take(id)!);
+    // This stops its timer and moves it to the end, so the upload that has been idle longest comes first.
+    take(id);
+    open.set(id, upload);
     upload.timer = timers.after(RESTORE_TIMEOUT_MS, () => drop(id));
     if (step === "start") return isFile === true ? "takes-file" : undefined;
     if (step instanceof Uint8Array) {

@@ -9,9 +9,9 @@ export const LOWEST_BYTES_PER_MS = 2;
 export const UNSEEN_BYTES_PER_MS = 16;
 /** How long a peer that answers at once may be silent, on a link without delay. */
 const SILENCE_MS = 1000;
-/** A server of another datacenter may be a Worker, which has to start first. */
+/** How long a server of another datacenter may be silent. It may be a Worker, which has to start first. */
 const REMOTE_SILENCE_MS = 1500;
-/** The same on a link to elsewhere that is not measured yet. The first call there needs several handshakes. */
+/** How long such a server may be silent until its link is measured. The first call needs several handshakes. */
 export const FIRST_SILENCE_MS = 2000;
 /** The limit on what round trips add to a wait. */
 const SLACK_MS_MAX = 15_000;
