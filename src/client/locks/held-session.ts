@@ -70,9 +70,10 @@ export async function holdSession(
   const over = new AbortController();
   /** Returns when the session is lost or ended, and says why. */
   const keep = async (): Promise<string> => {
-    let waitMs = ttlMs / 2;
+    // It renews when half of the TTL is left, however late the last reply was.
+    let dueAt = endsAt - ttlMs / 2;
     for (;;) {
-      await sleep(Math.min(waitMs, Math.max(0, endsAt - now())), over.signal);
+      await sleep(Math.max(0, Math.min(dueAt, endsAt) - now()), over.signal);
       const sentAt = now();
       if (over.signal.aborted || sentAt >= endsAt) return "the session could not be renewed within its TTL";
       try {
@@ -84,11 +85,11 @@ export async function holdSession(
         )
           return "the session has ended";
         endsAt = sentAt + ttlMs;
-        waitMs = ttlMs / 2;
+        dueAt = endsAt - ttlMs / 2;
       } catch (error) {
         // A 403 is final. Other errors may be transient.
         if (isRefusal(error) && (error as ClientError).status === 403) return String(error);
-        waitMs = Math.min(RENEW_RETRY_MS, ttlMs / 2);
+        dueAt = now() + Math.min(RENEW_RETRY_MS, ttlMs / 2);
       }
     }
   };

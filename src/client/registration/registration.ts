@@ -67,7 +67,7 @@ export interface Registration extends AsyncDisposable {
  */
 export async function register(
   { transport, catalog }: RegisteringClient,
-  { sleep, random }: Clock,
+  { now, sleep, random }: Clock,
   open: Map<Registration, string>,
   service: RegisteredService,
   options: RegisterOptions = {},
@@ -82,6 +82,7 @@ export async function register(
     : atAgent(transport, service, mark, { TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` });
   const over = new AbortController();
   let error: unknown = null;
+  let sentAt = now();
   const beat = async (limitMs = ttlMs): Promise<void> => {
     let status: CheckStatus = "critical";
     let output = "";
@@ -91,6 +92,7 @@ export async function register(
       output = String(failure);
     }
     if (over.signal.aborted) return;
+    sentAt = now();
     await within(sleep, limitMs, over.signal, (inner) => place.report(status, output, inner));
     error = null;
   };
@@ -112,7 +114,9 @@ export async function register(
     await Promise.allSettled([started, first]);
     if (background === false) return;
     while (!over.signal.aborted) {
-      await sleep(Math.min(error ? RENEW_RETRY_MS : Infinity, ttlMs / 3), over.signal);
+      // The TTL has run since the last heartbeat arrived, however late its reply was.
+      const pauseMs = error ? Math.min(RENEW_RETRY_MS, ttlMs / 3) : Math.max(0, sentAt + ttlMs / 3 - now());
+      await sleep(pauseMs, over.signal);
       await beat(limitMs).catch(failed);
     }
   };

@@ -61,6 +61,23 @@ test("a registered service sends three heartbeats per TTL, and deregisters on cl
   assert.deepEqual([it.agent.lines.length, it.clock.sleeps.size], [length, 0]);
 });
 
+test("a late reply does not delay the next heartbeat", async () => {
+  const it = world();
+  const sentAt: number[] = [];
+  const registration = await it.client.register({ Name: "web", ID: "web" }, { background: true, ttlMs: 9_000 });
+  it.override.answer = () => {
+    sentAt.push(it.clock.now());
+    return it.clock.sleep(2_000).then(() => new Response(""));
+  };
+  for (let second = 0; second < 9; second += 1) {
+    await it.clock.advance(1_000);
+    await settle();
+  }
+  assert.deepEqual(sentAt, [3_000, 6_000, 9_000]);
+  delete it.override.answer;
+  await registration.close();
+});
+
 test("a service registers again if the agent has forgotten it", async () => {
   const it = world();
   const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000 });
