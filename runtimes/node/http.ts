@@ -6,7 +6,7 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
-import { noteAccepted } from "./http/accept-first.ts";
+import { afterAccepting, noteAccepted } from "./http/accept-first.ts";
 import { Patience } from "./http/patience.ts";
 import { bodyChunks, endedEarly, limitFlowing } from "./http/stream-request.ts";
 import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
@@ -136,7 +136,7 @@ async function listenWith(
   const open = new Set<Socket>();
   const others = server.listeners("connection") as ((socket: Socket) => void)[];
   const plain = {
-    handle,
+    handle: afterAccepting(handle),
     others: (socket: Socket) => {
       for (const take of others) take.call(server, socket);
       encodeTargets(socket);

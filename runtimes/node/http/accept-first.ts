@@ -21,12 +21,12 @@ export function noteAccepted(): void {
   isCounting = hasAccepted = true;
 }
 
-/** Whether requests should wait now. */
-export const isAccepting = (): boolean => turns >= QUEUE_TURNS;
-
-/** Calls `resume` when the present wait ends. It must not throw. */
-export function afterAccepting(resume: () => void): void {
-  waiting.push(resume);
+/** Wraps a handler, so that its requests wait while connections queue. */
+export function afterAccepting<Asked, Answer>(
+  handle: (request: Asked) => Answer | Promise<Answer>,
+): (request: Asked) => Answer | Promise<Answer> {
+  return (request) =>
+    turns < QUEUE_TURNS ? handle(request) : new Promise<void>((go) => waiting.push(go)).then(() => handle(request));
 }
 
 function endTurn(): void {

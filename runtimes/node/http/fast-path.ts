@@ -8,7 +8,6 @@ import type { HttpRequest } from "../../../src/http/request.ts";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
 import { andThen } from "../../../src/util/and-then.ts";
-import { afterAccepting, isAccepting } from "./accept-first.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
 import { type Connection, connectionOf } from "../sockets/connection.ts";
@@ -176,18 +175,10 @@ export class PlainConnection {
   readonly #came = (bytes: Buffer): void => {
     const begun = this.#takeBegun();
     if (begun !== null) return this.#serve(Buffer.concat([begun, bytes]));
-    if (!this.#isBusy) return isAccepting() ? this.#putOff(bytes) : this.#serve(bytes);
+    if (!this.#isBusy) return this.#serve(bytes);
     this.#waiting = this.#waiting === null ? bytes : Buffer.concat([this.#waiting, bytes]);
     if (this.#waiting.length > WAITING_BYTES_MAX) this.#socket.pause();
   };
-
-  /** The bytes go back into the stream, so that its end cannot overtake them. */
-  #putOff(bytes: Buffer): void {
-    const socket = this.#socket;
-    this.#connection.busy();
-    socket.pause().unshift(bytes);
-    afterAccepting(() => socket.resume());
-  }
 
   /**
    * After a half-close, ordinary requests are still answered. Blocking queries and endless streams are not, because

@@ -6,13 +6,12 @@ import { test, type TestContext } from "node:test";
 import { listenHttp } from "../../../../runtimes/node/http.ts";
 import { acceptedCount } from "../../../../runtimes/node/sockets/open-port.ts";
 import { reply } from "../../../../src/http/reply.ts";
+import { eventually } from "../../../support/eventually.ts";
 
 const plain = (body: string) => `PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
-const chunked = (body: string) =>
-  `PUT / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n${body.length}\r\n${body}\r\n0\r\n\r\n`;
 
 /** Opens all connections at once, and half-closes each. Returns how many were accepted when each request ran. */
-async function crowd(t: TestContext, count: number, request: (body: string) => string): Promise<number[]> {
+async function crowd(t: TestContext, count: number): Promise<number[]> {
   const before = acceptedCount();
   const accepted: number[] = [];
   const listener = await listenHttp(
@@ -25,7 +24,7 @@ async function crowd(t: TestContext, count: number, request: (body: string) => s
   t.after(() => listener.close());
   await Promise.all(
     Array.from({ length: count }, async (_, at) => {
-      const answer = await text(connect(listener.port, "127.0.0.1").end(request(`<${at}>`)));
+      const answer = await text(connect(listener.port, "127.0.0.1").end(plain(`<${at}>`)));
       assert.match(answer, new RegExp(`^HTTP/1.1 200 .*<${at}>$`, "s"));
     }),
   );
@@ -33,13 +32,27 @@ async function crowd(t: TestContext, count: number, request: (body: string) => s
   return accepted;
 }
 
-for (const [kind, request] of Object.entries({ plain, chunked }))
-  test(`${kind} requests wait until the queue of connections is accepted, and each is answered once`, async (t) => {
-    const early = (await crowd(t, 40, request)).filter((accepted) => accepted < 40);
-    assert.ok(early.length <= 3, `requests ran after only ${early.join(", ")} connections`);
+test("requests wait until the queue of connections is accepted, and each is answered once", async (t) => {
+  const early = (await crowd(t, 40)).filter((accepted) => accepted < 40);
+  assert.ok(early.length <= 3, `requests ran after only ${early.join(", ")} connections`);
+});
+
+test("a request that waits is still served if its client resets the connection", async (t) => {
+  let served = 0;
+  const listener = await listenHttp(() => reply(200, [], `${++served}`), {
+    address: "127.0.0.1",
+    port: 0,
+    connectionsPerClientMax: 20,
   });
+  t.after(() => listener.close());
+  for (let count = 0; count < 20; count++) {
+    const socket = connect(listener.port, "127.0.0.1").on("error", () => {});
+    socket.write(plain("x"), () => socket.resetAndDestroy());
+  }
+  await eventually("every request is served", () => served === 20);
+});
 
 test("requests are served in between if connections keep arriving", async (t) => {
-  const accepted = await crowd(t, 120, plain);
+  const accepted = await crowd(t, 120);
   assert.ok(accepted[30]! <= 64, `the 30th request ran after ${accepted[30]} connections`);
 });
