@@ -89,7 +89,7 @@ export async function holdSession(
       } catch (error) {
         // A 403 is final. Other errors may be transient.
         if (isRefusal(error) && (error as ClientError).status === 403) return String(error);
-        dueAt = now() + Math.min(RENEW_RETRY_MS, ttlMs / 2);
+        dueAt = sentAt + Math.min(RENEW_RETRY_MS, ttlMs / 2);
       }
     }
   };

@@ -115,8 +115,8 @@ export async function register(
     if (background === false) return;
     while (!over.signal.aborted) {
       // The TTL has run since the last heartbeat arrived, however late its reply was.
-      const pauseMs = error ? Math.min(RENEW_RETRY_MS, ttlMs / 3) : Math.max(0, sentAt + ttlMs / 3 - now());
-      await sleep(pauseMs, over.signal);
+      const dueAt = sentAt + Math.min(error ? RENEW_RETRY_MS : Infinity, ttlMs / 3);
+      await sleep(Math.max(0, dueAt - now()), over.signal);
       await beat(limitMs).catch(failed);
     }
   };
