@@ -1,5 +1,7 @@
 // Stores named values on a web server or in an S3-compatible store, with one GET or PUT each. Names are used as given.
 import type { ClientStorage } from "../../src/client/index.ts";
+import { encodeBase64 } from "../../src/util/base64.ts";
+import { utf8 } from "../../src/util/bytes.ts";
 import { type Bucket, checksumOf } from "./bucket.ts";
 import { withEscaped } from "./escaped-names.ts";
 import { send, type Sender, type StoreReply, type StoreRequest } from "./request-retries.ts";
@@ -14,6 +16,13 @@ function storeOf(call: (name: string, request: StoreRequest) => Promise<StoreRep
   };
 }
 
+/** The header of basic authentication, if the URL has a user or a password. */
+export function loginHeaders({ username, password }: URL): Record<string, string> {
+  if (username + password === "") return {};
+  const login = utf8(decodeURIComponent(`${username}:${password}`));
+  return { authorization: `Basic ${encodeBase64(login)}` };
+}
+
 /** A store on a web server. The URL's query is added to every request, since it may be a signature. */
 export function webStore(place: string, sender: Sender): ClientStorage {
   const [, base = "", query = ""] = /^([^?]*?)\/*(\?.*)?$/s.exec(place) ?? [];
@@ -21,7 +30,11 @@ export function webStore(place: string, sender: Sender): ClientStorage {
   const isBucket = /[?&]X-Amz-Signature=/i.test(query);
   const store = storeOf((name, request) => {
     const headers = isBucket && request.body ? checksumOf(request.body) : {};
-    return send(sender, { url: new URL(`${base}/${name}${query}`), followsRedirects: true }, { ...request, headers });
+    const url = new URL(`${base}/${name}${query}`);
+    const login = loginHeaders(url);
+    // `fetch` refuses a URL with credentials.
+    url.username = url.password = "";
+    return send(sender, { url, followsRedirects: true }, { ...request, headers: { ...headers, ...login } });
   });
   // 0.1.0 wrote nothing to URLs with a query string.
   return query === "" ? withEscaped(store) : store;

@@ -1,19 +1,19 @@
 // An archive on a web server or in an S3 bucket. Both need only GET, HEAD, PUT and DELETE. Only a bucket lists.
-import { Buffer } from "node:buffer";
 import type { Ahead, ObjectStorage } from "../../../src/types/object-storage.ts";
 import { equal } from "../../../src/util/bytes.ts";
 import { escapePath } from "../../cloud/signature-v4.ts";
 import { elementsAt, parseXml, textAt } from "../../cloud/xml.ts";
 import type { Bucket } from "../../storage/bucket.ts";
 import { send, type Sender, type StoreReply, type StoreRequest } from "../../storage/request-retries.ts";
+import { loginHeaders } from "../../storage/web-store.ts";
 import { DownloadWindow } from "./download-window.ts";
 import { unneededSignal } from "./unneeded-signal.ts";
 
 /** The objects under a URL. Its user and password become basic authentication, and its query goes with each request. */
-export function webObjects({ origin, pathname, search, username, password }: URL, sender: Sender): ObjectStorage {
-  const login = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString("base64");
-  const headers = async (): Promise<Record<string, string>> =>
-    username + password === "" ? {} : { authorization: `Basic ${login}` };
+export function webObjects(url: URL, sender: Sender): ObjectStorage {
+  const { origin, pathname, search } = url;
+  const login = loginHeaders(url);
+  const headers = async (): Promise<Record<string, string>> => login;
   const base = origin + pathname.replace(/\/+$/, "");
   return httpObjects((request) =>
     // A redirect could turn a PUT into a GET, or send the data elsewhere.
