@@ -1,7 +1,6 @@
 // Stores named values on a web server or in an S3-compatible store, with one GET or PUT each. Names are used as given.
 import type { ClientStorage } from "../../src/client/index.ts";
-import { encodeBase64 } from "../../src/util/base64.ts";
-import { utf8 } from "../../src/util/bytes.ts";
+import { basicAuthorization } from "../../src/util/url-escapes.ts";
 import { type Bucket, checksumOf } from "./bucket.ts";
 import { withEscaped } from "./escaped-names.ts";
 import { send, type Sender, type StoreReply, type StoreRequest } from "./request-retries.ts";
@@ -18,9 +17,7 @@ function storeOf(call: (name: string, request: StoreRequest) => Promise<StoreRep
 
 /** The header of basic authentication, if the URL has a user or a password. */
 export function loginHeaders({ username, password }: URL): Record<string, string> {
-  if (username + password === "") return {};
-  const login = utf8(decodeURIComponent(`${username}:${password}`));
-  return { authorization: `Basic ${encodeBase64(login)}` };
+  return username + password === "" ? {} : { authorization: basicAuthorization(`${username}:${password}`) };
 }
 
 /** A store on a web server. The URL's query is added to every request, since it may be a signature. */

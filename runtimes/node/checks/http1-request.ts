@@ -10,7 +10,8 @@ import { checkLookup } from "./check-lookup.ts";
 import { checkTlsOptions } from "./check-tls.ts";
 import { tunnel } from "./http-proxy.ts";
 import { type ReplyHead, ReplyReader } from "./reply-reader.ts";
-import { basicAuthorization, originOf, type RequestTarget, tidiedTarget } from "./request-target.ts";
+import { basicAuthorization } from "../../../src/util/url-escapes.ts";
+import { originOf, type RequestTarget, tidiedTarget } from "./request-target.ts";
 
 const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 /** These describe the body as it is sent, so a check cannot set them. */

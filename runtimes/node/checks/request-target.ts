@@ -1,6 +1,7 @@
 // Reads the URL of a check. Go's `net/url` (RFC 3986) and the runtimes' `URL` (WHATWG) disagree: Go takes a URL without
 // a host or with a zone, and sends the path and the query as written, while `URL` tidies them and forgives typing
 // slips.
+import { basicAuthorization, unescaped } from "../../../src/util/url-escapes.ts";
 
 /** Where a request goes, and how it is spelled. */
 export interface RequestTarget {
@@ -63,22 +64,11 @@ export function originOf({ isSecure, host, port }: Pick<RequestTarget, "isSecure
   return new URL(URL.canParse(origin) ? origin : of("localhost"));
 }
 
-/** The header for a login as it stands in a URL, or "" for none. */
-export function basicAuthorization(login: string): string {
-  return login === "" ? "" : `Basic ${btoa(unescaped(login.includes(":") ? login : `${login}:`))}`;
-}
-
 /** Go dials the local host when none is given. */
 function tidyHost(name: string): string {
   if (name === "") return "localhost";
   return !name.includes(":") && URL.canParse(`http://${name}`) ? new URL(`http://${name}`).hostname : name;
 }
-
-/** Returns one character for each byte. */
-const unescaped = (text: string): string =>
-  Buffer.from(text)
-    .toString("latin1")
-    .replaceAll(/%([\da-f]{2})/gi, (_all, hex: string) => String.fromCodePoint(Number.parseInt(hex, 16)));
 
 /** Percent-encodes a text that has one character for each byte. By default it is a path. */
 export const escaped = (bytes: string, unsafe: RegExp = /[^\w.~$&+,/:;=@-]/g): string =>

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { processSender } from "../../../../runtimes/node/backup/store-access.ts";
 import { snapshotStorage } from "../../../../runtimes/node/cli/snapshot-storage.ts";
 import { StorageLink } from "../../../../runtimes/storage/storage-link.ts";
+import { loginHeaders } from "../../../../runtimes/storage/web-store.ts";
 import { HUNG_MS } from "../../../support/eventually.ts";
 
 test("a large upload has the same User-Agent and Accept as a small one", async () => {
@@ -42,4 +43,8 @@ test("the user and password in a snapshot's URL become basic authentication", as
   }
   const login = `Basic ${Buffer.from("ada:p@ü").toString("base64")}`;
   assert.deepEqual(seen, [`PUT /saved/a.snap ${login}`, `GET /saved/a.snap ${login}`]);
+});
+
+test("a percent sign that begins no escape stays in the password", () => {
+  assert.deepEqual(loginHeaders(new URL("http://ada:50%zz@a")), { authorization: `Basic ${btoa("ada:50%zz")}` });
 });
