@@ -9,6 +9,8 @@ import { slackMs } from "./distance.ts";
 
 /** A peer gets a probe after half an election timeout of silence, so that the answer is there before the timeout. */
 const PROBE_SHARE = 1 / 2;
+/** The answer to a probe is awaited for this many election timeouts, since a round trip can grow at any moment. */
+const ANSWER_TIMEOUTS = 3 / 2;
 /** An accepted probe counts for this many election timeouts, in case the next ones are late. */
 const ACCEPTED_TIMEOUTS = 2;
 
@@ -43,9 +45,12 @@ export function probeIfDue(core: RaftCore, peer: string, sinceMs: number, lateMs
   const intervalMs = probeIntervalMs(core);
   if (dueMs === Infinity || core.now < sinceMs + intervalMs) return;
   const { patienceMs = 0, electionTimeoutMs, heartbeatMs } = core.timings;
+  const answerMs = ANSWER_TIMEOUTS * electionTimeoutMs;
   let silence = silenceOf(core, peer, sinceMs);
   if (silence === null) {
-    silence = { sinceMs, probeAtMs: dueMs, reasonUntilMs: -Infinity, limitMs: sinceMs + patienceMs };
+    // A leader waits for the first answer, which delays no election. A follower that did so would delay every one.
+    const reasonUntilMs = core.leadership === null ? -Infinity : core.now + answerMs;
+    silence = { sinceMs, probeAtMs: dueMs, reasonUntilMs, limitMs: sinceMs + patienceMs };
     core.silences.set(peer, silence);
   }
   // A server that was itself stalled has heard nothing for its own reasons.
@@ -53,7 +58,7 @@ export function probeIfDue(core: RaftCore, peer: string, sinceMs: number, lateMs
   if (lateMs > electionTimeoutMs) silence.limitMs += lateMs;
   if (core.now < dueMs) return;
   silence.probeAtMs = core.now + intervalMs;
-  core.emit({ type: "probe", peer, holdMs: intervalMs + slackMs(core, peer) });
+  core.emit({ type: "probe", peer, holdMs: answerMs + slackMs(core, peer) });
 }
 
 /** Records that a silent peer has accepted a connection. */

@@ -156,13 +156,25 @@ test("a read replica keeps a stalled leader for as long as voters do, and asks f
 for (const [port, leastMs] of [
   ["open", PATIENCE],
   ["closed", T],
-  ["lost", T],
+  ["lost", 2 * T],
 ] as const)
   test(`a leader steps down after ${leastMs} ms if its followers are silent and their ports are ${port}`, () => {
     const machine = leader();
     between(wait(machine, Infinity, port).tookMs, leastMs, leastMs + 10);
     assert.equal(machine.raft.role, "follower");
   });
+
+test("a leader keeps the lead when the round trip suddenly outlasts the election timeout", () => {
+  const machine = leader();
+  const roundTripMs = 1.2 * T;
+  const [probe] = only(wait(machine, T / 2 + 10, "lost").effects, "probe");
+  assert.ok(probe!.holdMs >= roundTripMs, "the connection is closed before it can be accepted");
+  wait(machine, roundTripMs, "lost");
+  machine.step({ type: "probed", peer: probe!.peer, isOpen: true });
+  // TCP has lost the first heartbeats, so no reply comes for another while.
+  wait(machine, 1.5 * T, "lost");
+  assert.equal(machine.raft.role, "leader");
+});
 
 test("a patient leader has no lease, and confirms no read", () => {
   const machine = leader();
