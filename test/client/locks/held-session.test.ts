@@ -18,3 +18,20 @@ test("a session with a TTL of 10 s is kept while each reply takes 3 s", async ()
   assert.deepEqual(sentAt, [0, 5_000, 10_000, 15_000, 20_000]);
   session.abandon();
 });
+
+test("a renewal that fails late is retried at once, and one that fails at once is retried after a pause", async () => {
+  const clock = new FakeClock();
+  const sentAt: number[] = [];
+  const failsAfterMs = [2_000, 0];
+  const renew = async () => {
+    sentAt.push(clock.now());
+    const ms = failsAfterMs.shift();
+    if (ms === undefined) return {};
+    await clock.sleep(ms);
+    throw new Error("the connection was closed");
+  };
+  const session = await holdSession({ create: async () => "id", renew } as never, {}, 10_000, clock);
+  await clock.advance(9_000);
+  assert.deepEqual(sentAt, [5_000, 7_000, 8_000]);
+  session.abandon();
+});

@@ -78,6 +78,26 @@ test("a late reply does not delay the next heartbeat", async () => {
   await registration.close();
 });
 
+test("a heartbeat that fails late is retried at once", async () => {
+  const it = world();
+  const sentAt: number[] = [];
+  const registration = await it.client.register(
+    { Name: "web", ID: "web" },
+    { background: true, ttlMs: 9_000, onError() {} },
+  );
+  it.override.answer = () => {
+    if (sentAt.push(it.clock.now()) > 1) return Promise.resolve(new Response(""));
+    return it.clock.sleep(2_000).then(() => new Response("bad", { status: 400 }));
+  };
+  for (let second = 0; second < 7; second += 1) {
+    await it.clock.advance(1_000);
+    await settle();
+  }
+  assert.deepEqual(sentAt, [3_000, 5_000]);
+  delete it.override.answer;
+  await registration.close();
+});
+
 test("a service registers again if the agent has forgotten it", async () => {
   const it = world();
   const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000 });
