@@ -7,6 +7,7 @@ import { childrenOf } from "../../../src/features/backup/archive/archive-and-enc
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";
+import { unescaped } from "../../../src/util/url-escapes.ts";
 import { NoReply, StorageLink, type Transfer } from "../../storage/storage-link.ts";
 import { connectTrusted, inTime } from "../tls/outside-connections.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
@@ -138,7 +139,8 @@ class RedisConnection {
   }
 
   async logIn({ username, password }: URL, database: string): Promise<void> {
-    if (password !== "") await this.send(["AUTH", ...[username, password].filter(Boolean).map(decodeURIComponent)]);
+    const login = [username, password].filter(Boolean).map((part) => Buffer.from(unescaped(part), "latin1"));
+    if (password !== "") await this.send(["AUTH", ...login]);
     if (Number(database) !== 0) await this.send(["SELECT", database]);
   }
 

@@ -4,6 +4,7 @@ import { Agent, type ClientRequest, request as httpRequest, type RequestOptions 
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
+import { basicAuthorization } from "../../../src/util/url-escapes.ts";
 import { openTrusted, withTrust } from "../tls/trust.ts";
 import { checkTlsOptions } from "./check-tls.ts";
 import { keepAlive } from "../sockets/keep-alive.ts";
@@ -74,8 +75,7 @@ export function handshakeByProxy(
 
 function toProxy(proxy: URL, options: RequestOptions, host: string): ClientRequest {
   const { username, password, hostname, port, protocol } = proxy;
-  const credentials = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
-  const authorization = `Basic ${Buffer.from(credentials).toString("base64")}`;
+  const authorization = basicAuthorization(`${username}:${password}`);
   const headers = { ...withHost(options, host), ...(username === "" ? {} : { "Proxy-Authorization": authorization }) };
   const isSecure = protocol === "https:";
   // The default pool may apply the environment's proxy a second time.

@@ -124,7 +124,7 @@ test("a clock that is set back holds up no message", async () => {
 });
 
 test("no log line, reply or error shows a URL or a secret", () => {
-  const hook = { name: "hook", url: "https://user:p%40ss@hook.hidden-host.example.com/hidden-path", secret: SECRET };
+  const hook = { name: "hook", url: "https://user:p%40ss%@hook.hidden-host.example.com/hidden-path", secret: SECRET };
   return withAlerts(
     { receivers: [hook], heartbeat_url: "https://beat.example.com/hidden-path" },
     async (agent, got) => {
@@ -135,7 +135,7 @@ test("no log line, reply or error shows a URL or a secret", () => {
       for (const name of ["hook", "beat"]) got.replies.set(name, fail);
       await setInstance(agent, "web-1", "critical");
       await agent.advance(61_000);
-      assert.equal(got.of("hook")[0]!.headers.get("authorization"), `Basic ${btoa("user:p@ss")}`);
+      assert.equal(got.of("hook")[0]!.headers.get("authorization"), `Basic ${btoa("user:p@ss%")}`);
       const shown = [JSON.stringify(agent.platform.logs), (await manage(agent, "PUT", "alerts/test/hook")).text];
       for (const path of ["alerts", "agent/self", "agent/metrics", "history"])
         shown.push((await manage(agent, "GET", path)).text);

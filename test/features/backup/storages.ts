@@ -61,8 +61,8 @@ export function backupCommand(
 
 async function redis(dir: string, { address, enter } = LOOPBACK): Promise<Storage> {
   const [port] = await freePorts(1);
-  const words = ["--bind", address, "--port", `${port}`, "--requirepass", "p@ss", "--appendonly", "yes"];
-  return launch(enter, "redis-server", words, dir, `redis://:p%40ss@${address}:${port}/2/consul`);
+  const words = ["--bind", address, "--port", `${port}`, "--requirepass", "p@ss%", "--appendonly", "yes"];
+  return launch(enter, "redis-server", words, dir, `redis://:p%40ss%@${address}:${port}/2/consul`);
 }
 
 /** SeaweedFS, which checks signatures. */

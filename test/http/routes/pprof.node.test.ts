@@ -59,7 +59,7 @@ test("the metrics proxy forwards only allowed paths, with the configured headers
     sent.push(request);
     return Response.json({ up: 1 });
   };
-  const metrics_proxy = { base_url: "http://me:pw@metrics.test/base/", add_headers: [{ name: "X-Org", value: "7" }] };
+  const metrics_proxy = { base_url: "http://me:pw%@metrics.test/base/", add_headers: [{ name: "X-Org", value: "7" }] };
   await withServer(
     async (agent) => {
       const get = (path: string, token = ROOT) =>
@@ -74,7 +74,7 @@ test("the metrics proxy forwards only allowed paths, with the configured headers
         [
           [
             "http://metrics.test/base/api/v1/query?query=up",
-            { authorization: `Basic ${btoa("me:pw")}`, "x-org": "7" },
+            { authorization: `Basic ${btoa("me:pw%")}`, "x-org": "7" },
             "manual",
           ],
         ],

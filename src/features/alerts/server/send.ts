@@ -2,10 +2,9 @@
 import type { Agent } from "../../../agent/agent.ts";
 import { exchange } from "../../../agent/http-exchange.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { encodeBase64 } from "../../../util/base64.ts";
-import { utf8 } from "../../../util/bytes.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
 import { statusWithCause } from "../../../util/unsent-status.ts";
+import { basicAuthorization } from "../../../util/url-escapes.ts";
 import { plain } from "../logic/finding.ts";
 import type { Post } from "../logic/formats.ts";
 
@@ -34,12 +33,12 @@ export async function send(
   let parsed: URL | undefined;
   try {
     parsed = new URL(url);
-    const login = decodeURIComponent(`${parsed.username}:${parsed.password}`);
+    const login = `${parsed.username}:${parsed.password}`;
     parsed.username = parsed.password = "";
     const asked = {
       url: parsed.href,
       method: body === "" ? "GET" : "POST",
-      headers: login === ":" ? headers : headers.concat([["Authorization", `Basic ${encodeBase64(utf8(login))}`]]),
+      headers: login === ":" ? headers : headers.concat([["Authorization", basicAuthorization(login)]]),
       body,
       followRedirects: false,
       tlsServerName: "",

@@ -7,9 +7,8 @@ import { untilGone } from "../../../http/routes/pprof.ts";
 import { reply, type Reply, TEXT } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { encodeBase64 } from "../../../util/base64.ts";
-import { utf8 } from "../../../util/bytes.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
+import { basicAuthorization } from "../../../util/url-escapes.ts";
 
 const PROXY_TIMEOUT_MS = 30_000;
 
@@ -36,8 +35,7 @@ const metricsProxy: AgentAction<{ path: string; query: string; signal: AbortSign
       const { origin, pathname, username, password } = new URL(baseUrl);
       const url = `${origin}${pathname.replace(/\/+$/, "")}${path}${query === "" ? "" : `?${query}`}`;
       const headers = new Headers(addHeaders.map(({ name, value }): [string, string] => [name, value]));
-      if (username !== "")
-        headers.set("Authorization", `Basic ${encodeBase64(utf8(decodeURIComponent(`${username}:${password}`)))}`);
+      if (username !== "") headers.set("Authorization", basicAuthorization(`${username}:${password}`));
       // A redirect could take the headers to another server.
       return await inTime(timers, PROXY_TIMEOUT_MS, signal, (inner) =>
         platform.fetch(new Request(url, { headers, redirect: "manual", signal: inner })),

@@ -282,9 +282,9 @@ test("HTTP check proxies: plain requests are sent to the proxy, and TLS requests
     });
     server.on("error", () => socket.destroy());
   });
-  const address = `http://user:p%40ss@127.0.0.1:${await listening(proxy)}`;
+  const address = `http://user:p%40ss%@127.0.0.1:${await listening(proxy)}`;
   const probe = httpProbeBy({ HTTP_PROXY: address, HTTPS_PROXY: address });
-  const basic = `Basic ${btoa("user:p@ss")}`;
+  const basic = `Basic ${btoa("user:p@ss%")}`;
   const said = async (url: string): Promise<Said> => {
     const { body } = await probe.request(asked(url, { method: "POST", body: "b", tlsSkipVerify: true }));
     return JSON.parse(await new Response(body).text()) as Said;
