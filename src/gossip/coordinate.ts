@@ -83,6 +83,12 @@ export class CoordinateClient {
     return true;
   }
 
+  /** True if each of the recent round trips to this member took longer than `ms`. */
+  isFartherThan(name: string, ms: number): boolean {
+    const samples = this.#samples.get(name);
+    return samples?.length === FILTER_SAMPLES && Math.min(...samples) > ms / 1000;
+  }
+
   forget(name: string): void {
     this.#samples.delete(name);
   }

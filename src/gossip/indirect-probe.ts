@@ -1,9 +1,13 @@
 // Probes on behalf of other members (SWIM §3.1: ping-req). Only known members are probed, at their locally known
 // address, so a caller cannot make this member contact an arbitrary address.
 import type { GossipCore } from "./core.ts";
-import { isLeaf, isReachable } from "./member-table.ts";
+import { isLeaf, isReachable, type Member } from "./member-table.ts";
 import { answerUpdates, takeUpdates } from "./spreading.ts";
 import type { GossipAnswer, IndirectPing } from "./types.ts";
+
+/** True if a call to this member would only time out, and so lose its connection. */
+export const isTooFar = (core: GossipCore, { record }: Member, timeoutMs: number): boolean =>
+  core.coordinates?.isFartherThan(record.name, timeoutMs) === true;
 
 /** Pings the target on behalf of the caller. */
 export function onIndirectPing(core: GossipCore, request: number, { from, target, timeoutMs }: IndirectPing): void {
@@ -11,6 +15,7 @@ export function onIndirectPing(core: GossipCore, request: number, { from, target
   if (target === core.name) return answer("ack");
   const member = core.table.get(target);
   if (member === undefined || !isReachable(member) || isLeaf(member.record)) return answer("nack");
+  if (isTooFar(core, member, timeoutMs)) return answer("nack");
   if (core.relays >= core.options.limits.relays) {
     core.drop("overload");
     return answer("nack");

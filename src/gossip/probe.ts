@@ -1,6 +1,7 @@
 // The failure detector (SWIM §3.1 with Lifeguard's LHA-Probe). Each interval, one member is probed, first directly and
 // then through helpers. The result also measures local health, since a working helper sends at least a nack.
 import type { GossipCore } from "./core.ts";
+import { isTooFar } from "./indirect-probe.ts";
 import { isLeaf } from "./member-table.ts";
 import { onSuspect } from "./membership.ts";
 import { takeUpdates } from "./spreading.ts";
@@ -47,12 +48,14 @@ function askHelpers(core: GossipCore, probe: Probe): void {
     core.random,
     (member) => member.state === "alive" && member !== core.self && member !== probe.member && !isLeaf(member.record),
   );
-  probe.helpersOpen = helpers.length;
-  probe.nacksExpected = helpers.length;
   const leftMs = Math.max(1, probe.deadlineMs - core.now);
+  const asked = helpers.filter((helper) => !isTooFar(core, helper, leftMs));
+  probe.helpersOpen = asked.length;
+  // The missing nacks of far helpers lengthen the next probes, which far members need.
+  probe.nacksExpected = helpers.length;
   const timeoutMs = Math.max(1, Math.round(leftMs * HELPER_SHARE));
   const target = probe.member.record.name;
-  for (const helper of helpers) {
+  for (const helper of asked) {
     const { updates, items } = takeUpdates(core, helper);
     const message = { type: "indirect-ping", from: core.name, target, timeoutMs, updates } as const;
     core.call(helper.record.address, message, leftMs, { type: "help", probe }, items);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LAN_TIMINGS } from "../../src/gossip/options.ts";
-import type { GossipOptions, MergeRule } from "../../src/gossip/types.ts";
+import type { GossipEffect, GossipOptions, MergeRule } from "../../src/gossip/types.ts";
 import { parseCidr } from "../../src/util/ip-address.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import type { Host, Network } from "./network.ts";
@@ -658,3 +658,29 @@ for (const seconds of [7, 9, 12])
     const wronged = network.hosts.flatMap((host, at) => told(host).filter((line) => sides.get(line) === at % 2));
     assert.deepEqual(wronged, []);
   });
+
+test("gossip: a far pool makes no call that must time out, and still finds a dead member", () => {
+  const latencyMs = 255;
+  const network = settled(3, { latencyMs });
+  network.run(60_000);
+  const [helper, target, caller] = network.hosts as [Host, Host, Host];
+  const effects: GossipEffect[] = [];
+  network.onEffect = (_host, effect) => void effects.push(effect);
+  const message = {
+    type: "indirect-ping",
+    from: caller.name,
+    target: target.name,
+    timeoutMs: 400,
+    updates: [],
+  } as const;
+  network.step(helper, { type: "request", id: -1, from: caller.address, message });
+  assert.deepEqual(
+    effects.map((effect) => effect.type === "respond" && effect.message.type),
+    ["nack"],
+  );
+  network.run(60_000);
+  const limitsMs = effects.flatMap((effect) => (effect.type === "call" ? [effect.timeoutMs] : []));
+  assert.ok(limitsMs.length > 100 && Math.min(...limitsMs) > 2 * latencyMs, limitsMs.join());
+  network.kill(target);
+  until(network, 60_000, () => status(helper, target.name) === "failed", "the dead member is found");
+});
