@@ -52,7 +52,7 @@ export async function bytesOf(stream: ReadableStream<Uint8Array>): Promise<Uint8
 }
 
 /** Strips the query and hides a password, which may be secrets. */
-const shown = (url: string): string => hidePasswords(url.replace(/\?.*/s, ""));
+const shown = (url: string): string => hidePasswords(url).replace(/\?.*/s, "");
 
 /** A runtime may quote the URL in its error. */
 function withoutPassword(error: unknown): never {

@@ -250,6 +250,8 @@ test("snapshot commands fail on a corrupted upload, a missing snapshot or a miss
   const secret = await run("snapshot inspect redis://:hunter2@host/0/none", {}, withPlaces(new Map()));
   assert.match(secret.err, /host\/0\/none: no such snapshot/);
   assert.doesNotMatch(secret.err, /hunter2/);
+  const unescaped = await run("snapshot restore http://u:hunter2?x@host/b", {}, withPlaces(new Map()));
+  assert.match(unescaped.err, /http:\/\/u:hidden@host\/b: the URL has no snapshot name/);
   const unnamed = await run("snapshot save s3://bucket/", answer(good), withPlaces(new Map()));
   assert.match(unnamed.err, /has no snapshot name/);
   const unable = await run("snapshot save s3://bucket/s.snap", answer(good));

@@ -13,9 +13,13 @@ export function isSecret(name: string): boolean {
   );
 }
 
+/** A login whose password has an unescaped `/`, `?` or `#`. What follows the colon is then no port. */
+const BROKEN_LOGIN = /:\/\/([^\s/?#@:[]*:)(?!\d+[/?#])[^\s/?#@]*[/?#]\S{0,256}@/g;
+
 /** Hides the password of every URL in `text`, and tokens given as `?token=`, `-token=` or `CONSUL_HTTP_TOKEN=`. */
 export const hidePasswords = (text: string): string =>
   text
+    .replace(BROKEN_LOGIN, `://$1${hidden}@`)
     .replace(/:\/\/([^\s/?#]*)@/g, (_whole, login: string) => {
       // A user without a password is usually a token.
       const user = /^[^:]*:(?=.)/.exec(login)?.[0] ?? "";
