@@ -16,7 +16,13 @@ test("URL redaction hides a password containing @, and a token used as the user 
 test("URL redaction hides a password that is not percent-encoded, and leaves an @ in a path alone", () => {
   for (const password of ["se/cret", "/secret", "se?cret", "se#cret", "50%/x@y"])
     assert.equal(hidePasswords(`http://u:${password}@host:9000/a`), "http://u:hidden@host:9000/a");
-  for (const url of ["http://host:80/a@b", "http://[::1]:80/a@b", "http://host/a:b/c@d", "http://host:80?to=a@b"])
+  for (const url of [
+    "http://host:80/a@b",
+    "http://[::1]:80/a@b",
+    "http://host/a:b/c@d",
+    "http://host:80?to=a@b",
+    "http://host:{{Port}}/?to=a@b",
+  ])
     assert.equal(hidePasswords(url), url);
 });
 

@@ -13,8 +13,8 @@ export function isSecret(name: string): boolean {
   );
 }
 
-/** A login whose password has an unescaped `/`, `?` or `#`. What follows the colon is then no port. */
-const BROKEN_LOGIN = /:\/\/([^\s/?#@:[]*:)(?!\d+[/?#])[^\s/?#@]*[/?#]\S{0,256}@/g;
+/** A login whose password has an unescaped `/`, `?` or `#`. What follows its colon is no port, or template for one. */
+const BROKEN_LOGIN = /:\/\/([^\s/?#@:[]*:)(?!\d+[/?#]|\{\{)[^\s/?#@]*[/?#]\S{0,256}@/g;
 
 /** Hides the password of every URL in `text`, and tokens given as `?token=`, `-token=` or `CONSUL_HTTP_TOKEN=`. */
 export const hidePasswords = (text: string): string =>
