@@ -68,9 +68,10 @@ export class MessageSender {
     else lanes.control.heartbeat(message);
   }
 
-  /** Drops the queues of servers that are not in `ids`. */
+  /** Forgets the servers that are not in `ids`. A busy lane stays, or a server that is added again would have two. */
   keep(ids: readonly string[]): void {
-    for (const id of this.#peers.keys()) if (!ids.includes(id)) this.#peers.delete(id);
+    for (const [id, { control, entries }] of this.#peers)
+      if (!ids.includes(id) && control.isIdle && entries.isIdle) this.#peers.delete(id);
   }
 
   /** Discards all queued messages. */
@@ -111,6 +112,10 @@ class Lane {
     this.#id = id;
     this.#kind = kind;
     this.#pace = options.pace(id);
+  }
+
+  get isIdle(): boolean {
+    return this.#calls === 0 && this.#queue.length === 0;
   }
 
   push(message: Message): void {

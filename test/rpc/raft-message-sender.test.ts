@@ -43,7 +43,7 @@ function start() {
     sender.send("s2", append(prevIndex, bytes), isInOrder);
     return turn();
   };
-  return { calls, lost, send, said: () => turn().then(() => calls.map(({ said }) => said)) };
+  return { sender, calls, lost, send, said: () => turn().then(() => calls.map(({ said }) => said)) };
 }
 
 test("Raft heartbeats are not delayed by a large entry that directly follows another entry", async () => {
@@ -85,6 +85,15 @@ test("queued entries are dropped when the leader starts over, and probes for the
   for (let i = 0; i < 100; i++) await send(7, null, true);
   calls[0]!.leave();
   assert.deepEqual(await said(), ["bulk 5", "bulk 5,6,7"]);
+});
+
+test("a server that is removed and added again while it catches up does not get the entries twice", async () => {
+  const { sender, calls, send, said } = start();
+  for (const index of [5, 6, 7]) await send(index, 10);
+  sender.keep([]);
+  for (const index of [6, 7]) await send(index, 10);
+  for (const { leave } of calls.slice()) leave();
+  assert.deepEqual(await said(), ["bulk 5", "bulk 6,7"]);
 });
 
 test("the queue of Raft messages for an unresponsive server has a byte limit", async () => {
