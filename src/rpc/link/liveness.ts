@@ -25,6 +25,8 @@ export interface CallTerms {
 
 /** The further time of an open-ended call. It lets a page cross another link at the lowest rate. */
 const OPEN_ENDED_MS = 300_000;
+/** How long other connections vouch for a silent web request. Its own may have died unnoticed. */
+const VOUCHED_MS = 60_000;
 /** Smaller calls delay nothing on any usable link. */
 const LARGE_BYTES = 16 * 1024;
 /** After a stall of this agent, the time in which it reads what has arrived meanwhile. */
@@ -109,7 +111,9 @@ export class TrackedCall implements CallTracker {
     const earnedMs = (this.#queuedBytes + replyBytes) / LOWEST_BYTES_PER_MS + grantedMs;
     // A web request has no heartbeats, so the streams beside it show that its peer lives.
     const isBeside = isOpenEnded === true && !isConfirmed && !link.isGateway;
-    const silentMs = Math.min(quietMs, ageMs, isBeside ? this.#timers.now - link.heardMs : Infinity);
+    const ownMs = Math.min(quietMs, ageMs);
+    const besideMs = Math.max(this.#timers.now - link.heardMs, isUnlimited ? 0 : ownMs - VOUCHED_MS);
+    const silentMs = isBeside ? Math.min(ownMs, besideMs) : ownMs;
     const leftMs = silenceMs - Math.max(silentMs, ageMs - earnedMs);
     return Math.min(leftMs, this.#startedMs + limitMs - this.#timers.now);
   }

@@ -101,6 +101,20 @@ test("an open-ended web request lasts while the streams beside it hear its peer"
   assert.equal(run(60_000), 62.9);
 });
 
+test("the streams beside a silent web request keep it for only a minute, unless it is a restore", () => {
+  for (const [isUnlimited, endsAt] of [
+    [false, 63],
+    [true, null],
+  ] as const) {
+    const terms = { kind: "request", workMs: 3000, isOpenEnded: true, isUnlimited } as const;
+    const { run, link } = start(terms, { isConfirmed: false });
+    assert.equal(
+      run(200_000, () => (link.heard(), false)),
+      endsAt,
+    );
+  }
+});
+
 test("a call ends when its caller gives it up, also if it was still waiting for its connection", () => {
   const controller = new AbortController();
   const terms = { kind: "bulk", workMs: 60_000, signal: controller.signal } as const;
