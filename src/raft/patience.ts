@@ -14,12 +14,8 @@ const ANSWER_TIMEOUTS = 3 / 2;
 /** An accepted probe counts for this many election timeouts, in case the next ones are late. */
 const ACCEPTED_TIMEOUTS = 2;
 
-/** The time from the start of a near peer's silence to the first probe, and between probes. */
+/** The time from the start of a silence to the first probe, and between probes. */
 export const probeIntervalMs = (core: RaftCore): number => PROBE_SHARE * core.timings.electionTimeoutMs;
-
-/** A far peer's slack is two round trips. The probe needs one of them, and the other passes before it. */
-const firstProbeAtMs = (core: RaftCore, peer: string, sinceMs: number): number =>
-  sinceMs + probeIntervalMs(core) + slackMs(core, peer) / 2;
 
 function silenceOf(core: RaftCore, peer: string, sinceMs: number): Silence | null {
   const silence = core.silences.get(peer);
@@ -31,7 +27,7 @@ export function probeAtMs(core: RaftCore, peer: string, sinceMs: number): number
   const { patienceMs = 0, electionTimeoutMs } = core.timings;
   // A witness has no port of its own: the platform in front of it accepts every connection.
   if (patienceMs <= electionTimeoutMs || core.isWitness || isWitness(core.configuration, peer)) return Infinity;
-  return silenceOf(core, peer, sinceMs)?.probeAtMs ?? firstProbeAtMs(core, peer, sinceMs);
+  return silenceOf(core, peer, sinceMs)?.probeAtMs ?? sinceMs + probeIntervalMs(core);
 }
 
 /** Until when to wait for a peer that was last heard at `sinceMs`. */
@@ -47,7 +43,7 @@ export function patientUntilMs(core: RaftCore, peer: string, sinceMs: number): n
 export function probeIfDue(core: RaftCore, peer: string, sinceMs: number, lateMs: number): void {
   const dueMs = probeAtMs(core, peer, sinceMs);
   const intervalMs = probeIntervalMs(core);
-  if (dueMs === Infinity || core.now < firstProbeAtMs(core, peer, sinceMs)) return;
+  if (dueMs === Infinity || core.now < sinceMs + intervalMs) return;
   const { patienceMs = 0, electionTimeoutMs, heartbeatMs } = core.timings;
   const answerMs = ANSWER_TIMEOUTS * electionTimeoutMs;
   let silence = silenceOf(core, peer, sinceMs);

@@ -1,7 +1,6 @@
 // Servers are quick when a peer is dead, and patient when it is slow.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LEASE_SHARE } from "../../src/raft/options.ts";
 import type { RaftEffect, RequestVote } from "../../src/raft/types.ts";
 import { configurationOf } from "./group.ts";
 import { type Alone, append, Machine, ok, only, sent } from "./machine.ts";
@@ -85,18 +84,6 @@ test("a follower does not probe while it hears its leader, and each silence gets
     assert.equal(machine.raft.leader, "b");
     machine.from("b", append({}));
   }
-});
-
-test("a far follower probes a round trip later, and still has the answer before its timeout", () => {
-  const roundTripMs = 2 * T;
-  const machine = follower();
-  machine.from("b", append({ leaseMs: (T + 2 * roundTripMs) * LEASE_SHARE }));
-  assert.deepEqual(wait(machine, T / 2 + roundTripMs - 1, "lost").effects, []);
-  assert.equal(only(wait(machine, 1, "lost").effects, "probe").length, 1);
-  wait(machine, roundTripMs, "lost");
-  machine.step({ type: "probed", peer: "b", isOpen: true });
-  wait(machine, 3 * T, "open");
-  assert.equal(machine.raft.leader, "b");
 });
 
 for (const [port, mostMs] of [
