@@ -13,7 +13,7 @@ export function isSecret(name: string): boolean {
   );
 }
 
-/** A login whose password has an unescaped `/`, `?` or `#`. What follows its colon is no port, or template for one. */
+/** A login whose password has an unescaped `/`, `?` or `#`. A host with a port, or with `{{Port}}`, does not match. */
 const BROKEN_LOGIN = /:\/\/([^\s/?#@:[]*:)(?!\d+[/?#]|\{\{)[^\s/?#@]*[/?#]\S{0,256}@/g;
 
 /** Hides the password of every URL in `text`, and tokens given as `?token=`, `-token=` or `CONSUL_HTTP_TOKEN=`. */
