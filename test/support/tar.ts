@@ -1,7 +1,7 @@
 // Packs and unpacks whole tar archives. The product only streams them.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type SnapshotMeta, snapshotTarEnds } from "../../src/util/snapshot-tar.ts";
-import { type TarEntry, TarReader } from "../../src/util/tar.ts";
+import { type TarEntry, TarReader } from "../../src/util/tar-reader.ts";
 
 /**
  * Returns the uncompressed tar as a list of chunks, without copying `state`. Fills in `Size`.

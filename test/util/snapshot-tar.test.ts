@@ -3,7 +3,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { test } from "node:test";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, equal, hex, utf8 } from "../../src/util/bytes.ts";
-import { SnapshotTarReader } from "../../src/util/snapshot-tar.ts";
+import { SnapshotTarReader } from "../../src/util/snapshot-tar-reader.ts";
 import { packTar } from "../../src/util/tar.ts";
 import { packSnapshotTar, unpackTar } from "../support/tar.ts";
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OperationalError } from "../../src/types/error.ts";
-import { packTar, type TarEvent, tarHeader, tarPadding, TarReader } from "../../src/util/tar.ts";
+import { type TarEvent, TarReader } from "../../src/util/tar-reader.ts";
+import { packTar, tarHeader, tarPadding } from "../../src/util/tar.ts";
 import { unpackTar } from "../support/tar.ts";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);

@@ -4,7 +4,8 @@ import { OperationalError } from "../../types/error.ts";
 import { bulkSha256 } from "../../util/bulk-sha256.ts";
 import { concat } from "../../util/bytes.ts";
 import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
-import { isConsulState, snapshotTarEnds, SnapshotTarReader, type SnapshotMeta } from "../../util/snapshot-tar.ts";
+import { SnapshotTarReader } from "../../util/snapshot-tar-reader.ts";
+import { isConsulState, snapshotTarEnds, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import type { Pause } from "../../util/interruptible-work.ts";
 import { gunzipChunks, gzipChunks } from "./gzip-chunks.ts";
 
