@@ -217,13 +217,18 @@ for (const isUpgraded of [false, true])
 
     await t.test("doctor and an alert report a deleted replication token, and the remedy works", async () => {
       const { replication } = JSON.parse(readFileSync(join(b1.dataDir, "init-settings.json"), "utf8")).acl.tokens;
-      const { length } = pair.hook.arrivals;
-      const told = (text: RegExp) =>
-        b1.until(`${text}`, () => pair.hook.arrivals.slice(length).some(({ body }) => text.test(body)));
       const found = async (machine: Machine) =>
         JSON.parse((await cli(machine, "doctor -format=json")).out).Findings.find(
           ({ Check }) => Check === "other-datacenters",
         );
+      // All links share one alert, and an open alert's new text is not sent. The Worker's link has just been down.
+      await b1.until("every link works", async () => (await found(b1)) === undefined);
+      await b1.until("the alert about the links is closed", async () =>
+        (await ask(b1, "GET alerts")).Alerts.every(({ Name }) => Name !== "replication"),
+      );
+      const { length } = pair.hook.arrivals;
+      const told = (text: RegExp) =>
+        b1.until(`${text}`, () => pair.hook.arrivals.slice(length).some(({ body }) => text.test(body)));
       await ask(a1, `DELETE acl/token/${(await a1.api("GET", "acl/token/self", replication)).json.AccessorID}`);
       await told(/ACLs.* from dc1 fails.*refuses the replication token/);
       assert.match((await found(b4)).Problem, /ACLs.* from dc1 fails.*last worked at 20/);
