@@ -40,6 +40,7 @@ for (const [what, change, message] of [
 
 test("the changelog gives notes for every released version", () => {
   const { version: current } = JSON.parse(read("package.json"));
-  for (const version of ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", current].filter((each) => !each.endsWith("-dev")))
+  const versions = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", current];
+  for (const version of versions.filter((each) => !each.endsWith("-dev")))
     assert.notEqual(releaseNotes({ ...ready, manifest: { version }, changelog: read("CHANGELOG.md") }), "", version);
 });
