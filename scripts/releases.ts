@@ -13,6 +13,8 @@ export const RELEASES = {
   cfb0989c: "cfb0989c1c37bf819f823b8651cfbefeaf7b896d",
   // It is 0.5.0. The tag goes to a commit that adds the repository's address to it: see CONTRIBUTING.md.
   "55e9c99d": "55e9c99d581c381a3bf38804257629e9490d1f9b",
+  // It is 0.6.0, and is tagged in the same way.
+  "7fd8b34f": "7fd8b34fc2b1dc5fb8b5bfddee1fa769bb0ddd6f",
 } as const;
 
 /** The name of a release. */

@@ -21,6 +21,7 @@ for (const [version, shownAs, level] of [
   ["0.3.0", "0.3.0", "3"],
   ["0.4.0", "0.4.0", "4"],
   ["55e9c99d", "0.5.0", "4"],
+  ["7fd8b34f", "0.6.0", "4"],
 ] as const)
   test(`servers of ${version} keep writes, invitations and alerts through an upgrade and a downgrade`, (t) =>
     upgrade(t, version, shownAs, level));

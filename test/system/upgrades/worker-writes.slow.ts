@@ -38,7 +38,7 @@ async function stored(worker: LocalWorker): Promise<Record<string, string[]>> {
   };
 }
 
-for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0", "55e9c99d"] as const)
+for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0", "55e9c99d", "7fd8b34f"] as const)
   test(`a Worker of ${version} loses no acknowledged write in an upgrade and a rollback`, async (t) => {
     await buildRelease(version);
     const own = await bundle();

@@ -50,7 +50,7 @@ test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgra
   assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.1.0");
 });
 
-for (const version of ["fbef0ca0", "0.3.0", "0.4.0", "55e9c99d"] as const)
+for (const version of ["fbef0ca0", "0.3.0", "0.4.0", "55e9c99d", "7fd8b34f"] as const)
   test(`a Worker of ${version} keeps all its data at level 3 through an upgrade and a downgrade`, async (t) => {
     await buildRelease(version);
     const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
