@@ -20,6 +20,7 @@ import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { history } from "./history-check.ts";
+import { lostLogs } from "./lost-log.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { otherAgents } from "./other-agents-check.ts";
@@ -54,6 +55,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   ports: ofAgent(ports),
   "worker-secrets": ({ agent }) => (agent instanceof Unknown ? null : workerSecrets(agent)),
   "idle-settings": ({ agent }) => (agent instanceof Unknown ? null : idleSettings(agent)),
+  "lost-log": lostLogs,
   quotas,
   disk: ofAgent(disk),
   heap: ofAgent(heap),

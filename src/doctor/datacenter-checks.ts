@@ -64,6 +64,12 @@ export const failureTolerance = (facts: Facts): Verdict =>
         const Remedy = 'Those servers are running, but slow. The findings of "speed" say why.';
         return [{ Severity: "critical", Problem, Remedy, Commands: [] }];
       }
+      // Other agents send the operator here, so this one must not send them on to doctor.
+      if (!(agent instanceof Unknown) && sick.every((name) => name === agent.Node)) {
+        const Remedy =
+          "That is this server. It may still be catching up. If no other finding explains it, read its log and the leader's.";
+        return [{ Severity: "critical", Problem, Remedy, Commands: ["proconsul operator autopilot state"] }];
+      }
       // A restart fixes neither a lost log nor a full disk, and only that server knows of them.
       if (sick.every((name) => answers(facts, name))) {
         const Remedy = "Each of those servers is running. Run this there for the cause.";

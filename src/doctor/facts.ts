@@ -218,6 +218,8 @@ export interface AgentFacts {
   ChecksTokens?: boolean;
   /** Set on a voter that has lost its log and kept its ID. */
   LostLog?: boolean;
+  /** Set on a voter if its leader says that it lacks entries that it has acknowledged. */
+  LostEntries?: boolean;
   /** From a server without a leader. Agents before 0.6.0 do not say. */
   Emptied?: EmptiedVoters;
   /** `acl.enable_token_persistence`. Older agents do not say. */
@@ -247,7 +249,7 @@ export interface AgentFacts {
 /** What `doctor` reads of /v1/operator/autopilot/health. */
 export interface GroupFacts {
   FailureTolerance: number;
-  Servers: { Name: string; Address: string; Voter: boolean; Healthy: boolean }[];
+  Servers: { Name: string; Address: string; Voter: boolean; Healthy: boolean; Reason?: string }[];
 }
 
 /** The agent CA's two names in `Changed`. Scripts that were written for 0.3.0 look for the former one. */

@@ -1,9 +1,9 @@
 // Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
 import { describeEmptied, type EmptiedVoters, endsQuorum } from "../types/emptied-voters.ts";
 import type { Meaning } from "../types/error-phrases.ts";
-import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
 import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
+import { ownLostLog } from "./lost-log.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
 import { isSlowToAnswer } from "./speed-check.ts";
 
@@ -73,12 +73,14 @@ export function firstCauses(facts: Facts): Cause[] {
     // If no server accepts this agent, the fault is likely to be here.
     return servers.length === 0 ? [] : [causeOf(fault, servers, agent, isLost && withFault("").length === 0)];
   });
+  const own = ownLostLog(agent);
+  const lostLog = own === null ? [] : [{ Check: "lost-log", ...own }];
   const { Emptied } = agent;
   // An empty server does not know who votes.
   const downVoters = down.filter(({ Voter }) => Voter || Voters === 0);
   if (Emptied !== undefined && 2 * (Emptied.Names.length + downVoters.length) >= Emptied.Voters)
-    return [...causes, emptiedQuorum(agent, Emptied, downVoters), ...(agent.LostLog === true ? [lostLog(agent)] : [])];
-  if (agent.LostLog === true) causes.push(lostLog(agent));
+    return [...causes, emptiedQuorum(agent, Emptied, downVoters), ...lostLog];
+  causes.push(...lostLog);
   const lacksQuorum = Voters > 0 && 2 * down.filter(({ Voter }) => Voter).length >= Voters;
   return isLost && (causes.length === 0 || lacksQuorum) ? [...causes, quorum(agent, down)] : causes;
 }
@@ -89,19 +91,6 @@ const uncheckedToken = critical(
   'Run doctor again as root on its machine, to learn the cause, such as a wrong clock. If "init" did not set it up, use the token in its acl.tokens.agent_recovery instead.',
   "proconsul doctor -data-dir=<data directory>",
 );
-
-function lostLog({ Node, DataDir }: AgentFacts): Cause {
-  const Problem = `${Node} has lost its Raft log and kept its ID, so it gets no data and cannot vote.`;
-  const Remedy = "Let it join as a new server. It then copies the data from the leader of the others.";
-  const ask = DataDir === "" ? [] : [`touch ${forShell(`${DataDir}/${JOIN_AS_NEW_FILE}`)}`];
-  return critical(
-    "lost-log",
-    Problem,
-    `${Remedy} Remove its node_id first${DataDir === "" ? "" : ", if its settings or flags have one"}.`,
-    ...ask,
-    RESTART,
-  );
-}
 
 function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentFacts, isOwn: boolean): Cause {
   const { Node, DataDir } = agent;
@@ -164,6 +153,12 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
   if (down.length === 0) {
     if (Servers.length === 0 && Voters === 0)
       return critical("quorum", `${Node} knows no other server.`, "Put a server's address in its retry_join.", RESTART);
+    if (Reach?.Leader && agent.ChecksTokens === false)
+      return critical(
+        "quorum",
+        `${Node} knows a leader, but has not caught up with it.`,
+        "That takes a while after a start. If it lasts, read its log and the leader's.",
+      );
     const Remedy = Server
       ? "Run doctor again, because an election takes a moment. A new group waits for bootstrap_expect servers. Otherwise run doctor on the others, and read this agent's log."
       : `Run doctor on ${names(Servers)}.`;

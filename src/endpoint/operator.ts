@@ -205,9 +205,9 @@ const serverShape = (server: ServerHealth): Record<string, unknown> => ({
   NodeType: server.witness ? "witness" : server.readReplica ? "read-replica" : "voter",
 });
 
-/** Explains that a server's state has diverged, which no other field shows. Consul does not have this field. */
-const reason = ({ diverged }: ServerHealth): { Reason?: string } =>
-  diverged ? { Reason: "its state differs from that of the group" } : {};
+/** Explains bad health that no other field shows. Consul does not have this field. */
+const reason = ({ diverged, fault }: ServerHealth): { Reason?: string } =>
+  diverged ? { Reason: "its state differs from that of the group" } : fault ? { Reason: fault } : {};
 
 /** A server that has never responded reports Go's maximum duration. */
 const lastContact = ({ lastContactMs }: ServerHealth): string =>

@@ -28,6 +28,8 @@ export interface ServerHealth {
   readonly healthy: boolean;
   /** Its state was found to differ from the group's. */
   readonly diverged: boolean;
+  /** What is wrong with its log, if no other field shows that. Leaders up to 0.6.0 do not say. */
+  readonly fault?: string;
   /** When `healthy` last changed, in epoch milliseconds. */
   readonly stableSinceMs: number;
   /** How long `healthy` had been unchanged at the last check, on the monotonic clock. */

@@ -5,12 +5,16 @@ import { isVoter, isWitness } from "../../raft/configuration.ts";
 import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
 import type { PeerDispatcher } from "../../rpc/peer-calls.ts";
 import type { StateStore } from "../../state/store.ts";
+import { LOST_ENTRIES } from "../../types/health-reasons.ts";
 import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { membershipSettings, healthThresholds } from "./autopilot-settings.ts";
 import { nextChange } from "./autopilot.ts";
 import { Recovery, type RecoveryHost } from "./quorum-recovery.ts";
 import { StateCheck } from "../consensus/state-hash-check.ts";
+
+/** Tells a server, in one byte, whether the leader has found that it lost log entries. */
+export const LOST_PATH = "/raft/1/lost";
 
 /** What `RaftMembers` needs from the server and its options. */
 export interface GroupHost
@@ -91,6 +95,9 @@ export class RaftMembers implements ServerGroup, ServerPart {
   serve(dispatcher: PeerDispatcher): void {
     this.recovery.serve(dispatcher);
     this.stateCheck.serve(dispatcher);
+    dispatcher.serve(LOST_PATH, (from) =>
+      Uint8Array.of(Number(this.health.servers.some(({ id, fault }) => id === from.id && fault === LOST_ENTRIES))),
+    );
   }
 
   started(): void {

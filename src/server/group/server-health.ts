@@ -7,6 +7,7 @@ import type { GroupHealth, ServerHealth } from "../../endpoint/server-group.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { ProgressStatus, Server } from "../../raft/types.ts";
+import { LOST_ENTRIES } from "../../types/health-reasons.ts";
 import type { UserMap } from "../../types/records.ts";
 import { userMap } from "../../util/user-map.ts";
 
@@ -204,12 +205,15 @@ export class HealthMonitor {
     };
     const diverged = this.#host.diverged(id);
     const stores = own ? !this.#host.diskFull() : !this.#isStuck(id, lastIndex, now);
-    const healthy = witness ? answers : this.#isHealthy(seen) && !diverged && stores;
+    // A founder that missed the bootstrap also counts as lost for a moment, but it has acknowledged nothing.
+    const hasLost = peer?.state === "lost" && peer.match > 0 && seen.memberStatus === "alive";
+    const fault = hasLost ? LOST_ENTRIES : null;
+    const healthy = witness ? answers : this.#isHealthy(seen) && !diverged && !hasLost && stores;
     // A read replica that restarts as an ordinary server has to prove itself like a new one.
     const isSteady = before?.healthy === healthy && before.readReplica === seen.readReplica;
     if (!isSteady || !this.#since.has(id)) this.#since.set(id, now);
     const stableSinceMs = isSteady ? before.stableSinceMs : this.#host.wall();
-    return { ...seen, healthy, diverged, stableSinceMs, stableMs: now - this.#since.get(id)! };
+    return { ...seen, healthy, diverged, ...(fault && { fault }), stableSinceMs, stableMs: now - this.#since.get(id)! };
   }
 
   /** Raft messages do not report a full disk, so the leader infers it from a lack of progress. */

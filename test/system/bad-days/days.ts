@@ -3,6 +3,7 @@ import { ADDRESS_DAYS } from "./address-days.ts";
 import { ALERT_DAYS } from "./alert-days.ts";
 import { DATACENTER_DAYS } from "./datacenter-days.ts";
 import type { Day } from "./day.ts";
+import { DISK_DAYS } from "./disk-days.ts";
 import { DOCTOR_DAYS } from "./doctor-days.ts";
 import { JOIN_DAYS } from "./join-days.ts";
 import { MANUAL_DAYS } from "./manual-days.ts";
@@ -19,6 +20,7 @@ export const DAYS: readonly Day[] = [
   ...ADDRESS_DAYS,
   ...ALERT_DAYS,
   ...DOCTOR_DAYS,
+  ...DISK_DAYS,
   ...REBUILD_DAYS,
 ];
 

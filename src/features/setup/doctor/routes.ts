@@ -19,6 +19,7 @@ import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
 import { addressFacts } from "./address-facts.ts";
 import { askBrokenLinks } from "./ask-broken-links.ts";
+import { askLostEntries } from "./ask-lost-entries.ts";
 import { askPaces } from "./ask-paces.ts";
 import { askWorkers } from "./ask-workers.ts";
 import { lostDatacenters } from "./lost-datacenters.ts";
@@ -124,7 +125,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks, Workers, Paces] =
+    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks, Workers, Paces, LostEntries] =
       await Promise.all([
         stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
         stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
@@ -137,6 +138,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
         askBrokenLinks(agent, asker),
         askWorkers(agent),
         askPaces(agent, asker),
+        askLostEntries(agent),
       ]);
     const SetUpFor = await firstDatacenter(agent);
     const CrowdedFolders = await crowdedFolders(agent, asker);
@@ -181,6 +183,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       ...(Workers.length > 0 && { Workers }),
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
       ...(config.server && agent.serverRole.forming.directory.hasLostLog && { LostLog: true }),
+      ...(LostEntries && { LostEntries }),
       ...(Emptied && { Emptied }),
       KeepsTokens: config.acl.enableTokenPersistence,
       ...(config.tls.isManaged &&

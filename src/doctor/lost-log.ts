@@ -1,0 +1,38 @@
+// A voter that has lost its Raft log, or the end of it. It can tell the first itself, but only the leader the second.
+import { LOST_ENTRIES } from "../types/health-reasons.ts";
+import { JOIN_AS_NEW_FILE } from "../types/join-as-new.ts";
+import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
+import { type Finding, forShell, RESTART, type Verdict } from "./finding.ts";
+
+const REMEDY = "Let it join as a new server. It then copies the data from the leader of the others.";
+const IF_SET = ", if its settings or flags have one";
+
+const namedByLeader = ({ group }: Facts): string[] =>
+  group instanceof Unknown ? [] : group.Servers.filter(({ Reason }) => Reason === LOST_ENTRIES).map(({ Name }) => Name);
+
+const lostEntries = (name: string): string =>
+  `${name} has lost entries of its Raft log, as when a disk is put back to an earlier state. The leader sends it no data, and a restart does not help.`;
+
+/** The finding for the agent that was asked, if it is such a voter. */
+export function ownLostLog({ Node, DataDir, LostLog, LostEntries }: AgentFacts): Finding | null {
+  if (!LostLog && !LostEntries) return null;
+  return {
+    Severity: "critical",
+    Problem: LostLog
+      ? `${Node} has lost its Raft log and kept its ID, so it gets no data and cannot vote.`
+      : lostEntries(Node),
+    Remedy: `${REMEDY} Remove its node_id first${DataDir === "" ? "" : IF_SET}.`,
+    Commands: DataDir === "" ? [RESTART] : [`touch ${forShell(`${DataDir}/${JOIN_AS_NEW_FILE}`)}`, RESTART],
+  };
+}
+
+/** The findings for other servers. Null if there are none, which is no pass: leaders up to 0.6.0 do not say. */
+export function lostLogs(facts: Facts): Verdict | null {
+  const findings = namedByLeader(facts).map((name): Finding => ({
+    Severity: "critical",
+    Problem: lostEntries(name),
+    Remedy: `${REMEDY} Remove its node_id first${IF_SET}. Run this on ${name}.`,
+    Commands: [`touch <data directory>/${JOIN_AS_NEW_FILE}`, RESTART],
+  }));
+  return findings.length === 0 ? null : findings;
+}
