@@ -1,13 +1,13 @@
 // Tracks the health of the group's servers as this server sees it
 // (https://developer.hashicorp.com/consul/docs/manage/scale/autopilot, "server health checking"). Checks run every two
 // seconds, or on demand in a single-server group so that it can sleep. A server is healthy if its member is alive, it
-// had recent contact with the leader, and its log has the leader's term and is not far behind. A new server is
-// unhealthy until its first check.
+// had recent contact with the leader, and its log has the leader's term and is neither far behind nor stuck. A new
+// server is unhealthy until its first check.
 import type { GroupHealth, ServerHealth } from "../../endpoint/server-group.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { ProgressStatus, Server } from "../../raft/types.ts";
-import { LOST_ENTRIES } from "../../types/health-reasons.ts";
+import { DISK_HANGS, LOST_ENTRIES } from "../../types/health-reasons.ts";
 import type { UserMap } from "../../types/records.ts";
 import { userMap } from "../../util/user-map.ts";
 
@@ -20,7 +20,7 @@ export const WITNESS_NAME = "witness";
 const INTERVAL_MS = 2000;
 /** How long a leader that misses a follower waits for replies that queued up while it was stalled. */
 const LISTEN_MS = 250;
-/** A lagging server that makes no progress for this long is stuck, most likely on a full disk. */
+/** A lagging server that makes no progress for this long is stuck, most likely on a full or hung disk. */
 const STUCK_MS = 5000;
 
 /** The autopilot settings that define a healthy server. */
@@ -204,11 +204,13 @@ export class HealthMonitor {
       lastIndex,
     };
     const diverged = this.#host.diverged(id);
-    const stores = own ? !this.#host.diskFull() : !this.#isStuck(id, lastIndex, now);
+    // The leader's log grows in memory whatever its disk does. As with a follower, only what is durable counts.
+    const isStuck = this.#isStuck(id, own ? raft.stableIndex : lastIndex, now) && !(own && this.#host.sleeps());
+    const isFull = own && this.#host.diskFull();
     // A founder that missed the bootstrap also counts as lost for a moment, but it has acknowledged nothing.
     const hasLost = peer?.state === "lost" && peer.match > 0 && seen.memberStatus === "alive";
-    const fault = hasLost ? LOST_ENTRIES : null;
-    const healthy = witness ? answers : this.#isHealthy(seen) && !diverged && !hasLost && stores;
+    const fault = hasLost ? LOST_ENTRIES : own && isStuck && !isFull ? DISK_HANGS : null;
+    const healthy = witness ? answers : this.#isHealthy(seen) && !diverged && !hasLost && !isStuck && !isFull;
     // A read replica that restarts as an ordinary server has to prove itself like a new one.
     const isSteady = before?.healthy === healthy && before.readReplica === seen.readReplica;
     if (!isSteady || !this.#since.has(id)) this.#since.set(id, now);
@@ -216,7 +218,7 @@ export class HealthMonitor {
     return { ...seen, healthy, diverged, ...(fault && { fault }), stableSinceMs, stableMs: now - this.#since.get(id)! };
   }
 
-  /** Raft messages do not report a full disk, so the leader infers it from a lack of progress. */
+  /** Nothing reports a hung disk, or a follower's full one, so the leader infers them from a lack of progress. */
   #isStuck(id: string, match: number, now: number): boolean {
     const before = this.#lacking.get(id);
     if (match >= this.#host.raft.lastIndex) this.#lacking.delete(id);

@@ -12,6 +12,8 @@ class Group {
   leader: string | null = "a";
   lastIndex = 1000;
   lastTerm = 3;
+  /** Null if the whole log is durable. */
+  stableIndex: number | null = null;
   readonly match = new Map([
     ["b", 1000],
     ["c", 1000],
@@ -73,6 +75,9 @@ function raftOf(group: Group): Raft {
     },
     get lastIndex() {
       return group.lastIndex;
+    },
+    get stableIndex() {
+      return group.stableIndex ?? group.lastIndex;
     },
     get lastTerm() {
       return group.lastTerm;
@@ -262,6 +267,26 @@ test("autopilot reports a reason for bad health only for a server whose state ha
       ],
     );
 });
+
+for (const [what, { size, sleeps, step }, healthy] of [
+  ["a leader whose disk hangs", { size: 3, sleeps: false, step: 0 }, false],
+  ["a lone server whose disk hangs", { size: 1, sleeps: false, step: 0 }, false],
+  ["a leader whose disk is always far behind, but moves", { size: 3, sleeps: false, step: 1 }, true],
+  ["a lone server that is writing at every check", { size: 1, sleeps: false, step: 1 }, true],
+  ["a Worker, which has no disk to judge,", { size: 1, sleeps: true, step: 0 }, true],
+] as const)
+  test(`autopilot: ${what} is ${healthy ? "healthy" : "unhealthy"}`, () => {
+    const group = new Group();
+    group.servers = group.servers.slice(0, size);
+    group.sleeps = sleeps;
+    group.autopilot.changed();
+    group.stableIndex = 100;
+    for (let check = 0; check < 10; check += 1) {
+      group.stableIndex += step;
+      group.pass(2000);
+      assert.equal(group.healthy().a, healthy || check < 3, `check ${check}`);
+    }
+  });
 
 test("autopilot: StableSince changes only when health changes", () => {
   const group = new Group();

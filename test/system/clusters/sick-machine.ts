@@ -6,6 +6,8 @@ import fs from "node:fs";
 export interface Sickness {
   /** How much longer each sync of a file takes. */
   syncDelayMs?: number;
+  /** No sync ends while this is set. */
+  syncHangs?: boolean;
   /** Writes fail with ENOSPC. */
   isFull?: boolean;
   wallOffsetMs?: number;
@@ -33,7 +35,8 @@ function infect(file: string): void {
   const later = (sync: typeof fs.fsync): typeof fs.fsync =>
     Object.assign(
       (fd: number, done: fs.NoParamCallback) => {
-        setTimeout(() => sync(fd, done), sickness.syncDelayMs ?? 0);
+        const attempt = (): void => (sickness.syncHangs === true ? void setTimeout(attempt, LOOK_MS) : sync(fd, done));
+        setTimeout(attempt, sickness.syncDelayMs ?? 0);
       },
       { __promisify__: sync.__promisify__ },
     );
