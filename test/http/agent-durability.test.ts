@@ -1,4 +1,5 @@
 // Registrations on a failing disk. A refused one must leave no trace in memory or on disk.
+// test/agent/local/unsaved-changes.node.test.ts has the changes that stay in effect, such as maintenance mode.
 import assert from "node:assert/strict";
 import { after, before } from "node:test";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
@@ -37,12 +38,10 @@ const state = async (): Promise<unknown> => [
   (await agent.fetch("GET", "/v1/agent/checks")).json(),
 ];
 
-const refusals: [string, string, object | undefined][] = [
+const refusals: [string, string, object][] = [
   ["a new service", "/v1/agent/service/register", { Name: "db", Check: { TTL: "1m" } }],
   ["a changed service", "/v1/agent/service/register?replace-existing-checks", { Name: "web", Port: 2 }],
   ["a new check", "/v1/agent/check/register", { Name: "node", TTL: "1m" }],
-  ["maintenance mode of the node", "/v1/agent/maintenance?enable=true", undefined],
-  ["maintenance mode of a service", "/v1/agent/service/maintenance/web?enable=true", undefined],
 ];
 for (const [what, path, body] of refusals) {
   test(`${what} that cannot be persisted is rolled back, and the request gets 500 with the reason`, async () => {
@@ -62,7 +61,6 @@ for (const [what, path, body] of refusals) {
       names,
     );
     assert.equal((await agent.fetch("PUT", path, body)).status, 200, "it can be tried again");
-    await agent.fetch("PUT", path.replace("enable=true", "enable=false"), body);
     await agent.fetch("PUT", "/v1/agent/service/register", { Name: "web", Port: 1, Check: { TTL: "1m" } });
   });
 }

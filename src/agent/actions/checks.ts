@@ -56,7 +56,7 @@ export const localCheckDeregister: AgentAction<string, void> = {
     platform.tables?.requireWritable?.();
     if (local.onDemand?.oversized) return removeUnloaded(agent, "check", id, asker);
     local.state.removeCheck(id);
-    await local.settled();
+    await local.saved("the deregistration", { check: id });
   },
 };
 

@@ -114,7 +114,7 @@ export const localServiceDeregister: AgentAction<string, void> = {
     platform.tables?.requireWritable?.();
     if (local.onDemand?.oversized) return removeUnloaded(agent, "service", id, asker);
     local.state.removeService(id);
-    await local.settled();
+    await local.saved("the deregistration", { service: id });
   },
 };
 
@@ -129,8 +129,6 @@ export const localMaintenance: AgentAction<{ id: string; enable: boolean; reason
     const { local } = agent;
     if (enable) return local.enableMaintenance(id, reason, tokenToStore(agent, asker));
     agent.platform.tables?.requireWritable?.();
-    if (id === "") local.state.disableNodeMaintenance();
-    else local.state.disableServiceMaintenance(id);
-    return local.settled();
+    return local.disableMaintenance(id);
   },
 };

@@ -37,7 +37,14 @@ import { replaceStoredTokens } from "./stored-tokens.ts";
 
 /** A longer reason for maintenance counts as growth. */
 const REASON_CHARS = 1024;
+/** How long the caller of a change that is already in effect waits for the disk. */
+const SAVE_MS = 30_000;
+const UNSAVED =
+  "is in effect, but was not saved. The agent keeps trying. Until it succeeds, a restart may undo the change";
 const SYNC_TOKENS: readonly TokenKind[] = ["agent", "default", "config_file_service_registration"];
+
+const maintenanceId = (serviceId: string): string =>
+  serviceId === "" ? nodeMaintenanceId : serviceMaintenanceId(serviceId);
 
 /** Dependencies of `LocalAgent`. */
 export interface LocalAgentOptions extends AgentBasics {
@@ -98,7 +105,13 @@ export class LocalAgent {
       warn: (message, check) => logger.warn(message, { check }),
     });
     const isKept = config.dataDir !== "" || platform.registrations !== undefined;
-    this.#persistence = isKept ? new LocalPersistence({ platform, logger }) : null;
+    const timers = this.#sleeps ? undefined : options.timers;
+    this.#persistence = isKept ? new LocalPersistence({ platform, logger, timers }) : null;
+  }
+
+  /** An agent that sleeps forgets whatever it has not saved, so it cannot save a change later. */
+  get #sleeps(): boolean {
+    return this.#options.platform.tables !== undefined;
   }
 
   /** The sync with the catalog that is in progress, or null. */
@@ -336,7 +349,7 @@ export class LocalAgent {
     });
   }
 
-  /** Puts a service, or the node (""), into maintenance mode, with the same guarantees as `registerService`. */
+  /** Puts a service, or the node (""), into maintenance mode. @throws OperationalError as `saved` does. */
   async enableMaintenance(serviceId: string, reason: string, token: string): Promise<void> {
     const { state } = this;
     // An operator may need maintenance mode most when the memory is full.
@@ -345,8 +358,39 @@ export class LocalAgent {
       serviceId === ""
         ? state.enableNodeMaintenance(reason, token)
         : state.enableServiceMaintenance(serviceId, reason, token);
-    const checkIds = [serviceId === "" ? nodeMaintenanceId : serviceMaintenanceId(serviceId)];
-    await this.#durably({ serviceIds: [], checkIds }, enable);
+    if (this.#sleeps) return this.#durably({ serviceIds: [], checkIds: [maintenanceId(serviceId)] }, enable);
+    enable();
+    await this.#maintenanceSaved("maintenance mode", serviceId);
+  }
+
+  /** Ends the maintenance mode of a service, or of the node (""). @throws OperationalError as `saved` does. */
+  disableMaintenance(serviceId: string): Promise<void> {
+    if (serviceId === "") this.state.disableNodeMaintenance();
+    else this.state.disableServiceMaintenance(serviceId);
+    return this.#maintenanceSaved("the end of maintenance mode", serviceId);
+  }
+
+  #maintenanceSaved(what: string, serviceId: string): Promise<void> {
+    // A repeated request changes nothing in memory, but must not succeed while the first one is unsaved.
+    this.#persistence?.retryCheck(maintenanceId(serviceId));
+    return this.saved(what, serviceId === "" ? {} : { service: serviceId });
+  }
+
+  /**
+   * Waits until a change is durable. It stays in effect either way: a machine with a bad disk is one to drain.
+   * @throws OperationalError if the disk fails or hangs. The message and the log say that `what` was not saved.
+   */
+  async saved(what: string, fields: Record<string, string>): Promise<void> {
+    if (this.#sleeps || this.#persistence === null) return this.settled();
+    const { timers, logs } = this.#options;
+    const late = (): Error => new OperationalError("storage-failed", `the disk did not answer in ${SAVE_MS / 1000} s`);
+    try {
+      await timers.within(SAVE_MS, this.settled(), late);
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      logs.logger("agent").error(`${what} ${UNSAVED}`, { ...fields, error });
+      throw new OperationalError(error.code, `${error.message}; ${what} ${UNSAVED}`, { cause: error });
+    }
   }
 
   /**

@@ -4,6 +4,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CheckOutcome } from "../../check/alias.ts";
 import { isCheckStatus } from "../../check/status-and-thresholds.ts";
+import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
 import { isOverQuota, OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
@@ -31,10 +32,14 @@ import { blobPath } from "../../host/blob-path.ts";
 export interface LocalPersistenceOptions {
   platform: Pick<Platform, "wall" | "tables" | "registrations"> & { readonly blobs: Blobs };
   logger: Logger;
+  /** Without them, a failed write is retried only with the next change. */
+  timers?: Timers | undefined;
 }
 
 /** Maximum number of concurrent blob writes. */
 const writesMax = 16;
+/** The pause before failed writes are tried again. */
+const RETRY_MS = 5000;
 
 /** Loads the persisted state, then persists each change. */
 export class LocalPersistence {
@@ -45,8 +50,12 @@ export class LocalPersistence {
   readonly #names = new Set<string>();
   /** Pending writes by blob name: the latest bytes, or null to delete. */
   #queue = new Map<string, Uint8Array | null>();
-  /** Failed writes. They are retried with the next change, but a failed retry does not fail that change. */
+  /** Failed writes. Every batch retries them, but a failed retry does not fail that batch. */
   readonly #failed = new Map<string, Uint8Array | null>();
+  /** The bytes of states that are critical. */
+  readonly #critical = new WeakSet<Uint8Array>();
+  #timers: Timers | undefined;
+  #retry: Timer | null = null;
   #batch: Promise<void> | null = null;
   #nextBatch: Promise<void> | null = null;
   #unsubscribe: (() => void) | null = null;
@@ -55,6 +64,7 @@ export class LocalPersistence {
     this.#blobs = options.platform.registrations ?? options.platform.blobs;
     this.#platform = options.platform;
     this.#logger = options.logger;
+    this.#timers = options.timers;
   }
 
   /**
@@ -89,8 +99,14 @@ export class LocalPersistence {
   /** Persists a renewed TTL check's state. A restart within `ttlMs` restores it. */
   renewed(id: string, status: CheckStatus, output: string, ttlMs: number): void {
     const Expires = Math.floor((this.#platform.wall() + ttlMs) / 1000);
-    const state = { CheckID: id, Kind: "ttl", Status: status, Output: output, Expires };
-    this.#put(blobName("checks/state/", id), encodeState(state));
+    this.#putState({ CheckID: id, Kind: "ttl", Status: status, Output: output, Expires });
+  }
+
+  /** If the last change of this check is still unsaved, queues it again, so that `settled` reports on it. */
+  retryCheck(id: string): void {
+    const name = blobName("checks/", id);
+    const bytes = this.#failed.get(name);
+    if (bytes !== undefined) this.#put(name, bytes);
   }
 
   /**
@@ -101,9 +117,12 @@ export class LocalPersistence {
     await Promise.all([this.#batch, this.#nextBatch]);
   }
 
-  /** Stops tracking changes. Queued writes still complete. */
+  /** Stops tracking changes. Queued writes still complete, and failed ones get a last try. */
   stop(): void {
     this.#unsubscribe?.();
+    this.#timers?.cancel(this.#retry);
+    if (this.#timers !== undefined && this.#failed.size > 0) this.#flush();
+    this.#timers = undefined;
   }
 
   /** Returns the check results to restore, by id. Deletes those whose TTL has expired. */
@@ -217,8 +236,13 @@ export class LocalPersistence {
       return;
     }
     if (spec === null || source === "local") return;
-    const state = { CheckID, Kind: spec.kind, Status, Output, Expires: 0 };
-    this.#put(blobName("checks/state/", CheckID), encodeState(state));
+    this.#putState({ CheckID, Kind: spec.kind, Status, Output, Expires: 0 });
+  }
+
+  #putState(state: PersistedState): void {
+    const bytes = encodeState(state);
+    if (state.Status === "critical") this.#critical.add(bytes);
+    this.#put(blobName("checks/state/", state.CheckID), bytes);
   }
 
   #path(name: string): string {
@@ -236,6 +260,10 @@ export class LocalPersistence {
     else this.#names.add(name);
     this.#queue.set(name, bytes);
     this.#failed.delete(name);
+    this.#flush();
+  }
+
+  #flush(): void {
     if (this.#nextBatch !== null) return;
     const next = (this.#batch ?? Promise.resolve()).catch(() => {}).then(() => this.#write());
     this.#nextBatch = next;
@@ -246,7 +274,6 @@ export class LocalPersistence {
   async #write(): Promise<void> {
     const queue = this.#queue;
     const batch = [...this.#failed, ...queue];
-    this.#failed.clear();
     this.#queue = new Map();
     this.#batch = this.#nextBatch;
     this.#nextBatch = null;
@@ -257,15 +284,22 @@ export class LocalPersistence {
         try {
           if (bytes === null) await this.#blobs.delete(name);
           else await this.#blobs.write(name, bytes);
+          if (this.#failed.delete(name))
+            this.#logger.info("saved after an earlier failure", { file: this.#path(name) });
         } catch (error) {
+          if (!queue.has(name)) continue;
           this.#logger.error("failed to persist", { file: this.#path(name), error });
           if (!this.#queue.has(name)) this.#failed.set(name, bytes);
-          if (queue.has(name)) failure ??= failureOf(this.#path(name), error);
+          failure ??= failureOf(this.#path(name), error);
+          // A restart must not bring back an older, passing state. A deletion needs no room.
+          if (bytes !== null && this.#critical.has(bytes)) await this.#blobs.delete(name).catch(() => {});
         }
       }
     };
     await Promise.all(Array.from({ length: Math.min(writesMax, batch.length) }, writer));
     if (this.#nextBatch === null) this.#batch = null;
+    this.#timers?.cancel(this.#retry);
+    if (this.#failed.size > 0) this.#retry = this.#timers?.after(RETRY_MS, () => this.#flush()) ?? null;
     if (failure !== null) throw failure as OperationalError;
   }
 

@@ -216,6 +216,9 @@ test("Worker: with the rows written used up, reads work, writes are refused, and
   await assertRefused(await send("/v1/agent/service/register", { Name: "refused" }));
   await assertRefused(await send("/v1/agent/service/deregister/web"));
   await assertRefused(await send("/v1/agent/check/fail/beat"));
+  for (const path of ["maintenance", "service/maintenance/web"])
+    await assertRefused(await send(`/v1/agent/${path}?enable=true`));
+  assert.doesNotMatch(await text("/v1/agent/checks"), /maintenance/);
   assert.equal(await text("/v1/kv/small/a?raw"), "1");
   assert.deepEqual(Object.keys(JSON.parse(await text("/v1/agent/services")) as object), ["web"]);
   assert.equal((JSON.parse(await text("/v1/operator/quotas")) as QuotaReport).WritesRefused, true);

@@ -28,7 +28,7 @@ export const AGENT_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "agent/actions/services.ts",
-        "  local.state.removeService(id);\n    await local.settled();\n",
+        '  local.state.removeService(id);\n    await local.saved("the deregistration", { service: id });\n',
         "  local.state.removeService(id);\n",
       ),
     ],

@@ -1,7 +1,7 @@
-// The days on which a disk goes back in time, hangs or fills up.
+// The days on which a disk goes back in time or fills up.
 import assert from "node:assert/strict";
 import type { Day } from "./day.ts";
-import { untilSays, untilWorks } from "./mishaps.ts";
+import { says, untilSays, untilWorks } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 const LOST = "CRITICAL lost-log: s3 has lost entries";
@@ -40,4 +40,43 @@ const putBackDay = (at: string): Day => ({
   after: async (site) => assert.equal(await site.type(site.at("s3"), "proconsul kv get -stale later/29"), "30\n"),
 });
 
-export const DISK_DAYS: readonly Day[] = [putBackDay("s3"), putBackDay("s1")];
+function untilPassing(site: Site, count: number): Promise<void> {
+  const s1 = site.at("s1");
+  return s1.until(`discovery finds ${count} of web`, async () => {
+    return (await s1.api("GET", "health/service/web?passing", site.token)).json?.length === count;
+  });
+}
+
+const drainDay: Day = {
+  title: "a client agent's disk is full, and the machine is drained",
+  covers: ["An agent that cannot save"],
+  machines: ["s1", "c1"],
+  smallDisks: true,
+  async happen(site) {
+    const c1 = site.at("c1");
+    await site.type(c1, "proconsul services register -name=web");
+    await untilPassing(site, 1);
+    await site.type(c1, `cat /dev/zero > ${c1.dataDir}/big || true`);
+    const unsaved = /maintenance mode is in effect, but was not saved/;
+    const enable = () => site.type(c1, "! proconsul maint -enable 2>&1");
+    assert.match(await enable(), unsaved);
+    await untilPassing(site, 0);
+    await says(c1, unsaved);
+    assert.match(await enable(), unsaved);
+  },
+  message: null,
+  mayBring: /disk/,
+  doctor: ["c1", /CRITICAL disk: .* of its space/],
+  async mend(site) {
+    const c1 = site.at("c1");
+    await site.type(c1, `rm ${c1.dataDir}/big`);
+    await says(c1, /saved after an earlier failure/);
+    await c1.kill();
+    await site.restart(c1);
+    await untilSays(site, c1, "proconsul maint", "Name:   c1");
+    await site.type(c1, "proconsul maint -disable");
+  },
+  after: (site) => untilPassing(site, 1),
+};
+
+export const DISK_DAYS: readonly Day[] = [putBackDay("s3"), putBackDay("s1"), drainDay];
