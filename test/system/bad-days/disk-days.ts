@@ -23,17 +23,18 @@ async function putBack(site: Site): Promise<void> {
   await site.restart(s3);
 }
 
-const putBackDay = (at: string): Day => ({
+const putBackDay = (at: string, ...clients: string[]): Day => ({
   title: `a follower's disk is put back by 30 writes, and doctor is asked at ${at}`,
   covers: ["A disk that was put back"],
-  machines: ["s1", "s2", "s3", "c1"],
+  machines: ["s1", "s2", "s3", ...clients],
   // A new leader would not know what s3 had acknowledged, so load must not cause an election.
   serverHcl: () => "performance { raft_multiplier = 10 }",
   happen: putBack,
   message: /^opened \S+: .*s3/,
   doctor: [at, new RegExp(LOST)],
   async mend(site) {
-    for (const machine of site.machines.values()) await untilSays(site, machine, "proconsul doctor", LOST);
+    for (const machine of site.machines.values())
+      await untilSays(site, machine, `proconsul doctor -data-dir=${machine.dataDir}`, LOST);
   },
   typeAt: () => "s3",
   fill: (site) => site.at("s3").dataDir,
@@ -79,4 +80,4 @@ const drainDay: Day = {
   after: (site) => untilPassing(site, 1),
 };
 
-export const DISK_DAYS: readonly Day[] = [putBackDay("s3"), putBackDay("s1"), drainDay];
+export const DISK_DAYS: readonly Day[] = [putBackDay("s3"), putBackDay("c1", "c1"), drainDay];
