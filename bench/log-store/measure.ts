@@ -2,7 +2,7 @@
 import fs from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { type FileSystem, nodeFileSystem, type OpenFile } from "../../runtimes/node/storage/file-system.ts";
+import { type FileSystem, urgentFileSystem, type OpenFile } from "../../runtimes/node/storage/file-system.ts";
 import { openLogStore } from "../../runtimes/node/storage/log-store.ts";
 import type { LogStore } from "../../src/platform.ts";
 import type { Entry } from "../../src/raft/types.ts";
@@ -28,7 +28,7 @@ type Open = (dir: string) => Promise<LogStore>;
 
 /** The real file system, with writes and syncs that block the event loop. */
 const onLoop: FileSystem = {
-  ...nodeFileSystem,
+  ...urgentFileSystem,
   open: async (path, mode) => {
     const fd = fs.openSync(path, mode === "read" ? "r" : mode === "write" ? "r+" : "w+");
     return {
@@ -41,7 +41,7 @@ const onLoop: FileSystem = {
 
 /** The real file system, with even small writes done on another thread. */
 const offLoop: FileSystem = {
-  ...nodeFileSystem,
+  ...urgentFileSystem,
   open: async (path, mode) => fileOf(fs.openSync(path, mode === "read" ? "r" : mode === "write" ? "r+" : "w+")),
 };
 

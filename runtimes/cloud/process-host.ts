@@ -10,6 +10,7 @@ import { proxyFor } from "../node/checks/proxy-environment.ts";
 import { type HttpCall, httpCall, readReply } from "../node/http/client.ts";
 import { type CloudHost, type CloudRequest, fail } from "./cloud-host.ts";
 import { launchOf } from "../node/host/launch.ts";
+import { onDisk } from "../node/host/thread-pool.ts";
 
 const TIMEOUT_MS = 30_000;
 const METADATA_TIMEOUT_MS = 5000;
@@ -23,7 +24,7 @@ export function processHost(env: CloudHost["env"]): CloudHost {
     wall: () => Date.now(),
     fetch: (request) => fetchWithTimeout(request, env),
     readFile: (path) =>
-      readFile(path).then(asciiFileText, ({ code }: NodeJS.ErrnoException) =>
+      onDisk(() => readFile(path)).then(asciiFileText, ({ code }: NodeJS.ErrnoException) =>
         code === "ENOENT" || code === "ENOTDIR" ? null : fail(withoutOwnSecret(`cannot read ${path}: ${code}`, path)),
       ),
     run: (program, args, added) => run(program, args, { ...env, ...added }),

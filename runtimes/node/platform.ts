@@ -54,6 +54,7 @@ import { verifiedFetch } from "./tls/outside-fetch.ts";
 import { openWebSocket } from "./sockets/web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { hostname } from "./host/system-answers.ts";
+import { onDisk } from "./host/thread-pool.ts";
 import { lookUp } from "./lookup/look-up.ts";
 
 /** Options for `NodePlatform`. */
@@ -106,7 +107,7 @@ export class NodePlatform implements Platform {
     addresses: ownAddresses,
     forwardingAddresses,
   };
-  readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
+  readonly readFile: NonNullable<Platform["readFile"]> = (path) => onDisk(() => readFile(path)).catch(() => null);
   readonly readSecretFile = (path: string): string => {
     try {
       return readFileSync(path, "utf8");

@@ -14,6 +14,7 @@ import { bytes, decode, type Decoded, int, list, object, string } from "../../sr
 import { nsPerMs, TIMER_MS_MAX } from "../../src/util/duration.ts";
 import { parseJsonBody } from "../../src/util/json.ts";
 import { runProgram } from "./checks/run-program.ts";
+import { onDisk } from "./host/thread-pool.ts";
 import { shellWords } from "./host/launch.ts";
 
 const EVENT = "_rexec";
@@ -140,13 +141,13 @@ async function execute(
   try {
     if (Script.length === 0) return await run(Args.length > 0 ? Args : shellWords(Command));
     if (process.platform === "win32") throw new Error("Windows cannot run a script for sh: give exec a command");
-    const folder = await mkdtemp(join(tmpdir(), "proconsul-exec-"));
+    const folder = await onDisk(() => mkdtemp(join(tmpdir(), "proconsul-exec-")));
     try {
-      await writeFile(join(folder, "script"), Script, { mode: 0o700 });
+      await onDisk(() => writeFile(join(folder, "script"), Script, { mode: 0o700 }));
       // The shell honours `#!`, and interprets a script without it.
       return await run(["/bin/sh", "-c", '"$0"', join(folder, "script")]);
     } finally {
-      await rm(folder, { recursive: true, force: true });
+      await onDisk(() => rm(folder, { recursive: true, force: true }));
     }
   } catch (error) {
     options.onOutput(utf8(`${(error as Error).message}\n`));

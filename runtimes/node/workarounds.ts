@@ -218,10 +218,16 @@ export const NEEDS_NUMERIC_IPV6_ZONE: boolean = isDeno;
 export const REPORTS_MISSING_ADDRESS_AS_EINVAL: boolean = isDeno;
 
 /**
- * The pool of threads that runs `getaddrinfo`, by whose size lookup/look-up.ts limits lookups. Node's is libuv's. Bun's
+ * The pool of threads for files and `getaddrinfo`, which host/thread-pool.ts shares out. Node's is libuv's. Bun's
  * has a thread for each core except on Windows, and Deno's ignores UV_THREADPOOL_SIZE. This is each runtime's design.
  */
-export const LOOKUP_POOL: "libuv" | "per-core" | "fixed" = isDeno ? "fixed" : isBun ? "per-core" : "libuv";
+export const THREAD_POOL: "libuv" | "per-core" | "fixed" = isDeno ? "fixed" : isBun ? "per-core" : "libuv";
+
+/**
+ * `fs.write` blocks the event loop, so a stalled disk would stop the agent. storage/file-system.ts writes blobs with
+ * `SANDBOX_API`. Present in Deno 2.9.6. Try storage/stalled-disk.node.test.ts.
+ */
+export const WRITES_FILES_ON_LOOP: boolean = isDeno;
 
 // Speed
 
@@ -299,6 +305,14 @@ export const HAS_PERMISSION_SANDBOX: boolean = isDeno;
 export interface SandboxApi {
   permissions: { querySync(what: object): { state: string } };
   openSync(path: string): { tryLockSync(isExclusive: boolean): boolean; close(): void };
+  open(path: string, options: { write: true }): Promise<SandboxFile>;
+}
+
+/** A file that `SandboxApi` has opened for writing. */
+export interface SandboxFile {
+  seekSync(position: number, fromStart: 0): number;
+  write(bytes: Uint8Array): Promise<number>;
+  close(): void;
 }
 
 /**

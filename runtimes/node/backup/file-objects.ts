@@ -3,6 +3,7 @@ import { link, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/pro
 import { dirname, join } from "node:path";
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { StorageLink, type Transfer } from "../../storage/storage-link.ts";
+import { onArchiveDisk } from "../host/thread-pool.ts";
 import { unneededSignal } from "./unneeded-signal.ts";
 
 const READ_BYTES = 256 * 1024;
@@ -65,7 +66,7 @@ function turns(link: StorageLink): <T>(act: (transfer: Transfer) => Promise<T>, 
       const run = async (): Promise<void> => {
         if (!waiting.has(reject)) return;
         const transfer = link.watch(fail, { bytes });
-        await act(transfer).then(resolve, reject);
+        await onArchiveDisk(() => act(transfer)).then(resolve, reject);
         transfer.end();
         waiting.delete(reject);
         stall = null;

@@ -1,7 +1,8 @@
 // Measurements of the runtime and the machine, for metrics. On Linux, proc(5) has more detail than `node:os`.
-import { readFile, statfs } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { performance, PerformanceObserver } from "node:perf_hooks";
 import type { HostUsage, EngineFacts } from "../../../src/platform.ts";
+import { diskSpace } from "./disk-space.ts";
 import { cpus, freemem, totalmem, uptime } from "./system-answers.ts";
 import { LACKS_ENGINE_METRICS } from "../workarounds.ts";
 
@@ -53,7 +54,9 @@ async function cores(): Promise<HostUsage["cores"]> {
 }
 
 async function disk(directory: string): Promise<HostUsage["disk"]> {
-  const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(directory);
+  const space = await diskSpace(directory);
+  if (space === null) return null;
+  const { bsize, blocks, bfree, bavail, files, ffree } = space;
   return {
     size: blocks * bsize,
     used: (blocks - bfree) * bsize,

@@ -3,11 +3,11 @@
 //
 // `/` in a name becomes `%2F`, so `a` and `a/b` can coexist and only one directory needs syncing. Names are
 // case-insensitive if the file system is.
-import { statfs } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { BlobWriter, Blobs } from "../../../src/platform.ts";
 import { assertBlobName } from "../../../src/host/memory-store.ts";
 import { assert } from "../../../src/util/assert.ts";
+import { diskSpace } from "../host/disk-space.ts";
 import {
   errorCode,
   type FileSystem,
@@ -138,9 +138,9 @@ class FileBlobs implements Blobs {
 
   async freeBytes(): Promise<number | null> {
     if (this.#fs !== nodeFileSystem) return null;
-    const { bsize, blocks, bavail } = await statfs(this.#dir);
+    const space = await diskSpace(this.#dir);
     // Some file systems have no fixed size, and report zeros.
-    return blocks > 0 ? bsize * bavail : null;
+    return space !== null && space.blocks > 0 ? space.bsize * space.bavail : null;
   }
 
   /** Absolute, because the reader of a log is seldom in the agent's working directory. */

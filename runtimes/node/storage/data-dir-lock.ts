@@ -9,6 +9,7 @@ import { errorCode, isDiskFull, nodeFileSystem, storageError } from "./file-syst
 import { type KernelLock, lockInKernel } from "./kernel-lock.ts";
 import { describeSelf, type Holder, judgeHolder, parseHolder, type Verdict } from "./lock-holder.ts";
 import { ifAvailable } from "../host/system-answers.ts";
+import { onDisk } from "../host/thread-pool.ts";
 
 /** A held lock on a data directory. */
 export interface DataDirLock {
@@ -198,9 +199,12 @@ async function lockNewFile(draft: string, companion: string | null): Promise<Ker
 }
 
 function hold(dir: string, path: string, me: Holder, touchMs: number, inKernel: KernelLock | null): DataDirLock {
-  const touch = setInterval(() => {
-    const now = new Date();
-    fs.utimes(path, now, now, () => {});
+  let isTouching = false;
+  const touch = setInterval(async () => {
+    if (isTouching) return;
+    isTouching = true;
+    await onDisk(() => fs.promises.utimes(path, new Date(), new Date())).catch(() => {});
+    isTouching = false;
   }, touchMs);
   touch.unref();
   let isReleased = false;

@@ -4,7 +4,9 @@ import fs from "node:fs";
 import { dirname } from "node:path";
 import { OperationalError } from "../../../src/types/error.ts";
 import { messageOf } from "../../../src/util/error-reason.ts";
+import { onDisk } from "../host/thread-pool.ts";
 import { refillSpare, withSpare } from "../sockets/spare-descriptors.ts";
+import { SANDBOX_API, type SandboxFile, WRITES_FILES_ON_LOOP } from "../workarounds.ts";
 
 /** An open file with positional I/O only. Any method may fail with a `code` such as `EIO` or `ENOSPC`. */
 export interface OpenFile {
@@ -34,8 +36,28 @@ export interface FileSystem {
   syncDirectory(path: string): Promise<void>;
 }
 
-/** The real file system, through `node:fs`. */
+/** The real file system. Each operation waits for a turn at the thread pool, and no write blocks the event loop. */
 export const nodeFileSystem: FileSystem = {
+  makeDirectory: (path) => onDisk(() => urgentFileSystem.makeDirectory(path)),
+  list: (path) => onDisk(() => urgentFileSystem.list(path)),
+  async open(path, mode) {
+    const file = await onDisk(() => openFile(path, mode));
+    if (WRITES_FILES_ON_LOOP && mode !== "read") await onDisk(() => file.openWriter(path));
+    return {
+      size: () => onDisk(() => file.size()),
+      read: (into, position) => onDisk(() => file.read(into, position)),
+      write: (bytes, position) => onDisk(() => file.writeOffLoop(bytes, position)),
+      datasync: () => onDisk(() => file.datasync()),
+      close: () => onDisk(() => file.close()),
+    };
+  },
+  rename: (from, to) => onDisk(() => urgentFileSystem.rename(from, to)),
+  unlink: (path) => onDisk(() => urgentFileSystem.unlink(path)),
+  syncDirectory: (path) => onDisk(() => urgentFileSystem.syncDirectory(path)),
+};
+
+/** The same without turns. It is for the Raft log, which does one thing at a time, and must not wait for a snapshot. */
+export const urgentFileSystem: FileSystem = {
   async makeDirectory(path) {
     const make = (): Promise<void> => fs.promises.mkdir(path, { mode: 0o700 });
     try {
@@ -65,10 +87,7 @@ export const nodeFileSystem: FileSystem = {
       () => fs.promises.readdir(path),
       () => fs.readdirSync(path),
     ),
-  async open(path, mode) {
-    const flags = mode === "read" ? "r" : mode === "write" ? "r+" : "w+";
-    return new NodeFile(await openDescriptor(path, flags));
-  },
+  open: openFile,
   rename: (from, to) => fs.promises.rename(from, to),
   unlink: (path) => fs.promises.unlink(path),
   async syncDirectory(path) {
@@ -87,6 +106,11 @@ export const nodeFileSystem: FileSystem = {
   },
 };
 
+async function openFile(path: string, mode: "read" | "write" | "create"): Promise<NodeFile> {
+  const flags = mode === "read" ? "r" : mode === "write" ? "r+" : "w+";
+  return new NodeFile(await openDescriptor(path, flags));
+}
+
 const openDescriptor = (path: string, flags: string): Promise<number> =>
   withSpare(
     () => new Promise((resolve, reject) => fs.open(path, flags, 0o600, settle(resolve, reject))),
@@ -99,6 +123,7 @@ export const ON_LOOP_BYTES: number = 64 * 1024;
 /** Uses descriptors and callbacks, which cost less per call than `FileHandle`. */
 class NodeFile implements OpenFile {
   #fd: number;
+  #writer: SandboxFile | undefined;
 
   constructor(fd: number) {
     this.#fd = fd;
@@ -117,6 +142,21 @@ class NodeFile implements OpenFile {
   /** Small writes are synchronous: copying to the page cache is faster than handing off to a thread. */
   async write(bytes: Uint8Array, position: number): Promise<number> {
     if (bytes.length <= ON_LOOP_BYTES) return this.writeNow(bytes, position);
+    return await this.writeOffLoop(bytes, position);
+  }
+
+  /** Opens the file once more, for `WRITES_FILES_ON_LOOP`. Writes must then not overlap. */
+  async openWriter(path: string): Promise<void> {
+    this.#writer = await SANDBOX_API?.open(path, { write: true }).catch(() => undefined);
+  }
+
+  async writeOffLoop(bytes: Uint8Array, position: number): Promise<number> {
+    if (this.#writer !== undefined) {
+      this.#writer.seekSync(position, 0);
+      // A failed write is repeated below, for an error with Node's code and words.
+      const written = await this.#writer.write(bytes).catch(() => null);
+      if (written !== null) return written;
+    }
     return await new Promise((resolve, reject) =>
       fs.write(this.#fd, bytes, 0, bytes.length, position, settle(resolve, reject)),
     );
@@ -135,6 +175,7 @@ class NodeFile implements OpenFile {
     const fd = this.#fd;
     this.#fd = -1;
     if (fd === -1) return Promise.resolve();
+    this.#writer?.close();
     return new Promise<void>((resolve, reject) => fs.close(fd, settle(resolve, reject))).finally(refillSpare);
   }
 }

@@ -17,6 +17,7 @@ import {
   ON_LOOP_BYTES,
   type OpenFile,
   storageError,
+  urgentFileSystem,
   writeAll,
 } from "./file-system.ts";
 import { addToGroup, emptyState, type Group, newGroup } from "./log-write-batch.ts";
@@ -60,6 +61,8 @@ const SCRATCH_BYTES_MAX = 4 * 1024 * 1024;
 class FileLogStore implements LogStore {
   readonly #dir: string;
   readonly #fs: FileSystem;
+  /** For work beside the writes, so that the log takes only one thread out of turn. */
+  readonly #backgroundFs: FileSystem;
   readonly #options: Required<Omit<LogStoreOptions, "fileSystem">>;
 
   #phase: "new" | "loading" | "open" | "closed" = "new";
@@ -88,7 +91,8 @@ class FileLogStore implements LogStore {
 
   constructor(dir: string, options: LogStoreOptions) {
     this.#dir = dir;
-    this.#fs = options.fileSystem ?? nodeFileSystem;
+    this.#fs = options.fileSystem ?? urgentFileSystem;
+    this.#backgroundFs = options.fileSystem ?? nodeFileSystem;
     this.#options = {
       segmentBytes: options.segmentBytes ?? 16 * 1024 * 1024,
       allocateBytes: options.allocateBytes ?? 1024 * 1024,
@@ -348,10 +352,10 @@ class FileLogStore implements LogStore {
       try {
         while (this.#isOldestUnwanted() && this.#failure === null) {
           const { path } = this.#segments[0] as SegmentFile;
-          await this.#fs.unlink(path).catch((error: unknown) => {
+          await this.#backgroundFs.unlink(path).catch((error: unknown) => {
             if (errorCode(error) !== "ENOENT") throw error;
           });
-          await this.#fs.syncDirectory(this.#dir);
+          await this.#backgroundFs.syncDirectory(this.#dir);
           this.#segments.shift();
         }
       } catch (error) {

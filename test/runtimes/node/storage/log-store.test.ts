@@ -3,7 +3,7 @@
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nodeFileSystem } from "../../../../runtimes/node/storage/file-system.ts";
+import { urgentFileSystem } from "../../../../runtimes/node/storage/file-system.ts";
 import { type LogStoreOptions, openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
 import { type LogPlace, logStoreSuite } from "./log-store-suite.ts";
 
@@ -23,9 +23,9 @@ logStoreSuite("files, small segments", place(small));
 
 /** A program's own file system, with only the methods that 0.1.0 asked for. */
 const fileSystem = {
-  ...nodeFileSystem,
+  ...urgentFileSystem,
   async open(path, mode) {
-    const file = await nodeFileSystem.open(path, mode);
+    const file = await urgentFileSystem.open(path, mode);
     return Object.fromEntries(
       ["size", "read", "write", "datasync", "close"].map((name) => [name, file[name].bind(file)]),
     );

@@ -1,0 +1,30 @@
+// The size and free space of a disk. Alerts and `doctor` ask for them, and must go on while the disk is stalled.
+import type { StatsFs } from "node:fs";
+import { statfs } from "node:fs/promises";
+import { onDisk } from "./thread-pool.ts";
+
+const PATIENCE_MS = 1000;
+const known = new Map<string, StatsFs>();
+const pending = new Map<string, Promise<StatsFs | null>>();
+
+/** Like `statfs`, but if that takes over a second, returns its previous answer, or null if there is none. */
+export function diskSpace(directory: string): Promise<StatsFs | null> {
+  const answer = pending.get(directory) ?? ask(directory);
+  pending.set(directory, answer);
+  return answer;
+}
+
+function ask(directory: string): Promise<StatsFs | null> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => resolve(known.get(directory) ?? null), PATIENCE_MS);
+    onDisk(() => statfs(directory))
+      .finally(() => {
+        clearTimeout(timer);
+        pending.delete(directory);
+      })
+      .then((space) => {
+        known.set(directory, space);
+        resolve(space);
+      }, reject);
+  });
+}
