@@ -138,11 +138,16 @@ const BLOB_NAME_LENGTH_MAX = 240;
  * @throws OperationalError `invalid-request`.
  */
 export function assertBlobName(name: string): void {
+  if (isBlobName(name)) return;
+  throw new OperationalError("invalid-request", `Invalid blob name ${JSON.stringify(name.slice(0, 80))}`);
+}
+
+/** Whether `assertBlobName` accepts the name. */
+export function isBlobName(name: string): boolean {
   const parts = name.split("/");
-  const isGood =
+  return (
     BLOB_NAME.test(name) &&
     name.length + 2 * (parts.length - 1) <= BLOB_NAME_LENGTH_MAX &&
-    parts.every((part) => part !== "." && part !== ".." && !part.endsWith(".tmp"));
-  if (isGood) return;
-  throw new OperationalError("invalid-request", `Invalid blob name ${JSON.stringify(name.slice(0, 80))}`);
+    parts.every((part) => part !== "." && part !== ".." && !part.endsWith(".tmp"))
+  );
 }

@@ -3,9 +3,9 @@
 //
 // `/` in a name becomes `%2F`, so `a` and `a/b` can coexist and only one directory needs syncing. Names are
 // case-insensitive if the file system is.
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import type { BlobWriter, Blobs } from "../../../src/platform.ts";
-import { assertBlobName } from "../../../src/host/memory-store.ts";
+import { assertBlobName, isBlobName } from "../../../src/host/memory-store.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { diskSpace } from "../host/disk-space.ts";
 import {
@@ -17,9 +17,8 @@ import {
   storageError,
   writeAll,
 } from "./file-system.ts";
+import { removeLeftovers, temporaryName } from "./leftovers.ts";
 
-/** No blob name has this suffix. */
-const TEMPORARY = ".tmp";
 /** Blobs are read in pieces. Each takes a trip to the thread pool, so they grow once a blob has proved large. */
 const PIECE_BYTES = 256 * 1024;
 const LARGE_PIECE_BYTES = 1024 * 1024;
@@ -32,7 +31,7 @@ export async function openBlobs(dir: string, options: { fileSystem?: FileSystem 
   const fs = options.fileSystem ?? nodeFileSystem;
   try {
     await fs.makeDirectory(dir);
-    for (const name of await fs.list(dir)) if (name.endsWith(TEMPORARY)) await fs.unlink(`${dir}/${name}`);
+    await removeLeftovers(fs, dir, await fs.list(dir));
   } catch (error) {
     throw storageError(`Cannot open ${dir}`, error);
   }
@@ -93,8 +92,8 @@ class FileBlobs implements Blobs {
     } catch (error) {
       throw storageError(`Cannot list ${this.#dir}`, error);
     }
-    const names = files.filter((file) => !file.endsWith(TEMPORARY)).map((file) => file.replaceAll("%2F", "/"));
-    return names.filter((name) => name.startsWith(prefix)).sort();
+    const names = files.map((file) => file.replaceAll("%2F", "/"));
+    return names.filter((name) => name.startsWith(prefix) && isBlobName(name)).sort();
   }
 
   async delete(name: string): Promise<void> {
@@ -155,7 +154,7 @@ class FileBlobs implements Blobs {
 
   #temporary(path: string): string {
     this.#temporaries += 1;
-    return `${path}.${this.#temporaries}${TEMPORARY}`;
+    return `${this.#dir}/${temporaryName(basename(path), this.#temporaries)}`;
   }
 
   async #publish(temporary: string, path: string): Promise<void> {

@@ -18,6 +18,8 @@ export interface DataDirLock {
 }
 
 const PREFIX = "agent.lock.";
+/** A draft or its companion, named by its holder's token. */
+const DRAFT = /^agent\.lock\.[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}(?:\.held)?$/;
 const LOOK_AGAIN_MS = 250;
 
 export interface DataDirOptions {
@@ -113,7 +115,7 @@ async function removeOld(dir: string, mine: number, me: Holder, draftMs: number)
     if (!name.startsWith(PREFIX) || name.includes(me.token)) continue;
     const path = `${dir}/${name}`;
     const number = lockNumber(name);
-    const isOld = number === null ? await isOlderThan(path, draftMs) : number < mine;
+    const isOld = number === null ? DRAFT.test(name) && (await isOlderThan(path, draftMs)) : number < mine;
     if (isOld) await fs.promises.unlink(path).catch(() => {});
   }
 }

@@ -7,6 +7,7 @@ import { assert } from "../../../src/util/assert.ts";
 import { equal } from "../../../src/util/bytes.ts";
 import { messageOf } from "../../../src/util/error-reason.ts";
 import { type FileSystem, type OpenFile, readAll, writeAll } from "./file-system.ts";
+import { removeLeftovers } from "./leftovers.ts";
 import { LogDamaged } from "./log-damaged.ts";
 import {
   encodeRecord,
@@ -23,7 +24,6 @@ import {
   segmentName,
   segmentSequence,
   SPARE_BYTES,
-  TEMPORARY,
   writeZeros,
 } from "./log-segment.ts";
 
@@ -116,7 +116,7 @@ export async function recoverLog(fs: FileSystem, dir: string, options: RecoveryO
 /** Sequence numbers of the segments, ascending, after leftovers of a crash were removed. */
 async function segmentsIn(fs: FileSystem, dir: string): Promise<number[]> {
   const names = await fs.list(dir);
-  for (const name of names) if (name.endsWith(TEMPORARY)) await fs.unlink(`${dir}/${name}`);
+  await removeLeftovers(fs, dir, names);
   const sequences = names.map(segmentSequence).filter((sequence) => sequence !== null);
   sequences.sort((a, b) => a - b);
   for (let i = 1; i < sequences.length; i++) {

@@ -26,7 +26,7 @@ import {
  */
 export const SPARE_BYTES = 64;
 /** The suffix of temporary files. Those left by a crash are removed at the next start. */
-export const TEMPORARY = ".tmp";
+const TEMPORARY = ".tmp";
 
 const NAME = /^(\d{10})\.log$/;
 

@@ -22,22 +22,23 @@ export function placeOf(name: string): { index: number; term: number } {
   return { index: Number(index), term: Number(term) };
 }
 
-/** The names of all snapshots, oldest first. */
-export const snapshotNames = (blobs: Blobs): Promise<string[]> => blobs.list(PREFIX);
+/** The names of all snapshots, oldest first. Somebody's copy, such as `….snap.gz`, is not one. */
+export const snapshotNames = async (blobs: Blobs): Promise<string[]> =>
+  (await blobs.list(PREFIX)).filter((name) => NAME.test(name));
 
 /** The name of the newest snapshot, or null. */
 export async function newestSnapshot(blobs: Blobs): Promise<string | null> {
-  return (await blobs.list(PREFIX)).at(-1) ?? null;
+  return (await snapshotNames(blobs)).at(-1) ?? null;
 }
 
 /** Deletes all snapshots of `index`. */
 export async function deleteSnapshot(blobs: Blobs, index: number): Promise<void> {
-  for (const name of await blobs.list(PREFIX)) if (placeOf(name).index === index) await blobs.delete(name);
+  for (const name of await snapshotNames(blobs)) if (placeOf(name).index === index) await blobs.delete(name);
 }
 
 /** Deletes all but the newest two. */
 export async function pruneSnapshots(blobs: Blobs): Promise<void> {
-  const names = await blobs.list(PREFIX);
+  const names = await snapshotNames(blobs);
   for (const old of names.slice(0, Math.max(0, names.length - KEPT))) await blobs.delete(old);
 }
 

@@ -10,10 +10,12 @@ import { inRange, type JournalPoint } from "./rows.ts";
 import type { Forgetting } from "./segment.ts";
 
 const PREFIX = "replaced/";
+const NAME = /^replaced\/\d+-\d+$/;
 const KEPT_MS = 7 * 86_400_000;
 
 async function listReplaced(blobs: Blobs): Promise<(JournalPoint & { name: string })[]> {
-  return (await blobs.list(PREFIX)).map((name) => {
+  const names = (await blobs.list(PREFIX)).filter((name) => NAME.test(name));
+  return names.map((name) => {
     const [index, atMs] = name.slice(PREFIX.length).split("-");
     return { name, index: Number(index), atMs: Number(atMs) };
   });
