@@ -296,7 +296,12 @@ export class AgentInstance {
     const aside = this.#config.server ? await setAsideIfAsked(dataDir) : null;
     if (aside !== null)
       notice(`this server joins as a new one. Delete its earlier data in ${aside} once it is a voter`);
-    const log = await openLogStore(join(dataDir, "raft"), { notice, segmentBytes: this.#config.raft.segmentBytes });
+    const { segmentBytes } = this.#config.raft;
+    const lost = (error: OperationalError): void => {
+      // A write that was under way reports the same error first.
+      setImmediate(() => this.#hasFailed || this.#running?.agent.failed(error));
+    };
+    const log = await openLogStore(join(dataDir, "raft"), { notice, lost, segmentBytes });
     this.#log = log;
     return { log, blobs: await openBlobs(dataDir), raftFiles: textFiles(await openBlobs(join(dataDir, "raft"))) };
   }

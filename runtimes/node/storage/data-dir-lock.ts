@@ -217,10 +217,15 @@ function hold(dir: string, path: string, me: Holder, touchMs: number, inKernel: 
       clearInterval(touch);
       const draft = `${dir}/${PREFIX}${me.token}`;
       try {
+        // If the directory has been replaced, this may be the lock of another agent.
+        const found = parseHolder(await fs.promises.readFile(path, "utf8").catch(() => ""));
+        if (found !== null && found.token !== me.token) return;
         await fs.promises.writeFile(draft, `${JSON.stringify({ ...me, released: true })}\n`);
         await fs.promises.rename(draft, path);
       } catch (error) {
         await fs.promises.unlink(draft).catch(() => {});
+        // The directory has been moved or deleted.
+        if (errorCode(error) === "ENOENT") return;
         if (!isDiskFull(error)) throw storageError(`Cannot release the data directory ${dir}`, error);
         // The next contender will see that the process is gone or that the file is stale.
         await fs.promises.utimes(path, 0, 0).catch(() => {});

@@ -8,9 +8,13 @@ import { onDisk } from "../host/thread-pool.ts";
 import { refillSpare, withSpare } from "../sockets/spare-descriptors.ts";
 import { SANDBOX_API, type SandboxFile, WRITES_FILES_ON_LOOP } from "../workarounds.ts";
 
+/** A file's device, its inode, and how many names it has. */
+export type FileIdentity = Pick<fs.BigIntStats, "dev" | "ino" | "nlink">;
+
 /** An open file with positional I/O only. Any method may fail with a `code` such as `EIO` or `ENOSPC`. */
 export interface OpenFile {
   size(): Promise<number>;
+  identify?(): Promise<FileIdentity>;
   /** Reads up to `into.length` bytes at `position`. Returns the count, which is 0 at the end of the file. */
   read(into: Uint8Array, position: number): Promise<number>;
   /** Writes at `position`. Returns the number of bytes written, which may be fewer than given. */
@@ -29,6 +33,8 @@ export interface FileSystem {
   list(path: string): Promise<string[]>;
   /** `read` and `write` need an existing file; `create` creates or truncates it. All modes allow reading. */
   open(path: string, mode: "read" | "write" | "create"): Promise<OpenFile>;
+  /** Follows links. A simulated disk may lack it. */
+  identify?(path: string): Promise<FileIdentity>;
   /** Atomically replaces `to`. */
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
@@ -88,6 +94,7 @@ export const urgentFileSystem: FileSystem = {
       () => fs.readdirSync(path),
     ),
   open: openFile,
+  identify: (path) => fs.promises.stat(path, { bigint: true }),
   rename: (from, to) => fs.promises.rename(from, to),
   unlink: (path) => fs.promises.unlink(path),
   async syncDirectory(path) {
@@ -133,6 +140,10 @@ class NodeFile implements OpenFile {
     return new Promise((resolve, reject) =>
       fs.fstat(this.#fd, (error, stats) => (error ? reject(error) : resolve(stats.size))),
     );
+  }
+
+  identify(): Promise<FileIdentity> {
+    return new Promise((resolve, reject) => fs.fstat(this.#fd, { bigint: true }, settle(resolve, reject)));
   }
 
   read(into: Uint8Array, position: number): Promise<number> {

@@ -8,6 +8,7 @@ import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { messageOf } from "../../../src/util/error-reason.ts";
+import { onDisk } from "../host/thread-pool.ts";
 import { isOutOfDescriptors } from "../sockets/spare-descriptors.ts";
 import {
   errorCode,
@@ -20,6 +21,7 @@ import {
   urgentFileSystem,
   writeAll,
 } from "./file-system.ts";
+import { findPlace, lostLogError, movedLogWarning, type Place } from "./log-place.ts";
 import { addToGroup, emptyState, type Group, newGroup } from "./log-write-batch.ts";
 import {
   encodeRecord,
@@ -41,8 +43,12 @@ export interface LogStoreOptions {
   allocateBytes?: number;
   /** Space that entries may not use, so that terms, votes and compaction still fit on a full disk. */
   reserveBytes?: number;
-  /** Called with a description of each repair that `load` makes after a crash. */
+  /** Called with a description of each repair that `load` makes after a crash, and if the log is moved. */
   notice?: (text: string) => void;
+  /** With it, the log watches its path. It is called if the files were deleted or replaced, which fails the store. */
+  lost?: (error: OperationalError) => void;
+  /** The pause between two looks at the path. */
+  watchMs?: number;
 }
 
 /**
@@ -63,7 +69,8 @@ class FileLogStore implements LogStore {
   readonly #fs: FileSystem;
   /** For work beside the writes, so that the log takes only one thread out of turn. */
   readonly #backgroundFs: FileSystem;
-  readonly #options: Required<Omit<LogStoreOptions, "fileSystem">>;
+  readonly #options: Required<Omit<LogStoreOptions, "fileSystem" | "lost">>;
+  readonly #lost: LogStoreOptions["lost"];
 
   #phase: "new" | "loading" | "open" | "closed" = "new";
   #failure: OperationalError | null = null;
@@ -77,6 +84,8 @@ class FileLogStore implements LogStore {
   /** The record that is being written. */
   #flight: Promise<void> | null = null;
   #deleting: Promise<void> | null = null;
+  #place: Place = "same";
+  #watchTimer: NodeJS.Timeout | undefined;
 
   #salt: Uint8Array = new Uint8Array(0);
   #segments: SegmentFile[] = [];
@@ -98,7 +107,9 @@ class FileLogStore implements LogStore {
       allocateBytes: options.allocateBytes ?? 1024 * 1024,
       reserveBytes: Math.max(options.reserveBytes ?? 64 * 1024, SPARE_BYTES),
       notice: options.notice ?? (() => {}),
+      watchMs: options.watchMs ?? 1000,
     };
+    this.#lost = options.lost;
   }
 
   async load(): Promise<LoadedLog> {
@@ -118,6 +129,7 @@ class FileLogStore implements LogStore {
       this.#allocated = recovered.allocated;
       this.#phase = "open";
       this.#deleteSegments();
+      if (this.#lost !== undefined) this.#watch();
       return recovered.loaded;
     } catch (error) {
       this.#failure = storageError(`Cannot open the Raft log in ${this.#dir}`, error);
@@ -148,6 +160,8 @@ class FileLogStore implements LogStore {
     const { last, base } = this.#queued;
     if (index <= base.index) return Promise.resolve();
     assert(index <= last, `compact to ${index}, past the last entry ${last}`);
+    // The snapshot was saved by its path, so it may not be where the log is now.
+    if (this.#place === "away") return Promise.resolve();
     return this.#enqueue({ type: "base", index, term });
   }
 
@@ -161,6 +175,7 @@ class FileLogStore implements LogStore {
   async close(): Promise<void> {
     if (this.#phase === "closed") return;
     this.#phase = "closed";
+    clearTimeout(this.#watchTimer);
     await this.#groups.at(-1)?.promise.catch(() => {});
     await this.#flight;
     await this.#deleting;
@@ -210,7 +225,11 @@ class FileLogStore implements LogStore {
     const size = recordBytes(group.payloadBytes);
     let step = `Cannot make room in ${this.#dir}`;
     try {
-      if (this.#end + size > this.#options.segmentBytes && this.#end > this.#bodyStart) await this.#roll();
+      const isFull = this.#end + size > this.#options.segmentBytes && this.#end > this.#bodyStart;
+      // If the path leads to a copy, a new segment would damage that, and a compaction would damage the original too.
+      if (isFull || group.state.base !== this.#written.base) await this.#checkPlace();
+      if (this.#failure !== null) throw this.#failure;
+      if (isFull && this.#place !== "away") await this.#roll();
       if (this.#hasRoom(size) || (await this.#makeRoom(group, size))) {
         const file = this.#openFile();
         const crc = this.#encode(group, size);
@@ -294,13 +313,39 @@ class FileLogStore implements LogStore {
     await writeAll(old, seal, this.#end);
     await old.datasync();
     this.#file = await this.#fs.open(made.path, "write");
-    await old.close();
     this.#segments.push({ sequence, path: made.path, lastIndex: 0 });
     this.#key = made.key;
     this.#bodyStart = made.end;
     this.#end = made.end;
     this.#chain = made.chain;
     this.#allocated = made.allocated;
+    await old.close();
+  }
+
+  #watch(): void {
+    if (this.#phase !== "open" || this.#failure !== null) return;
+    const look = (): void => void onDisk(() => this.#checkPlace()).then(() => this.#watch());
+    this.#watchTimer = setTimeout(look, this.#options.watchMs).unref();
+  }
+
+  /** Fails the store if its file has been deleted or replaced. */
+  async #checkPlace(): Promise<void> {
+    const file = this.#file;
+    if (file === null) return;
+    const place = await findPlace(this.#fs, { path: this.#path(), file, end: this.#end });
+    // Meanwhile the log may have left that segment, and deleted it.
+    if (file !== this.#file || this.#failure !== null) return;
+    if (place === "unknown" || place === this.#place) return;
+    this.#place = place;
+    if (place === "away") this.#options.notice(movedLogWarning(this.#dir));
+    const { hardState } = this.#queued;
+    // A record that changes nothing exposes a copy, before somebody's write has to.
+    if (place === "alike" && hardState !== null) this.append({ hardState, entries: [] }).catch(() => {});
+    if (place === "deleted" || place === "replaced") {
+      this.#failure = lostLogError(this.#dir, place);
+      this.#rejectAll(this.#failure);
+      this.#lost?.(this.#failure);
+    }
   }
 
   /** Writes the record. Returns true at once if one small write was enough. Resolves to false on a full disk. */
@@ -359,7 +404,8 @@ class FileLogStore implements LogStore {
           this.#segments.shift();
         }
       } catch (error) {
-        this.#fail(`Cannot delete an old segment in ${this.#dir}`, error);
+        // If the directory has been moved, a later write tries again.
+        if (errorCode(error) !== "ENOENT") this.#fail(`Cannot delete an old segment in ${this.#dir}`, error);
       } finally {
         this.#deleting = null;
       }
@@ -368,6 +414,7 @@ class FileLogStore implements LogStore {
 
   #isOldestUnwanted(): boolean {
     const oldest = this.#segments[0];
+    if (this.#place === "away") return false;
     return oldest !== undefined && this.#segments.length > 1 && oldest.lastIndex <= this.#written.base.index;
   }
 
