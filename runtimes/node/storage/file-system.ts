@@ -8,8 +8,8 @@ import { onDisk } from "../host/thread-pool.ts";
 import { refillSpare, withSpare } from "../sockets/spare-descriptors.ts";
 import { SANDBOX_API, type SandboxFile, WRITES_FILES_ON_LOOP } from "../workarounds.ts";
 
-/** A file's device, its inode, and how many names it has. */
-export type FileIdentity = Pick<fs.BigIntStats, "dev" | "ino" | "nlink">;
+/** A file's device, its inode, its kind, and how many names it has. */
+export type FileIdentity = Pick<fs.BigIntStats, "dev" | "ino" | "nlink" | "isDirectory">;
 
 /** An open file with positional I/O only. Any method may fail with a `code` such as `EIO` or `ENOSPC`. */
 export interface OpenFile {
@@ -57,13 +57,14 @@ export const nodeFileSystem: FileSystem = {
       close: () => onDisk(() => file.close()),
     };
   },
+  identify: (path) => onDisk(() => urgentFileSystem.identify(path)),
   rename: (from, to) => onDisk(() => urgentFileSystem.rename(from, to)),
   unlink: (path) => onDisk(() => urgentFileSystem.unlink(path)),
   syncDirectory: (path) => onDisk(() => urgentFileSystem.syncDirectory(path)),
 };
 
 /** The same without turns. It is for the Raft log, which does one thing at a time, and must not wait for a snapshot. */
-export const urgentFileSystem: FileSystem = {
+export const urgentFileSystem: Required<FileSystem> = {
   async makeDirectory(path) {
     const make = (): Promise<void> => fs.promises.mkdir(path, { mode: 0o700 });
     try {

@@ -1,7 +1,7 @@
 // Temporary files, and the removal of those that a crash has left. People and other programs keep files in a data
 // directory too, so a name must show that the file is ours. The ending `.tmp` alone does not.
 import { ADOPTING, FILES } from "../../../src/features/setup/init-files.ts";
-import { errorCode, type FileSystem } from "./file-system.ts";
+import type { FileSystem } from "./file-system.ts";
 
 /** With the ending, it fits the 255 bytes of a file's name. */
 const STEM_LENGTH_MAX = 220;
@@ -48,9 +48,9 @@ function isLeftover(name: string): boolean {
 /** Deletes our temporary files among `names`, which are those in `dir`. */
 export async function removeLeftovers(fs: FileSystem, dir: string, names: readonly string[]): Promise<void> {
   for (const name of names.filter(isLeftover)) {
-    await fs.unlink(`${dir}/${name}`).catch((error: unknown) => {
-      // A folder is not ours, whatever its name. The code for one differs between systems.
-      if (errorCode(error) !== "EISDIR" && errorCode(error) !== "EPERM") throw error;
-    });
+    const path = `${dir}/${name}`;
+    const found = await fs.identify?.(path).catch(() => null);
+    // A folder is not ours, whatever its name.
+    if (found?.isDirectory() !== true) await fs.unlink(path);
   }
 }

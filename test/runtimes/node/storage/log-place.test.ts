@@ -23,7 +23,7 @@ class Scene {
   async open(watchMs: number): Promise<number> {
     const identify = async (path: string): Promise<FileIdentity> => {
       this.#looks += 1;
-      return this.distort(await urgentFileSystem.identify!(path));
+      return this.distort(await urgentFileSystem.identify(path));
     };
     this.log = await openLogStore(`${this.dir.path}/data/raft`, {
       ...SMALL,
@@ -66,7 +66,7 @@ function scene(title: string, play: (scene: Scene) => Promise<void>, watchMs = 1
 }
 
 const SWAP = "cp -a data copy; mv data old; mv copy data";
-const onOtherDevice = (found: FileIdentity): FileIdentity => ({ nlink: 1n, dev: found.dev + 1n, ino: found.ino });
+const onOtherDevice = (found: FileIdentity): FileIdentity => Object.assign(found, { dev: found.dev + 1n });
 
 for (const line of [
   "cp -a data copy; rm -r data; ln -s copy data",
