@@ -1,6 +1,7 @@
 // A client agent whose disk stalls while it has much to read and to save.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually, RUNTIMES, temporaryDir } from "../../../support/process.ts";
@@ -25,6 +26,8 @@ for (const runtime of RUNTIMES) {
     await resume();
     for (const reply of await Promise.all(saves)) assert.equal(reply.status, 200);
 
+    writeFileSync(join(ui.path, "well.js"), "served");
+    assert.equal(await (await send("/ui/well.js")).text(), "served");
     for (let n = 0; n < MANY; n++) send("/ui/hung.js").catch(() => {});
     // The first round may overtake those requests.
     await goesOn();
