@@ -2,15 +2,13 @@
 import { quote } from "../util/quote.ts";
 import { originFault, originOf } from "./remote-datacenters.ts";
 import type { SettingReader } from "./setting-reader.ts";
+import { WITNESS_PREFIX } from "./witness-path.ts";
 
 /** Where the witness is, and the secret of its Worker. */
 export interface WitnessConfig {
   address: string;
   token: string;
 }
-
-/** The path between the Worker's address and the datacenter name. */
-export const WITNESS_PREFIX = "/witness/";
 
 /** Returns the configured witness with this datacenter's full URL, adding any errors to the reader. */
 export function witnessOf(reader: SettingReader, datacenter: string): WitnessConfig | null {

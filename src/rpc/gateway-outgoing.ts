@@ -1,6 +1,6 @@
 // Calls other datacenters through their gateways: `POST https://host[:port]<path>` with binary bodies and the gateway's
 // token. These calls rely on TLS and are not sealed. Calls to any other address use the normal transport.
-import { WITNESS_PREFIX } from "../config/witness.ts";
+import { WITNESS_PREFIX } from "../config/witness-path.ts";
 import type { Timers } from "../host/timers.ts";
 import type { CallCarrier, CallTracker, Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";

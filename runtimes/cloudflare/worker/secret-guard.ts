@@ -6,7 +6,7 @@ import { codeHeader, type FullCode } from "../../../src/types/error.ts";
 import { equal, utf8 } from "../../../src/util/bytes.ts";
 import { invitedKey } from "../own-invitation.ts";
 import type { Environment } from "../worker-variables.ts";
-import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
+import { WITNESS_PREFIX } from "../../../src/config/witness-path.ts";
 import { DNS_PATH, isCallPath, OBJECT_PREFIX } from "../object-protocol.ts";
 
 /** A token must fit in a socket's attachment, as JSON. Cloudflare limits secrets to 5 KB. */

@@ -1,5 +1,5 @@
 // Routes `/witness/<datacenter>/…` to the witness of a datacenter listed in WITNESS_FOR.
-import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
+import { WITNESS_PREFIX } from "../../../src/config/witness-path.ts";
 import type { Environment } from "../worker-variables.ts";
 import { survivingResets } from "./failed-object-calls.ts";
 
