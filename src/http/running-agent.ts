@@ -2,7 +2,6 @@
 import { memberMaintenance } from "../agent/actions/remote-maintenance.ts";
 import type { CoreOptions } from "../agent/agent-options.ts";
 import { Agent } from "../agent/agent.ts";
-import { ClientRole } from "../agent/client-role.ts";
 import type { PoolConstructors } from "../agent/pool/pool-constructors.ts";
 import type { Role } from "../agent/role.ts";
 import { refuseUnsupported } from "../agent/unsupported-settings.ts";
@@ -63,12 +62,17 @@ export interface AgentBuild<O> {
 
 /** A client agent never loads Raft or the store. */
 const loadServerRole = lazy(() => import("../agent/serving/server-role.ts"));
+/** Nor does a Worker's start pay for what only a client agent needs. */
+const loadClientRole = lazy(() => import("../agent/client-role.ts"));
 
 async function roleMaker(
   { config, bootstrap }: CoreOptions,
   pools: PoolConstructors | null,
 ): Promise<(agent: Agent) => Role> {
-  if (!config.server) return (agent) => new ClientRole(agent);
+  if (!config.server) {
+    const { ClientRole } = await loadClientRole();
+    return (agent) => new ClientRole(agent);
+  }
   const { ServerRole } = await loadServerRole();
   return (agent) => new ServerRole(agent, { bootstrap, pools });
 }
