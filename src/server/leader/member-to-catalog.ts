@@ -34,7 +34,7 @@ const FAILED_OUTPUT = "Agent not live or unreachable";
 /**
  * Returns the command that updates the catalog to match `member`, or null if it already matches. An agent that returns
  * with the same name but a new id (a new data directory) needs two commands. The first marks the old node as failed,
- * which ends its sessions and frees the name.
+ * which ends its sessions and frees the name. A server that returns as a client agent needs one more.
  */
 export function reconcileMember(member: Member, state: StateStore): Command | null {
   const node = state.nodeNamed(member.name);
@@ -45,7 +45,10 @@ export function reconcileMember(member: Member, state: StateStore): Command | nu
   }
   switch (member.status) {
     case "alive":
-      return isCurrent(member, state) ? null : registration(member, state, "passing");
+      if (!isCurrent(member, state)) return registration(member, state, "passing");
+      return wasServer(member, state)
+        ? { type: "catalog.deregister", node: member.name, serviceId: CONSUL_SERVICE, checkId: "" }
+        : null;
     case "failed": {
       // Do not register a failed node again after it was deregistered.
       if (node === null) return null;
@@ -91,6 +94,10 @@ export function poolNodes(datacenter: string, state: StateStore, except: readonl
 }
 
 const isAnother = (id: string, other: string): boolean => id !== "" && id !== other;
+
+/** True for a client agent that still has a server's entry. A service of that name that a user registered stays. */
+const wasServer = ({ name, server }: Member, state: StateStore): boolean =>
+  server === null && state.instance(name, CONSUL_SERVICE)?.Meta?.["raft_version"] !== undefined;
 
 function isCurrent(member: Member, state: StateStore): boolean {
   const node = state.nodeNamed(member.name);

@@ -12,6 +12,8 @@ import { absentMembers, type Member, reconcileMember } from "./member-to-catalog
 
 /** How often a leader compares all members with the catalog (Consul's `ReconcileInterval`). */
 const RECONCILE_MS = 60_000;
+/** The most commands that `reconcileMember` needs for one member. */
+const STEPS_MAX = 3;
 
 /** The dependencies of `MemberReconciler`. */
 export interface MemberReconcilerOptions extends Pick<ServerOptions, "meter" | "log"> {
@@ -112,11 +114,11 @@ export class MemberReconciler implements ServerPart {
   async #write(member: Member, command: Command): Promise<void> {
     this.#writing.set(member.name, member);
     try {
-      await this.#server.write(command, `node ${member.status}`);
-      // That write moved an older node with the same name out of the way. Now the member can be registered.
-      if (command.type !== "catalog.register" || command.node.ID === member.id) return;
-      const next = reconcileMember(member, this.#server.state);
-      if (next !== null && this.#server.leading) await this.#server.write(next, `node ${member.status}`);
+      let next: Command | null = command;
+      for (let step = 0; next !== null && step < STEPS_MAX; step++) {
+        await this.#server.write(next, `node ${member.status}`);
+        next = this.#server.leading && member.status === "alive" ? reconcileMember(member, this.#server.state) : null;
+      }
     } catch (error) {
       // If leadership was lost, the next leader reconciles the member.
       if (this.#server.leading)
