@@ -108,7 +108,9 @@ function refusalOf(
   const led = statuses.find(({ leader }) => leader !== null);
   if (led !== undefined)
     return `the group has a leader, according to ${led.name || led.id}: remove dead servers with "operator raft remove-peer"`;
-  if (!lead.servers.some(({ id }) => id === lead.id))
+  // A server that has left the group to a single voter has the only copy once that one is lost.
+  const isLastCopy = voters === 1 && alive === 0;
+  if (!isLastCopy && !lead.servers.some(({ id }) => id === lead.id))
     return `the newest log is on ${lead.name || lead.id}, which is no longer in the group`;
   if (alive >= quorum)
     return `a quorum exists: ${alive} of ${voters} voters answer and ${quorum} are enough, so they will elect a leader`;
