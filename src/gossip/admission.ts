@@ -41,8 +41,7 @@ export function versionsMeet(a: Versions, b: Versions): boolean {
 /** The first rule that `record` breaks, or null. `others` are the records being admitted with it. */
 function brokenRule(
   record: MemberRecord,
-  rules: readonly MergeRule[],
-  table: MemberTable,
+  { mergeRules: rules, table, self }: Admission,
   others: readonly MemberRecord[],
   joiner: string | null,
 ): Veto | null {
@@ -54,7 +53,9 @@ function brokenRule(
     } else if (rule.type === "agree") {
       // Members without the `by` tag are ignored, except for the joiner.
       const counts = ({ name, tags }: MemberRecord): boolean => name === joiner || tags[rule.by.tag] === rule.by.value;
-      if (value === "" || joiner === null || !counts(record)) continue;
+      if (value === "" || !counts(record)) continue;
+      const own = self.record.tags[rule.within] === record.tags[rule.within] ? self.record.tags[rule.tag] : undefined;
+      if (own === undefined ? joiner === null : own === value) continue;
       const isStranger = (one: MemberRecord): boolean =>
         one.name !== record.name &&
         (one.tags[rule.tag] ?? value) !== value &&
@@ -63,8 +64,8 @@ function brokenRule(
       const stranger =
         table.all.find(({ state, record: one }) => (state === "alive" || state === "suspect") && isStranger(one))
           ?.record ?? others.find(isStranger);
-      if (stranger === undefined) continue;
-      other = stranger.name;
+      if (stranger === undefined && own === undefined) continue;
+      other = (stranger ?? self.record).name;
     } else {
       // `others` need no check here: each is checked again as it is added to the table.
       for (const { state, record: one } of value === "" ? [] : table.tagged(rule.tag, value))
@@ -74,14 +75,14 @@ function brokenRule(
     const within = rule.type === "agree" ? (record.tags[rule.within] ?? "") : "";
     const fill: Record<string, string> = { name: record.name, value, other, within };
     const text = rule.message.replaceAll(/\{(name|value|other|within)\}/g, (_, key: string) => fill[key] as string);
-    return { reason: "vetoed", text, ...(rule.type === "agree" ? { isStranger: true as const } : {}) };
+    return {
+      reason: "vetoed",
+      text,
+      ...(rule.type === "agree" && joiner !== null ? { isStranger: true as const } : {}),
+    };
   }
   return null;
 }
-
-/** True if the `agree` rules apply to every change of this member. */
-export const isAlwaysChecked = ({ tags }: MemberRecord, rules: readonly MergeRule[]): boolean =>
-  rules.some((rule) => rule.type === "agree" && rule.always?.every((tag) => tags[tag] !== undefined) === true);
 
 /** The inputs of the admission checks. */
 export interface Admission {
@@ -89,6 +90,8 @@ export interface Admission {
   readonly mergeRules: readonly MergeRule[];
   readonly allowedNetworks: readonly IpNetwork[] | null;
   readonly table: MemberTable;
+  /** The local member. */
+  readonly self: { readonly record: MemberRecord };
 }
 
 /**
@@ -112,5 +115,5 @@ export function vetoOf(
       "upgrade the older agent";
     return { reason: "protocol", text };
   }
-  return brokenRule(record, admission.mergeRules, admission.table, others, joiner);
+  return brokenRule(record, admission, others, joiner);
 }

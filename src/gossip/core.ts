@@ -144,7 +144,7 @@ export class GossipCore {
       ? { anchor: null, atMs: Infinity, received: 0, failures: 0, isCalling: false }
       : null;
     const { mergeRules, allowedNetworks } = options;
-    this.admission = { versions, mergeRules, allowedNetworks, table: this.table };
+    this.admission = { versions, mergeRules, allowedNetworks, table: this.table, self: this.self };
     this.ring = new ProbeRing(this.table, this.random, this.self);
     this.queue = new UpdateQueue(limits.queueDepth);
     this.awareness = new Awareness(timings.awarenessMaxMultiplier);

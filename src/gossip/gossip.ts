@@ -12,7 +12,7 @@ import { forceLeave } from "./join-leave-intents.ts";
 import { onJoin, onJoinAnswer } from "./join.ts";
 import { onLeave, settleLeave } from "./leave.ts";
 import { byName, isReachable, statusOf, viewOf } from "./member-table.ts";
-import { changeSelf, onSuspicionTimeout } from "./membership.ts";
+import { changeSelf, onReplaced, onSuspicionTimeout } from "./membership.ts";
 import { isAnswer, isRequest } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
 import { onDirectAnswer, onHelperAnswer, onProbeDeadline, onProbeTimeout } from "./probe.ts";
@@ -98,6 +98,8 @@ export class Gossip {
         return onLeave(core);
       case "force-leave":
         return this.#settle(input.ref, forceLeave(core, input.name, input.prune), "unknown-member");
+      case "replaced":
+        return onReplaced(core, input.name);
       case "user-event":
         if (core.leaving !== null) return this.#reject(input.ref, "leaving");
         return this.#settle(input.ref, sendUserEvent(core, input.name, input.payload, input.coalesce), "too-large");

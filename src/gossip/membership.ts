@@ -1,6 +1,6 @@
 // Transitions between alive, suspect, dead and left (SWIM §4.2, with memberlist's rules). Updates with an older
 // incarnation are ignored. Only a member itself raises its incarnation, to refute claims about it.
-import { isAlwaysChecked, vetoOf } from "./admission.ts";
+import { vetoOf } from "./admission.ts";
 import { reportConflict } from "./name-conflict.ts";
 import type { GossipCore } from "./core.ts";
 import { incarnationAfter, isBefore } from "./incarnation.ts";
@@ -74,10 +74,7 @@ export function onAlive(core: GossipCore, update: Alive): void {
   // Gossip reaches the dead, so a server of a replaced cluster needs no join. "" checks that, and names no joiner.
   const isNew = known === undefined || !isReachable(known);
   if (isNew || !sameRecord(known.record, record)) {
-    // A strict check names the local member as the joiner, so that the record must agree with its tags too.
-    const isStrict = known !== undefined && isAlwaysChecked(known.record, core.admission.mergeRules);
-    const joiner = isStrict ? core.name : isNew ? "" : null;
-    const veto = vetoOf(record, core.admission, [], joiner);
+    const veto = vetoOf(record, core.admission, [], isNew ? "" : null);
     if (veto !== null) return core.drop(veto.reason);
   }
   if (known !== undefined && isMoved && !isNameFree(core, known, record)) {
@@ -272,6 +269,13 @@ export function onDead(core: GossipCore, update: Dead): void {
   }
   if (left && member.prune) forget(core, member);
   if (!left) callClaimant(core, member, update);
+}
+
+/** Handles the `replaced` input. The others give the member a call to refute it, as with any sudden death. */
+export function onReplaced(core: GossipCore, name: string): void {
+  const member = core.table.get(name);
+  if (member === undefined || member === core.self) return core.drop("unknown-member");
+  onDead(core, { type: "dead", name, incarnation: member.incarnation, from: core.name });
 }
 
 /** The claim itself is not believed now, because its sender may have stopped since. */

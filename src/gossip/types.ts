@@ -321,9 +321,9 @@ export interface GossipLimits {
  * An admission rule.
  * - `one-of`: the tag must have one of the values.
  * - `unique`: no other member may have the same value, unless it has left.
- * - `agree`: live members that have the tag and share a value of `within` must agree on the tag. It is checked only
- *   when pools merge: when a member joins or returns after a failure. Only that member and those matching `by` count.
- *   A member with all the tags in `always` is checked at every change: it may restart as another before it is missed.
+ * - `agree`: members that have the tag and share a value of `within` must agree on the tag. Only a joiner and those
+ *   matching `by` count. If the local member has the tag, its value decides, at every change. Otherwise the live
+ *   members decide, and only when pools merge: when a member joins or returns after a failure.
  *
  * `message` may use the placeholders `{name}`, `{value}`, `{within}` and `{other}` (the conflicting member).
  */
@@ -334,7 +334,6 @@ export type MergeRule =
       tag: string;
       within: string;
       by: { tag: string; value: string };
-      always?: readonly string[];
       message: string;
     }
   | { type: "unique"; tag: string; message: string };
@@ -395,6 +394,8 @@ export type GossipInput =
   | { type: "leave" }
   /** Mark a failed member as left. Outcome: `done` or `rejected`. */
   | { type: "force-leave"; ref: number; name: string; prune: boolean }
+  /** Another agent has taken this member's place. It answers the probes, so they would never find the member dead. */
+  | { type: "replaced"; name: string }
   /** Outcome: `done` or `rejected`. */
   | { type: "user-event"; ref: number; name: string; payload: Uint8Array; coalesce: boolean }
   /** Replace this member's tags. Outcome: `done` or `rejected`. */

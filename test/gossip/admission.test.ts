@@ -30,6 +30,7 @@ const pool = (...members: MemberRecord[]): Admission => ({
   versions,
   mergeRules: [rule],
   allowedNetworks: null,
+  self: { record: { ...member("self", "guest", ""), tags: { dc: "dc1" } } },
   table: { all: members.map((record) => ({ state: "alive", record })) } as unknown as MemberTable,
 });
 

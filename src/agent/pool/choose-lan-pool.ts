@@ -18,7 +18,7 @@ import { SERVER_TAG } from "./join-refusals.ts";
 import { serversOf } from "./known-servers.ts";
 import type { LanPool } from "./lan-pool.ts";
 import type { LeafPool } from "./leaf-pool.ts";
-import { DEV_TAG, isReadReplica, isServer } from "./member-tags.ts";
+import { DEV_TAG, isReadReplica, isServer, serverTags } from "./member-tags.ts";
 import type { PoolConstructors } from "./pool-constructors.ts";
 import type { JoinResult } from "./retry-join.ts";
 
@@ -92,6 +92,12 @@ export class LanPools {
     const strange = found.filter((address) => !seen.has(address));
     const joined = await this.gossip.join(strange, true);
     return { contacted: joined.contacted, failures: [...failures, ...joined.failures] };
+  }
+
+  /** Marks the member with this server address as failed, because what answers there is not of this cluster. */
+  serverReplaced(address: string): void {
+    for (const member of this.serverMembers)
+      if (member.status === "alive" && serverTags(member)?.address === address) this.gossip?.replaced(member.name);
   }
 
   /** This agent's network coordinate. */

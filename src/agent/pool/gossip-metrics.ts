@@ -3,6 +3,8 @@
 import type { Gossip } from "../../gossip/gossip.ts";
 import type { MemberEventKind, Request } from "../../gossip/types.ts";
 import type { Counter, Labels, Meter, Sample } from "../../util/metric-instruments.ts";
+import type { UserMap } from "../../types/records.ts";
+import { toUserMap } from "../../util/user-map.ts";
 
 /** A member flaps if it returns within this time after it failed. */
 const FLAP_MS = 60_000;
@@ -82,4 +84,25 @@ function watchStatus(meter: Meter, labels: Labels, status: PoolStatus): void {
       while (counter.totalCount < status.accepted[type]) counter.add(1);
     });
   }
+}
+
+/** A section of `info`: `serf_lan` or `serf_wan`. */
+export function gossipStatistics(gossip: Gossip, isEncrypted: boolean): UserMap {
+  const { counts, queueDepths, healthScore, memberTime, eventTime, coordinateResets } = gossip;
+  const rows = {
+    coordinate_resets: coordinateResets,
+    encrypted: isEncrypted,
+    event_queue: queueDepths.events,
+    event_time: eventTime,
+    failed: counts.failed,
+    health_score: healthScore,
+    intent_queue: queueDepths.intents,
+    left: counts.left,
+    member_time: memberTime,
+    members: counts.alive + counts.leaving + counts.left + counts.failed,
+    // Serf queries are not implemented (src/gossip/DESIGN.md).
+    query_queue: 0,
+    query_time: 1,
+  };
+  return toUserMap(Object.entries(rows).map(([key, value]) => [key, String(value)] as const));
 }

@@ -24,13 +24,12 @@ import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { Meter } from "../../util/metric-instruments.ts";
 import { Random, seedOf } from "../../util/random.ts";
-import { toUserMap } from "../../util/user-map.ts";
 import type { Logger, Logs } from "../telemetry/logger.ts";
 import { openRequest, sealAnswer } from "./datacenter-label.ts";
 import { rejection } from "./pool-errors.ts";
 import { PoolCalls } from "./gossip-calls.ts";
 import { EVENT_WORDS } from "./event-words.ts";
-import { poolInstruments, type PoolInstruments } from "./gossip-metrics.ts";
+import { gossipStatistics, poolInstruments, type PoolInstruments } from "./gossip-metrics.ts";
 import type { PoolSettings } from "./gossip-settings.ts";
 import { JoinAddresses } from "./join-addresses.ts";
 import { plainIp, splitHostPort } from "./member-address.ts";
@@ -110,6 +109,8 @@ export class GossipPool {
   #isBack = false;
   /** Saved members not yet heard of in this run. A LAN pool drops them as soon as it finds any member. */
   remembered: PoolMemory["members"] = [];
+  /** The agent left in its last run, so it does not return to the saved members. */
+  staysOut = false;
   #forgetting: Timer | null = null;
   #times = { member: 0, event: 0 };
 
@@ -198,7 +199,8 @@ export class GossipPool {
     const { rejoinAfterLeave, retryJoin, gossip, listener } = this.#options;
     const memory = await this.#snapshot.load();
     if (this.#host.stopped) return;
-    if (memory !== null && (!memory.hasLeft || rejoinAfterLeave)) {
+    this.staysOut = memory?.hasLeft === true && !rejoinAfterLeave;
+    if (memory !== null && !this.staysOut) {
       if (memory.hasLeft) this.#log.info("serf: Ignoring previous leave in snapshot");
       this.#isBack = true;
       this.remembered = memory.members.filter(({ name }) => name !== gossip.name);
@@ -254,6 +256,11 @@ export class GossipPool {
         rejected: () => resolve(false),
       });
     });
+  }
+
+  /** Marks a member as failed, because another agent has taken its place. */
+  replaced(name: string): void {
+    this.#dispatch({ type: "replaced", name });
   }
 
   /**
@@ -338,23 +345,7 @@ export class GossipPool {
 
   /** A section of `info`: `serf_lan` or `serf_wan`. */
   statistics(isEncrypted: boolean): UserMap {
-    const { counts, queueDepths, healthScore, memberTime, eventTime, coordinateResets } = this.#gossip;
-    const rows = {
-      coordinate_resets: coordinateResets,
-      encrypted: isEncrypted,
-      event_queue: queueDepths.events,
-      event_time: eventTime,
-      failed: counts.failed,
-      health_score: healthScore,
-      intent_queue: queueDepths.intents,
-      left: counts.left,
-      member_time: memberTime,
-      members: counts.alive + counts.leaving + counts.left + counts.failed,
-      // Serf queries are not implemented (src/gossip/DESIGN.md).
-      query_queue: 0,
-      query_time: 1,
-    };
-    return toUserMap(Object.entries(rows).map(([key, value]) => [key, String(value)] as const));
+    return gossipStatistics(this.#gossip, isEncrypted);
   }
 
   // --------------------------------------------------------------------------------------------------------- requests

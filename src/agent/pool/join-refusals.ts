@@ -2,7 +2,6 @@
 import type { MergeRule } from "../../gossip/types.ts";
 import { CLUSTER_TAG } from "./cluster-id.ts";
 import { DATACENTER_ADVICE } from "./datacenter-label.ts";
-import { DEV_TAG, READ_REPLICA_TAGS } from "./member-tags.ts";
 
 /** The tag that marks a server. */
 export const SERVER_TAG = { tag: "role", value: "consul" } as const;
@@ -13,7 +12,6 @@ const CLUSTER_RULE: MergeRule = {
   tag: CLUSTER_TAG,
   within: "dc",
   by: SERVER_TAG,
-  always: [DEV_TAG, ...Object.keys(READ_REPLICA_TAGS)],
   message:
     "Member '{name}' is in a different cluster from '{other}', though both call their datacenter '{within}': rename one of the " +
     "datacenters or, if they should be one cluster, start the new servers with empty data directories and without -bootstrap; on a client, " +
