@@ -239,6 +239,7 @@ export class Agent implements Topology {
     this.log.info("leaving the datacenter");
     await this.local.leave();
     await this.handOver();
+    await this.role.leave?.();
     await Promise.all([this.lan.pool.leave(), this.wan?.leave()]);
     const drainMs = this.config.server ? this.config.performance.leaveDrainTimeMs : 0;
     if (drainMs > 0) await this.timers.sleep(drainMs);

@@ -1,6 +1,6 @@
 // What only a client agent has: the list of servers that it forwards to, kept in line with the LAN pool.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
-import type { Peer, PeerClient } from "../rpc/peer-calls.ts";
+import type { Peer } from "../rpc/peer-calls.ts";
 import { ping } from "../rpc/ping.ts";
 import { ReadReplicaList } from "../rpc/read-replica-list.ts";
 import { ServerList } from "../rpc/server-list.ts";
@@ -13,7 +13,6 @@ const MEASURED_MS = 600_000;
 
 /** The parts of the agent that the role uses. */
 export interface ClientAgent extends ClusteredAgent {
-  readonly network: { readonly client: PeerClient };
   readonly local: { serverUp(): void };
 }
 
@@ -39,21 +38,26 @@ export class ClientRole implements Role {
     const probe = (peer: Peer, told: (isOpen: boolean) => void): void =>
       agent.platform.knock?.(peer.address, client.linkTo(peer).silenceMs(undefined, 0), told);
     this.upstream = new ServerList({ ...shared, probe, readReplicas: this.#readReplicas });
-    this.#cluster = new ClientCluster(agent, () => this.upstream.peers.length > 0);
+    this.#cluster = new ClientCluster(agent, () => this.#updateServers());
+  }
+
+  get rememberedServers(): readonly string[] {
+    return this.#cluster.remembered.all.map(({ address }) => address);
   }
 
   loadTags(): Promise<Tags | undefined> {
-    return this.#cluster.start();
+    return this.#cluster.load();
   }
 
   async open(): Promise<void> {
     this.upstream.start();
+    this.#cluster.start();
   }
 
-  stop(): void {
+  stop(): Promise<void> {
     this.upstream.stop();
     this.#readReplicas.stop();
-    this.#cluster.stop();
+    return this.#cluster.stop();
   }
 
   attached(): void {
@@ -62,14 +66,16 @@ export class ClientRole implements Role {
   }
 
   memberChanged(_event: MemberEventKind, member: MemberView): void {
-    const servers = this.upstream;
+    const wasServer = this.upstream.has(member.tags.id) || this.#cluster.remembered.has(member.name);
     // Most members are client agents, which do not affect the list.
-    if (serverTags(member) === null && !servers.has(member.tags.id)) return;
+    if (serverTags(member) !== null || wasServer) this.#cluster.serversChanged();
+  }
+
+  #updateServers(): void {
+    const servers = this.upstream;
     const before = servers.peers.length;
-    servers.update(this.#agent.lan.servers);
+    servers.update(this.#cluster.servers);
     this.#readReplicas.update(servers.peers);
-    this.#cluster.serversChanged();
     if (before === 0 && servers.peers.length > 0) this.#agent.local.serverUp();
-    if (before > 0 && servers.peers.length === 0) this.#cluster.lost();
   }
 }

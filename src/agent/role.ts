@@ -14,10 +14,14 @@ export interface Role extends Part {
   readonly server: Server | null;
   readonly wan: Wan | null;
   readonly upstream: Upstream;
+  /** On a client agent: the addresses of its cluster's servers, also of those that are not in the pool. */
+  readonly rememberedServers?: readonly string[];
   /** Loads the stored cluster id. Returns the member tags, unless they are the configured ones. */
   loadTags(): Promise<Tags | undefined>;
   /** Runs once the LAN pool has started. */
   open(): Promise<void>;
+  /** Runs after `handOver` if the agent leaves, before the pools are told. */
+  leave?(): Promise<void>;
   /** Runs last, once the pools and the local services have stopped. */
   close?(): void;
   memberChanged(event: MemberEventKind, member: MemberView): void;

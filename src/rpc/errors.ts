@@ -14,6 +14,10 @@ export const notCaughtUp = (): OperationalError =>
 /** True for a server's `notCaughtUp`. */
 export const isNotCaughtUp = ({ subcode }: OperationalError): boolean => subcode === "not-caught-up";
 
+/** A call has reached another server or cluster than it was meant for. Nothing was done. */
+export const wrongServer = (message: string): OperationalError =>
+  new OperationalError("unreachable", message, { subcode: "wrong-server" });
+
 /** A request for the leader reached another server. Nothing was done. */
 export const notLeader = (): OperationalError => new OperationalError("not-leader", "node is not the leader");
 

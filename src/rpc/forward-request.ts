@@ -65,6 +65,8 @@ export interface WireRequest {
   /** The asker. Absent for the anonymous token. */
   token?: string;
   datacenter?: string;
+  /** The caller's cluster ID, within a datacenter. See which-cluster.ts. */
+  cluster?: string;
   hops?: number;
   leaderOnly?: boolean;
   onlyIf?: Freshness;
@@ -341,6 +343,8 @@ function termsOf({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number, blocked
 }
 
 function send({ client, peer }: CallTarget, call: WireRequest, terms: CallTerms): Promise<Uint8Array> {
+  const cluster = peer.datacenter === undefined ? client.cluster() : "";
+  if (cluster !== "") call.cluster = cluster;
   return client.call(peer, FORWARD_PATH, encode(call), terms);
 }
 

@@ -6,6 +6,7 @@ import { join, listOf, type Pieces } from "../util/pieces.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { decodeReply, decodeRequest, encodeAnswer, encodeError, encodeRequestHead, type Envelope } from "./envelope.ts";
 import type { RequestIds } from "./deduplicate-commands.ts";
+import { wrongServer } from "./errors.ts";
 import { Link } from "./link/link.ts";
 import { type CallTerms, TrackedCall } from "./link/liveness.ts";
 
@@ -89,8 +90,7 @@ export class PeerDispatcher {
       this.#refused(from, (error as Error).message);
       throw error;
     }
-    if (request.to !== "" && request.to !== id)
-      throw new OperationalError("unreachable", `agent ${request.to} is not here: this is ${id}`);
+    if (request.to !== "" && request.to !== id) throw wrongServer(`agent ${request.to} is not here: this is ${id}`);
     const handler = this.#handlers.get(path);
     if (request.path !== path || handler === undefined)
       throw new OperationalError("unsupported", `this agent's version does not support calls to ${path}`);
@@ -115,6 +115,10 @@ export class PeerClient {
   readonly #timers: Timers;
   /** Called when the link to this address has new figures for operators. */
   remeasured: (address: string) => void = () => {};
+  /** This agent's cluster ID; "" if it has none. The role sets this and the next. */
+  cluster: () => string = () => "";
+  /** Called when a server of this datacenter says that a call was not meant for it. */
+  misdirected: (peer: Peer) => void = () => {};
 
   constructor(identity: PeerIdentity, peers: Peers, requestIds: RequestIds, timers: Timers) {
     this.#timers = timers;
@@ -138,6 +142,10 @@ export class PeerClient {
       const reply = await this.#peers.call(address, path, request, call.timeoutMs, undefined, datacenter, call);
       call.answered(reply.length);
       return decodeReply(reply);
+    } catch (error) {
+      const isWrong = error instanceof OperationalError && error.anySubcode === "wrong-server";
+      if (isWrong && peer.datacenter === undefined) this.misdirected(peer);
+      throw error;
     } finally {
       call.end();
     }

@@ -44,6 +44,7 @@ import {
 } from "./request.ts";
 import type { Route } from "./route.ts";
 import { answerIdleQueries, IDLE_QUERIES, type IdleQueryHost } from "./serve-idle-queries.ts";
+import { requireCluster } from "./which-cluster.ts";
 
 /** A call with a larger body may have been sent in pieces, once its envelope and seal are added. */
 const LARGE_BYTES = SMALL_BYTES_MAX / 2;
@@ -61,6 +62,8 @@ export interface CallServer {
   readonly route: Route;
   readonly server: LocalServer;
   readonly gate: Gate;
+  /** This server's cluster ID; "" if it has none. */
+  cluster(): string;
   /** The agent that actions run on. */
   readonly agent: unknown;
   /** The endpoints that other agents may call, by name. */
@@ -88,6 +91,7 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   });
   dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
+    requireCluster(call.cluster, host.cluster());
     if (call.name === PAGE) return answerPage(host, call, from.id);
     const isLarge = body.length > LARGE_BYTES;
     if (call.name === BATCH) return answerBatch(dispatcher, host, call, isLarge);

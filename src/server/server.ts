@@ -103,7 +103,10 @@ export class Server implements LocalServer {
       consensus: () => this.#consensus,
       address: addressOf,
       committed: (logIndex) => store.leaderCommitted(logIndex),
-      guard: (from) => group.recovery.guard(from),
+      guard(from) {
+        group.recovery.guard(from);
+        options.guard?.(from);
+      },
       refreshSnapshot: () => snapshots.refresh(),
     });
     this.reads = new Reads({ ...host, blocking: this.#answers.blocking });
@@ -227,6 +230,7 @@ export class Server implements LocalServer {
       leadership: this.#leadership,
       failed: (error) => this.#fail(error),
     });
+    if (this.#consensus.isVirgin) for (const part of this.parts) part.foundEmpty?.();
     this.#consensus.start(this.#options.bootstrap, this.store.isResumable);
     for (const part of this.parts) part.started?.();
   }

@@ -86,6 +86,7 @@ export function subcodeOfEarlierVersion(code: ErrorCode, message: string): Error
     return "token-unresolved";
   if (code === "unreachable" && message.endsWith("the server has not caught up since its start"))
     return "not-caught-up";
+  if (code === "unreachable" && message.includes(" is not here: this is ")) return "wrong-server";
   return undefined;
 }
 

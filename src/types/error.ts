@@ -40,6 +40,8 @@ export type ErrorSubcode =
   | "hung-up"
   /** With `unreachable`: the server has not caught up since its start. */
   | "not-caught-up"
+  /** With `unreachable`: the server at that address has another node ID, or belongs to another cluster. */
+  | "wrong-server"
   /** With `refused`: the reply is a redirect, whose status the runtime hides. */
   | "redirected"
   /** With `rate-limited`: the storage has used up a quota, and takes nothing more until that is renewed. */

@@ -1,39 +1,64 @@
-// A client agent's cluster id. It is learned from the servers, stored in the data directory and advertised in a tag. If
-// a saved address now belongs to another cluster, that cluster refuses the agent, which falls back to `retry_join`. The
-// id is cleared when all known agents refuse this one, or after two minutes without a server.
+// Keeps a client agent with its cluster. It learns the ID from its first servers, names it in every forwarded call,
+// and advertises it in a tag, by which the pools of other clusters refuse it. It changes its cluster only when each of
+// its servers answers for another one, or has been silent for two minutes. src/agent/DESIGN.md has the reasons.
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
+import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
+import { askCluster } from "../../rpc/which-cluster.ts";
+import { strayWarning } from "../../types/stray-server.ts";
 import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
-import { CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
-import { formerServerAddresses } from "./known-servers.ts";
-import type { LanPools } from "./choose-lan-pool.ts";
 import type { Logger } from "../telemetry/logger.ts";
-import { DEV_TAG, memberTags, serverTags } from "./member-tags.ts";
+import type { LanPools } from "./choose-lan-pool.ts";
+import { CLUSTER_ID_BLOB, CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
+import { formerServerAddresses, serverWithId } from "./known-servers.ts";
+import { memberTags } from "./member-tags.ts";
 import { clientPauseMs, ServerSeeker } from "./rejoin-without-server.ts";
+import { type RememberedServer, RememberedServers, SILENCE_MS } from "./remembered-servers.ts";
 
 /** The parts of the agent that `ClientCluster` uses. */
 export interface ClusteredAgent extends AgentBasics {
   readonly log: Logger;
   readonly lan: LanPools;
+  readonly network: { readonly client: PeerClient };
   readonly random: Random;
   readonly moreTags: ReadonlyMap<string, string>;
 }
 
-const ALONE_MS = 120_000;
+/** The pause between questions to an absent server doubles, up to this many pauses of a search. */
+const PAUSES_MAX = 16;
+/** Stands for the ID of a server that only refuses this agent. */
+const ANOTHER = "another";
+const GONE = "this client's cluster is gone: it may now join another with the same datacenter name";
+const STAYS =
+  "retry_join leads to another cluster, but this agent stays with its own while one of its servers may have the data. " +
+  `To move it on purpose, let it leave, delete the file ${CLUSTER_ID_BLOB} in its data directory, and start it again`;
 
-/** Tracks a client agent's cluster id and reconnects it to its servers. */
+/** Tracks a client agent's cluster and reconnects it to its servers. */
 export class ClientCluster {
+  readonly remembered: RememberedServers;
   readonly #agent: ClusteredAgent;
-  readonly #id: ClusterId;
+  readonly #changed: () => void;
+  /** The advertised ID. It is "" once the wait is over, so that another cluster can get into the pool. */
+  readonly #tag: ClusterId;
   readonly #seeker: ServerSeeker;
+  /** The questions in flight, by address. */
+  readonly #asking = new Map<string, Promise<void>>();
+  /** The warnings that have been logged about this cluster. */
+  readonly #warned = new Set<string>();
+  readonly #startedMs: number;
+  #absentTimer: Timer | null = null;
   #timer: Timer | null = null;
+  #isStopped = false;
 
-  /** @param isFound reports whether a server is available. */
-  constructor(agent: ClusteredAgent, isFound: () => boolean) {
+  /** @param changed called when `servers` may have changed. */
+  constructor(agent: ClusteredAgent, changed: () => void) {
+    const { platform, timers, log, lan, network } = agent;
     this.#agent = agent;
-    const { platform, timers, log, lan, config } = agent;
-    this.#id = new ClusterId({
+    this.#changed = changed;
+    this.#startedMs = timers.now;
+    this.remembered = new RememberedServers(agent);
+    this.#tag = new ClusterId({
       blobs: platform.blobs,
       // The pool may have stopped.
       changed: () => void lan.pool.setTags(this.#tags).catch(() => {}),
@@ -41,64 +66,187 @@ export class ClientCluster {
     });
     this.#seeker = new ServerSeeker({
       timers,
-      isFound,
-      seek: () => lan.seek([...formerServerAddresses(lan.serverMembers), ...config.retryJoin.addresses]),
-      turnedAway: () => this.#forget("all known agents refuse it"),
+      isFound: () => this.servers.length > 0,
+      seek: () => this.#seek(),
+      turnedAway: () => void (this.remembered.all.length > 0 || this.#giveUp("all known agents refuse it")),
       pauseMs: () => clientPauseMs(lan.size, agent.random),
     });
+    network.client.cluster = () => this.remembered.cluster;
+    network.client.misdirected = ({ address }) => void this.#askWhere((server) => server.address === address);
   }
 
-  /** This agent's member tags. */
-  get #tags(): Tags {
-    const tags = memberTags(this.#agent.config, this.#agent.moreTags);
-    if (this.#id.value !== "") tags[CLUSTER_TAG] = this.#id.value;
-    return tags;
+  /** The servers to use. */
+  get servers(): Peer[] {
+    const { servers, serverMembers } = this.#agent.lan;
+    const { cluster } = this.remembered;
+    return servers.filter(({ id }) => cluster === "" || serverWithId(serverMembers, id)?.tags[CLUSTER_TAG] === cluster);
   }
 
-  /** Loads the stored id and starts looking for servers. Returns the tags, unless they are the configured ones. */
-  async start(): Promise<Tags | undefined> {
-    await this.#id.load();
-    this.lost();
-    if (this.#id.value === "") return this.#agent.moreTags.size === 0 ? undefined : this.#tags;
-    this.#sync();
-    return this.#tags;
+  /** Loads what is stored. Returns the member tags, unless they are the configured ones. */
+  async load(): Promise<Tags | undefined> {
+    // A leaf only ever joins its anchor, so it needs no cluster ID.
+    if (this.#agent.lan.gossip !== null && (await this.#tag.load())) await this.remembered.load(this.#tag.value);
+    return this.#tag.value === "" && this.#agent.moreTags.size === 0 ? undefined : this.#tags;
   }
 
-  /** Called when no server is available. */
-  lost(): void {
-    this.#seeker.lost();
+  /** Starts looking for servers, once the pool has started. */
+  start(): void {
+    const { config, lan } = this.#agent;
+    // An agent that has left, and is told to join nobody, stays out.
+    if (config.retryJoin.addresses.length === 0 && lan.gossip?.staysOut === true)
+      this.remembered.reset(this.#tag.value);
+    this.serversChanged();
   }
 
   /** Called when a server joins, leaves, fails or changes its tags. */
   serversChanged(): void {
-    // A leaf only ever joins its anchor, so it needs no cluster id.
-    if (this.#agent.lan.gossip !== null) this.#sync();
+    if (this.#isStopped) return;
+    if (this.#agent.lan.gossip !== null) this.#followPool();
+    if (this.servers.length === 0) this.#seeker.lost();
+    this.#changed();
   }
 
-  #sync(): void {
-    const { timers, lan } = this.#agent;
-    const isServer = (member: MemberView): boolean => member.status === "alive" && serverTags(member) !== null;
-    const servers = lan.serverMembers.filter(isServer);
-    if (servers.length > 0) {
-      timers.cancel(this.#timer);
-      // A cluster in memory ends with its servers. Its id would only make them wait for it after their restart.
-      const lasting = servers.filter(({ tags }) => tags[DEV_TAG] !== "memory");
-      const [said] = lasting.flatMap(({ tags }) => tags[CLUSTER_TAG] ?? []).sort();
-      if (said !== undefined && said !== this.#id.value) this.#id.take(said);
-    } else if (this.#timer?.pending !== true)
-      this.#timer = timers.after(ALONE_MS, () => this.#forget("no server was seen for two minutes"));
-  }
-
-  #forget(why: string): void {
-    if (this.#id.value === "") return;
-    this.#agent.log.warn("this client's cluster is gone: it may now join another with the same datacenter name", {
-      why,
-    });
-    this.#id.take("");
-  }
-
-  stop(): void {
+  stop(): Promise<void> {
+    this.#isStopped = true;
     this.#seeker.stop();
     this.#agent.timers.cancel(this.#timer);
+    this.#agent.timers.cancel(this.#absentTimer);
+    return this.remembered.saved();
+  }
+
+  get #tags(): Tags {
+    const tags = memberTags(this.#agent.config, this.#agent.moreTags);
+    if (this.#tag.value !== "") tags[CLUSTER_TAG] = this.#tag.value;
+    return tags;
+  }
+
+  /** The live servers in the pool that belong to another cluster. */
+  get #others(): MemberView[] {
+    const { cluster } = this.remembered;
+    const { serverMembers } = this.#agent.lan;
+    return serverMembers.filter(({ status, tags }) => status === "alive" && (tags[CLUSTER_TAG] ?? cluster) !== cluster);
+  }
+
+  #followPool(): void {
+    const { remembered } = this;
+    if (remembered.cluster === "") this.#adopt(this.#others.map(({ tags }) => tags[CLUSTER_TAG]!));
+    remembered.update(this.#agent.lan.serverMembers);
+    this.#decide();
+    if (this.#tag.value === "" && this.#others.length > 0) void this.#changeIfStillSilent();
+    this.#watchAbsent(0);
+  }
+
+  /** A server that returns as another cluster does not get into the pool, so only a question finds it. */
+  #watchAbsent(round: number): void {
+    const { timers, lan, random } = this.#agent;
+    const isAbsent = ({ heardMs, isGone }: RememberedServer): boolean => heardMs < Infinity && !isGone;
+    timers.cancel(this.#absentTimer);
+    if (!this.remembered.all.some(isAbsent)) return;
+    this.#absentTimer = timers.after(clientPauseMs(lan.size, random) * Math.min(PAUSES_MAX, 2 ** round), () => {
+      void this.#askWhere(isAbsent);
+      this.#watchAbsent(round + 1);
+    });
+  }
+
+  /** Takes the cluster that has the most servers. */
+  #adopt(ids: readonly string[]): void {
+    const count = (id: string): number => ids.filter((each) => each === id).length;
+    const [cluster] = ids.toSorted().sort((a, b) => count(b) - count(a));
+    if (cluster === undefined) return;
+    this.#agent.log.info("this client agent has joined a cluster", { cluster });
+    this.#warned.clear();
+    this.remembered.reset(cluster);
+  }
+
+  /** Holds on to the cluster, or lets go of it, by what has been heard of its servers. */
+  #decide(): void {
+    const { timers, lan } = this.#agent;
+    const { cluster, all } = this.remembered;
+    timers.cancel(this.#timer);
+    if (cluster === "" || this.#isStopped) return;
+    const awaited = all.length === 0 ? [this.#startedMs] : all.flatMap((each) => (each.isGone ? [] : each.heardMs));
+    if (awaited.length === 0) return this.#giveUp("none of its servers has the data any more");
+    const untilMs = Math.max(...awaited) + SILENCE_MS;
+    if (timers.now >= untilMs) return this.#dropTag("no server was seen for two minutes");
+    if (untilMs < Infinity) this.#timer = timers.at(untilMs, () => this.#decide());
+    if (this.#tag.value === cluster) return;
+    this.#tag.take(cluster);
+    for (const { name } of this.#others) lan.gossip?.replaced(name);
+  }
+
+  /** After a long partition, a stray server may merely be the first to be reached. */
+  async #changeIfStillSilent(): Promise<void> {
+    await Promise.all(this.#asking.values());
+    await this.#askWhere(() => true);
+    if (this.#tag.value === "" && this.#others.length > 0) this.#giveUp("no server was seen for two minutes");
+  }
+
+  #dropTag(why: string): void {
+    if (this.#tag.value === "") return;
+    this.#agent.log.warn(GONE, { why });
+    this.#tag.take("");
+  }
+
+  #giveUp(why: string): void {
+    if (this.remembered.cluster === "" || this.#isStopped) return;
+    this.remembered.reset("");
+    this.#dropTag(why);
+    this.serversChanged();
+    this.#seeker.hurry();
+  }
+
+  async #seek(): ReturnType<LanPools["seek"]> {
+    const { lan, config } = this.#agent;
+    const own = this.remembered.all.map(({ gossipAddress }) => gossipAddress);
+    const known = [...own, ...formerServerAddresses(lan.serverMembers)];
+    void this.#askWhere(() => true);
+    const result = await lan.seek([...new Set([...known, ...config.retryJoin.addresses])]);
+    const other = result.failures.find(({ address, reason }) => reason === "vetoed" && !known.includes(address));
+    if (other !== undefined && own.length > 0 && this.#tag.value !== "") this.#warn(STAYS, other.address);
+    return result;
+  }
+
+  /** Asks some of the remembered servers which cluster they are in. */
+  async #askWhere(isWanted: (server: RememberedServer) => boolean): Promise<void> {
+    const ask = (server: RememberedServer): Promise<void> => {
+      const { address } = server;
+      const asking = this.#asking.get(address) ?? this.#ask(server).finally(() => this.#asking.delete(address));
+      this.#asking.set(address, asking);
+      return asking;
+    };
+    await Promise.all(this.remembered.all.filter(isWanted).map(ask));
+  }
+
+  async #ask(asked: RememberedServer): Promise<void> {
+    const { timers, lan } = this.#agent;
+    const { cluster } = this.remembered;
+    const said = await this.#clusterOf(asked);
+    if (this.#isStopped || this.remembered.cluster !== cluster) return;
+    for (const server of this.remembered.all.filter(({ address }) => address === asked.address)) {
+      const isListed = server.heardMs === Infinity;
+      server.isGone = said === null ? server.isGone || (server.isInMemory && !isListed) : said !== cluster;
+      if (said === cluster) server.heardMs = Math.max(server.heardMs, timers.now);
+      else if (said !== null && isListed) lan.serverReplaced(server.address);
+    }
+    this.#decide();
+    if (said && said !== cluster && this.remembered.cluster === cluster)
+      this.#warn(strayWarning(asked.name), asked.address);
+  }
+
+  /** "" if the server has no cluster, and null if it is silent. */
+  async #clusterOf({ address, gossipAddress }: RememberedServer): Promise<string | null> {
+    const { network, lan } = this.#agent;
+    const said = await askCluster(network.client, address);
+    if (said !== "too-old") return said === "silent" ? null : said.cluster;
+    // Servers up to 0.6.0 tell only by their tags, or by refusing a join.
+    const joined = await lan.pool.join([gossipAddress], true).catch(() => null);
+    if (joined?.failures[0]?.reason === "vetoed") return ANOTHER;
+    const member = lan.serverMembers.find((each) => each.status === "alive" && each.address === gossipAddress);
+    return member === undefined || joined?.contacted !== 1 ? null : (member.tags[CLUSTER_TAG] ?? "");
+  }
+
+  #warn(message: string, address: string): void {
+    if (!this.#warned.has(message)) this.#agent.log.warn(message, { address });
+    this.#warned.add(message);
   }
 }

@@ -1,6 +1,6 @@
-// The cluster id stops two clusters with the same datacenter name from merging. It is the id of one of the servers that
-// formed the Raft group, stored in the data directory and advertised in a tag. A server without one adopts its group's
-// id. A group without one gets it from its leader.
+// The cluster id stops two clusters with the same datacenter name from merging. It is random, stored in the data
+// directory and advertised in a tag. A server without one adopts its group's id. A group without one gets it from its
+// leader.
 import type { Configuration } from "../../raft/types.ts";
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
@@ -34,17 +34,21 @@ export class ClusterId {
     return this.#value;
   }
 
-  /** Loads the stored id. */
-  async load(): Promise<void> {
+  /** Loads the stored id. Returns false if none was ever stored, or if the operator has deleted it. */
+  async load(): Promise<boolean> {
     const kept = await this.#options.blobs.read(CLUSTER_ID_BLOB);
     if (kept !== null) this.#value = text(kept).trim();
+    return kept !== null;
   }
 
-  /** Called on the leader. A group without an id takes its smallest server id. */
-  leading({ servers }: Configuration): void {
+  /**
+   * Called on the leader. Whichever server leads first must choose the same id: the one on which the founders agreed.
+   * Founders up to 0.6.0, and those that a program gives their configuration, take their smallest server id.
+   */
+  leading({ servers }: Configuration, agreed: string): void {
     // A witness's id never becomes the cluster id.
     const [first] = servers.flatMap(({ id, witness }) => (witness === true ? [] : [id])).sort();
-    if (this.#value === "" && first !== undefined) this.take(first);
+    if (this.#value === "" && first !== undefined) this.take(agreed || first);
   }
 
   /** Adopts the id reported by another server in the group. On a conflict, the smaller id wins. */

@@ -48,6 +48,14 @@ export class ServerSeeker {
     this.#timer = this.#options.timers.after(this.#options.pauseMs?.() ?? PAUSE_MS_MIN, () => void this.#seek());
   }
 
+  /** Brings the next search forward, because it can now succeed. A large pool still spreads its joins. */
+  hurry(): void {
+    const { timers, pauseMs } = this.#options;
+    if (this.#stopped) return;
+    timers.cancel(this.#timer);
+    this.#timer = timers.after((pauseMs?.() ?? PAUSE_MS_MIN) - PAUSE_MS_MIN, () => void this.#seek());
+  }
+
   stop(): void {
     this.#stopped = true;
     this.#options.timers.cancel(this.#timer);

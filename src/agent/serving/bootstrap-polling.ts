@@ -11,6 +11,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import type { Affiliation } from "../../rpc/which-cluster.ts";
 import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";
@@ -19,7 +20,7 @@ import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { BUILD, LEVELS } from "../../version.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 import { emptiedVoters } from "./emptied-voters.ts";
-import { agreedFounders, nextPledge, type Prospect, whyWaiting } from "./founding-rule.ts";
+import { agreedFounders, agreedId, counted, nextPledge, type Prospect, whyWaiting } from "./founding-rule.ts";
 import type { Founders } from "./founding-servers.ts";
 import { type GroupLevel, spokenLevels, type SpokenLevels } from "./group-level.ts";
 import { type Hello, isHello, isReadReplica, unwrapped, type WireHello } from "./server-hello.ts";
@@ -43,6 +44,10 @@ const LEFT_OUT = `a server was not added, because a recovery left its node ID ou
 export interface BootstrapDirectoryOptions {
   readonly server: Server;
   readonly cluster: ClusterId;
+  /** As `StrayServers.accepts`. */
+  accepts(other: Affiliation): boolean;
+  /** Returns a random UUID. */
+  newId(): string;
   readonly founders: Founders;
   readonly level: GroupLevel;
   /** Called after `level` has handled a round of polling. */
@@ -141,7 +146,7 @@ export class BootstrapDirectory {
     const ask = async (peer: Peer): Promise<void> => {
       try {
         const answer = unwrapped(decode(await client.call(peer, HELLO_PATH, hello, TIMEOUT_MS)));
-        this.#note(answer);
+        if (!this.#note(answer)) return void this.#reached.delete(peer.id);
         levels.set(answer.member.id, spokenLevels(answer.levels));
         this.#reached.add(answer.member.id);
       } catch (error) {
@@ -174,8 +179,9 @@ export class BootstrapDirectory {
     const { server, expect, address, founders } = this.#options;
     const { raft } = server;
     const state = server.isVirgin ? "empty" : raft.lastIndex === 1 && raft.term <= 1 ? "begun" : "working";
+    const member = this.#options.self();
     return {
-      member: this.#options.self(),
+      member,
       address,
       expect: expect === 0 && server.isVirgin ? this.#othersExpect : expect,
       ownExpect: expect,
@@ -185,6 +191,9 @@ export class BootstrapDirectory {
       knows: founders.pledge.map(({ id }) => id).sort(),
       ...(state === "empty" && { reached: [...this.#reached] }),
       cluster: this.#options.cluster.value,
+      proposal: founders.proposal,
+      isDev: this.#options.isDev === true && isReadReplica(member),
+      hasHadLeader: raft.lastIndex > 1,
       levels: this.#options.level.own,
     };
   }
@@ -201,25 +210,31 @@ export class BootstrapDirectory {
   #prospect(): Prospect {
     const own = this.#description();
     const all = [own, ...this.#hellos];
-    const empty = all.filter(({ state, member }) => state === "empty" && !isReadReplica(member));
+    const empty = all.filter(
+      ({ state, member, isDev }) => state === "empty" && (isDev === true || !isReadReplica(member)),
+    );
     const isOutdated = ({ ownExpect, expect }: Hello): boolean => ownExpect === undefined && expect < 2;
+    const { pledge } = this.#options.founders;
+    const candidates = empty
+      .filter((hello) => !isOutdated(hello))
+      .map(({ member: { id, name }, address, expect, ownExpect, knows, reached, proposal, isDev }) => ({
+        id,
+        name,
+        address,
+        expect: ownExpect ?? expect,
+        pledged: knows,
+        reached,
+        proposal,
+        isDev,
+      }));
     return {
       ownId: own.member.id,
-      pledge: this.#options.founders.pledge,
-      candidates: empty
-        .filter((hello) => !isOutdated(hello))
-        .map(({ member: { id, name }, address, expect, ownExpect, knows, reached }) => ({
-          id,
-          name,
-          address,
-          expect: ownExpect ?? expect,
-          pledged: knows,
-          reached,
-        })),
+      pledge,
+      candidates: counted(candidates, pledge),
       started: all.filter(({ state }) => state !== "empty").map(({ member }) => member.name),
       silent: this.#silent.filter((peer) => peer.isReadReplica !== true).map(({ address }) => address),
       outdated: empty.filter(isOutdated).map(({ member }) => member.name),
-      isDev: this.#options.isDev === true && isReadReplica(own.member),
+      isDev: own.isDev === true,
     };
   }
 
@@ -232,7 +247,7 @@ export class BootstrapDirectory {
       const prospect = this.#prospect();
       await founders.add(prospect.candidates.map(({ id }) => id).filter((id) => id !== prospect.ownId));
       const pledge = nextPledge(prospect);
-      if (pledge !== null) await founders.keep({ pledge });
+      if (pledge !== null) await founders.keep({ pledge, proposal: founders.proposal || this.#options.newId() });
       await this.#bootstrap();
     } catch (error) {
       log("error", "failed to save the list of founding servers", { error });
@@ -262,19 +277,24 @@ export class BootstrapDirectory {
     else this.#options.log("warn", "another server refused this server's call", { address, error });
   }
 
-  #note(hello: Hello): void {
+  /** Returns false for a server of another cluster. */
+  #note(hello: Hello): boolean {
     if (!isHello(hello)) throw new OperationalError("invalid-request", "a server's introduction is malformed");
-    const { member } = hello;
-    if (member.id === this.#options.self().id) return;
+    const { member, address, cluster, configuration } = hello;
+    if (member.id === this.#options.self().id) return true;
+    if (
+      !this.#options.accepts({ id: member.id, name: member.name, address, cluster, servers: configuration.servers })
+    ) {
+      this.#known.delete(member.id);
+      return false;
+    }
     if (!this.#known.has(member.id) && this.#known.size >= KNOWN_MAX)
       throw new OperationalError("refused", `there are ${KNOWN_MAX} servers already`);
     this.#known.set(member.id, { hello });
-    const { servers } = this.#options.server.raft.configuration;
-    const isOfOne = (id: string): boolean => servers.some((each) => each.id === id);
-    if (isOfOne(member.id) && isOfOne(this.#options.self().id)) this.#options.cluster.heard(hello.cluster);
     this.#options.level.note(spokenLevels(hello.levels));
     this.#sayIfLost(hello);
     this.#sayIfOutdated(hello);
+    return true;
   }
 
   /** Logs an error if this version cannot read the group's log and snapshots. */
@@ -333,6 +353,8 @@ export class BootstrapDirectory {
     const { id: own } = self();
     // If no other founder had held an election when this disk met it, there was no vote or entry to forget.
     const wasEarly = (id: string): boolean => founders.has(id) || this.#known.get(id)?.hello.state === "begun";
+    // A sole voter cannot have missed its own bootstrap.
+    if (first.servers.length < 2) return false;
     return isVoter(first, own) && first.servers.every(({ id, voter }) => voter && (id === own || wasEarly(id)));
   }
 
@@ -350,23 +372,30 @@ export class BootstrapDirectory {
       founders: { pledge },
     } = this.#options;
     for (const hello of this.#hellos) {
-      const { member, configuration } = hello;
+      const { member, configuration, cluster, proposal = "" } = hello;
       // A server that was replaced in the pledge may have begun a group that the others have given up.
       if (pledge.length > 0 && !pledge.some(({ id }) => id === member.id)) continue;
       const first = isVoter(configuration, self().id) ? this.#firstOf(hello) : null;
       if (first !== null && this.#isYounger(first))
-        return this.#begin(first, "taking over the first configuration of the group", { from: member.name });
+        return this.#begin(first, cluster || proposal, "taking over the first configuration of the group", {
+          from: member.name,
+        });
     }
-    const agreed = agreedFounders(this.#prospect());
-    if (agreed === null) return;
+    const agreed = agreedFounders(this.#prospect())?.filter(({ isDev }) => isDev !== true) ?? [];
+    if (!agreed.some(({ id }) => id === self().id)) return;
     const first = makeConfiguration(agreed.map(({ id, address }) => ({ id, address, voter: true })));
     const peers = agreed.flatMap(({ id, address }) => (id === self().id ? [] : [address])).join();
-    return this.#begin(first, "found expected number of peers, attempting bootstrap", { peers });
+    return this.#begin(first, agreedId(agreed), "found expected number of peers, attempting bootstrap", { peers });
   }
 
-  async #begin(first: Configuration, message: string, fields: Record<string, unknown>): Promise<void> {
+  async #begin(
+    first: Configuration,
+    proposal: string,
+    message: string,
+    fields: Record<string, unknown>,
+  ): Promise<void> {
     const { server, founders, log } = this.#options;
-    await founders.keep({ first });
+    await founders.keep({ first, proposal });
     if (this.#stopped) return;
     log("info", message, fields);
     server.bootstrap(first);

@@ -13,7 +13,8 @@ const ABSTAINING_TAGS: Tags = { ...READ_REPLICA_TAGS, [RECONNECT_TIMEOUT_TAG]: "
 /** Where a `-dev` server keeps its log. Other servers have no such tag. */
 type DevLog = "memory" | "disk";
 
-const steadiness = (tag: string | undefined): number => (tag === "memory" ? 0 : tag === "disk" ? 1 : 2);
+/** Ranks servers by their `dev` tag: the higher, the more likely to keep their data. */
+export const steadiness = (tag: string | undefined): number => (tag === "memory" ? 0 : tag === "disk" ? 1 : 2);
 
 /** The dependencies of `DevVote`. */
 export interface DevVoteOptions {

@@ -6,8 +6,8 @@ import type { Hello } from "./server-hello.ts";
 
 /** @param hellos this server's own, and those of the servers that answer. Null if there is no such voter. */
 export function emptiedVoters(hellos: readonly Hello[]): EmptiedVoters | null {
-  const views = hellos.flatMap(({ state, configuration }) =>
-    state === "working" ? viewOf(configuration, hellos) : [],
+  const views = hellos.flatMap(({ state, configuration, hasHadLeader = state === "working" }) =>
+    hasHadLeader ? viewOf(configuration, hellos) : [],
   );
   // A server may have an outdated configuration, so the most hopeful one counts.
   const [view] = views.toSorted((a, b) => a.Names.length / a.Voters - b.Names.length / b.Voters);
@@ -18,10 +18,14 @@ function viewOf(configuration: Configuration, hellos: readonly Hello[]): Emptied
   const voters = configuration.servers.filter(({ voter }) => voter);
   const survivors = hellos.filter(({ state, member }) => state !== "empty" && isVoter(configuration, member.id));
   const absent = voters.filter(({ id }) => !survivors.some(({ member }) => member.id === id));
+  // A founder that still has its pledge has lost nothing, and is about to take the first configuration.
+  const isLate = ({ knows, ownExpect }: Hello): boolean =>
+    ownExpect !== undefined && voters.every(({ id }) => knows.includes(id));
   // One with a new id may have got a log from a leader that had not yet noticed the loss. It still has no vote.
   const returned = hellos.filter(
     (hello) =>
       !survivors.includes(hello) &&
+      !isLate(hello) &&
       absent.some(({ id, address }) => hello.member.id === id || hello.address === address),
   );
   return { Names: namesOf(returned), Voters: voters.length, Survivors: namesOf(survivors) };

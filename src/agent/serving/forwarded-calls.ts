@@ -31,7 +31,20 @@ export function serveForwarded(agent: CalledAgent, server: Server): void {
   const loadRest: CallServer["loadRest"] = () => agent.loadRest?.();
   const otherwise = config.dev ? devReadiness : undefined;
   const ready = config.readReplica ? replicaReadiness(server, () => platform.now()) : otherwise;
-  const host: CallServer = { route, server, gate, agent, endpoints, loadRest, outcomes, drain, answers, ready };
+  const { cluster } = network.client;
+  const host: CallServer = {
+    route,
+    server,
+    cluster,
+    gate,
+    agent,
+    endpoints,
+    loadRest,
+    outcomes,
+    drain,
+    answers,
+    ready,
+  };
   serveCalls(network.dispatcher, host);
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);
   const others = platform.tables === undefined ? { client: network.client, servers } : undefined;

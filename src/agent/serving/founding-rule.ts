@@ -18,6 +18,10 @@ export interface Candidate extends Founder {
   readonly pledged: readonly string[];
   /** The ids of the servers that answer its calls. Versions up to 0.5.0 do not say. */
   readonly reached?: readonly string[] | undefined;
+  /** The cluster ID that it proposes, once it has pledged. Versions up to 0.6.0 do not say. */
+  readonly proposal?: string | undefined;
+  /** It runs with `-dev`. It pledges like the others, but gets no place in the first configuration. */
+  readonly isDev?: boolean | undefined;
 }
 
 /** What an empty server knows after a round of polling. */
@@ -48,6 +52,22 @@ function enough(candidates: readonly Candidate[]): readonly Candidate[] {
 }
 
 /**
+ * Leaves out the `-dev` servers unless they are needed or pledged, because a pledge must wait for one that vanishes.
+ * Versions up to 0.6.0 never count them, so they would not agree.
+ */
+export function counted(candidates: readonly Candidate[], pledge: readonly Founder[]): readonly Candidate[] {
+  const durable = candidates.filter(({ isDev }) => isDev !== true);
+  const areNeeded = enough(durable).length === 0 && durable.every(({ proposal }) => proposal !== undefined);
+  const isPledged = ({ id, name }: Candidate): boolean =>
+    pledge.some((each) => each.name === name) || candidates.some(({ pledged }) => pledged.includes(id));
+  return candidates.filter((each) => each.isDev !== true || areNeeded || isPledged(each));
+}
+
+/** The smallest proposal. It is "" if a founder has none, since that one would choose the ID in its own way. */
+export const agreedId = (founders: readonly Candidate[]): string =>
+  founders.map(({ proposal = "" }) => proposal).sort()[0] ?? "";
+
+/**
  * The candidates that this server can call, and the given one cannot. That one makes no pledge until it can, so a
  * pledge that named it would be stuck.
  */
@@ -74,7 +94,7 @@ function agreeing({ pledge, candidates }: Prospect): Candidate[] {
   return candidates.filter(({ id, pledged }) => has(pledge, id) && list(pledged) === same);
 }
 
-/** Returns the servers of the first configuration, or null until they all agree. */
+/** Returns the servers of the pledge, or null until they all agree. */
 export function agreedFounders(prospect: Prospect): Candidate[] | null {
   const { ownId, pledge, started } = prospect;
   const agreed = agreeing(prospect);
@@ -85,7 +105,7 @@ export function agreedFounders(prospect: Prospect): Candidate[] | null {
 export function whyWaiting(prospect: Prospect): string {
   const { ownId, pledge, candidates, started, silent, outdated } = prospect;
   if (started.length > 0) return `waiting for the leader of the existing cluster (${list(started)}) to add this server`;
-  if (prospect.isDev === true) return "";
+  if (prospect.isDev === true && pledge.length === 0) return "";
   if (!has(candidates, ownId)) return "waiting for other servers to form a cluster, since this one is a read replica";
   if (silent.length > 0)
     return `waiting for an answer from ${list(silent)}, which may belong to a cluster: check that the server port can be reached`;

@@ -16,12 +16,17 @@ const FOUNDING_FILE = "founding";
 interface Founding {
   readonly pledge: readonly Founder[];
   readonly first: Configuration | null;
+  readonly proposal: string;
 }
 
 function parseFounding(bytes: Uint8Array): Founding {
   try {
-    const { pledge, first } = JSON.parse(text(bytes)) as Founding;
-    return { pledge: pledge.map(({ id, name }) => ({ id, name })), first: isConfiguration(first) ? first : null };
+    const { pledge, first, proposal } = JSON.parse(text(bytes)) as Founding;
+    return {
+      pledge: pledge.map(({ id, name }) => ({ id, name })),
+      first: isConfiguration(first) ? first : null,
+      proposal: typeof proposal === "string" ? proposal : "",
+    };
   } catch {
     throw new OperationalError("refused", `raft/${FOUNDING_FILE} in the data directory is damaged: delete it`);
   }
@@ -31,7 +36,7 @@ function parseFounding(bytes: Uint8Array): Founding {
 export class Founders {
   readonly #files: Pick<Blobs, "read" | "write" | "delete">;
   #ids: ReadonlySet<string> = new Set();
-  #founding: Founding = { pledge: [], first: null };
+  #founding: Founding = { pledge: [], first: null, proposal: "" };
 
   constructor(files: Pick<Blobs, "read" | "write" | "delete">) {
     this.#files = files;
@@ -49,6 +54,11 @@ export class Founders {
   /** The configuration that this server bootstrapped with. A late founder needs it even after the log is compacted. */
   get first(): Configuration | null {
     return this.#founding.first;
+  }
+
+  /** The cluster ID that this server proposes with its pledge, and later the one agreed on. "" if there is none. */
+  get proposal(): string {
+    return this.#founding.proposal;
   }
 
   /** The getters show a change only once it is durable. */

@@ -17,13 +17,14 @@ import { ServerSeeker } from "../pool/rejoin-without-server.ts";
 import { BootstrapDirectory } from "./bootstrap-polling.ts";
 import { Founders } from "./founding-servers.ts";
 import { GroupLevel, type LevelHold, type LevelNeed, type LevelObstacle, wantedLevel } from "./group-level.ts";
+import { StrayServers } from "./stray-servers.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 
 const LEVEL_ROUND_MS = 200;
 const LEVEL_ROUNDS_MAX = 20;
 
 /** The dependencies of `GroupForming`. */
-export interface GroupFormingOptions extends Pick<ServerOptions, "log">, AgentBasics {
+export interface GroupFormingOptions extends Pick<ServerOptions, "log" | "failed">, AgentBasics {
   readonly client: PeerClient;
   readonly lan: LanPools;
   readonly server: Server;
@@ -34,6 +35,7 @@ export interface GroupFormingOptions extends Pick<ServerOptions, "log">, AgentBa
 export class GroupForming implements ServerPart {
   readonly cluster: ClusterId;
   readonly directory: BootstrapDirectory;
+  readonly strays: StrayServers;
   readonly witness: WitnessEnlistment;
   readonly #options: GroupFormingOptions;
   readonly #founders: Founders;
@@ -50,19 +52,24 @@ export class GroupForming implements ServerPart {
       changed: options.clusterIdChanged,
       failed: (error) => log("error", "failed to write the cluster's id", { error }),
     }));
+    const strays = (this.strays = new StrayServers({ ...options, cluster }));
+    options.client.cluster = () => cluster.value;
+    options.client.misdirected = (peer) => void (peer.address.includes("://") || strays.check(peer));
     this.#founders = new Founders(platform.raftFiles ?? platform.blobs);
     this.#level = new GroupLevel(server, wantedLevel(config), uuid(platform.random(16)), log.bind(null, "info"));
     this.#level.limit = config.maxFormatVersion;
     this.directory = new BootstrapDirectory({
       ...options,
       cluster,
+      accepts: (other) => strays.accepts(other),
+      newId: () => uuid(platform.random(16)),
       level: this.#level,
       levelsHeard: () => this.#warnOfHolds(),
       founders: this.#founders,
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
       expect: config.readReplica ? 0 : config.bootstrapExpect,
-      isDev: config.dev,
+      isDev: config.dev && !config.readReplica,
       peers: () => this.peers,
     });
     this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });
@@ -90,14 +97,34 @@ export class GroupForming implements ServerPart {
     this.raiseLevelIfAlone().catch(() => {});
   }
 
+  /** The ID belongs to the log. A server that kept it could found another cluster under it. */
+  foundEmpty(): void {
+    if (this.cluster.value !== "") this.cluster.take("");
+  }
+
+  /** True from this server's pledge until it has a log. */
+  get hasPledged(): boolean {
+    return this.#founders.pledge.length > 0;
+  }
+
   started(): void {
+    this.#nameIfAlone();
     this.directory.start();
     // Until the others are up, a DNS name in `retry_join` may resolve to this server only.
     if (!this.#isWithLeader) this.seek();
   }
 
   led(): void {
-    this.cluster.leading(this.#options.server.raft.configuration);
+    const { first, proposal } = this.#founders;
+    this.#nameIfAlone();
+    this.cluster.leading(this.#options.server.raft.configuration, first === null ? "" : proposal);
+  }
+
+  /** A group of one has nobody to agree with, so it has its ID before it answers a call. */
+  #nameIfAlone(): void {
+    const { server, config, platform } = this.#options;
+    const isAlone = server.alone && server.group.servers[0]?.id === config.nodeId;
+    if (isAlone && this.cluster.value === "") this.cluster.take(uuid(platform.random(16)));
   }
 
   stop(): void {

@@ -24,6 +24,12 @@ export interface Hello {
   reached?: readonly string[];
   /** Its cluster id; "" if unknown. */
   cluster: string;
+  /** As `Founders.proposal`. Versions up to 0.6.0 send neither this nor the next two. */
+  proposal?: string;
+  /** It runs with `-dev` and wants no vote, but counts towards `bootstrap_expect`. */
+  isDev?: boolean;
+  /** Its log has an entry from a leader. */
+  hasHadLeader?: boolean;
   /** `SpokenLevels`. Version 0.1.0 does not send it. */
   levels?: unknown;
 }
@@ -43,10 +49,8 @@ export const isReadReplica = ({ server }: Member): boolean => server?.meta["read
 /** Validates a received `Hello`. */
 export function isHello(hello: unknown): hello is Hello {
   if (typeof hello !== "object" || hello === null) return false;
-  const { member, address, state, configuration, knows, cluster, ownExpect, first, reached } = hello as Record<
-    string,
-    unknown
-  >;
+  const { member, address, state, configuration, knows, cluster, ownExpect, first, reached, proposal } =
+    hello as Record<string, unknown>;
   const isKnown = state === "empty" || state === "begun" || state === "working";
   // An empty server sends an empty configuration, which `isConfiguration` rejects.
   const { servers } = (configuration ?? {}) as { servers?: unknown };
@@ -56,6 +60,7 @@ export function isHello(hello: unknown): hello is Hello {
     isMember(member) &&
     typeof address === "string" &&
     typeof cluster === "string" &&
+    (proposal === undefined || typeof proposal === "string") &&
     (isEmpty || isConfiguration(configuration)) &&
     (ownExpect === undefined || Number.isInteger(ownExpect)) &&
     (first === undefined || first === null || isConfiguration(first)) &&

@@ -35,7 +35,9 @@ import { writeFirstAutopilot } from "./initial-autopilot-settings.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { devFounding, looksForGroup } from "./dev-founding.ts";
 import { DevVote } from "./dev-vote.ts";
+import { FormerServers } from "./former-servers.ts";
 import { GroupForming } from "./group-forming.ts";
+import { passOnLastVote } from "./last-voter.ts";
 import { failoverOf } from "./prepared-query-failover.ts";
 import { serverSettings } from "./server-settings.ts";
 import { SnapshotDownloads } from "./snapshot-downloads.ts";
@@ -81,8 +83,7 @@ export class ServerRole implements Role {
   readonly #reconciler: MemberReconciler;
   /** Null without `-dev`, and if a program gives the servers their first configuration. */
   readonly #devVote: DevVote | null = null;
-  /** Servers that left and were pruned, by id. Autopilot must still see that they left, or they keep their votes. */
-  readonly #pruned = new Map<string, MemberView>();
+  readonly #former: FormerServers;
 
   constructor(agent: ServingAgent, { bootstrap, pools }: ServerRoleOptions) {
     const { config, platform, timers, random, logs, metrics: meter, lan, gate, network } = agent;
@@ -92,6 +93,7 @@ export class ServerRole implements Role {
     const shared = { config, platform, timers, client, meter, log, failed: (error: unknown) => agent.failed(error) };
     const slowLink = (address: string): string | null => agent.links.slowness(address);
     this.#agent = agent;
+    this.#former = new FormerServers(lan, () => this.server.group.servers);
     this.wan = new Wan({
       ...shared,
       slowLink,
@@ -114,6 +116,7 @@ export class ServerRole implements Role {
       address: (id) => this.forming.directory.addressOf(id),
       replicationToken: (to) => this.replicationToken(to),
       member: (id) => this.#serverMember(id),
+      guard: (from) => this.forming.strays.guard(from),
       others: () => this.forming.peers,
       whyLeaderless: () => emptiedAdvice(this.forming.directory.emptied),
     }));
@@ -140,13 +143,24 @@ export class ServerRole implements Role {
       holdMs: config.performance.rpcHoldTimeoutMs,
       failed,
     });
-    const parts = [forming, this.#reconciler, this.#leaderNews(), forming.witness, forming.directory, this.downloads];
+    const parts = [
+      forming,
+      forming.strays,
+      this.#reconciler,
+      this.#leaderNews(),
+      forming.witness,
+      forming.directory,
+      this.downloads,
+    ];
     for (const part of parts) server.add(part);
     if (bootstrap !== undefined || !config.dev) return;
     const members = (): MemberView[] => lan.serverMembers;
     const configuration = (): Configuration => server.raft.configuration;
     server.add((this.#devVote = new DevVote({ config, configuration, members, tagsChanged: () => this.#retag() })));
-    if (looksForGroup(config)) server.add(devFounding({ ...shared, server, members: () => lan.pool.members }));
+    if (looksForGroup(config))
+      server.add(
+        devFounding({ ...shared, server, members: () => lan.pool.members, hasPledged: () => forming.hasPledged }),
+      );
   }
 
   /** The leader, to which this server forwards writes. */
@@ -202,6 +216,13 @@ export class ServerRole implements Role {
     await this.#agent.timers.sleep(LAST_ANSWERS_MS);
   }
 
+  leave(): Promise<void> {
+    const log: ServerOptions["log"] = (level, message, fields) => this.#logger[level](message, fields);
+    return passOnLastVote({ server: this.server, members: () => this.#agent.lan.serverMembers, log }).catch(
+      (error: unknown) => log("warn", "failed to hand the cluster over", { error }),
+    );
+  }
+
   close(): void {
     this.server.stop();
   }
@@ -209,7 +230,7 @@ export class ServerRole implements Role {
   /** The leader updates the catalog. */
   memberChanged(event: MemberEventKind, view: MemberView): void {
     if (this.server.writes.isReadOnly) return;
-    this.#notePruned(event, view);
+    this.#former.memberChanged(event, view);
     // A failed member that is reaped is gone for good. Ignore the reaping of a member that had already left, because
     // its name may have been reused by now.
     if (event === "reap" && view.status !== "failed") return;
@@ -324,20 +345,11 @@ export class ServerRole implements Role {
     Promise.all([this.#agent.lan.pool.setTags(tags), this.wan.setTags(tags)]).catch(() => {});
   }
 
-  #notePruned(event: MemberEventKind, view: MemberView): void {
-    const id = view.tags.id ?? "";
-    this.#pruned.delete(id);
-    if (event !== "reap" || view.status !== "left") return;
-    const inGroup = new Set(this.server.group.servers.map((server) => server.id));
-    this.#pruned.set(id, view);
-    for (const each of this.#pruned.keys()) if (!inGroup.has(each)) this.#pruned.delete(each);
-  }
-
   /** The pool member for a server of the Raft group. */
   #serverMember(id: string): ServerMember | null {
     const { lan, config } = this.#agent;
     const isOwn = id === lan.pool.self.tags.id;
-    const view = isOwn ? lan.pool.self : (serverWithId(lan.serverMembers, id) ?? this.#pruned.get(id) ?? null);
+    const view = isOwn ? lan.pool.self : (serverWithId(lan.serverMembers, id) ?? this.#former.withId(id));
     if (view === null) return null;
     const { name, status, server } = catalogMember(view);
     return {

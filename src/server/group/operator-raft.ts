@@ -186,6 +186,13 @@ export class RaftMembers implements ServerGroup, ServerPart {
     await this.change({ kind: "remove", id });
   }
 
+  /** On the leader, gives a server the vote and leaves the group. */
+  async replaceSelf(id: string): Promise<void> {
+    while (this.#changes.size > 0) await Promise.allSettled(this.#changes);
+    if (!isVoter({ servers: this.servers }, id)) await this.change({ kind: "promote", id });
+    await this.change({ kind: "remove", id: this.#host.consensus().raft.id });
+  }
+
   transfer(to: string | null): Promise<void> {
     return this.#host.consensus().transfer(to);
   }

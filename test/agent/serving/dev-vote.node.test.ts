@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { createAgent } from "../../../src/index.ts";
+import { type } from "../../features/setup/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
@@ -11,7 +12,7 @@ const released = await releasedMaker("0.4.0");
  * Starts agents that join the first one. A word is "memory" or "disk" for `-dev`, "real" or "old" for an ordinary
  * server, or "client" or "old-client".
  */
-async function started(t: TestContext, mix: string, bootstrapExpect = 1): Promise<Cluster> {
+async function started(t: TestContext, mix: string, bootstrapExpect = 1, settleMs = 45_000): Promise<Cluster> {
   const words = mix.split(" ");
   const wordOf = (node: Node): string => words[node.cluster.nodes.indexOf(node)]!;
   const cluster: Cluster = new Cluster({
@@ -34,12 +35,14 @@ async function started(t: TestContext, mix: string, bootstrapExpect = 1): Promis
     cluster.nodes.push(new Node(cluster, at, word.endsWith("client") ? "client" : "server"));
   t.after(() => cluster.stop());
   for (const node of cluster.nodes) await node.start(null);
-  await cluster.advance(45_000);
+  await cluster.advance(settleMs);
   return cluster;
 }
 
 const votes = ({ nodes, leader }: Cluster): string =>
   nodes.map(({ id }) => leader!.server.group.servers.find((each) => each.id === id)?.voter).join(" ");
+
+const idOf = (node: Node): string => node.running!.agent.serverRole.forming.cluster.value;
 
 const put = async (node: Node): Promise<number> =>
   (await node.cluster.run(node.fetch("PUT", "/v1/kv/a", node.name))).status;
@@ -71,7 +74,7 @@ for (const [mix, wanted] of [
 for (const mix of ["memory memory memory", "disk disk disk", "disk real real"])
   test(`the servers "${mix}" all vote`, async (t) => assert.equal(votes(await started(t, mix)), "true true true"));
 
-test("servers that expect three do not count a -dev server as a founder", async (t) => {
+test("servers that expect three give a -dev server no vote", async (t) => {
   const cluster = await started(t, "real memory real real", 3);
   assert.equal(votes(cluster), "true false true true");
 });
@@ -126,7 +129,10 @@ test("a -dev server that becomes another cluster before it is missed does not en
   await pool.setTags({ ...pool.self.tags, cluster: "0" });
   await cluster.advance(3000);
   for (const node of [real, client])
-    assert.deepEqual(new Set(node.running!.agent.members(false).map(({ Tags }) => Tags.cluster)), new Set([real.id]));
+    assert.deepEqual(
+      new Set(node.running!.agent.members(false).map(({ Tags }) => Tags.cluster)),
+      new Set([idOf(real)]),
+    );
 });
 
 test("the pool forgets a failed -dev server within two minutes", async (t) => {
@@ -139,10 +145,66 @@ for (const log of ["memory", "disk"])
   test(`a client agent follows its only server, which is -dev in ${log}, through an empty restart`, async (t) => {
     const cluster = await started(t, `${log} client`);
     const [dev, client] = cluster.nodes as [Node, Node];
-    assert.equal(client.running!.agent.lan.pool.self.tags.cluster, log === "disk" ? dev.id : undefined);
+    assert.equal(client.running!.agent.lan.pool.self.tags.cluster, idOf(dev));
     await dev.crash();
     await cluster.until(() => client.running!.agent.lan.servers.length === 0, "the client has missed it");
     await startAfresh(dev);
     await cluster.advance(30_000);
     assert.equal(await put(client), 200);
   });
+
+for (const [mix, wanted] of [
+  ["real real memory", "true true false"],
+  ["real memory disk", "true false false"],
+] as const)
+  test(`the servers "${mix}" are enough for bootstrap_expect, and -dev gets no vote`, async (t) =>
+    assert.equal(votes(await started(t, mix, 3)), wanted));
+
+test("a -dev server that has been counted founds no cluster of its own while it is cut off", async (t) => {
+  const cluster = await started(t, "real real memory", 3, 0);
+  const dev = cluster.nodes[2]!;
+  await cluster.until(() => !cluster.nodes[0]!.server.isVirgin, "the group begins");
+  cluster.cut([dev]);
+  await cluster.advance(60_000);
+  assert.ok(dev.server.isVirgin);
+  cluster.heal();
+  await cluster.advance(30_000);
+  assert.equal(votes(cluster), "true true false");
+});
+
+for (const [mix, afterMs] of [
+  ["real memory disk", 20_000],
+  ["real memory real", 2000],
+] as const)
+  test(`the only voter of "${mix}" hands over to the steadiest server when it leaves`, async (t) => {
+    const cluster = await started(t, mix, 1, afterMs);
+    const [voter, dev] = cluster.nodes as [Node, Node];
+    assert.equal(votes(cluster), "true false false");
+    await cluster.run(voter.running!.leave());
+    await voter.crash();
+    assert.equal(await put(dev), 200);
+    assert.equal(cluster.leader, cluster.nodes[2]);
+  });
+
+test("the only voter keeps its vote if the -dev server has died just before it leaves", async (t) => {
+  const cluster = await started(t, "real memory");
+  const [real, dev] = cluster.nodes as [Node, Node];
+  await dev.crash();
+  await cluster.run(real.running!.leave());
+  await real.crash();
+  await real.restart();
+  assert.equal(await put(real), 200);
+});
+
+test("a server that has handed over to -dev can recover its data when that one is gone", async (t) => {
+  const cluster = await started(t, "real memory");
+  const [real, dev] = cluster.nodes as [Node, Node];
+  await put(real);
+  await cluster.run(real.running!.leave());
+  await real.crash();
+  await dev.crash();
+  await real.restart();
+  const { code, out, err } = await type(real, "operator raft recover");
+  assert.equal(code, 0, out + err);
+  assert.equal((await cluster.run(real.fetch("GET", "/v1/kv/a?raw"))).text, real.name);
+});

@@ -106,3 +106,14 @@ test("a voter that is replaced beside a leader causes no alarm", async (t) => {
   assert.ok(cluster.nodes.every(({ logs }) => logs.every(({ message }) => !message.includes("without data"))));
   await cluster.untilEqual();
 });
+
+test("new servers never say that voters have returned without data", async (t) => {
+  for (let seed = 1; seed <= 10; seed++) {
+    const cluster = await Cluster.startByJoin(3, { seed }, 10 * seed);
+    t.after(() => cluster.stop());
+    await cluster.until(() => {
+      for (const { running } of cluster.nodes) assert.equal(running!.agent.serverRole.forming.directory.emptied, null);
+      return cluster.nodes.every(({ server }) => server.leader !== null);
+    }, "all know the leader");
+  }
+});

@@ -1,0 +1,54 @@
+// Keeps a request within its cluster. A server that returns empty may found another one, at its old address and even
+// under its old node ID. So a forwarded call names its cluster, and a caller that is refused asks who is there now.
+import { decode, encode } from "../codec/value.ts";
+import { OperationalError } from "../types/error.ts";
+import { readable } from "./envelope.ts";
+import { notCaughtUp, wrongServer } from "./errors.ts";
+import type { Peer, PeerClient } from "./peer-calls.ts";
+
+/** A server replies to this path with its `Affiliation`. Versions up to 0.6.0 do not serve it. */
+export const CLUSTER_PATH = "/rpc/1/cluster";
+
+const TIMEOUT_MS = 2000;
+
+/** A server, and the cluster that it belongs to. */
+export interface Affiliation extends Peer {
+  readonly name: string;
+  /** "" if it has none yet. */
+  readonly cluster: string;
+  /** The servers of its Raft configuration. */
+  readonly servers: readonly Peer[];
+  readonly isLeading?: boolean;
+}
+
+/** Validates a received `Affiliation`. */
+export function isAffiliation(value: unknown): value is Affiliation {
+  const { id, address, name, cluster, servers } = (value ?? {}) as Partial<Affiliation>;
+  const isNamed = [id, address, name, cluster].every((text) => typeof text === "string");
+  return isNamed && Array.isArray(servers) && servers.every((each) => typeof each?.id === "string");
+}
+
+/** Asks whichever server is at an address. @param own tells it who asks, if that is a server. */
+export async function askCluster(
+  client: Pick<PeerClient, "call">,
+  address: string,
+  own: Affiliation | null = null,
+): Promise<Affiliation | "silent" | "too-old"> {
+  try {
+    const reply = await client.call({ id: "", address }, CLUSTER_PATH, encode(own), TIMEOUT_MS);
+    const said = readable(() => decode(reply));
+    return isAffiliation(said) ? said : "silent";
+  } catch (error) {
+    return error instanceof OperationalError && error.code === "unsupported" ? "too-old" : "silent";
+  }
+}
+
+/**
+ * A server without an ID refuses too, because it would hold the request, and might found a cluster meanwhile.
+ * @param named undefined in calls from other datacenters, from agents without an ID, and from versions up to 0.6.0
+ * @throws OperationalError `unreachable` unless this server is in the named cluster.
+ */
+export function requireCluster(named: unknown, own: string): void {
+  if (named === undefined || named === own) return;
+  throw own === "" ? notCaughtUp() : wrongServer('the server belongs to another cluster: run "proconsul doctor"');
+}

@@ -1,0 +1,11 @@
+// What the logs and `doctor` advise for a server that has founded a cluster of its own in the place of its old self.
+import { JOIN_AS_NEW } from "./join-as-new.ts";
+
+/** One sentence, without its full stop. */
+export const strayRemedy = (name: string): string =>
+  `If ${name} has lost its data and should rejoin the others, stop it, remove any -bootstrap, -bootstrap-expect=1 and -node-id, ` +
+  `name the others in -retry-join, ${JOIN_AS_NEW}`;
+
+/** The log line of an agent that has found one. */
+export const strayWarning = (name: string): string =>
+  `the server ${name} now belongs to another cluster, so it is not used. ${strayRemedy(name)}`;
