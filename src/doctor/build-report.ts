@@ -30,6 +30,7 @@ import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
 import { routes } from "./route-checks.ts";
 import { speed } from "./speed-check.ts";
+import { strayServers } from "./stray-servers.ts";
 
 /** The output of `doctor -format=json`. */
 export interface Report {
@@ -90,7 +91,7 @@ const FOLDED = "The finding above must be fixed first";
 /** Runs every check. */
 export function judge(facts: Facts): Report {
   const report: Report = { Findings: [], Unchecked: [], Passed: [] };
-  const causes = withAddressCause(facts, firstCauses(facts));
+  const causes = [...strayServers(facts), ...withAddressCause(facts, firstCauses(facts))];
   const isLost = causes.length > 0 && isLeaderless(facts);
   const isCause = (check: string): boolean => causes.some(({ Check }) => Check === check);
   report.Findings.push(...causes);

@@ -111,6 +111,14 @@ export interface Reach {
   Servers: ServerProbe[];
 }
 
+/** A server that answers for another cluster than the one that counts on it. */
+export interface StrayServer {
+  Name: string;
+  Address: string;
+  /** An agent of the cluster that counts on it. */
+  From: string;
+}
+
 /** An address of the agent that its machine does not have. */
 export interface LostAddress {
   Address: string;
@@ -205,6 +213,7 @@ export interface AgentFacts {
   Paces?: AgentPace[];
   /** Absent from older agents, and without gossip. */
   Reach?: Reach;
+  Strays?: StrayServer[];
   LostAddress?: LostAddress;
   /** Only from a server, and absent if there is none. At most 16. */
   LostDatacenters?: LostDatacenter[];

@@ -24,6 +24,7 @@ import { askPaces } from "./ask-paces.ts";
 import { askWorkers } from "./ask-workers.ts";
 import { lostDatacenters } from "./lost-datacenters.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
+import { askClusters } from "./ask-clusters.ts";
 import { reachOf } from "./probe-servers.ts";
 import { settingsOf } from "./server-settings.ts";
 import { followers } from "../lock-out/endpoints.ts";
@@ -125,21 +126,35 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses, BrokenLinks, Workers, Paces, LostEntries] =
-      await Promise.all([
-        stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
-        stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
-        agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
-        clocksOf(agent, asker),
-        settingsOf(agent, asker),
-        host?.usage?.(config.dataDir),
-        reachOf(agent),
-        addressFacts(agent),
-        askBrokenLinks(agent, asker),
-        askWorkers(agent),
-        askPaces(agent, asker),
-        askLostEntries(agent),
-      ]);
+    const [
+      own,
+      dns,
+      Unsynced,
+      Clocks,
+      Servers,
+      usage,
+      Reach,
+      Strays,
+      addresses,
+      BrokenLinks,
+      Workers,
+      Paces,
+      LostEntries,
+    ] = await Promise.all([
+      stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
+      stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
+      agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
+      clocksOf(agent, asker),
+      settingsOf(agent, asker),
+      host?.usage?.(config.dataDir),
+      reachOf(agent),
+      askClusters(agent),
+      addressFacts(agent),
+      askBrokenLinks(agent, asker),
+      askWorkers(agent),
+      askPaces(agent, asker),
+      askLostEntries(agent),
+    ]);
     const SetUpFor = await firstDatacenter(agent);
     const CrowdedFolders = await crowdedFolders(agent, asker);
     const { caFile } = config.tls.internalRpc;
@@ -177,6 +192,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Servers,
       Paces,
       ...(Reach && { Reach }),
+      ...(Strays.length > 0 && { Strays }),
       ...addresses,
       ...(LostDatacenters.length > 0 && { LostDatacenters }),
       ...(BrokenLinks && { BrokenLinks }),

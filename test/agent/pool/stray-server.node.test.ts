@@ -1,0 +1,212 @@
+// A server returns empty and founds a cluster of its own. test/sim/small-clusters has every mix of servers.
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { encode } from "../../../src/codec/value.ts";
+import { MemoryLogStore } from "../../../src/host/memory-store.ts";
+import { createAgent } from "../../../src/index.ts";
+import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
+import { examine, found } from "../../features/setup/doctor-support.ts";
+import { Cluster, Node } from "../../server/cluster.ts";
+import { releasedMaker } from "../../system/upgrades/released.ts";
+
+const released = await releasedMaker("0.4.0");
+
+const send = async (node: Node, method: string, path = "kv/a"): Promise<number> =>
+  (await node.cluster.run(node.fetch(method, `/v1/${path}`, method === "PUT" ? "x" : undefined))).status;
+const idOf = (node: Node): string => node.running!.agent.network.client.cluster();
+const logged = (node: Node, pattern: RegExp): number => node.logs.filter(({ message }) => pattern.test(message)).length;
+
+/** The first server has `bootstrap_expect`, and the others and a client agent join it. The key "a" exists. */
+async function tutorial(t: TestContext, { servers = 3, expect = 1, makeServer = createAgent } = {}) {
+  const joins = new Map<Node, Node[]>();
+  const cluster: Cluster = new Cluster({
+    makerOf:
+      (node) =>
+      ({ bootstrap: _given, ...options }) =>
+        (node.kind === "server" ? makeServer : createAgent)(options),
+    configOf: (node) => {
+      const addresses = (joins.get(node) ?? []).map(({ serfAddress }) => serfAddress);
+      return {
+        dev: false,
+        dataDir: "data",
+        bootstrapExpect: node.kind === "server" && addresses.length === 0 ? expect : 0,
+        retryJoin: { addresses, intervalMs: 30_000, attemptsMax: 0 },
+      };
+    },
+  });
+  t.after(() => cluster.stop());
+  for (let at = 0; at <= servers; at++) cluster.nodes.push(new Node(cluster, at, at < servers ? "server" : "client"));
+  const [s1, s2, s3] = cluster.nodes as [Node, Node, Node];
+  const client = cluster.nodes.at(-1)!;
+  for (const node of cluster.nodes.slice(1)) joins.set(node, [s1]);
+  for (const node of cluster.nodes) await node.start(null);
+  await cluster.advance(servers > expect ? 20_000 : 4000);
+  assert.equal(await send(client, "PUT"), 200);
+  await cluster.advance(1000);
+  return { cluster, joins, s1, s2, s3, client };
+}
+
+async function returnEmpty(nodes: Node[], keepsId = false): Promise<void> {
+  for (const node of nodes) await node.crash();
+  for (const node of nodes) {
+    node.wipe();
+    if (!keepsId) node.renew();
+    await node.restart();
+  }
+}
+
+async function leave(node: Node): Promise<void> {
+  await node.cluster.run(node.running!.leave());
+  await node.crash();
+}
+
+test("every log and every doctor names the stray server, and the remedy brings it back", async (t) => {
+  const { cluster, joins, s1, s2, s3, client } = await tutorial(t);
+  await returnEmpty([s1]);
+  await cluster.advance(15_000);
+  for (const node of [s2.server.leading ? s2 : s3, client])
+    assert.equal(logged(node, /s1 now belongs to another cluster.*join-as-new/), 1, node.name);
+  assert.equal(logged(s1, /another cluster counts on this server.*If s1 has lost/), 1);
+  assert.equal(logged(s1, /If s[23] has lost/), 0);
+  const passing = await cluster.run(client.fetch("GET", "/v1/health/service/consul?passing"));
+  assert.deepEqual(passing.text.match(/(?<="Node": ?")s\d/g)?.includes("s1"), false);
+  await leave(client);
+  await client.restart();
+  assert.equal(await send(client, "GET"), 200);
+  for (const node of cluster.nodes) assert.match((await found(node, "stray-server")).Problem, /^The server s1 /);
+
+  joins.set(s1, [s2]);
+  await returnEmpty([s1]);
+  await cluster.advance(25_000);
+  assert.equal(cluster.leader!.server.group.health.failureTolerance, 1);
+  for (const node of cluster.nodes) assert.doesNotMatch(JSON.stringify(await examine(node)), /stray-server/);
+});
+
+test("a client agent also names a stray server that returns long after it has failed", async (t) => {
+  const { cluster, s1, client } = await tutorial(t);
+  await s1.crash();
+  await cluster.advance(30_000);
+  await returnEmpty([s1]);
+  await cluster.until(() => logged(client, /s1 now belongs to another cluster/) > 0, "it is named", 60_000);
+});
+
+for (const lost of ["disk", "log"])
+  test(`a server that has lost its ${lost} and kept its node ID takes no entry, and stops`, async (t) => {
+    const { cluster, s1, s2, s3, client } = await tutorial(t);
+    const before = idOf(s1);
+    s1.mayStop = true;
+    await s1.crash();
+    if (lost === "disk") s1.wipe();
+    else s1.log = new MemoryLogStore();
+    await s1.restart();
+    assert.notEqual(idOf(s1), before);
+    const { server } = s1;
+    assert.deepEqual(await Promise.all([s2, s3, client].map((node) => send(node, "GET"))), [200, 200, 200]);
+    await cluster.until(() => s1.stoppedWith === 1, "it stops");
+    assert.match(String(s1.logs.findLast(({ level }) => level === "error")?.fields?.["error"]), /join-as-new/);
+    assert.equal(server.state.kvGet("a").value, null);
+    assert.equal(logged(cluster.leader!, /s1 now belongs to another cluster/), 1);
+    assert.deepEqual([s2, s3, client].map(idOf), [before, before, before]);
+  });
+
+test("a server refuses a call that names another cluster, and serves one that names none", async (t) => {
+  const { cluster, s1, client } = await tutorial(t, { servers: 1 });
+  const call = (named: object) => {
+    const body = encode({ name: "hang-up", args: [], ...named });
+    return cluster.run(
+      client.running!.agent.network.client.call({ id: s1.id, address: s1.address }, FORWARD_PATH, body, 1000),
+    );
+  };
+  await call({});
+  await call({ cluster: idOf(s1) });
+  await assert.rejects(call({ cluster: "other" }), { code: "unreachable", message: /another cluster/ });
+});
+
+for (const [title, options, keepsId] of [
+  ["one server", { servers: 1 }, false],
+  ["one server with a fixed node ID", { servers: 1 }, true],
+  ["three servers", { expect: 3 }, false],
+  ["three servers with fixed node IDs", { expect: 3 }, true],
+  ["three servers of 0.4.0", { makeServer: released }, false],
+] as const)
+  test(`a running client agent follows a rebuild of ${title}, which gives a new cluster ID`, async (t) => {
+    const { cluster, client } = await tutorial(t, options);
+    const before = idOf(client);
+    await returnEmpty(cluster.servers, keepsId);
+    assert.equal(await send(client, "GET"), 404);
+    await cluster.until(() => ![before, ""].includes(idOf(client)), "it has the new ID");
+    assert.equal(logged(client, /cluster is gone/), 1);
+  });
+
+test("a client agent waits two minutes for silent servers, also after a restart", async (t) => {
+  const { cluster, s1, s2, s3, client } = await tutorial(t);
+  await leave(client);
+  for (const node of [s2, s3]) await node.crash();
+  await returnEmpty([s1]);
+  await client.restart();
+  await cluster.advance(110_000);
+  assert.equal(await send(client, "GET"), 500);
+  await cluster.advance(5000);
+  assert.equal(await send(client, "GET"), 404);
+  assert.equal(logged(client, /cluster is gone/), 1);
+});
+
+test("after a long partition, a client agent returns to its data although it reaches the stray server first", async (t) => {
+  const { cluster, s1, client } = await tutorial(t);
+  cluster.cut([client]);
+  await returnEmpty([s1]);
+  await cluster.until(() => logged(client, /cluster is gone/) > 0, "the wait is over", 200_000);
+  cluster.heal();
+  assert.equal(await send(client, "PUT", `agent/join/${s1.serfAddress}`), 200);
+  assert.notEqual(await send(client, "GET"), 404);
+  await cluster.advance(15_000);
+  assert.equal(await send(client, "GET"), 200);
+});
+
+test("a client agent that has left moves to the cluster of its new retry_join", async (t) => {
+  const { cluster, joins, client } = await tutorial(t, { servers: 1 });
+  const other = await cluster.join();
+  await leave(client);
+  joins.set(client, [other]);
+  await client.restart();
+  assert.equal(await send(client, "GET"), 404);
+  assert.equal(idOf(client), idOf(other));
+});
+
+test("a client agent without its file cluster-id moves to wherever retry_join leads", async (t) => {
+  const { s1, client } = await tutorial(t);
+  await leave(client);
+  await returnEmpty([s1]);
+  await client.blobs.delete("cluster-id");
+  await client.restart();
+  assert.equal(await send(client, "GET"), 404);
+});
+
+test("a client agent that has left, and has no retry_join, stays out", async (t) => {
+  const { cluster, s1 } = await tutorial(t, { servers: 1 });
+  const client = await cluster.join("client");
+  await send(client, "PUT", `agent/join/${s1.serfAddress}`);
+  await leave(client);
+  await client.restart();
+  await cluster.advance(20_000);
+  assert.equal(client.running!.agent.members(false).length, 1);
+});
+
+test("a client agent starts with a damaged list of servers", async (t) => {
+  const { client } = await tutorial(t, { servers: 1 });
+  for (const text of ["", "null", "{", '{"cluster":"a","servers":[null]}']) {
+    await client.crash();
+    await client.blobs.write("cluster-servers", new TextEncoder().encode(text));
+    await client.restart();
+    assert.equal(await send(client, "GET"), 200);
+  }
+});
+
+for (const id of ["0", "g"])
+  test(`servers of one group settle on one ID if one of them has chosen "${id}"`, async (t) => {
+    const { cluster, s2 } = await tutorial(t, { expect: 3 });
+    s2.running!.agent.serverRole.forming.cluster.take(id);
+    await cluster.advance(60_000);
+    for (const node of cluster.nodes) assert.equal(await send(node, "PUT"), 200);
+    assert.equal(new Set(cluster.nodes.map(idOf)).size, 1);
+  });
