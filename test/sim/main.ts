@@ -31,6 +31,7 @@ const USAGE = `npm run sim -- [options]
   --alerts            services fail, and the servers send alerts to faulty receivers
   --apps              copies of an application register, lead and count, with the real client
   --forming           servers with mixed values of bootstrap_expect form the cluster under faults
+  --small-clusters    each fault of each member of each small cluster; takes --only REGEX, --seed and --trace
   --expiring          clients use expiring keys, counters and one-time codes
   --slow-links        large values, lists and snapshots cross thin and far links
   --wide              long lists are read during writes, in tiny turns and pages

@@ -14,6 +14,7 @@ process.on("uncaughtException", (error: NodeJS.ErrnoException) => {
 const words = process.argv.slice(2);
 const at = words.findIndex((word) => word === "--bug" || word.startsWith("--bug="));
 if (words.includes("--bugs")) await import("./bugs/main.ts");
+else if (words.includes("--small-clusters")) await import("./small-clusters/main.ts");
 else if (at < 0) await import("./main.ts");
 else {
   const word = words[at] as string;

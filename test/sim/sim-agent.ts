@@ -158,8 +158,11 @@ export class SimAgent implements SeamNode {
     return address === this.address || (address === this.wanAddress && this.#options.isFederated);
   }
 
-  /** Starts the process. @param group a new group's first configuration, or null to resume or join. */
-  start(group: Configuration | null): void {
+  /**
+   * Starts the process.
+   * @param group a new group's first configuration, null to resume or join, or undefined to follow the settings.
+   */
+  start(group: Configuration | null | undefined): void {
     if (this.started) return;
     const { disk, config, open, stopped } = this.#options;
     const life = ++this.life;
@@ -174,7 +177,7 @@ export class SimAgent implements SeamNode {
       agentMaker(this.isReleased)({
         config: given,
         platform: Object.assign(platform, secure),
-        bootstrap: group ?? { servers: [] },
+        ...(group !== undefined && { bootstrap: group ?? { servers: [] } }),
         stopped: (exitCode) => this.run(life, () => this.#ended(`it stopped by itself with exit code ${exitCode}`)),
       });
     (open === undefined ? make({ config: config() }) : open(config(), stores.blobs).then(make)).then(

@@ -1,0 +1,25 @@
+// A few cases of `npm run sim -- --small-clusters`, each of which fails on 0.6.0. sweep.slow.ts runs them all.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CASES } from "./cases.ts";
+import { runCase } from "./run-case.ts";
+
+for (const title of [
+  "durable durable durable, expect-1: s1 returns empty at once",
+  "durable durable durable, expect-1: s1 returns empty later",
+  "durable durable durable, bootstrap: s1 returns empty with its node ID",
+  "durable durable durable, expect-1: s1 returns as a client agent",
+  "dev durable, expect-1: s1 stops",
+  "dev durable, expect-1: s2 leaves",
+  "dev durable, expect-1: s2 returns empty with its node ID",
+  "durable durable dev, expect-all: s3 stops",
+  "durable dev dev-disk, expect-first: s1 leaves",
+])
+  test(`small clusters: ${title}`, async () =>
+    assert.equal(
+      await runCase(
+        CASES.find((each) => each.title === title)!,
+        1,
+      ),
+      null,
+    ));
