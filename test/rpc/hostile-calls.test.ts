@@ -183,8 +183,14 @@ test("malformed RPC: a server keeps a limited number of partial snapshots from u
       abort: () => end(() => writer.abort()),
     };
   };
-  for (let i = 0; i < 200; i += 1)
-    await agent.running.peer(SNAPSHOT, call(SNAPSHOT, encode(part), `sender-${i}`), "203.0.113.9");
+  const send = async (): Promise<void> => {
+    for (let i = 0; i < 200; i += 1)
+      await agent.running.peer(SNAPSHOT, call(SNAPSHOT, encode(part), `sender-${i}`), "203.0.113.9");
+  };
+  await send();
+  assert.equal(most, 0, "a server that has a cluster takes none");
+  agent.running.agent.serverRole.forming.cluster.take("");
+  await send();
   assert.ok(most > 0 && most <= 16, `${most} at a time`);
   await agent.stop();
 });

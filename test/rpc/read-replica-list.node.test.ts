@@ -40,7 +40,8 @@ class Watched extends ReplicaCluster {
 
   async client(): Promise<Node> {
     const client = await this.join("client");
-    await this.until(() => client.running!.agent.lan.servers.length === this.servers.length, "it knows all servers");
+    const { role } = client.running!.agent;
+    await this.until(() => role.rememberedServers!.length === this.servers.length, "it knows all its servers", 2000);
     return client;
   }
 }

@@ -80,7 +80,12 @@ test("a server abandons calls lost in a partition when it reconnects to the same
     federation: { elsewhere: null },
   } as unknown as LocalServer;
   // Its answer never comes.
-  const client = { call: () => new Promise(() => {}), requestIds: new RequestIds((length) => new Uint8Array(length)) };
+  const client = {
+    cluster: () => "",
+    call: () => new Promise(() => {}),
+    cluster: () => "",
+    requestIds: new RequestIds((length) => new Uint8Array(length)),
+  };
   const route = new Route({
     server,
     upstream,

@@ -127,6 +127,11 @@ export class BootstrapDirectory {
     this.memberChanged();
   }
 
+  /** Client agents use a new server only once it has the cluster's ID, so it asks as soon as it has been added. */
+  groupChanged(): void {
+    if (this.#options.cluster.value === "" && this.#options.peers().length > 0) this.memberChanged();
+  }
+
   /** Called when a server changes in the pool. Schedules a poll. */
   memberChanged(): void {
     if (this.#stopped || this.#isAsking) return;
