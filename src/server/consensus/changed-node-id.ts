@@ -23,7 +23,12 @@ export function formerSelf(log: Log, id: string, address: string): Server | null
 export function changedNodeIdAdvice(log: Log, id: string): string {
   if (!isStranger(log, id)) return "";
   const servers = log.configuration.servers.map((server) => `${server.id} (${server.address})`).join(", ");
+  const leftAdvice =
+    'if this server ran "leave", start the voter that it left behind. If that one has lost its data, the last copy is ' +
+    'here: run "proconsul operator raft recover". If it did not leave, then ';
+  const hasOneVoter = log.configuration.servers.filter(({ voter }) => voter).length === 1;
   return (
+    (hasOneVoter ? leftAdvice : "") +
     `this server's node id is ${id}, but its data belongs to a group of ${servers}: the id was lost or changed. Stop it, ` +
     'write its former id into the file node-id of its data directory (or set "node_id"), and start it again. To have it join as a ' +
     `new server, ${JOIN_AS_NEW}`

@@ -204,6 +204,7 @@ test("a server that has handed over to -dev can recover its data when that one i
   await real.crash();
   await dev.crash();
   await real.restart();
+  assert.match((await cluster.run(real.fetch("GET", "/v1/kv/a"))).text, /the last copy is here: .*raft recover/);
   const { code, out, err } = await type(real, "operator raft recover");
   assert.equal(code, 0, out + err);
   assert.equal((await cluster.run(real.fetch("GET", "/v1/kv/a?raw"))).text, real.name);
