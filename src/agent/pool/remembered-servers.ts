@@ -6,6 +6,7 @@ import { text, utf8 } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { CLUSTER_TAG } from "./cluster-id.ts";
+import { withPort } from "./member-address.ts";
 import { DEV_TAG, serverTags } from "./member-tags.ts";
 
 const BLOB = "cluster-servers";
@@ -33,8 +34,9 @@ export interface RememberedServer extends StoredServer {
 
 interface Stored {
   readonly cluster: string;
-  /** The settings under which the agent found them. */
-  readonly joins: string;
+  readonly datacenter: string;
+  /** The `retry_join` with which the agent found them. */
+  readonly joins: readonly string[];
   readonly servers: readonly StoredServer[];
 }
 
@@ -45,7 +47,9 @@ const isStoredServer = ({ name, address, gossipAddress }: StoredServer): boolean
 function parse(written: string): Stored | null {
   try {
     const stored = JSON.parse(written) as Stored;
-    return typeof stored.cluster === "string" && stored.servers.every(isStoredServer) ? stored : null;
+    return typeof stored.cluster === "string" && Array.isArray(stored.joins) && stored.servers.every(isStoredServer)
+      ? stored
+      : null;
   } catch {
     return null;
   }
@@ -73,7 +77,7 @@ export class RememberedServers {
     this.cluster = cluster;
     this.#written = text((await platform.blobs.read(BLOB)) ?? new Uint8Array(0));
     const stored = parse(this.#written);
-    if (stored?.joins !== this.#joins || (cluster !== "" && cluster !== stored.cluster)) return;
+    if (stored === null || this.#isPointedElsewhere(stored) || (cluster !== "" && cluster !== stored.cluster)) return;
     const heardMs = cluster === "" ? -Infinity : timers.now;
     this.cluster = stored.cluster;
     this.all = stored.servers.slice(0, SERVERS_MAX).map((server) => ({ ...server, heardMs, isGone: false }));
@@ -114,18 +118,31 @@ export class RememberedServers {
     return this.#writing;
   }
 
-  get #joins(): string {
-    const { datacenter, retryJoin } = this.#agent.config;
-    return [datacenter, ...retryJoin.addresses.map(hideJoinSecrets).sort()].join();
+  get #joins(): string[] {
+    return this.#agent.config.retryJoin.addresses.map(hideJoinSecrets);
+  }
+
+  /** An edit of `retry_join` is a move only if none of its addresses is one that the agent has had. */
+  #isPointedElsewhere({ datacenter, joins, servers }: Stored): boolean {
+    const { config } = this.#agent;
+    const full = (address: string): string => withPort(address, config.ports.serfLan);
+    const had = new Set([...joins.map(String).map(full), ...servers.map(({ gossipAddress }) => gossipAddress)]);
+    const isNew = (address: string): boolean => !had.has(full(address));
+    return datacenter !== config.datacenter || (this.#joins.length > 0 && this.#joins.every(isNew));
   }
 
   #save(): void {
-    const { platform, log } = this.#agent;
+    const { config, platform, log } = this.#agent;
     this.#writing = this.#writing.then(async () => {
       const servers = this.all
         .map(({ name, address, gossipAddress, isInMemory }) => ({ name, address, gossipAddress, isInMemory }))
         .sort((a, b) => (a.name < b.name ? -1 : 1));
-      const written = JSON.stringify({ cluster: this.cluster, joins: this.#joins, servers } satisfies Stored);
+      const written = JSON.stringify({
+        cluster: this.cluster,
+        datacenter: config.datacenter,
+        joins: this.#joins,
+        servers,
+      } satisfies Stored);
       try {
         if (written !== this.#written) await platform.blobs.write(BLOB, utf8(written));
         this.#written = written;
