@@ -159,6 +159,13 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
         `${Node} knows a leader, but has not caught up with it.`,
         "That takes a while after a start. If it lasts, read its log and the leader's.",
       );
+    const strays = Servers.filter(
+      ({ Voter, Ports }) => Voter && agent.Strays?.some(({ Address }) => Address === Ports[0]?.Address),
+    );
+    if (Server && strays.length > 0 && 2 * strays.length >= Voters) {
+      const Problem = `${Node} reaches no leader, because its quorum needs a stray server.`;
+      return { ...critical("quorum", Problem, "Give that server its old disk back."), Otherwise: recovery(agent) };
+    }
     const Remedy = Server
       ? "Run doctor again, because an election takes a moment. A new group waits for bootstrap_expect servers. Otherwise run doctor on the others, and read this agent's log."
       : `Run doctor on ${names(Servers)}.`;

@@ -21,11 +21,19 @@ export interface Affiliation extends Peer {
   readonly isLeading?: boolean;
 }
 
+/** True if the first server's Raft configuration has the second one's node ID or address. */
+export const countsOn = ({ servers }: Affiliation, { id, address }: Peer): boolean =>
+  servers.some((each) => each.id === id || each.address === address);
+
 /** Validates a received `Affiliation`. */
 export function isAffiliation(value: unknown): value is Affiliation {
   const { id, address, name, cluster, servers } = (value ?? {}) as Partial<Affiliation>;
   const isNamed = [id, address, name, cluster].every((text) => typeof text === "string");
-  return isNamed && Array.isArray(servers) && servers.every((each) => typeof each?.id === "string");
+  return (
+    isNamed &&
+    Array.isArray(servers) &&
+    servers.every((each) => typeof each?.id === "string" && typeof each.address === "string")
+  );
 }
 
 /** Asks whichever server is at an address. @param own tells it who asks, if that is a server. */

@@ -3,7 +3,7 @@
 import { decode, encode } from "../../codec/value.ts";
 import { wrongServer } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
-import { type Affiliation, askCluster, CLUSTER_PATH, isAffiliation } from "../../rpc/which-cluster.ts";
+import { type Affiliation, askCluster, CLUSTER_PATH, countsOn, isAffiliation } from "../../rpc/which-cluster.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { Server } from "../../server/server.ts";
@@ -32,8 +32,6 @@ export interface StrayServersOptions extends Pick<ServerOptions, "log" | "failed
 }
 
 const lists = (servers: readonly Peer[], id: string): boolean => servers.some((each) => each.id === id);
-const countsOn = ({ servers }: Affiliation, { id, address }: Peer): boolean =>
-  servers.some((each) => each.id === id || each.address === address);
 
 /** One server's view of that. */
 export class StrayServers implements ServerPart {
@@ -53,14 +51,14 @@ export class StrayServers implements ServerPart {
       const asker = decode(body);
       // Client agents may call this too, so a question leads to a warning at most.
       if (isAffiliation(asker) && this.isForeign(asker)) this.#report(asker);
-      return encode(this.#own);
+      return encode(this.own);
     });
   }
 
   /** Takes note of what a server says of itself. Returns false if it belongs to another cluster. */
   accepts(other: Affiliation): boolean {
     const { cluster, lan } = this.#options;
-    const own = this.#own;
+    const own = this.own;
     if (!this.isForeign(other)) {
       if (lists(own.servers, other.id) && lists(other.servers, own.id)) cluster.heard(other.cluster);
       return true;
@@ -73,14 +71,9 @@ export class StrayServers implements ServerPart {
 
   /** Two leaders of a new group may each have chosen an ID. Servers that list each other settle that, and stay one. */
   isForeign({ id, cluster, servers }: Affiliation): boolean {
-    const own = this.#own;
+    const own = this.own;
     if (cluster === "" || own.cluster === "" || cluster === own.cluster) return false;
     return !(lists(own.servers, id) && lists(servers, own.id));
-  }
-
-  /** True if this server is the stray one, in the other's eyes. */
-  isClaimedBy(other: Affiliation): boolean {
-    return this.isForeign(other) && countsOn(other, this.#own) && !countsOn(this.#own, other);
   }
 
   /** Finds out who is at a server's address now. */
@@ -90,7 +83,7 @@ export class StrayServers implements ServerPart {
     if (timers.now < asked.nextMs) return;
     asked.nextMs = Infinity;
     this.#asked.set(address, asked);
-    const said = await askCluster(client, address, this.#own);
+    const said = await askCluster(client, address, this.own);
     asked.nextMs = timers.now + ASK_MS;
     if (said !== "silent") asked.fellowId = said === "too-old" ? id : this.accepts(said) ? said.id : null;
   }
@@ -108,7 +101,8 @@ export class StrayServers implements ServerPart {
       throw wrongServer("the caller is not known to be in this server's cluster");
   }
 
-  get #own(): Affiliation {
+  /** What this server says of itself. */
+  get own(): Affiliation {
     const { config, cluster, server } = this.#options;
     const servers = server.isVirgin ? [] : server.group.servers.map(({ id, address }) => ({ id, address }));
     return {
@@ -133,8 +127,8 @@ export class StrayServers implements ServerPart {
 
   /** Only the side that counts on the other knows which of them is the stray one. */
   #report(other: Affiliation): void {
-    if (countsOn(this.#own, other)) return this.#warn(strayWarning(other.name), other);
-    if (!countsOn(other, this.#own)) return;
+    if (countsOn(this.own, other)) return this.#warn(strayWarning(other.name), other);
+    if (!countsOn(other, this.own)) return;
     this.claimant = other;
     const remedy = strayRemedy(this.#options.config.nodeName);
     this.#warn(`another cluster counts on this server, which no longer has its data. ${remedy}`, other);

@@ -173,6 +173,32 @@ test("a client agent that has left moves to the cluster of its new retry_join", 
   assert.equal(idOf(client), idOf(other));
 });
 
+test("a client agent that has gone over to the stray server does not blame those with the data", async (t) => {
+  const { cluster, s1, s2, s3, client } = await tutorial(t);
+  for (const node of [s2, s3]) await node.crash();
+  await returnEmpty([s1]);
+  await cluster.until(() => idOf(client) === idOf(s1), "it has changed its cluster", 200_000);
+  for (const node of [s2, s3]) await node.restart();
+  const findings = (await examine(client)).Findings.filter(({ Check }) => Check === "stray-server");
+  assert.deepEqual(
+    findings.map(({ Problem }) => Problem.split(" ")[2]),
+    ["s1"],
+  );
+});
+
+test("a shorter retry_join is no move", async (t) => {
+  const { cluster, joins, s1, client } = await tutorial(t);
+  await leave(client);
+  joins.set(client, cluster.servers);
+  await client.restart();
+  assert.equal(await send(client, "GET"), 200);
+  await leave(client);
+  await returnEmpty([s1]);
+  joins.set(client, [s1]);
+  await client.restart();
+  assert.equal(await send(client, "GET"), 200);
+});
+
 test("a client agent without its file cluster-id moves to wherever retry_join leads", async (t) => {
   const { s1, client } = await tutorial(t);
   await leave(client);
@@ -194,7 +220,7 @@ test("a client agent that has left, and has no retry_join, stays out", async (t)
 
 test("a client agent starts with a damaged list of servers", async (t) => {
   const { client } = await tutorial(t, { servers: 1 });
-  for (const text of ["", "null", "{", '{"cluster":"a","servers":[null]}']) {
+  for (const text of ["", "null", "{", '{"cluster":"a","joins":[],"servers":[null]}']) {
     await client.crash();
     await client.blobs.write("cluster-servers", new TextEncoder().encode(text));
     await client.restart();

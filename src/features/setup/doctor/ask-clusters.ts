@@ -3,11 +3,11 @@ import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { serverTags } from "../../../agent/pool/member-tags.ts";
 import type { StrayServer } from "../../../doctor/facts.ts";
-import { askCluster } from "../../../rpc/which-cluster.ts";
+import { type Affiliation, askCluster, countsOn } from "../../../rpc/which-cluster.ts";
 
 const SERVERS_MAX = 32;
 
-/** Those that do not. It lists this server itself if another cluster counts on it. */
+/** Those that do not. If another cluster counts on a server of this one, that server is the stray one. */
 export async function askClusters(agent: Agent): Promise<StrayServer[]> {
   const { config, lan, role, network } = agent;
   const cluster = network.client.cluster();
@@ -18,13 +18,27 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
     ...lan.serverMembers.map((member) => (member.status === "left" ? null : serverTags(member))),
     strays?.claimant,
   ];
-  const addresses = new Set([...(role.rememberedServers ?? []), ...known.flatMap((each) => each?.address ?? [])]);
-  if (config.server) addresses.delete(serverAddress(config));
-  const asking = [...addresses].slice(0, SERVERS_MAX).map((address) => askCluster(network.client, address));
-  const foreign = (await Promise.all(asking))
-    .filter((said) => typeof said === "object")
-    .filter((said) => strays?.isForeign(said) ?? (said.cluster !== "" && said.cluster !== cluster));
-  const claimant = foreign.find((said) => strays?.isClaimedBy(said));
-  if (claimant !== undefined) return [{ Name: config.nodeName, Address: serverAddress(config), From: claimant.name }];
-  return foreign.map(({ name, address }) => ({ Name: name, Address: address, From: config.nodeName }));
+  const asked = new Set(config.server ? [serverAddress(config)] : []);
+  const ask = async (addresses: readonly string[]): Promise<Affiliation[]> => {
+    const fresh = [...new Set(addresses)].filter((each) => !asked.has(each) && !each.includes("://"));
+    for (const address of fresh) asked.add(address);
+    const replies = await Promise.all(fresh.slice(0, SERVERS_MAX).map((each) => askCluster(network.client, each)));
+    return replies.filter((said) => typeof said === "object");
+  };
+  const remembered = role.rememberedServers ?? [];
+  const all = await ask([...remembered, ...known.flatMap((each) => each?.address ?? [])]);
+  const own = strays === null ? all.filter((said) => said.cluster === cluster) : [strays.own];
+  // A client agent that has restarted may not know all servers of the group.
+  all.push(...(await ask(own.flatMap(({ servers }) => servers.map(({ address }) => address)))));
+  const isForeign = (said: Affiliation): boolean => strays?.isForeign(said) ?? ![cluster, ""].includes(said.cluster);
+  const found = new Map<string, StrayServer>();
+  for (const other of all.filter(isForeign)) {
+    const claimed = own.find((each) => countsOn(other, each) && !countsOn(each, other));
+    const isOurs = remembered.includes(other.address) || own.some((each) => countsOn(each, other));
+    // The remedy sets a server's data aside, so one that merely belongs to another cluster is not named.
+    if (claimed === undefined && !isOurs) continue;
+    const { name: Name, address: Address } = claimed ?? other;
+    found.set(Address, { Name, Address, From: claimed === undefined ? config.nodeName : other.name });
+  }
+  return [...found.values()];
 }
