@@ -43,7 +43,7 @@ test("RPC: a read times out if no server answers", async () => {
       () => 0,
       () => {},
     ),
-    client: { call } as unknown as PeerClient,
+    client: { cluster: () => "", call } as unknown as PeerClient,
     timers,
     now: () => time.now(),
     holdMs: 7000,
