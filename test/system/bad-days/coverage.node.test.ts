@@ -7,14 +7,17 @@ import { DAYS } from "./days.ts";
 /** Only a Worker says this. test/runtimes/cloudflare/memory.slow.ts fills one up, and mends it. */
 const OF_A_WORKER = ["The datacenter's memory is full"];
 
-/** The sections of recovery.md that the tests of their own feature go through. */
+/** The rows and sections that the tests of their own feature go through. */
 const TESTED_ELSEWHERE = new Map([
+  ["while this server was running", "runtimes/node/storage/moved-data.node.test.ts"],
   ["Point-in-time restore", "features/backup/exact.slow.ts"],
   ["Missing or damaged objects", "features/backup/exact.slow.ts"],
   ["Restoring into a Worker", "runtimes/cloudflare/restore.slow.ts"],
   ["ACL tokens after a restore", "features/setup/restores.node.test.ts"],
   ["Move an unsecured datacenter into a secure one", "features/setup/restores.node.test.ts"],
   ["Rebuild without `init`", "features/backup/processes.slow.ts"],
+  ["A stalled disk", "runtimes/node/storage/stalled-disk.node.test.ts"],
+  ["A moved or replaced data directory", "runtimes/node/storage/moved-data.node.test.ts"],
 ]);
 
 const page = (name: string): string =>
