@@ -83,7 +83,6 @@ test("a server abandons calls lost in a partition when it reconnects to the same
   const client = {
     cluster: () => "",
     call: () => new Promise(() => {}),
-    cluster: () => "",
     requestIds: new RequestIds((length) => new Uint8Array(length)),
   };
   const route = new Route({
