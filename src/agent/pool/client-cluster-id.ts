@@ -6,6 +6,7 @@ import type { Timer } from "../../host/timers.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { askCluster } from "../../rpc/which-cluster.ts";
 import { strayWarning } from "../../types/stray-server.ts";
+import { backoffMs } from "../../util/backoff.ts";
 import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { Logger } from "../telemetry/logger.ts";
@@ -142,7 +143,8 @@ export class ClientCluster {
     const isAbsent = ({ heardMs, isGone }: RememberedServer): boolean => heardMs < Infinity && !isGone;
     timers.cancel(this.#absentTimer);
     if (!this.remembered.all.some(isAbsent)) return;
-    this.#absentTimer = timers.after(clientPauseMs(lan.size, random) * Math.min(PAUSES_MAX, 2 ** round), () => {
+    const pauseMs = clientPauseMs(lan.size, random);
+    this.#absentTimer = timers.after(backoffMs(round, pauseMs, PAUSES_MAX * pauseMs), () => {
       void this.#askWhere(isAbsent);
       this.#watchAbsent(round + 1);
     });

@@ -21,13 +21,12 @@ export interface LastVoterOptions extends Pick<ServerOptions, "log"> {
 /** Does nothing unless this server is the only voter. @throws OperationalError if the group cannot be changed. */
 export async function passOnLastVote({ server, members, log }: LastVoterOptions): Promise<void> {
   const { group, raft, timers } = server;
+  const isOnlyVoter = (): boolean => group.servers.every(({ id, voter }) => voter === (id === raft.id));
   const candidates = (): MemberView[] =>
-    group.servers.some(({ id, voter }) => voter !== (id === raft.id))
-      ? []
-      : group.servers
-          .flatMap(({ id, voter }) => (voter ? [] : (serverWithId(members(), id) ?? [])))
-          .filter(({ status, tags }) => status === "alive" && (tags[DEV_TAG] !== undefined || !isReadReplica(tags)))
-          .sort((a, b) => steadiness(b.tags[DEV_TAG]) - steadiness(a.tags[DEV_TAG]));
+    (isOnlyVoter() ? group.servers : [])
+      .flatMap(({ id, voter }) => (voter ? [] : (serverWithId(members(), id) ?? [])))
+      .filter(({ status, tags }) => status === "alive" && (tags[DEV_TAG] !== undefined || !isReadReplica(tags)))
+      .sort((a, b) => steadiness(b.tags[DEV_TAG]) - steadiness(a.tags[DEV_TAG]));
   const { lastIndex } = raft;
   const startedMs = timers.now;
   // A vote for a server that has just died could not be taken back, so it must have answered since the leave began.
