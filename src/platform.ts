@@ -52,7 +52,9 @@ export interface Platform {
   readonly inheritedAlarm?: number | null;
   /** Absent if the agent has a machine's memory. */
   readonly memory?: MemoryBudget | undefined;
-  /** On a machine, the memory for all caches and the log (`util/memory-budget.ts`). The default is 512 MiB. */
+  /** The memory of the machine or container, which `util/memory-budget.ts` divides. Absent or Infinity if unknown. */
+  readonly memoryBytes?: number | undefined;
+  /** On a machine, the memory for all caches and the log. The default is their share of `memoryBytes`. */
   readonly cacheBytes?: number | undefined;
   /** How many rows one turn of the event loop handles for long requests. The default is 8,192. */
   readonly turnRows?: number;

@@ -41,7 +41,7 @@ import { knock } from "./peers/knock.ts";
 import { descriptorLimit } from "./sockets/descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./host/forwarding-addresses.ts";
-import { cacheBytes, heapUse, residentUse } from "./host/heap-watch.ts";
+import { cacheBytes, heapUse, memoryLimit, residentUse } from "./host/heap-watch.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { portNamed } from "./checks/service-ports.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
@@ -91,6 +91,7 @@ export class NodePlatform implements Platform {
   readonly tls?: AgentTls;
   readonly watchesConfig: boolean;
   readonly grpcAddresses: Platform["grpcAddresses"];
+  readonly memoryBytes: number = memoryLimit();
   readonly cacheBytes: number = cacheBytes();
   readonly dns: DnsClient = { recurse };
   readonly exec: Exec = { run: runProgram, isWindows: process.platform === "win32" };

@@ -34,8 +34,9 @@ class PendingTimer implements Timer {
 export class Timers {
   /** The platform's `turnRows`, for `long-work-turns.ts`. */
   readonly turnRows: number | undefined;
-  /** The platform's `memory` and `cacheBytes`, for those who have only the timers. */
+  /** The platform's `memory`, `memoryBytes` and `cacheBytes`, for those who have only the timers. */
   readonly memory: Platform["memory"];
+  readonly memoryBytes: Platform["memoryBytes"];
   readonly cacheBytes: Platform["cacheBytes"];
   readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "accepted">;
   readonly #heap = new Heap<PendingTimer>();
@@ -46,11 +47,15 @@ export class Timers {
   #firing = false;
 
   constructor(
-    platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows" | "accepted" | "memory" | "cacheBytes">,
+    platform: Pick<
+      Platform,
+      "now" | "wakeAt" | "alarmAt" | "turnRows" | "accepted" | "memory" | "memoryBytes" | "cacheBytes"
+    >,
   ) {
     this.#platform = platform;
     this.turnRows = platform.turnRows;
     this.memory = platform.memory;
+    this.memoryBytes = platform.memoryBytes;
     this.cacheBytes = platform.cacheBytes;
   }
 

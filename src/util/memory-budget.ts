@@ -1,5 +1,36 @@
-// How an agent divides its memory among its caches. A machine says only how much they get together. A platform with
-// little memory has a `MemoryBudget`, which also limits the tables and the size of a reply.
+// How an agent divides its memory. On a machine, each use gets a share of the machine's or container's limit, and the
+// rest is for the runtime and the store. A Durable Object has a `MemoryBudget` instead, which also limits the tables
+// and the size of a reply.
+
+const MIB = 1024 * 1024;
+
+type MemoryUse = "bodies" | "peerBodies" | "raft" | "catchUp" | "snapshots" | "caches" | "history" | "garbage";
+
+/** Each use's part of the limit, and the most that it gets. Data in transit is counted once, but has several copies. */
+const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: number]>> = {
+  /** Bodies of HTTP requests that have no reply yet. */
+  bodies: [1 / 48, 256 * MIB],
+  /** Bodies of calls from other agents. */
+  peerBodies: [1 / 8, 128 * MIB],
+  /** Entries that are not committed yet. */
+  raft: [1 / 32, 64 * MIB],
+  /** Old entries that the leader keeps for a follower that is catching up. */
+  catchUp: [1 / 8, 256 * MIB],
+  /** The unconfirmed parts of a snapshot that is being sent. */
+  snapshots: [1 / 128, 4 * MIB],
+  /** With the newest part of the log. The most holds the health of 50,000 instances, as answers and as replies. */
+  caches: [1 / 8, 512 * MIB],
+  /** Rows of the history that are in no file yet. */
+  history: [1 / 16, 64 * MIB],
+  /** What the process may grow by between two full collections. */
+  garbage: [1 / 8, 64 * MIB],
+};
+
+/** A use's share in bytes. If the memory is not known, that is the most. */
+export function memoryShare({ memoryBytes = Infinity }: Pick<CacheLimits, "memoryBytes">, use: MemoryUse): number {
+  const [share, bytesMax] = BUDGET[use];
+  return Math.min(bytesMax, Math.ceil(memoryBytes * share));
+}
 
 /** The memory that an agent may use, in bytes. */
 export interface MemoryBudget {
@@ -33,26 +64,23 @@ const MACHINE_SHARES: Readonly<Record<CacheName, number>> = {
   dns: 1 / 16,
 };
 
-/**
- * The most that a machine's caches get, and what they get if its memory is not known. It holds the health of 50,000
- * instances, as answers and as replies.
- */
-const CACHE_BYTES_MAX = 512 * 1024 * 1024;
-const LOG_BYTES_MAX = 64 * 1024 * 1024;
+const LOG_BYTES_MAX = 64 * MIB;
 
 /** What the caches may take of a machine or container, and of a heap. Garbage comes on top. */
 export const cacheBytesFor = (memoryBytes: number, heapLimitBytes: number): number =>
-  Math.min(CACHE_BYTES_MAX, memoryBytes / 8, heapLimitBytes / 4);
+  Math.min(memoryShare({ memoryBytes }, "caches"), heapLimitBytes / 4);
 
 /** What a platform says about its memory. */
 export interface CacheLimits {
   readonly memory?: MemoryBudget | undefined;
   readonly cacheBytes?: number | undefined;
+  readonly memoryBytes?: number | undefined;
 }
 
 /** A cache's share on any platform, in bytes. */
-export const cacheShare = ({ memory, cacheBytes = CACHE_BYTES_MAX }: CacheLimits, cache: CacheName): number =>
-  cacheSize(memory, cache) ?? Math.ceil(cacheBytes * MACHINE_SHARES[cache]);
+export const cacheShare = (limits: CacheLimits, cache: CacheName): number =>
+  cacheSize(limits.memory, cache) ??
+  Math.ceil((limits.cacheBytes ?? memoryShare(limits, "caches")) * MACHINE_SHARES[cache]);
 
 /**
  * How many bytes of log a machine holds after its snapshot, and again before it for slow followers. Where memory is

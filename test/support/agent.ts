@@ -61,6 +61,7 @@ export interface TestAgentOptions {
       | "tables"
       | "turnRows"
       | "cacheBytes"
+      | "memoryBytes"
       | "tls"
       | "wall"
     >

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cacheBytesFor, cacheShare, logBytesMax } from "../../src/util/memory-budget.ts";
+import { cacheBytesFor, cacheShare, logBytesMax, memoryShare } from "../../src/util/memory-budget.ts";
 
 const MIB = 1024 * 1024;
 
@@ -20,4 +20,11 @@ test("a machine's caches and its log together take exactly its bytes for caches"
     caches.reduce((sum, cache) => sum + cacheShare(limits, cache), 2 * logBytesMax(limits)),
     64 * MIB,
   );
+});
+
+test("a share follows the machine's memory, up to the size that an unknown machine gets", () => {
+  const mibs = [96 * MIB, 2 ** 40, Infinity, undefined].map(
+    (memoryBytes) => memoryShare({ memoryBytes }, "bodies") / MIB,
+  );
+  assert.deepEqual(mibs, [2, 256, 256, 256]);
 });

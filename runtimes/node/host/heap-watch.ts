@@ -60,7 +60,7 @@ export function residentUse(): HeapUse {
 }
 
 /** The memory of the machine, or of the container. Infinity if Deno may not ask. */
-function memoryLimit(): number {
+export function memoryLimit(): number {
   try {
     return Math.min(totalmem(), process.constrainedMemory?.() || Infinity);
   } catch {
