@@ -13,7 +13,7 @@ import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
 import { collectEarly } from "./host/collect-early.ts";
-import { heapWatch, residentWatch } from "./host/heap-watch.ts";
+import { heapWatch, residentUse, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
@@ -79,7 +79,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     // Watch the memory during startup too. Bun's heap has no limit of its own.
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
     else collectEarly(read.config.server);
-    setInterval(residentWatch(warn), HEAP_CHECK_MS).unref();
+    setInterval(residentWatch(warn, residentUse, read.config.server), HEAP_CHECK_MS).unref();
     const kept = isAlone ? undefined : await devRegistrations(read.config, process.env, warn);
     const registrations = kept ?? (late === null ? undefined : new MemoryBlobs());
     let running = await instance.start(registrations);

@@ -208,13 +208,13 @@ export function disk({ Disk, DataDir, Exposure }: AgentFacts): Verdict {
 }
 
 /** The JavaScript heap, and the whole process, which also holds the values of keys. */
-export function heap({ Heap, Resident }: AgentFacts): Verdict {
+export function heap({ Heap, Resident, Server }: AgentFacts): Verdict {
   if (Resident === undefined) return fullHeap(Heap);
   // Bun reports the process as its heap.
-  return [...fullMachine(Resident), ...(Heap?.Limit === Resident.Limit ? [] : fullHeap(Heap))];
+  return [...fullMachine(Resident, Server), ...(Heap?.Limit === Resident.Limit ? [] : fullHeap(Heap))];
 }
 
-function fullMachine(resident: Fill): Verdict {
+function fullMachine(resident: Fill, isServer: boolean): Verdict {
   const part = partOf(resident);
   if (part < MACHINE_FULL) return [];
   const limit = Math.round(resident.Limit / MIB);
@@ -222,8 +222,12 @@ function fullMachine(resident: Fill): Verdict {
     {
       Severity: part >= CRITICALLY_FULL ? "critical" : "warning",
       Problem: `The agent uses ${percent(part)} of the ${limit} MiB of its machine or container, so the system may kill it.`,
-      Remedy: "Give it twice as much memory, or store less data. On another machine, this shows the largest folders:",
-      Commands: ["proconsul snapshot save sizes.snap", "proconsul snapshot inspect -kvdetails sizes.snap"],
+      Remedy: isServer
+        ? "Give it twice as much memory, or store less data. On another machine, this shows the largest folders:"
+        : "Give it twice as much memory, or move some of its checks and watches to another agent.",
+      Commands: isServer
+        ? ["proconsul snapshot save sizes.snap", "proconsul snapshot inspect -kvdetails sizes.snap"]
+        : [],
     },
   ];
 }

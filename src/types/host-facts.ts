@@ -11,7 +11,7 @@ export interface HostFacts {
   /** How many files the process may open, or null if that is not known. */
   openFilesMax?(): number | null;
   heap?(): HeapUse;
-  /** Resident memory, and that of the machine or container. The limit is Infinity if it is not known. */
+  /** The memory that the kernel cannot reclaim, and that of the machine or container, or Infinity if unknown. */
   resident?(): HeapUse;
   /** Absent if the runtime does not measure these things. */
   readonly engine?: EngineFacts | undefined;

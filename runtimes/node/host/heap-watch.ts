@@ -1,15 +1,22 @@
 // Warns when the heap is nearly full. Garbage collection then dominates, and a start can take a minute, not seconds.
 // It also warns when the machine or container is nearly full, because the values of keys lie outside the heap.
+import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../../src/platform.ts";
 import { cacheBytesFor } from "../../../src/util/memory-budget.ts";
+import { isPermitted } from "../lookup/resolver-files.ts";
 import { ifAvailable } from "./system-answers.ts";
 import { IGNORES_V8_FLAGS_IN_NODE_OPTIONS, LACKS_V8_HEAP, v8Version } from "../workarounds.ts";
 
-/** The heap usage that triggers the warning, and the usage below which it is re-armed. From 80%, V8 may give up. */
-const FULL = 0.7;
-const ROOM_AGAIN = 0.6;
+/** The heap usage that triggers the warning. From 80%, V8 may give up. */
+const HEAP_LEVELS = [0.7];
+/** A warning is re-armed when the usage is this far below its level. */
+const ROOM_AGAIN = 0.1;
+/** A process seldom gives memory back, so it is warned again on its way to the limit. */
+const RESIDENT_LEVELS = [0.7, 0.85, 0.95];
+/** Deno opens /proc only to a program that has all of these. */
+const PERMISSIONS = ["read", "write", "net", "env", "sys", "run", "ffi"];
 const MIB = 1024 * 1024;
 /** Deno ignores this flag in NODE_OPTIONS. */
 const FLAGS_VARIABLE = IGNORES_V8_FLAGS_IN_NODE_OPTIONS ? "DENO_V8_FLAGS" : "NODE_OPTIONS";
@@ -56,7 +63,23 @@ export const heapUse = (): HeapUse => (LACKS_V8_HEAP ? residentUse() : oldGenera
 
 /** Implements `HostFacts.resident`. */
 export function residentUse(): HeapUse {
-  return { used: ifAvailable(() => process.memoryUsage.rss()) ?? 0, limit: memoryLimit() };
+  return { used: ifAvailable(ownBytes) ?? 0, limit: memoryLimit() };
+}
+
+/** What the kernel cannot reclaim, by the text of /proc/PID/status. It can drop the pages of the program's file. */
+export function unreclaimableBytes(status: string): number | null {
+  if (!status.includes("RssAnon:")) return null;
+  const fields = [...status.matchAll(/^(?:RssAnon|RssShmem|VmPTE):\s+(\d+)/gm)];
+  return fields.reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
+}
+
+function ownBytes(): number {
+  if (process.platform !== "linux") return process.memoryUsage.rss();
+  const mayRead = PERMISSIONS.every((name) => isPermitted({ name }));
+  const bytes = mayRead ? ifAvailable(() => unreclaimableBytes(readFileSync("/proc/self/status", "latin1"))) : null;
+  if (bytes !== null) return bytes;
+  const { rss, heapTotal, external } = process.memoryUsage();
+  return Math.min(rss, heapTotal + external);
 }
 
 /** The memory of the machine, or of the container. Infinity if Deno may not ask. */
@@ -73,7 +96,7 @@ export const cacheBytes = (): number => cacheBytesFor(memoryLimit(), heapUse().l
 
 /** Returns a function to call periodically. @param warn called once each time the heap becomes nearly full */
 export function heapWatch(warn: (message: string) => void, use: () => HeapUse = oldGeneration): () => void {
-  return whenFull(use, (figures) =>
+  return whenFull(use, HEAP_LEVELS, (figures) =>
     warn(
       `The heap is nearly full: ${figures}. Everything takes much longer, and the agent may run out of memory. ` +
         `Raise the limit, for example with ${FLAGS_VARIABLE}=--max-old-space-size=4096 (MiB), or store less data`,
@@ -82,23 +105,28 @@ export function heapWatch(warn: (message: string) => void, use: () => HeapUse = 
 }
 
 /** Like `heapWatch`, for the whole process. */
-export function residentWatch(warn: (message: string) => void, use: () => HeapUse = residentUse): () => void {
-  return whenFull(use, (figures) =>
+export function residentWatch(
+  warn: (message: string) => void,
+  use: () => HeapUse = residentUse,
+  isServer = true,
+): () => void {
+  return whenFull(use, RESIDENT_LEVELS, (figures) =>
     warn(
       `The agent uses most of the memory of its machine or container: ${figures}. The system may kill it. ` +
-        "Give it more memory, or store less data",
+        `Give it more memory, or ${isServer ? "store less data" : "move some of its checks and watches to another agent"}`,
     ),
   );
 }
 
-function whenFull(use: () => HeapUse, say: (figures: string) => void): () => void {
-  let isSaid = false;
+function whenFull(use: () => HeapUse, levels: readonly number[], say: (figures: string) => void): () => void {
+  let said = 0;
   return () => {
     const { used, limit } = use();
     const part = used / limit;
-    if (part < ROOM_AGAIN) isSaid = false;
-    if (isSaid || part < FULL) return;
-    isSaid = true;
+    const reached = levels.filter((level) => part >= level).length;
+    said = Math.min(said, levels.filter((level) => part >= level - ROOM_AGAIN).length);
+    if (reached <= said) return;
+    said = reached;
     say(`${Math.round(used / MIB)} of ${Math.round(limit / MIB)} MiB`);
   };
 }

@@ -5,6 +5,7 @@ import {
   oldGenerationBytes,
   residentUse,
   residentWatch,
+  unreclaimableBytes,
 } from "../../../../runtimes/node/host/heap-watch.ts";
 
 test("the agent warns once, with advice, when its heap is nearly full", () => {
@@ -57,4 +58,27 @@ test("the heap's limit leaves out the young generation, whose size depends on V8
       old,
       `${v8} ${flags}`,
     );
+});
+
+test("the pages of the program's file do not count as used memory", () => {
+  const status = "VmRSS:\t 90002 kB\nRssAnon:\t 40000 kB\nRssFile:\t 50000 kB\nRssShmem:\t 2 kB\nVmPTE:\t 500 kB\n";
+  assert.equal(unreclaimableBytes(status), 40_502 * 1024);
+  assert.equal(unreclaimableBytes("VmRSS:\t 90002 kB\nVmPTE:\t 500 kB\n"), null);
+  if (process.platform === "linux") assert.ok(residentUse().used < process.memoryUsage.rss() - 4 * 2 ** 20);
+});
+
+test("a client agent is warned again as it nears its limit, and is not told to store less", () => {
+  const told: string[] = [];
+  let mib = 0;
+  const look = residentWatch(
+    (message) => told.push(message),
+    () => ({ used: mib * 2 ** 20, limit: 100 * 2 ** 20 }),
+    false,
+  );
+  for (mib of [59, 72, 68, 73, 86, 84, 87, 96, 97, 72, 90]) look();
+  assert.deepEqual(
+    told.map((message) => Number(/(\d+) of/.exec(message)![1])),
+    [72, 86, 96, 90],
+  );
+  assert.doesNotMatch(told.join(), /store less/);
 });
