@@ -13,6 +13,7 @@ import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
 import { collectEarly } from "./host/collect-early.ts";
+import { collectWhenShort } from "./host/collect-when-short.ts";
 import { heapWatch, residentUse, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
 import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
@@ -78,7 +79,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     instance = new AgentInstance(options);
     // Watch the memory during startup too. Bun's heap has no limit of its own.
     if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
-    else collectEarly(read.config.server);
+    if (!collectWhenShort() && LACKS_V8_HEAP) collectEarly(read.config.server);
     setInterval(residentWatch(warn, residentUse, read.config.server), HEAP_CHECK_MS).unref();
     const kept = isAlone ? undefined : await devRegistrations(read.config, process.env, warn);
     const registrations = kept ?? (late === null ? undefined : new MemoryBlobs());

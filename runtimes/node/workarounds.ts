@@ -266,7 +266,8 @@ export const LACKS_ENGINE_METRICS: boolean = isBun || isDeno;
 export const PROFILES_IDLE_TIME_AS_PROGRAM: boolean = isDeno;
 
 /**
- * `v8.setFlagsFromString` does not reach a collector, so run-agent.ts does not tune it.
+ * `v8.setFlagsFromString` does not reach a collector, so run-agent.ts does not tune it, and
+ * host/collect-when-short.ts cannot ask for a young collection.
  * Present in Bun 1.4.5 and Deno 2.9.6. Try setting --trace-gc with it.
  */
 export const IGNORES_LATE_V8_FLAGS: boolean = isBun || isDeno;

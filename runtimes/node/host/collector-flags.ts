@@ -3,14 +3,11 @@
 // V8 counts new buffers against the room of the old generation, but sizes that room from objects alone. With a heap of
 // 25 MiB, every 9 MiB of large values then start a full collection. And under any load the young generation grows to
 // 128 MiB, which is more than all the rest of a client agent.
+import { memoryShare } from "../../../src/util/memory-budget.ts";
 
 const MIB = 1024 * 1024;
-/** A server may grow by this much between full collections, or by the size of its objects if that is more. */
-const ROOM_BYTES = 64 * MIB;
 const STEP_PERCENT = 25;
 const CLIENT_YOUNG_BYTES = 16 * MIB;
-/** A server's young generation stops growing at this size, or at half of its objects if that is more. */
-const SERVER_YOUNG_BYTES = 32 * MIB;
 
 const GROWTH = "heap-growing-percent";
 const YOUNG_GROWTH = "semi-space-growth-factor";
@@ -43,9 +40,12 @@ export function tunableFlags(v8: string, given: string): string[] {
 export function collectorFlags(
   { objects, buffers, young, limit }: HeapSizes,
   isServer: boolean,
+  memoryBytes: number = Infinity,
 ): Record<string, number | boolean> {
-  const percent = (100 * Math.max(ROOM_BYTES, objects)) / (objects + buffers);
-  const youngBytes = isServer ? Math.max(SERVER_YOUNG_BYTES, objects / 2) : CLIENT_YOUNG_BYTES;
+  // A server may grow by this much between full collections, or by the size of its objects if that is more.
+  const roomBytes = memoryShare({ memoryBytes }, "garbage");
+  const percent = (100 * Math.max(roomBytes, objects)) / (objects + buffers);
+  const youngBytes = isServer ? Math.max(roomBytes, objects) / 2 : Math.min(roomBytes / 2, CLIENT_YOUNG_BYTES);
   return {
     [GROWTH]: isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : STEP_PERCENT,
     // Its limit is fixed at the start, but its growth can be stopped.

@@ -4,17 +4,18 @@ import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { v8Version } from "../workarounds.ts";
 import { collectorFlags, tunableFlags } from "./collector-flags.ts";
-import { heapUse } from "./heap-watch.ts";
+import { heapUse, memoryLimit } from "./heap-watch.ts";
 
 /** V8 reads these flags at each collection. Call this after the start, because a change invalidates cached code. */
 export function tuneCollector(isServer: boolean): void {
   const names = tunableFlags(v8Version(), [...process.execArgv, process.env["NODE_OPTIONS"]].join(" "));
   const { limit } = heapUse();
+  const memoryBytes = memoryLimit();
   const current = new Map<string, unknown>();
   const adjust = (): void => {
     const { used_heap_size: objects, external_memory: buffers } = getHeapStatistics();
     const young = getHeapSpaceStatistics().find((space) => space.space_name === "new_space")?.space_size ?? 0;
-    const wanted = collectorFlags({ objects, buffers, young, limit }, isServer);
+    const wanted = collectorFlags({ objects, buffers, young, limit }, isServer, memoryBytes);
     for (const name of names.filter((each) => current.get(each) !== wanted[each])) {
       const value = wanted[name];
       current.set(name, value);

@@ -1,0 +1,88 @@
+// Keeps garbage within its share on a small machine. No runtime does that: each lets tens of megabytes of dead buffers
+// pile up whatever the container's limit, and Bun and Deno have no setting for it once they run.
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import type { HeapUse } from "../../../src/platform.ts";
+import { memoryShare } from "../../../src/util/memory-budget.ts";
+import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "../workarounds.ts";
+import { memoryLimit, residentUse } from "./heap-watch.ts";
+import { ifAvailable } from "./system-answers.ts";
+
+const CALM_MS = 200;
+const BUSY_MS = 10;
+/** Below this part of the limit, a collection would only cost time. */
+const SHORT = 0.6;
+
+/** A runtime's garbage collector. */
+export interface Collector {
+  /** In bytes, with garbage. */
+  sizes(): { objects: number; buffers: number };
+  collect(): void;
+}
+
+/** Returns a function that collects if need be, and says in how many milliseconds to call it again. */
+export function garbageWatch({ sizes, collect }: Collector, limit: number, resident: () => HeapUse): () => number {
+  const shareBytes = memoryShare({ memoryBytes: limit }, "garbage");
+  const total = ({ objects, buffers } = sizes()): number => objects + buffers;
+  let lowestBytes = total();
+  let lastBytes = lowestBytes;
+  let waitMs = CALM_MS;
+  return () => {
+    const now = sizes();
+    const bytes = total(now);
+    waitMs = Math.abs(bytes - lastBytes) > shareBytes / 8 ? BUSY_MS : Math.min(CALM_MS, 1.5 * waitMs);
+    lastBytes = bytes;
+    lowestBytes = Math.min(lowestBytes, bytes);
+    // A full collection's time depends on the objects, so many of them must not be collected for little.
+    if (bytes - lowestBytes < Math.max(shareBytes, now.objects) / 4) return waitMs;
+    const { used } = resident();
+    // A process that lives beyond its limit has swap space.
+    const roomBytes = used > limit ? shareBytes : Math.min(shareBytes, (limit - used) / 2);
+    if (used < SHORT * limit || bytes - lowestBytes < roomBytes) return waitMs;
+    collect();
+    lowestBytes = total();
+    return waitMs;
+  };
+}
+
+function v8Collector(): Collector {
+  let gc: ((options?: { type: string }) => void) | undefined;
+  return {
+    sizes() {
+      const { used_heap_size: objects, external_memory: buffers } = getHeapStatistics();
+      return { objects, buffers };
+    },
+    collect() {
+      // Not before it is needed, because a change of flags invalidates cached code.
+      if (gc === undefined) setFlagsFromString("--expose-gc");
+      gc ??= runInNewContext("gc") as NonNullable<typeof gc>;
+      gc();
+      // Buffers are freed in the background, and the next collection waits for that. Deno's `gc` makes two itself.
+      if (!IGNORES_LATE_V8_FLAGS) gc({ type: "minor" });
+    },
+  };
+}
+
+function bunCollector(): Collector {
+  const jsc = process.getBuiltinModule("bun:jsc") as { gcAndSweep(): void };
+  return {
+    sizes() {
+      const { heapTotal: objects, external: buffers } = process.memoryUsage();
+      return { objects, buffers };
+    },
+    collect: jsc.gcAndSweep,
+  };
+}
+
+/** Only for an agent that has its process to itself. Returns false, and does nothing, on a machine with room. */
+export function collectWhenShort(): boolean {
+  const memoryBytes = memoryLimit();
+  if (memoryShare({ memoryBytes }, "garbage") === memoryShare({}, "garbage")) return false;
+  const look = ifAvailable(() =>
+    garbageWatch(LACKS_V8_HEAP ? bunCollector() : v8Collector(), memoryBytes, residentUse),
+  );
+  if (look === null) return false;
+  const again = (): void => void setTimeout(again, Math.ceil(ifAvailable(look) ?? CALM_MS)).unref();
+  again();
+  return true;
+}
