@@ -9,7 +9,7 @@ import type { RaftMetrics } from "./consensus/raft-metrics.ts";
 import type { RaftTransport } from "./consensus/raft-transport.ts";
 import type { RaftMembers } from "./group/operator-raft.ts";
 import type { ServerLeadership } from "./leadership.ts";
-import { logBytesMax } from "../util/memory-budget.ts";
+import { logBytesMax, memoryShare } from "../util/memory-budget.ts";
 import type { ServerPart } from "./server-part.ts";
 import type { ServerOptions } from "./server-options.ts";
 
@@ -69,7 +69,13 @@ export async function openLog(host: LogHost): Promise<Consensus> {
       loaded,
       snapshot,
       timings,
-      limits: { trailingEntries, trailingBytes: logBytesMax(platform) },
+      limits: {
+        trailingEntries,
+        trailingBytes: logBytesMax(platform),
+        maxInflightBytes: memoryShare(platform, "raft"),
+        maxUncommittedBytes: memoryShare(platform, "uncommitted"),
+        sparedBytes: memoryShare(platform, "catchUp"),
+      },
     },
   );
 }

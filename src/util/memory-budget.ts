@@ -4,16 +4,30 @@
 
 const MIB = 1024 * 1024;
 
-type MemoryUse = "bodies" | "peerBodies" | "raft" | "catchUp" | "snapshots" | "caches" | "history" | "garbage";
+type MemoryUse =
+  | "bodies"
+  | "peerBodies"
+  | "raft"
+  | "uncommitted"
+  | "catchUp"
+  | "snapshots"
+  | "caches"
+  | "history"
+  | "garbage";
 
-/** Each use's part of the limit, and the most that it gets. Data in transit is counted once, but has several copies. */
+/**
+ * Each use's part of the limit, and the most that it gets. These are ceilings, and nothing is set aside. Data in transit
+ * is counted once, but has several copies.
+ */
 const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: number]>> = {
   /** Bodies of HTTP requests that have no reply yet. */
   bodies: [1 / 48, 256 * MIB],
-  /** Bodies of calls from other agents. */
-  peerBodies: [1 / 8, 128 * MIB],
-  /** Entries that are not committed yet. */
-  raft: [1 / 32, 64 * MIB],
+  /** Calls from other agents that have arrived in part. One may be a whole restore. More are dropped, as a last resort. */
+  peerBodies: [1 / 2, 1100 * MIB],
+  /** Entries on their way to one follower. Further writes wait for them. */
+  raft: [1 / 64, 16 * MIB],
+  /** Writes that wait for their commit. More are refused, so this is a last resort: with their copies they fill all. */
+  uncommitted: [1 / 5, 64 * MIB],
   /** Old entries that the leader keeps for a follower that is catching up. */
   catchUp: [1 / 8, 256 * MIB],
   /** The unconfirmed parts of a snapshot that is being sent. */
@@ -21,7 +35,7 @@ const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: numb
   /** With the newest part of the log. The most holds the health of 50,000 instances, as answers and as replies. */
   caches: [1 / 8, 512 * MIB],
   /** Rows of the history that are in no file yet. */
-  history: [1 / 16, 64 * MIB],
+  history: [1 / 8, 256 * MIB],
   /** What the process may grow by between two full collections. */
   garbage: [1 / 8, 64 * MIB],
 };

@@ -84,6 +84,7 @@ function ownBytes(): number {
 
 /** The memory of the machine, or of the container. Infinity if Deno may not ask. */
 export function memoryLimit(): number {
+  if (!isPermitted({ name: "sys", kind: "systemMemoryInfo" })) return Infinity;
   try {
     return Math.min(totalmem(), process.constrainedMemory?.() || Infinity);
   } catch {

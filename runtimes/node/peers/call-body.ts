@@ -2,8 +2,10 @@
 // all that stands between a stranger and the server's memory.
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
+import { memoryShare } from "../../../src/util/memory-budget.ts";
 import { BodyBudget } from "../../peer-body-budget.ts";
 import { callBytesMax, PEER_BODY_BYTES_MAX, SMALL_CALL_BYTES_MAX } from "../../peer-call-limits.ts";
+import { memoryLimit } from "../host/heap-watch.ts";
 
 const MIB = 1024 * 1024;
 /** A call above this size counts until it has been answered. Raft's batches are smaller. */
@@ -30,7 +32,7 @@ export class CallBodies {
   /** @param largeBytesMax for all large calls together. Others have more room, so that Raft goes on. */
   constructor(largeBytesMax: number) {
     this.#largeBytesMax = largeBytesMax;
-    this.budget = new BodyBudget(largeBytesMax + 8 * LARGE_BYTES);
+    this.budget = new BodyBudget(largeBytesMax + Math.min(8 * LARGE_BYTES, largeBytesMax / 4));
   }
 
   /** The status with which to refuse a call of this size, or null. */
@@ -76,7 +78,7 @@ export class CallBodies {
 }
 
 /** All listeners share one budget. */
-export const callBodies: CallBodies = new CallBodies(PEER_BODY_BYTES_MAX);
+export const callBodies: CallBodies = new CallBodies(memoryShare({ memoryBytes: memoryLimit() }, "peerBodies"));
 
 /** Reads a whole reply. @throws if it is cut short or too large. */
 export async function readBody(message: Readable): Promise<Uint8Array> {

@@ -1,6 +1,8 @@
 // The gossip listener on Node, Bun and Deno. Each pool has its own port (8301 and 8302, as in Consul), which accepts
 // only HTTP POSTs to that pool's path.
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { memoryShare } from "../../../src/util/memory-budget.ts";
+import { memoryLimit } from "../host/heap-watch.ts";
 import { BodyBudget } from "../../peer-body-budget.ts";
 import { isForeignPage } from "../../peer-call-limits.ts";
 import {
@@ -24,7 +26,9 @@ export interface GossipListenOptions extends CallListenerOptions {
 export const GOSSIP_BODY_BYTES_MAX: number = 20 * 1024 * 1024;
 
 /** Enough for many members to join at once. */
-const room = new BodyBudget(16 * GOSSIP_BODY_BYTES_MAX);
+const room = new BodyBudget(
+  Math.min(16 * GOSSIP_BODY_BYTES_MAX, memoryShare({ memoryBytes: memoryLimit() }, "peerBodies")),
+);
 
 /** Longer than the callers' idle timeout, so that a connection is not closed just as it is reused. */
 const IDLE_MS = 60_000;

@@ -11,6 +11,7 @@ import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Parts, partsOf } from "../../util/chunks.ts";
 import { crc32c } from "../../util/crc32c.ts";
+import { memoryShare } from "../../util/memory-budget.ts";
 import { newestSnapshot, placeOf } from "./snapshot-file-names.ts";
 import { blobPath } from "../../host/blob-path.ts";
 
@@ -137,7 +138,8 @@ export class SnapshotSender {
       }
       return null;
     };
-    for await (const { data, isLast } of readParts(this.#options.blobs, name, offset)) {
+    const partBytes = Math.ceil(memoryShare(this.#options.timers, "snapshots") / PARTS_AHEAD);
+    for await (const { data, isLast } of readParts(this.#options.blobs, name, offset, partBytes)) {
       // Once it has the last part, the receiver would take an earlier one that is resent for a new transfer.
       // If the previous call has ended, it is confirmed now, so that no part follows a lost one.
       const wanted = await confirm(isLast || ahead.at(-1)?.hasEnded === true ? 0 : PARTS_AHEAD - 1);
@@ -189,10 +191,10 @@ export class SnapshotSender {
 }
 
 /** The bytes of a blob from `offset` on, in parts. */
-export async function* readParts(blobs: Blobs, name: string, offset: number): Parts {
+export async function* readParts(blobs: Blobs, name: string, offset: number, partBytes: number = PART_BYTES): Parts {
   const chunks = await blobs.open(name);
   if (chunks === null) throw new OperationalError("not-found", `snapshot ${blobPath(blobs, name)} is gone`);
-  yield* partsOf(chunks, PART_BYTES, offset);
+  yield* partsOf(chunks, partBytes, offset);
 }
 
 /** Decodes and verifies a snapshot incrementally. Its methods throw OperationalError. */

@@ -56,3 +56,14 @@ test("the leader keeps a large value once, inside its entry", async (t) => {
   const row = [...leader.server.state.snapshot().records()].find((each) => each.table === "kv");
   assert.ok(Buffer.from(row!.record.Value.buffer).includes("large/7"));
 });
+
+test("on small machines, writes beyond Raft's share wait, and one that is larger than the share passes", async (t) => {
+  const cluster = await Cluster.start(3, { platformOf: () => ({ memoryBytes: 60 * VALUE_BYTES }) });
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  const statuses: number[] = [];
+  for (let key = 0; key < 10; key++)
+    void leader.fetch("PUT", `/v1/kv/${key}`, new Uint8Array(VALUE_BYTES)).then(({ status }) => statuses.push(status));
+  await cluster.until(() => statuses.length === 10, "all puts");
+  assert.deepEqual(new Set(statuses), new Set([200]));
+});

@@ -2,6 +2,7 @@
 // run one at a time. A failure is logged, and never reaches the server.
 import { OperationalError } from "../../../types/error.ts";
 import { lengthOf } from "../../../util/bytes.ts";
+import { memoryShare } from "../../../util/memory-budget.ts";
 import { listOf, type Pieces } from "../../../util/pieces.ts";
 import { isFlood, outlineOf, writePieces } from "./flood.ts";
 import { JournalClock } from "./retention-clock.ts";
@@ -102,7 +103,8 @@ export class JournalFiles {
     // Replaying the log can rebuild a segment that already has a file.
     if (this.#segments.has(keyOf(segment.to))) return;
     this.#segments.set(keyOf(segment.to), segment);
-    let room = this.#isFailing ? UNSAVED_BYTES_MAX : 4 * heldBytesMax(this.#host);
+    const bytesMax = this.#isFailing ? UNSAVED_BYTES_MAX : 4 * heldBytesMax(this.#host);
+    let room = Math.min(bytesMax, memoryShare(this.#host.timers, "history"));
     for (const each of [...this.#segments.values()].filter(isUnsaved).reverse()) {
       if (room < 0) this.#lose(each, "dropped part of the journal, because it could not be written");
       room -= each.bytes;
