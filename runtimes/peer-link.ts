@@ -2,6 +2,7 @@
 // once. Large calls and answers go in pieces, as fast as the other end confirms them.
 import { PacedQueue, SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
 import type { Carried } from "../src/rpc/link/send-window.ts";
+import { type Cancel, realClock, type StreamClock } from "./peer-clock.ts";
 import {
   ANSWER,
   BEAT,
@@ -71,6 +72,7 @@ const overlapping =
 export class PeerLink {
   readonly isPaced: boolean;
   readonly #isOrdered: boolean;
+  readonly #clock: StreamClock;
   readonly #sink: LinkSink;
   readonly #reader: PeerFrameReader;
   readonly #events: LinkEvents;
@@ -84,20 +86,32 @@ export class PeerLink {
   #echo = 0;
   #isBlocked = false;
   #isArmed = false;
-  #pacing: ReturnType<typeof setTimeout> | undefined;
+  #cancelPacing: Cancel | undefined;
   isClosed = false;
   /** When bytes last arrived, in monotonic time. */
-  heardMs: number = performance.now();
+  heardMs: number;
   /** Counts writes, so that a caller can tell whether its frame has been sent. */
   writes = 0;
 
-  constructor(sink: LinkSink, events: LinkEvents, { isPaced, isOrdered = false }: LinkMode) {
+  constructor(
+    sink: LinkSink,
+    events: LinkEvents,
+    { isPaced, isOrdered = false }: LinkMode,
+    clock: StreamClock = realClock,
+  ) {
+    this.#clock = clock;
+    this.heardMs = clock.now();
     this.isPaced = isPaced;
     this.#isOrdered = isOrdered;
     this.#sink = sink;
     this.#events = events;
     this.#queue = new PacedQueue(isOrdered);
     this.#reader = new PeerFrameReader((frame) => this.#take(frame));
+  }
+
+  /** For how long nothing has arrived. */
+  get quietMs(): number {
+    return this.#clock.now() - this.heardMs;
   }
 
   beat(): void {
@@ -141,7 +155,7 @@ export class PeerLink {
   /** Handles received bytes. */
   chunk(bytes: Uint8Array): void {
     if (this.isClosed) return;
-    this.heardMs = performance.now();
+    this.heardMs = this.#clock.now();
     try {
       this.#reader.push(bytes);
     } catch (error) {
@@ -162,7 +176,7 @@ export class PeerLink {
     this.#parts = [];
     this.#unpaced = [];
     this.#queue.remove(() => true);
-    clearTimeout(this.#pacing);
+    this.#cancelPacing?.();
     this.#sink.close();
     this.#events.ended(why);
   }
@@ -198,14 +212,14 @@ export class PeerLink {
     if (this.#bytes > WAITING_BYTES_MAX) this.close("the peer is not reading from the stream");
     if (this.#isArmed || this.#isBlocked || this.isClosed) return;
     this.#isArmed = true;
-    setImmediate(this.#flush);
+    this.#clock.soon(this.#flush);
   }
 
   readonly #flush = (): void => {
     this.#isArmed = false;
     if (this.isClosed) return;
     if (this.#mark !== 0) this.#frame(ECHO, this.#mark, NOTHING, NOTHING);
-    if (this.#echo !== 0) this.#queue.echoed(performance.now(), this.#echo, this.#events.carried);
+    if (this.#echo !== 0) this.#queue.echoed(this.#clock.now(), this.#echo, this.#events.carried);
     this.#mark = 0;
     this.#echo = 0;
     const hasMore = this.isPaced ? !this.#queue.isEmpty && this.#addPaced() : this.#addUnpaced();
@@ -221,7 +235,7 @@ export class PeerLink {
 
   /** Adds the pieces that the window allows. Returns true if more may follow without an echo. */
   #addPaced(): boolean {
-    const now = performance.now();
+    const now = this.#clock.now();
     for (let piece = this.#queue.next(now); piece !== null; piece = this.#queue.next(now)) {
       const { message, from, to, mark } = piece;
       this.#piece(message, from, to);
@@ -230,8 +244,8 @@ export class PeerLink {
       if (piece.isProbe || this.#bytes >= WRITE_BYTES) return true;
     }
     const waitMs = this.#queue.waitMs(now);
-    clearTimeout(this.#pacing);
-    if (waitMs !== null) this.#pacing = setTimeout(() => this.#arm(), waitMs);
+    this.#cancelPacing?.();
+    if (waitMs !== null) this.#cancelPacing = this.#clock.after(waitMs, () => this.#arm());
     return false;
   }
 

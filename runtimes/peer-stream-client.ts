@@ -6,6 +6,7 @@ import { backoffMs } from "../src/util/backoff.ts";
 import { concat } from "../src/util/bytes.ts";
 import { InFlight } from "../src/util/in-flight.ts";
 import { PEER_BODY_BYTES_MAX } from "./peer-call-limits.ts";
+import type { Cancel, StreamClock } from "./peer-clock.ts";
 import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, kept, PACED_CALL_BYTES_MAX, PART } from "./peer-frames.ts";
 import type { LinkEvents, PeerLink } from "./peer-link.ts";
 
@@ -82,7 +83,7 @@ class Pending implements CallCarrier {
     this.reject = reject;
   });
   /** Only a call without a tracker has one. */
-  timer: ReturnType<typeof setTimeout> | undefined;
+  cancelTimer: Cancel | undefined;
   /** The call has left once the link's write count exceeds this. */
   writes = Infinity;
   parts: Uint8Array[] | null = null;
@@ -97,7 +98,7 @@ class Pending implements CallCarrier {
   }
 
   get quietMs(): number {
-    return performance.now() - this.#link.heardMs;
+    return this.#link.quietMs;
   }
 
   get isConfirmed(): boolean {
@@ -110,13 +111,14 @@ export class Stream {
   readonly #address: string;
   readonly #kind: CallKind;
   readonly #openStream: OpenPeerStream;
+  readonly #clock: StreamClock;
   readonly #pending = new InFlight<number, Pending>();
   #stream: OpenStream | null = null;
   #meter: LinkMeter | undefined;
   #isOpening = false;
   #failures = 0;
   #retryAtMs = 0;
-  #beats: ReturnType<typeof setInterval> | undefined;
+  #stopBeats: Cancel | undefined;
   /** The number of the newest heartbeat, and when it was sent. */
   #beat = 0;
   #beatMs = 0;
@@ -128,7 +130,8 @@ export class Stream {
   /** Null unless the stream is open and has a channel binding. */
   connection: OutgoingConnection | null = null;
 
-  constructor(address: string, kind: CallKind, open: OpenPeerStream) {
+  constructor(address: string, kind: CallKind, open: OpenPeerStream, clock: StreamClock) {
+    this.#clock = clock;
     this.#address = address;
     this.#kind = kind;
     this.#openStream = open;
@@ -152,11 +155,11 @@ export class Stream {
   untilOpened(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {
-        clearTimeout(timer);
+        cancel();
         this.#waiting.delete(done);
         resolve();
       };
-      const timer = setTimeout(done, ms);
+      const cancel = this.#clock.after(ms, done);
       this.#waiting.add(done);
     });
   }
@@ -170,7 +173,7 @@ export class Stream {
   /** Starts opening the stream, unless it is already opening or backing off. */
   open(meter: LinkMeter | undefined): void {
     this.#meter = meter ?? this.#meter;
-    if (this.#isOpening || performance.now() < this.#retryAtMs) return;
+    if (this.#isOpening || this.#clock.now() < this.#retryAtMs) return;
     this.#isOpening = true;
     this.#openStream(this.#address, {
       isOrdered: this.#kind === "bulk",
@@ -191,16 +194,15 @@ export class Stream {
     this.#isOpening = false;
     for (const done of this.#waiting) done();
     if (stream === null || stream.link.isClosed) {
-      this.#retryAtMs = performance.now() + backoffMs(this.#failures++, RETRY_MIN_MS, RETRY_MAX_MS);
+      this.#retryAtMs = this.#clock.now() + backoffMs(this.#failures++, RETRY_MIN_MS, RETRY_MAX_MS);
       return;
     }
     this.#stream = stream;
     this.connection = this.#connectionOf(stream);
     this.#failures = 0;
-    this.#usedMs = performance.now();
+    this.#usedMs = this.#clock.now();
     stream.hold(false);
-    this.#beats = setInterval(() => this.#pulse(stream.link), PULSES[this.#kind].beatMs);
-    this.#beats.unref();
+    this.#stopBeats = this.#clock.every(PULSES[this.#kind].beatMs, () => this.#pulse(stream.link));
   }
 
   #connectionOf({ binding = null, link }: OpenStream): OutgoingConnection | null {
@@ -217,12 +219,12 @@ export class Stream {
   call({ path, body, timeoutMs, tracker }: StreamCall): Promise<Uint8Array> {
     const { link, hold } = this.#stream as OpenStream;
     const id = (this.#id = (this.#id + 1) >>> 0);
-    this.#usedMs = performance.now();
+    this.#usedMs = this.#clock.now();
     const pending = new Pending(link, tracker, () => this.#timedOut(id, link));
     if (this.#pending.size === 0) hold(true);
     this.#pending.set(id, pending);
     this.#meter = tracker?.link ?? this.#meter;
-    if (tracker === undefined) pending.timer = setTimeout(pending.timeOut, timeoutMs);
+    if (tracker === undefined) pending.cancelTimer = this.#clock.after(timeoutMs, pending.timeOut);
     else tracker.carriedBy(pending);
     if (!link.call(id, bytesOf(path), body, tracker?.subject)) this.#sent(id);
     return pending.reply;
@@ -232,23 +234,23 @@ export class Stream {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     pending.writes = this.#stream!.link.writes;
-    // An earlier version does not confirm pieces, so only a reply shows that the link has room for more.
+    // Versions up to 0.5.0 do not confirm pieces, so only a reply shows that the link has room for more.
     if (pending.isConfirmed || this.#kind === "control") pending.tracker?.sent();
   }
 
   #take({ kind, id, payload }: Frame): void {
     if (kind === BEAT) {
-      // An earlier version echoes no number, and a report of progress has none.
-      if (id !== 0 && id === this.#beat) this.#meter?.measured(performance.now() - this.#beatMs);
+      // Versions up to 0.5.0 echo no number, and a report of progress has none.
+      if (id !== 0 && id === this.#beat) this.#meter?.measured(this.#clock.now() - this.#beatMs);
       return;
     }
     if (kind !== ANSWER && kind !== PART && kind !== FAILED) throw new Error(`a frame of kind ${kind}`);
     const pending = this.#pending.get(id);
     // The call has timed out.
     if (pending === undefined) return;
-    if (pending.parts !== null) this.#meter?.carried("received", payload.length, performance.now() - pending.partMs);
+    if (pending.parts !== null) this.#meter?.carried("received", payload.length, this.#clock.now() - pending.partMs);
     if (kind === PART) {
-      pending.partMs = performance.now();
+      pending.partMs = this.#clock.now();
       (pending.parts ??= []).push(kept(payload));
       pending.replyBytes += payload.length;
       if (pending.replyBytes > PEER_BODY_BYTES_MAX) throw new Error("the reply is too large");
@@ -260,7 +262,7 @@ export class Stream {
   }
 
   #end(id: number, pending: Pending): void {
-    clearTimeout(pending.timer);
+    pending.cancelTimer?.();
     this.#pending.delete(id);
     if (this.#pending.size === 0) this.#stream?.hold(false);
   }
@@ -278,7 +280,7 @@ export class Stream {
   }
 
   #pulse(link: PeerLink): void {
-    const nowMs = performance.now();
+    const nowMs = this.#clock.now();
     const { silenceMs } = PULSES[this.#kind];
     if (nowMs - link.heardMs > (this.#meter?.silenceMs(silenceMs, link.isPaced ? 0 : undefined) ?? silenceMs))
       return link.close("the peer was silent for too long");
@@ -291,12 +293,12 @@ export class Stream {
     const link = this.#stream?.link;
     this.#stream = null;
     this.connection = null;
-    clearInterval(this.#beats);
+    this.#stopBeats?.();
     if (link === undefined) return;
     const all = this.#pending.values();
     this.#pending.clear();
-    for (const { timer, reject, writes } of all) {
-      clearTimeout(timer);
+    for (const { cancelTimer, reject, writes } of all) {
+      cancelTimer?.();
       reject(this.#error(link.writes > writes ? "outcome-unknown" : "unreachable", why));
     }
   }

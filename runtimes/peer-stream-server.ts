@@ -2,6 +2,7 @@
 import { concat } from "../src/util/bytes.ts";
 import type { BodyBudget } from "./peer-body-budget.ts";
 import { callBytesMax, isPeerPath, type PeerHandle } from "./peer-call-limits.ts";
+import { realClock, type StreamClock } from "./peer-clock.ts";
 import { BEAT, CALL, CANCEL, FAILED, type Frame, kept, PACED_CALL_BYTES_MAX, PART } from "./peer-frames.ts";
 import { type LinkSink, PeerLink } from "./peer-link.ts";
 
@@ -40,10 +41,15 @@ interface Arriving {
 }
 
 /** Serves one stream. Report received bytes, drains and closure to the returned link. */
-export function serveStream(handle: PeerHandle, { from, isPaced, budget }: ServedStream, sink: LinkSink): PeerLink {
+export function serveStream(
+  handle: PeerHandle,
+  { from, isPaced, budget }: ServedStream,
+  sink: LinkSink,
+  clock: StreamClock = realClock,
+): PeerLink {
   const arriving = new Map<number, Arriving>();
   let underWay = 0;
-  let toldMs = performance.now();
+  let toldMs = clock.now();
   const addPiece = ({ id, payload }: Frame): void => {
     let call = arriving.get(id);
     if (call === undefined)
@@ -93,13 +99,12 @@ export function serveStream(handle: PeerHandle, { from, isPaced, budget }: Serve
     link.beat();
   };
   const ended = (): void => {
-    clearInterval(watch);
+    stopWatching();
     for (const id of arriving.keys()) takePieces(id);
   };
-  const watch = setInterval(() => {
-    if (performance.now() - link.heardMs > SILENCE_MS) link.close("the peer was silent for too long");
-  }, SILENCE_MS / 3);
-  watch.unref();
-  const link: PeerLink = new PeerLink(sink, { take, heard, ended }, { isPaced });
+  const stopWatching = clock.every(SILENCE_MS / 3, () => {
+    if (clock.now() - link.heardMs > SILENCE_MS) link.close("the peer was silent for too long");
+  });
+  const link: PeerLink = new PeerLink(sink, { take, heard, ended }, { isPaced }, clock);
   return link;
 }

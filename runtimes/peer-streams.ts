@@ -5,6 +5,7 @@ import type { CallKind, CallTracker, OutgoingConnection, Peers, PlannedCall } fr
 import { SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { isPeerPath } from "./peer-call-limits.ts";
+import { realClock, type StreamClock } from "./peer-clock.ts";
 import { PACED_CALL_BYTES_MAX } from "./peer-frames.ts";
 import { type OpenPeerStream, Stream, type StreamCall } from "./peer-stream-client.ts";
 
@@ -15,13 +16,15 @@ const ADDRESSES_MAX = 1024;
 export class StreamPeers implements Peers {
   readonly #requests: Peers;
   readonly #open: OpenPeerStream;
+  readonly #clock: StreamClock;
   readonly #streams: Record<CallKind, Map<string, Stream>> = {
     control: new Map(),
     request: new Map(),
     bulk: new Map(),
   };
 
-  constructor(requests: Peers, open: OpenPeerStream) {
+  constructor(requests: Peers, open: OpenPeerStream, clock: StreamClock = realClock) {
+    this.#clock = clock;
     this.#requests = requests;
     this.#open = open;
   }
@@ -59,7 +62,7 @@ export class StreamPeers implements Peers {
     let stream = streams.get(address);
     if (stream !== undefined) return stream;
     if (streams.size >= ADDRESSES_MAX) for (const [key, { isOpen }] of streams) if (!isOpen) streams.delete(key);
-    streams.set(address, (stream = new Stream(address, kind, this.#open)));
+    streams.set(address, (stream = new Stream(address, kind, this.#open, this.#clock)));
     return stream;
   }
 
@@ -73,11 +76,11 @@ export class StreamPeers implements Peers {
    * must be a small one, because nothing paces a request.
    */
   async #callBeside(stream: Stream, address: string, call: StreamCall): Promise<Uint8Array> {
-    const endMs = performance.now() + call.timeoutMs;
+    const endMs = this.#clock.now() + call.timeoutMs;
     const isSmall = call.tracker?.kind !== "bulk" && call.body.length <= SMALL_BYTES_MAX;
     const isWaiting = stream.isExpected && (stream.requests > 0 || !isSmall);
     if (isWaiting) await stream.untilOpened(call.timeoutMs / 2);
-    const rest = isWaiting ? { ...call, timeoutMs: Math.max(1, Math.ceil(endMs - performance.now())) } : call;
+    const rest = isWaiting ? { ...call, timeoutMs: Math.max(1, Math.ceil(endMs - this.#clock.now())) } : call;
     if (stream.isOpen && stream.takes(call.body)) return stream.call(rest);
     stream.requests += 1;
     try {
