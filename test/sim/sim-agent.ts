@@ -20,7 +20,7 @@ import type { Random } from "../../src/util/random.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EventQueue } from "./event-queue.ts";
-import { StreamPeers } from "./links/stream-peers.ts";
+import { streamTransport } from "./links/transport.ts";
 import { copyOf, type Knock, type Network, type OpenCall } from "./network.ts";
 import { NodeClock } from "./node-clock.ts";
 import { agentMaker, forReleased } from "./releases.ts";
@@ -102,7 +102,7 @@ export class SimAgent implements SeamNode {
   isReadReplica = false;
   /** It is leaving gracefully. */
   departing = false;
-  /** The streams that it serves. */
+  /** Its ends of streams. */
   readonly connections: Set<OpenCall> = new Set();
   readonly knocks: Set<Knock> = new Set();
   readonly #options: SimAgentOptions;
@@ -403,13 +403,13 @@ class LifePlatform implements Platform {
     this.knock = (address, holdMs, told) => {
       if (agent.life === life) network.knock(agent, address, holdMs, told);
     };
-    const streams = hasStreams ? new StreamPeers(network, agent, life) : null;
+    const streams = hasStreams ? streamTransport(network, agent) : null;
     this.peers = own({
       call(address, path, body, timeoutMs, _sending, _datacenter, tracker) {
         // A dead process neither sends nor receives.
         if (agent.life !== life) return new Promise(() => {});
         if (streams === null || tracker === undefined) return network.call(agent, address, path, body, timeoutMs);
-        return streams.call(address, path, body, timeoutMs, tracker);
+        return streams.call(address, path, body, timeoutMs, undefined, undefined, tracker);
       },
     });
   }
