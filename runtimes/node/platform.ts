@@ -42,6 +42,7 @@ import { descriptorLimit } from "./sockets/descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./host/forwarding-addresses.ts";
 import { cacheBytes, heapUse, memoryLimit, residentUse } from "./host/heap-watch.ts";
+import { patientTimeout } from "./checks/patient-timeout.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { portNamed } from "./checks/service-ports.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
@@ -228,13 +229,13 @@ export class NodePlatform implements Platform {
 async function connectTcp(host: string, port: number, timeoutMs: number, tls?: ConnectionOptions): Promise<void> {
   const address = joinHostPort(host, port);
   const late = new AbortController();
-  const timer = setTimeout(() => late.abort(), timeoutMs);
+  const cancelTimeout = patientTimeout(timeoutMs, () => late.abort());
   try {
     (await dialCheck({ host, port }, tls, late.signal)).destroy();
   } catch (error) {
     throw late.signal.aborted ? dialTimeout(address) : dialError(address, error as Error);
   } finally {
-    clearTimeout(timer);
+    cancelTimeout();
   }
 }
 

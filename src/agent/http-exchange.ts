@@ -2,7 +2,7 @@
 // whole reply, because a server whose client hangs up logs a broken pipe.
 // Uses the platform's HTTP client if it has one, and `fetch` otherwise.
 import type { Timers } from "../host/timers.ts";
-import { inTime, unlessAborted } from "../host/unless-aborted.ts";
+import { inPatientTime, unlessAborted } from "../host/unless-aborted.ts";
 import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
@@ -44,8 +44,8 @@ export interface ExchangeLimits {
 }
 
 /**
- * Sends a request and reads the reply. Ends within `timeoutMs`, or when `signal` aborts. A body that is cut off or does
- * not end is no error: the headers arrived, so the status is still valid.
+ * Sends a request and reads the reply. Ends within `timeoutMs` plus the agent's own delays, or when `signal` aborts.
+ * A body that is cut off or does not end is no error: the headers arrived, so the status is still valid.
  * @throws Error if there is no reply. The innermost cause gives the reason.
  */
 export function exchange(
@@ -55,7 +55,7 @@ export function exchange(
   signal: AbortSignal,
 ): Promise<Exchange> {
   return new Promise((resolve, reject) => {
-    inTime(timers, timeoutMs, signal, async (inner) => {
+    inPatientTime(timers, timeoutMs, signal, async (inner) => {
       const { status, reason, body, retryAfter } = await send({ ...asked, signal: inner }, platform);
       const answer = (kept: Uint8Array): void => resolve({ status, reason, retryAfter, body: kept });
       const reader = new BodyReader(body, timers, inner);

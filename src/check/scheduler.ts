@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm:
 // - The first run is at a random offset within the interval. Each later run starts one interval after the previous one
 //   ends, so runs never overlap.
-// - A TTL check turns critical unless it is renewed.
+// - A TTL check turns critical unless it is renewed. A delayed agent first reads the updates that wait for it.
 // - An output-only change is synced to the catalog after a random 0.5 to 1.5 times `check_update_interval`.
 // - A service that stays critical for `deregister_critical_service_after` is removed at the next 30-second sweep.
 // An agent that sleeps pays for each wake-up and each write. It runs its checks in rounds (round-clock.ts), and stores
@@ -11,6 +11,7 @@ import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 import { wasMissed } from "../util/missed-deadline.ts";
+import { PatientDeadline, RENEWAL_WATCH_MS } from "../util/patient-deadline.ts";
 import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
 import { isSameKept, type KeptCheck, outputPaidAt, renewedExpiry } from "./kept-check.ts";
@@ -89,8 +90,10 @@ interface Entry {
   output: string;
   /** The id of the current run, or 0. */
   run: number;
-  /** When the check next runs outside a round, or when its TTL expires. */
+  /** When the check next runs outside a round, or when its TTL next ticks or expires. */
   dueAt: number | null;
+  /** Decides when a running TTL has expired. Null if the agent sleeps. */
+  expiry: PatientDeadline | null;
   /** The output of the last TTL update; "" before the first. */
   pushed: string;
   /** When to sync a deferred output change to the catalog. */
@@ -191,6 +194,7 @@ export class CheckScheduler {
       output,
       run: same?.run ?? 0,
       dueAt: same?.dueAt ?? null,
+      expiry: null,
       pushed: kept?.pushed ?? "",
       deferredUntil: kept?.deferredUntil ?? null,
       criticalSince: null,
@@ -206,6 +210,7 @@ export class CheckScheduler {
     else if (spec.kind === "ttl") entry.dueAt = resumedExpiry(now, kept, spec.ttlMs);
     else if (spec.kind === "alias") this.#run(entry, effects, same !== null);
     else if (same === null) this.#schedule(now, entry, isDue);
+    this.#watchTtl(now, entry);
     if (kept !== null && kept.criticalSince !== null && status === "critical")
       this.#critical(entry, kept.criticalSince);
     this.#place(entry, effects);
@@ -288,9 +293,16 @@ export class CheckScheduler {
       this.#rounds !== null && dueAt !== null && input.status === entry.status && output === entry.pushed;
     entry.pushed = output;
     entry.dueAt = isRepeat ? renewedExpiry(now, dueAt, spec.ttlMs) : now + spec.ttlMs;
+    this.#watchTtl(now, entry);
     this.#show(now, entry, input.status, output, effects);
     if (this.#rounds === null) effects.push({ type: "renewed", id, status: input.status, output, ttlMs: spec.ttlMs });
     this.#place(entry, effects);
+  }
+
+  #watchTtl(now: number, entry: Entry): void {
+    if (entry.spec.kind !== "ttl" || entry.dueAt === null || this.#rounds !== null) return;
+    entry.expiry = new PatientDeadline(now, entry.dueAt - now, RENEWAL_WATCH_MS);
+    entry.dueAt = entry.expiry.tickAt;
   }
 
   #alias(now: number, input: CheckInput & { type: "alias-target" | "alias-failed" }, effects: CheckEffect[]): void {
@@ -333,6 +345,7 @@ export class CheckScheduler {
     if (entry.dueAt === null || entry.dueAt > now) return;
     entry.dueAt = null;
     if (entry.spec.kind !== "ttl") this.#run(entry, effects);
+    else if (entry.expiry?.tick(now) === false) entry.dueAt = entry.expiry.tickAt;
     else this.#show(now, entry, "critical", expiredOutput(entry.pushed), effects);
   }
 

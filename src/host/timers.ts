@@ -2,6 +2,7 @@
 // the rest of the agent share it, so an agent owns exactly one real timer on any runtime.
 import type { Platform } from "../platform.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
+import { PatientDeadline } from "../util/patient-deadline.ts";
 
 /** Long work waits at most this long for new connections, so that it goes on in a flood of them. */
 const ARRIVALS_MS_MAX = 20;
@@ -15,11 +16,13 @@ export interface Timer {
 }
 
 class PendingTimer implements Timer {
-  readonly at: number;
+  at: number;
   fire: (() => void) | null;
   entry: HeapEntry<PendingTimer> | null = null;
   /** Its entry in the heap of timers that must wake a sleeping agent. */
   lasting: HeapEntry<PendingTimer> | null = null;
+  /** If it has one, its `entry` is for the next tick. */
+  deadline: PatientDeadline | null = null;
 
   constructor(at: number, fire: () => void) {
     this.at = at;
@@ -86,6 +89,21 @@ export class Timers {
    */
   after(delayMs: number, fire: () => void, lasting = false): Timer {
     return this.at(this.#platform.now() + Math.max(0, delayMs), fire, lasting);
+  }
+
+  /**
+   * Like `after`, for a wait that ends in a verdict on somebody else: this agent's own delays do not count. An agent
+   * that sleeps cannot tell them from its sleep, and gets a plain timer.
+   * @param watchMs as in `PatientDeadline`.
+   */
+  patiently(limitMs: number, fire: () => void, lasting = false, watchMs: number = limitMs): Timer {
+    if (this.#platform.alarmAt !== undefined) return this.after(limitMs, fire, lasting);
+    const deadline = new PatientDeadline(this.now, limitMs, watchMs);
+    const timer = new PendingTimer(deadline.at, fire);
+    timer.deadline = deadline;
+    timer.entry = this.#heap.push(deadline.tickAt, timer);
+    this.#arm();
+    return timer;
   }
 
   /** Resolves after `delayMs`, or as soon as the signal aborts. */
@@ -160,7 +178,12 @@ export class Timers {
     try {
       // A timer that a callback sets for "now" waits for the next wake-up.
       for (const timer of this.#due(this.#platform.now())) {
-        const { fire } = timer;
+        const { fire, deadline } = timer;
+        if (fire !== null && deadline?.tick(this.now) === false) {
+          timer.at = deadline.at;
+          timer.entry = this.#heap.push(deadline.tickAt, timer);
+          continue;
+        }
         timer.fire = null;
         this.#forget(timer);
         fire?.();

@@ -21,7 +21,7 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
  * @throws the error of `attempt`, or a timeout Error if the time ran out.
  */
 export async function inTime<T>(
-  timers: Timers,
+  timers: Pick<Timers, "after" | "cancel">,
   timeoutMs: number,
   signal: AbortSignal,
   attempt: (signal: AbortSignal) => Promise<T>,
@@ -44,3 +44,19 @@ export async function inTime<T>(
     signal.removeEventListener("abort", stop);
   }
 }
+
+/** Like `inTime`, but the agent's own delays do not count. */
+export const inPatientTime = <T>(
+  timers: Timers,
+  timeoutMs: number,
+  signal: AbortSignal,
+  attempt: (signal: AbortSignal) => Promise<T>,
+  late?: string,
+): Promise<T> =>
+  inTime(
+    { after: timers.patiently.bind(timers), cancel: timers.cancel.bind(timers) },
+    timeoutMs,
+    signal,
+    attempt,
+    late,
+  );

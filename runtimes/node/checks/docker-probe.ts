@@ -10,6 +10,7 @@ import { text } from "../../../src/util/bytes.ts";
 import { dialReason } from "../sockets/dial-error.ts";
 import { httpCall } from "../http/client.ts";
 import { Tail } from "../../../src/util/tail.ts";
+import { patientTimeout } from "./patient-timeout.ts";
 
 type DockerSpec = CheckSpec & { kind: "docker" };
 
@@ -28,16 +29,19 @@ const ADVICE: Record<string, string> = {
 /** Runs the check once. */
 export async function probeDocker(spec: DockerSpec, stopped: AbortSignal): Promise<CheckOutcome> {
   const host = process.env["DOCKER_HOST"] || DEFAULT_HOST;
-  const timeout = AbortSignal.timeout(Math.ceil(spec.timeoutMs));
-  const signal = AbortSignal.any([stopped, timeout]);
+  const timeout = new AbortController();
+  const cancelTimeout = patientTimeout(spec.timeoutMs, () => timeout.abort());
+  const signal = AbortSignal.any([stopped, timeout.signal]);
   const tail = new Tail(spec.outputBytesMax);
   try {
     const exitCode = await unlessAborted(execute({ ...engineAt(host), agent: false, signal }, spec, tail), signal);
     return scriptOutcome(exitCode, tail.bytes(), tail.total);
   } catch (error) {
-    if (timeout.aborted) return scriptTimeout(spec.timeoutMs, tail.bytes(), tail.total);
+    if (timeout.signal.aborted) return scriptTimeout(spec.timeoutMs, tail.bytes(), tail.total);
     const why = ADVICE[(error as NodeJS.ErrnoException).code ?? ""] ?? dialReason(error as Error);
     return { status: "critical", output: `Docker at ${host}: ${why}` };
+  } finally {
+    cancelTimeout();
   }
 }
 

@@ -6,6 +6,7 @@ import type { ExecOptions, ExecResult } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { Tail } from "../../../src/util/tail.ts";
 import { killChild, launchOf } from "../host/launch.ts";
+import { patientTimeout } from "./patient-timeout.ts";
 
 /** How long to wait for output after the program exits. One of its children may hold the pipe open forever. */
 const OUTPUT_GRACE_MS = 200;
@@ -48,7 +49,7 @@ class Run {
   readonly #tail: Tail;
   readonly #resolve: (result: ExecResult) => void;
   readonly #kill = (): void => this.#killGroup();
-  #timeout: NodeJS.Timeout | undefined;
+  #cancelTimeout: (() => void) | undefined;
   #grace: NodeJS.Timeout | undefined;
   #timedOut = false;
   #isKilled = false;
@@ -65,10 +66,10 @@ class Run {
   follow(failed: (error: NodeJS.ErrnoException) => void): void {
     const { timeoutMs, stdin, signal } = this.#options;
     const child = this.#child;
-    this.#timeout = setTimeout(() => {
+    this.#cancelTimeout = patientTimeout(timeoutMs, () => {
       this.#timedOut = true;
       this.#killGroup();
-    }, timeoutMs);
+    });
     for (const stream of [child.stdout, child.stderr])
       stream?.on("data", (chunk: Uint8Array) => {
         this.#tail.push(chunk);
@@ -96,8 +97,8 @@ class Run {
   #killGroup(): void {
     const { pid } = this.#child;
     this.#isKilled = true;
-    clearTimeout(this.#timeout);
-    this.#timeout = setTimeout(() => this.#end(), KILL_GRACE_MS);
+    this.#cancelTimeout?.();
+    this.#cancelTimeout = patientTimeout(KILL_GRACE_MS, () => this.#end());
     if (pid === undefined) return;
     if (process.platform === "win32") return killChild(this.#child, "SIGKILL");
     try {
@@ -120,7 +121,7 @@ class Run {
   /** Cleans up once the output has been closed or abandoned. */
   #end(): void {
     this.#tell();
-    clearTimeout(this.#timeout);
+    this.#cancelTimeout?.();
     clearTimeout(this.#grace);
     this.#options.signal?.removeEventListener("abort", this.#kill);
     this.#child.stdout?.destroy();

@@ -6,6 +6,7 @@ import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { dialReason } from "../sockets/dial-error.ts";
 import { sendDatagram, withUdpSocket } from "../sockets/udp-socket.ts";
+import { patientTimeout } from "./patient-timeout.ts";
 import { portNamed } from "./service-ports.ts";
 
 /** Runs the check once. */
@@ -16,16 +17,19 @@ export async function probeUdp(
   const failed = (why: string): CheckOutcome => ({ status: "critical", output: `dial udp ${address}: ${why}` });
   const target = splitAddress(address, (name) => portNamed(name, "udp"));
   if (typeof target === "string") return failed(target);
-  const timeout = AbortSignal.timeout(Math.ceil(timeoutMs));
+  const timeout = new AbortController();
+  const cancelTimeout = patientTimeout(timeoutMs, () => timeout.abort());
   let isConnected = false;
   try {
-    await withUdpSocket(target, AbortSignal.any([signal, timeout]), (socket) => {
+    await withUdpSocket(target, AbortSignal.any([signal, timeout.signal]), (socket) => {
       isConnected = true;
       return Promise.all([once(socket, "message"), sendDatagram(socket, new Uint8Array(0))]);
     });
   } catch (error) {
-    if (!timeout.aborted) return failed(dialReason(error as Error));
+    if (!timeout.signal.aborted) return failed(dialReason(error as Error));
     if (!isConnected) return failed("i/o timeout");
+  } finally {
+    cancelTimeout();
   }
   return { status: "passing", output: `UDP connect ${address}: Success` };
 }

@@ -1,5 +1,5 @@
 // Runs a check once: a request, a connection or a program. A probe always returns a status and an output within the
-// check's timeout. Failures are returned, not thrown.
+// check's timeout, not counting the agent's own delays. Failures are returned, not thrown.
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm
 import type { CheckOutcome } from "../../check/alias.ts";
 import { HEALTH_METHOD, healthOutcome, healthRequest } from "../../check/grpc-health.ts";
@@ -15,7 +15,7 @@ import {
 import { withoutPasswords } from "../../check/mask-passwords.ts";
 import type { CheckSpec, SystemCheckSpec } from "../../check/spec.ts";
 import type { Timers } from "../../host/timers.ts";
-import { inTime, unlessAborted } from "../../host/unless-aborted.ts";
+import { inPatientTime, unlessAborted } from "../../host/unless-aborted.ts";
 import type { Platform } from "../../platform.ts";
 import { unreachable } from "../../util/assert.ts";
 import { text } from "../../util/bytes.ts";
@@ -118,7 +118,7 @@ async function probeTcp(
     const tls = spec.useTls ? spec : undefined;
     const connect = (inner: AbortSignal): Promise<void> =>
       unlessAborted(tcp.connect(address.host, address.port, spec.timeoutMs, tls, inner), inner);
-    await inTime(timers, spec.timeoutMs, signal, connect, late);
+    await inPatientTime(timers, spec.timeoutMs, signal, connect, late);
     return tcpSuccess(spec.address, spec.useTls);
   } catch (error) {
     return tcpFailure(reasonOf(error));
@@ -138,7 +138,7 @@ async function probeHttp2(
   const place = splitAddress(address, platform.portNamed);
   if (typeof place === "string") return failed(place);
   try {
-    return await inTime(timers, timeoutMs, signal, async (inner) => {
+    return await inPatientTime(timers, timeoutMs, signal, async (inner) => {
       const to = { address, tls: useTls ? spec : null, signal: inner };
       if (kind === "h2ping") {
         await unlessAborted(http2.ping(to), inner);

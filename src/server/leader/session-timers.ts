@@ -10,6 +10,7 @@ import type { Session } from "../../types/records.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import { wasMissed } from "../../util/missed-deadline.ts";
+import { RENEWAL_WATCH_MS } from "../../util/patient-deadline.ts";
 
 const TTL_FACTOR = 2;
 /**
@@ -113,7 +114,7 @@ export class SessionTimers {
       });
       return 1;
     };
-    const timer = this.#timers.after(delayMs, () => this.#ends.runOrAdd({ run: end }), true);
+    const timer = this.#timers.patiently(delayMs, () => this.#ends.runOrAdd({ run: end }), true, RENEWAL_WATCH_MS);
     this.#running.set(id, timer);
     return timer;
   }

@@ -429,3 +429,15 @@ test("check output never shows a password, for any check type", async () => {
     for (const platform of [answers, {}]) outputs.push(await outputOf(http({ url: `http://${login}@svc/` }), platform));
   for (const output of outputs) assert.ok(output.includes("***@") && !output.includes("hush"), output);
 });
+
+for (const given of [http(), tcp("a:1"), grpc(), grpc({ kind: "h2ping" })]) {
+  test(`${given.kind} check: the agent's stall does not count, and a service that hangs still fails`, async () => {
+    const platform = { fetch: never, tcp: { connect: never }, http2: { ping: never, post: never } };
+    const bench = new Bench().start(given, platform);
+    await bench.time.stall(60_000);
+    await bench.time.advance(9000);
+    assert.equal(bench.outcome === null, true);
+    await bench.time.advance(1000);
+    assert.match(bench.outcome!.output, /no answer within 10s|i\/o timeout/);
+  });
+}

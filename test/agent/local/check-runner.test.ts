@@ -293,3 +293,15 @@ test("stopping the check runner ends running probes and leaves no timer", async 
   assert.equal(aliases.asked.length, 1);
   assert.deepEqual(world.shows("t"), ["passing", ""]);
 });
+
+test("a stalled agent reads the TTL updates that wait for it, and then expires the other checks", async () => {
+  const world = new World();
+  for (const ID of ["alive", "dead"])
+    world.local.addCheck(check({ ID, Name: ID, TTL: "10s", Status: "passing" }), "", "remote");
+  await world.time.stall(60_000);
+  await world.time.advance(1000);
+  assert.equal(world.shows("alive")[0], "passing");
+  world.runner.updateTtl("alive", "passing", "");
+  await world.time.advance(1000);
+  assert.deepEqual([world.shows("alive")[0], world.shows("dead")[0]], ["passing", "critical"]);
+});

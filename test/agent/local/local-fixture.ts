@@ -74,6 +74,12 @@ export class VirtualTime {
     this.#wakeAt = at;
   }
 
+  /** Lets time pass while the agent does not run. As in a real event loop, its timer then fires before anything else. */
+  async stall(ms: number): Promise<void> {
+    this.#now += ms;
+    await this.advance(0);
+  }
+
   /** Advances time. The work that each timer starts settles before the next one fires. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;

@@ -94,3 +94,15 @@ test("the leader retries a failed session expiry with backoff, and keeps the loc
   await pass(12);
   assert.deepEqual(ended, ["a"]);
 });
+
+test("a stalled leader reads the renewals that wait for it, and then expires the other sessions", () => {
+  const ended: string[] = [];
+  const { clock, sessions } = setUp(async (id) => ended.push(id));
+  for (const id of ["alive", "dead"]) sessions.renew(session(id, "10s"));
+  clock.at += 60_000;
+  clock.advance(1000);
+  assert.equal(sessions.leftMs("dead"), 900);
+  sessions.renew(session("alive", "10s"));
+  clock.advance(1000);
+  assert.deepEqual(ended, ["dead"]);
+});
