@@ -1,7 +1,7 @@
 // The state machine that schedules checks and interprets their results: `step(now, input) → effects`. It follows
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm:
 // - The first run is at a random offset within the interval. Each later run starts one interval after the previous one
-//   ends, so runs never overlap.
+//   ends, so runs never overlap. A late start comes off that interval, or one stall would bunch the checks up for good.
 // - A TTL check turns critical unless it is renewed. A delayed agent first reads the updates that wait for it.
 // - An output-only change is synced to the catalog after a random 0.5 to 1.5 times `check_update_interval`.
 // - A service that stays critical for `deregister_critical_service_after` is removed at the next 30-second sweep.
@@ -11,7 +11,7 @@ import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 import { wasMissed } from "../util/missed-deadline.ts";
-import { PatientDeadline, RENEWAL_WATCH_MS } from "../util/patient-deadline.ts";
+import { JITTER_MS, PatientDeadline, RENEWAL_WATCH_MS } from "../util/patient-deadline.ts";
 import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
 import { isSameKept, type KeptCheck, outputPaidAt, renewedExpiry } from "./kept-check.ts";
@@ -92,6 +92,8 @@ interface Entry {
   run: number;
   /** When the check next runs outside a round, or when its TTL next ticks or expires. */
   dueAt: number | null;
+  /** How late the current run started. */
+  lateMs: number;
   /** Decides when a running TTL has expired. Null if the agent sleeps. */
   expiry: PatientDeadline | null;
   /** The output of the last TTL update; "" before the first. */
@@ -194,6 +196,7 @@ export class CheckScheduler {
       output,
       run: same?.run ?? 0,
       dueAt: same?.dueAt ?? null,
+      lateMs: same?.lateMs ?? 0,
       expiry: null,
       pushed: kept?.pushed ?? "",
       deferredUntil: kept?.deferredUntil ?? null,
@@ -250,7 +253,7 @@ export class CheckScheduler {
       return;
     }
     entry.run = 0;
-    if (this.#rounds === null) entry.dueAt = now + entry.spec.intervalMs;
+    if (this.#rounds === null) entry.dueAt = now + entry.spec.intervalMs - (entry.lateMs % entry.spec.intervalMs);
     const status = input.bypass ? input.status : entry.counter.count(input.status);
     if (status !== null) this.#showResult(now, entry, status, input.output, effects);
     entry.ranAt = now;
@@ -343,6 +346,7 @@ export class CheckScheduler {
   /** If the check is due, runs it or expires its TTL. */
   #due(now: number, entry: Entry, effects: CheckEffect[]): void {
     if (entry.dueAt === null || entry.dueAt > now) return;
+    entry.lateMs = now - entry.dueAt > JITTER_MS ? now - entry.dueAt : 0;
     entry.dueAt = null;
     if (entry.spec.kind !== "ttl") this.#run(entry, effects);
     else if (entry.expiry?.tick(now) === false) entry.dueAt = entry.expiry.tickAt;

@@ -431,3 +431,19 @@ test("the check scheduler resumes a check from its saved state", () => {
   const looked = machine.step(30_000, { type: "timeout" });
   assert.ok(looked.some((e) => e.type === "deregister-service" && e.checkId === "old"));
 });
+
+test("checks that a stall has made run together spread over their interval again", () => {
+  const clock = new Clock();
+  const ids = ["a", "b", "c", "d", "e"];
+  for (const id of ids) clock.add(id, tcp());
+  const offsets = (): number[] => {
+    clock.effects.length = 0;
+    clock.advance(10_000, () => "passing");
+    return clock.effects.filter(({ effect }) => effect.type === "run").map(({ at }) => at % 10_000);
+  };
+  const before = offsets();
+  clock.now += 30_000;
+  clock.input({ type: "timeout" });
+  for (const id of ids) clock.result(id, "passing");
+  assert.deepEqual(offsets(), before);
+});
