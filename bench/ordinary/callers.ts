@@ -27,14 +27,24 @@ export class HttpCaller implements KvCaller {
   #reply = Promise.withResolvers<HttpReply>();
   #text = "";
 
-  constructor({ ports }: Program) {
+  /** @param timeoutMs closes the connection after this much silence, or never with 0. */
+  constructor({ ports }: Pick<Program, "ports">, localAddress?: string, timeoutMs: number = TIMEOUT_MS) {
     this.#reply.promise.catch(() => {});
-    this.#socket = connect({ host: "127.0.0.1", port: ports.http, noDelay: true })
+    this.#socket = connect({
+      host: "127.0.0.1",
+      port: ports.http,
+      noDelay: true,
+      ...(localAddress && { localAddress }),
+    })
       .setEncoding("latin1")
-      .setTimeout(TIMEOUT_MS, () => this.close())
+      .setTimeout(timeoutMs, () => this.close())
       .on("error", (error) => this.#reply.reject(error))
       .on("close", () => this.#reply.reject(new Error("the connection closed")))
       .on("data", (chunk: string) => this.#received(chunk));
+  }
+
+  get isOpen(): boolean {
+    return this.#socket.writable;
   }
 
   /** Go's client, Python's and `fetch` all accept gzip. */
@@ -116,6 +126,14 @@ export interface DnsCaller extends Caller {
   lookUp(name: string): Promise<void>;
 }
 
+/** A query for A records. */
+export function dnsQuery(id: number, name: string): Buffer {
+  const labels = name.split(".").map((label) => String.fromCharCode(label.length) + label);
+  const query = Buffer.from(`\0\0\0\0\0\u0001\0\0\0\0\0\0${labels.join("")}\0\0\u0001\0\u0001`, "latin1");
+  query.writeUInt16BE(id);
+  return query;
+}
+
 export function dnsCaller({ ports }: Program): DnsCaller {
   let id = 0;
   let take: (reply: Buffer) => void;
@@ -128,10 +146,8 @@ export function dnsCaller({ ports }: Program): DnsCaller {
         if (reply.readUInt16BE(6) > 0) resolve();
         else reject(new Error(`no address for ${name}`));
       };
-      const labels = name.split(".").map((label) => String.fromCharCode(label.length) + label);
-      const query = Buffer.from(`\0\0\0\0\0\u0001\0\0\0\0\0\0${labels.join("")}\0\0\u0001\0\u0001`, "latin1");
-      query.writeUInt16BE((id = (id + 1) & 0xffff));
-      socket.send(query, ports.dns, "127.0.0.1");
+      id = (id + 1) & 0xffff;
+      socket.send(dnsQuery(id, name), ports.dns, "127.0.0.1");
     });
   return { lookUp, close: () => socket.close() };
 }

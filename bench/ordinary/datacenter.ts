@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { processorMs } from "../agent/load.ts";
 
 const PORT_NAMES = ["http", "dns", "server", "serf-lan", "serf-wan"] as const;
-type Ports = Record<(typeof PORT_NAMES)[number], number>;
+export type Ports = Record<(typeof PORT_NAMES)[number], number>;
 
 const SERVERS = 3;
 const READY_MS_MAX = 90_000;
@@ -20,7 +20,13 @@ const SETTINGS = {
   limits: { http_max_conns_per_client: 4000 },
   disable_update_check: true,
 };
-const ENV = { ...process.env, CHECKPOINT_DISABLE: "1", DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
+/** Keeps programs from looking for updates. */
+export const ENV: NodeJS.ProcessEnv = {
+  ...process.env,
+  CHECKPOINT_DISABLE: "1",
+  DENO_NO_UPDATE_CHECK: "1",
+  DO_NOT_TRACK: "1",
+};
 
 /** Holds all data directories. */
 export const folder: string = mkdtempSync(join(tmpdir(), "bench-ordinary-"));
@@ -145,9 +151,14 @@ async function startAgents(command: readonly string[], home: string, ports: read
 }
 
 export function startAgent(command: readonly string[], ports: Ports, flags: readonly string[]): Program {
+  return new Program([...command, "agent", ...flags, ...commonFlags(ports)], ports);
+}
+
+/** The addresses, ports and settings of an agent. */
+export function commonFlags(ports: Ports): string[] {
   const common = ["-bind=127.0.0.1", "-client=127.0.0.1", `-config-file=${settingsFile}`];
   const portFlags = PORT_NAMES.map((name) => `-${name}-port=${ports[name]}`);
-  return new Program([...command, "agent", ...flags, ...common, ...portFlags], ports);
+  return [...common, ...portFlags];
 }
 
 async function startEtcd(command: readonly string[], home: string, ports: readonly Ports[]): Promise<Datacenter> {
