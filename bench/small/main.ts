@@ -56,7 +56,9 @@ function cell(figure: Figures[string] | undefined): string {
 
 function printTable(label: string, columns: readonly Figures[]): void {
   const head = [label, ...sides.keys()];
-  const names = [...new Set(columns.flatMap(Object.keys))];
+  // A side that failed has fewer rows, so the fullest sets their order.
+  const lists = columns.map(Object.keys).toSorted((a, b) => b.length - a.length);
+  const names = [...new Set(lists.flat())];
   const rows = names.map((name) => [name, ...columns.map((figures) => cell(figures[name]))]);
   for (const row of [head, head.map(() => "---"), ...rows]) console.log(`| ${row.join(" | ")} |`);
   console.log();
