@@ -77,6 +77,7 @@ export async function recoverLog(fs: FileSystem, dir: string, options: RecoveryO
   for (const [i, sequence] of sequences.entries()) {
     before = active;
     active = await readOne(fs, dir, sequence, replay, before);
+    detachLarge(replay.entries, active.bytes.buffer);
     const isLast = i === sequences.length - 1;
     if (before !== null) checkSeal(before, active, isLast);
     if (isLast) checkLast(dir, active, sequence);
@@ -322,6 +323,18 @@ class Replay {
     this.lastIndex = Math.max(this.lastIndex, this.state.last);
     return null;
   }
+}
+
+/** An entry of this size can share its value with the store, but only if it has a buffer of its own. */
+const DETACHED_BYTES = 64 * 1024;
+
+/** Copies the entries out of a file that consists mostly of large ones. A start would otherwise hold their values twice. */
+function detachLarge(entries: readonly Entry[], file: ArrayBufferLike): void {
+  const read = entries.slice(entries.findLastIndex(({ data }) => data.buffer !== file) + 1);
+  const large = read.filter(({ data }) => data.length >= DETACHED_BYTES);
+  if (2 * large.reduce((sum, { data }) => sum + data.length, 0) <= file.byteLength) return;
+  for (const entry of large) entry.data = new Uint8Array(entry.data);
+  tighten(read);
 }
 
 /** Entries are views of whole files. Copies them out of mostly unused buffers, so that those can be freed. */

@@ -1,8 +1,10 @@
 // The file-based store passes the shared suite on the real file system. It runs with the defaults, and with segments so
 // small that every operation crosses a boundary.
+import assert from "node:assert/strict";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { test } from "node:test";
 import { urgentFileSystem } from "../../../../runtimes/node/storage/file-system.ts";
 import { type LogStoreOptions, openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
 import { type LogPlace, logStoreSuite } from "./log-store-suite.ts";
@@ -32,3 +34,25 @@ const fileSystem = {
   },
 };
 logStoreSuite("files, without writeNow", place({ ...small, fileSystem }));
+
+test("large entries are loaded into buffers of their own, which the store can share", async () => {
+  const { open, remove } = await place({})();
+  const entries = [1, 2, 3, 4, 5, 6, 7].map((index) => ({
+    index,
+    term: 1,
+    kind: "command" as const,
+    data: new Uint8Array(250_000).fill(index),
+  }));
+  const first = await open();
+  await first.load();
+  await first.append({ hardState: { term: 1, vote: null }, truncateFrom: null, entries });
+  await first.close();
+  const second = await open();
+  const loaded = (await second.load()).entries;
+  await second.close();
+  await remove();
+  assert.deepEqual(
+    loaded.map(({ data }) => [data.at(-1), data.buffer.byteLength]),
+    entries.map(({ index }) => [index, 250_000]),
+  );
+});
