@@ -41,6 +41,7 @@ import { knock } from "./peers/knock.ts";
 import { descriptorLimit } from "./sockets/descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./host/forwarding-addresses.ts";
+import { liveBytes } from "./host/collect-when-short.ts";
 import { cacheBytes, heapUse, memoryLimit, residentUse } from "./host/heap-watch.ts";
 import { patientTimeout } from "./checks/patient-timeout.ts";
 import { runProgram } from "./checks/run-program.ts";
@@ -104,6 +105,7 @@ export class NodePlatform implements Platform {
     openFilesMax: () => [descriptorLimit()].find(Number.isFinite) ?? null,
     heap: heapUse,
     resident: residentUse,
+    liveBytes,
     engine: engineFacts,
     usage: hostUsage,
     addresses: ownAddresses,

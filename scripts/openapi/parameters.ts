@@ -29,6 +29,7 @@ const QUERY: Record<string, Parameter> = {
   dc: [STRING, "The datacenter. Default: the agent's. Routes about the agent itself ignore it."],
   destination: [STRING, "The destination service.", "required"],
   "dry-run": [FLAG, "Only reports what would happen."],
+  force: [FLAG, "Restores even if the leader seems to lack the memory."],
   enable: [BOOLEAN, "Turns maintenance mode on or off.", "required"],
   expanded: [FLAG, "Includes the token's policies and roles."],
   filter: [STRING, "Only rows that match this filter expression."],

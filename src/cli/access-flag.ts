@@ -1,9 +1,16 @@
-// The flag `-access` of the commands that restore.
+// The flags `-access` and `-force` of the commands that restore.
 import type { FlagSpec } from "../config/flag-parser.ts";
 import { ACCESS_MODES, type AccessMode } from "../types/restore-access.ts";
 import { type Invocation, UsageError } from "./command.ts";
 
-/** The flag. */
+/** The flag `-force`. */
+export const forceRestoreFlag: FlagSpec = {
+  name: "force",
+  type: "bool",
+  usage: "Restores even if the leader seems to lack the memory. The system may then kill the servers.",
+};
+
+/** The flag `-access`. */
 export const accessFlag: FlagSpec = {
   name: "access",
   type: "string",

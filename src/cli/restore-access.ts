@@ -48,7 +48,7 @@ export async function previewAccess(
   if (protection !== "protected") return null;
   const { Access } = await during(new Transfer(call.io, transport, "Checking access", file.length), (transfer) =>
     transfer.send(file.length, (signal) =>
-      snapshot.restoreWith(file, { access: accessOf(call), dryRun: true, signal }),
+      snapshot.restoreWith(file, { access: accessOf(call), dryRun: true, force: call.flags.bool("force"), signal }),
     ),
   );
   if (Access !== null) call.print(accessText(Access));
@@ -62,9 +62,10 @@ export async function restoreFile(
   protection: Protection,
   file: Uint8Array,
 ): Promise<Restored> {
+  const force = call.flags.bool("force");
   const restore = async (signal: AbortSignal): Promise<Restored> =>
-    protection === "protected"
-      ? snapshot.restoreWith(file, { access: accessOf(call), signal })
+    protection === "protected" || (force && protection === "open")
+      ? snapshot.restoreWith(file, { access: accessOf(call), force, signal })
       : { LeftOut: await snapshot.restore(file, { signal }), Access: null };
   // Buffers may hold the rest of the file already.
   call.io.interruptNote?.("Interrupted. The restore may still be applied: check the data before you go on.");

@@ -11,7 +11,7 @@ const PART_BYTES_MAX = 1024 * 1024;
 
 const LOST: ReadonlySet<ErrorCode> = new Set(["unreachable", "no-leader", "datacenter-unreachable", "outcome-unknown"]);
 
-type Settings = Pick<UploadStep, "access" | "isDryRun" | "isFile">;
+type Settings = Pick<UploadStep, "access" | "isDryRun" | "isForced" | "isFile">;
 
 /** One upload. Its methods throw OperationalError. */
 export class SnapshotUploader {

@@ -211,7 +211,7 @@ export class AppliedStore {
 
   /** Like `RestoreReader.take`, but it also knows staged tables. */
   #take(entry: Entry, part: RestorePart): NextStore | boolean {
-    const taken = this.#restoring.take(entry, part);
+    const taken = this.#restoring.take(entry, part, this.isStored ? {} : this.#state);
     // A restart has discarded the staged tables. The entry then changes nothing.
     if (isStagedRestore(part)) return this.#stored?.takeStaged() ?? false;
     return typeof taken === "boolean"
@@ -255,7 +255,7 @@ export class AppliedStore {
 
 /** A server's own command needs no decoding. But a large value would then be held twice, in the store and the log. */
 function commandOf({ data }: Entry, own: LoggedCommand | null): LoggedCommand {
-  const isKept = own !== null && (data.length < SHARED_BYTES_MIN || !("value" in own));
+  const isKept = own !== null && (data.length < SHARED_BYTES_MIN || !("value" in own || own.type === "server.restore"));
   return isKept ? own : (decode(data, LOG_ENTRY) as LoggedCommand);
 }
 

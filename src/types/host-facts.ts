@@ -13,6 +13,8 @@ export interface HostFacts {
   heap?(): HeapUse;
   /** The memory that the kernel cannot reclaim, and that of the machine or container, or Infinity if unknown. */
   resident?(): HeapUse;
+  /** Estimates `resident` without garbage and without freed memory that can be used again. It may pause the agent. */
+  liveBytes?(): number;
   /** Absent if the runtime does not measure these things. */
   readonly engine?: EngineFacts | undefined;
   /** Reads the machine's resource usage. The disk is the one that holds `directory`. */

@@ -45,6 +45,8 @@ export interface RestoreOptions {
   readonly undoes?: number | undefined;
   /** Only says what would happen to access. */
   readonly isDryRun?: boolean;
+  /** Restores even if the leader seems to lack the memory. */
+  readonly isForced?: boolean;
 }
 
 /** The outcome of a restore. */

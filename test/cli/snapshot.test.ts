@@ -265,3 +265,10 @@ test("a snapshot saved to a file: URL is written like any other file", async () 
   assert.deepEqual([...io.files.keys()], ["/var/back up/s.snap"]);
   assert.equal(io.modes.get("/var/back up/s.snap"), 0o600);
 });
+
+test("`snapshot restore -force` tells the leader to skip its check of memory", async () => {
+  const body = { LeftOut: [], Access: null };
+  const answers = { "PUT /v1/snapshot/restore?dry-run=": { body }, "PUT /v1/snapshot/restore?force=": { body } };
+  const { out } = await run("snapshot restore -force s.snap", answers, (io) => void io.files.set("s.snap", good));
+  assert.equal(out, "Restored snapshot\n");
+});

@@ -12,6 +12,8 @@ const CALM_MS = 200;
 const BUSY_MS = 10;
 /** Below this part of the limit, a collection would only cost time. */
 const SHORT = 0.6;
+/** About what a busy runtime takes beside its heap and buffers: Bun, Deno and Node. */
+const RUNTIME_BYTES = (LACKS_V8_HEAP ? 44 : IGNORES_LATE_V8_FLAGS ? 64 : 24) * 1024 * 1024;
 
 /** A runtime's garbage collector. */
 export interface Collector {
@@ -74,13 +76,22 @@ function bunCollector(): Collector {
   };
 }
 
-/** Only for an agent that has its process to itself. Returns false, and does nothing, on a machine with room. */
+/** Null in an embedded agent, whose process is not ours to pause. */
+let collector: Collector | null = null;
+
+/** Implements `HostFacts.liveBytes`. */
+export function liveBytes(): number {
+  ifAvailable(() => collector?.collect());
+  const { heapTotal = Infinity, external = 0 } = ifAvailable(process.memoryUsage) ?? {};
+  return Math.min(residentUse().used, RUNTIME_BYTES + heapTotal + external);
+}
+
+/** Only for an agent that has its process to itself. Returns false, and watches nothing, on a machine with room. */
 export function collectWhenShort(): boolean {
+  collector = ifAvailable(LACKS_V8_HEAP ? bunCollector : v8Collector);
   const memoryBytes = memoryLimit();
   if (memoryShare({ memoryBytes }, "garbage") === memoryShare({}, "garbage")) return false;
-  const look = ifAvailable(() =>
-    garbageWatch(LACKS_V8_HEAP ? bunCollector() : v8Collector(), memoryBytes, residentUse),
-  );
+  const look = ifAvailable(() => collector && garbageWatch(collector, memoryBytes, residentUse));
   if (look === null) return false;
   const again = (): void => void setTimeout(again, Math.ceil(ifAvailable(look) ?? CALM_MS)).unref();
   again();

@@ -7,6 +7,7 @@ import type { BlobWriter } from "../../platform.ts";
 import { unknownEndpoint } from "../../rpc/forward-request.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { type OpenSnapshotFile, openSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
+import { checkRoomToConvert } from "../../server/snapshots/restore-memory.ts";
 import { STAGED_PREFIX } from "../../server/snapshots/staged-snapshot.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
@@ -23,6 +24,8 @@ export interface UploadStep {
   /** For "restore-access", which an older leader refuses instead of ignoring them. */
   readonly access?: AccessMode | "";
   readonly isDryRun?: boolean;
+  /** Leaders up to 0.6.0 ignore it, and refuse nothing for its size. */
+  readonly isForced?: boolean;
   /** The parts are those of the file. The leader confirms that at the start, unless it runs version 0.5.0 or older. */
   readonly isFile?: boolean;
 }
@@ -52,7 +55,7 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   isUnlimited: true,
-  async run(agent, { id, offset, step, access = "", isDryRun, isFile }, origin) {
+  async run(agent, { id, offset, step, access = "", isDryRun, isForced, isFile }, origin) {
     const { serverRole, timers, platform } = agent;
     const { blobs } = platform;
     if (platform.tables !== undefined) throw unknownEndpoint(snapshotUpload.name);
@@ -94,8 +97,9 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
     }
     try {
       await upload.file.commit();
-      const options = { mode: modeIn(access), isDryRun: isDryRun === true };
-      if (isFile === true) return await restoreAny(agent, await stateIn(agent, stored), origin, options);
+      const options = { mode: modeIn(access), isDryRun: isDryRun === true, isForced: isForced === true };
+      if (isFile === true)
+        return await restoreAny(agent, await stateIn(agent, stored, options.isForced), origin, options);
       const state = { length: offset, [Symbol.asyncIterator]: stored };
       return await serverRole.restore(state, origin, options);
     } finally {
@@ -106,12 +110,17 @@ export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
 };
 
 /** The state in a stored file, which can be read more than once. Its first reading verifies the file. */
-async function stateIn({ timers, platform }: Agent, stored: () => AsyncGenerator<Uint8Array>): Promise<Chunks> {
+async function stateIn(
+  { timers, platform }: Agent,
+  stored: () => AsyncGenerator<Uint8Array>,
+  isForced: boolean,
+): Promise<Chunks> {
   const open = (file: Chunks): Promise<OpenSnapshotFile> =>
     openSnapshotFile(file, () => ownTurn(timers), platform.gzipStreams);
   const first = stored();
   try {
     const { size, isConsul, whole } = await open(first);
+    if (isConsul && !isForced) checkRoomToConvert(platform.host, size);
     if (isConsul) return (await whole()).state;
     const state = {
       length: size,

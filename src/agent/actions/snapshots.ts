@@ -69,7 +69,7 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
 
 /** Like `snapshotRestore`, with a say in access. It has its own name, so that an older leader refuses it. */
 export const snapshotRestoreAccess: AgentAction<
-  { state: Chunks; access: AccessMode | ""; isDryRun: boolean },
+  { state: Chunks; access: AccessMode | ""; isDryRun: boolean; isForced?: boolean },
   Restored
 > = {
   kind: "action",
@@ -82,7 +82,7 @@ export const snapshotRestoreAccess: AgentAction<
   isUnlimited: true,
   async run(agent, args, origin) {
     if (typeof args?.isDryRun !== "boolean") throw malformedCall();
-    const options = { mode: modeIn(args.access), isDryRun: args.isDryRun };
+    const options = { mode: modeIn(args.access), isDryRun: args.isDryRun, isForced: args.isForced === true };
     const { LeftOut, Access } = await restoreAny(agent, args.state, origin, options);
     return { LeftOut: LeftOut ?? [], Access };
   },

@@ -252,7 +252,7 @@ export class ServerRole implements Role {
     { asker, source }: Origin,
     options: RestoreOptions = {},
   ): Promise<AccessReport | null> {
-    const { gate, config, timers } = this.#agent;
+    const { gate, config, timers, platform } = this.#agent;
     // Until a new leader has applied its log, its store may lack the very access that is to be protected.
     if (!this.server.leading) throw notLeader();
     const rewrite = this.#rewriteFor(asker, options);
@@ -263,7 +263,10 @@ export class ServerRole implements Role {
       source?.agentName ?? config.nodeName,
     ] as const;
     const { restores, parts } = this.server;
-    await restores.write(snapshot, (level) => this.forming.reachLevel(level, "restoring this snapshot"), by, rewrite);
+    await restores.write(snapshot, (level) => this.forming.reachLevel(level, "restoring this snapshot"), by, rewrite, {
+      memory: platform.host,
+      isForced: options.isForced,
+    });
     for (const part of parts) part.restoreDone?.();
     // Whoever has the reply must be able to undo the restore, even if this server stops at once.
     await this.server.store.recorder?.saved();

@@ -3,7 +3,7 @@ import type { Client } from "../../client/command-client.ts";
 import { unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
-import { accessFlag } from "../access-flag.ts";
+import { accessFlag, forceRestoreFlag } from "../access-flag.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -108,6 +108,7 @@ command says which, and what to do. With ACLs, it also says which tokens
 become valid and which are revoked. -dry-run shows both beforehand.`,
   flags: [
     accessFlag,
+    forceRestoreFlag,
     {
       name: "dry-run",
       type: "bool",

@@ -39,7 +39,7 @@ export interface HistoryArea {
   /** Undoes the restore at an index. Returns false if a key or a configuration entry has changed after `cas`. */
   undoRestore(
     index: number,
-    options: RequestOptions & { cas: Uint64; access?: AccessMode | undefined },
+    options: RequestOptions & { cas: Uint64; access?: AccessMode | undefined; force?: boolean | undefined },
   ): Promise<boolean>;
   /** Erases the old values of keys. This cannot be undone. */
   forget(key: string, options?: Recursive<RequestOptions>): Promise<void>;
@@ -63,8 +63,8 @@ export function historyArea(transport: Transport): HistoryArea {
     session: (id, options) => read(`/session/${segment(id)}`, options),
     undo: (key, { recurse, to, cas, ...options }) =>
       transport.write("PUT", `history/undo/kv/${segments(key)}`, options, { recurse, to, cas }),
-    undoRestore: (of, { cas, access, ...options }) =>
-      transport.write("PUT", "history/undo/restore", options, { of, cas, access }),
+    undoRestore: (of, { cas, access, force, ...options }) =>
+      transport.write("PUT", "history/undo/restore", options, { of, cas, access, force }),
     async forget(key, { recurse, ...options } = {}) {
       await transport.write("DELETE", `history/kv/${segments(key)}`, options, { recurse });
     },

@@ -16,7 +16,12 @@ interface AddedToSnapshot {
   /** Like `restore`, but chooses and reports what happens to tokens. `Access` is null where none is in force. */
   restoreWith(
     archive: Uint8Array | ReadableStream<Uint8Array>,
-    options?: RequestOptions & { access?: AccessMode | undefined; dryRun?: boolean | undefined },
+    options?: RequestOptions & {
+      access?: AccessMode | undefined;
+      dryRun?: boolean | undefined;
+      /** Restores even if the leader seems to lack the memory. */
+      force?: boolean | undefined;
+    },
   ): Promise<Restored>;
 }
 
@@ -30,8 +35,8 @@ export function snapshotArea(transport: Transport): Required<SnapshotArea> {
       const { text } = await transport.ask({ method: "PUT", path: "snapshot", options, body: archive });
       return text.startsWith("{") ? ((JSON.parse(text) as { LeftOut?: LeftOut[] }).LeftOut ?? []) : [];
     },
-    async restoreWith(archive, { access, dryRun, ...options } = {}) {
-      const query = { access, "dry-run": dryRun };
+    async restoreWith(archive, { access, dryRun, force, ...options } = {}) {
+      const query = { access, "dry-run": dryRun, force };
       const { text } = await transport.ask({ method: "PUT", path: "snapshot/restore", query, options, body: archive });
       return JSON.parse(text) as Restored;
     },

@@ -12,7 +12,10 @@ import { notKept } from "./journal/rows.ts";
  * Restores the store that the restore at index `of` replaced. Returns false if a lasting key or a configuration
  * entry has changed after the index `cas`. The catalog and expiring keys are not compared: they change all the time.
  */
-export const restoreUndo: AgentAction<{ of: number; cas: number; access?: AccessMode | "" }, boolean> = {
+export const restoreUndo: AgentAction<
+  { of: number; cas: number; access?: AccessMode | ""; isForced?: boolean },
+  boolean
+> = {
   kind: "action",
   at: "leader",
   isWrite: true,
@@ -33,7 +36,11 @@ export const restoreUndo: AgentAction<{ of: number; cas: number; access?: Access
       );
     if (server.state.kvTouched("") > args.cas && (await hasKeyChanged(journal, args.cas))) return false;
     if (server.state.topicIndex(CONFIG_TOPIC) > args.cas) return false;
-    await serverRole.restore(snapshot, origin, { mode: modeIn(args.access ?? ""), undoes: args.of });
+    await serverRole.restore(snapshot, origin, {
+      mode: modeIn(args.access ?? ""),
+      undoes: args.of,
+      isForced: args.isForced === true,
+    });
     return true;
   },
 };

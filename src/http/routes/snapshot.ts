@@ -13,6 +13,7 @@ import { ownTurn } from "../../host/async-turns.ts";
 import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
 import { PART_BYTES_MIN } from "../../rpc/link/part-size.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
+import { checkRoomToConvert } from "../../server/snapshots/restore-memory.ts";
 import { openSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
 import { ACCESS_MODES, type AccessMode } from "../../types/restore-access.ts";
@@ -34,16 +35,16 @@ export const snapshotRoutes: readonly RouteRow[] = [
   {
     method: "PUT",
     path: "/v1/snapshot",
-    params: [],
+    params: ["force"],
     summary: "Replaces the whole state with the contents of an archive, ours or Consul's",
-    handle: (c) => restore(c, null),
+    handle: (c) => restore(c, isForced(c) ? { access: "", isDryRun: false, isForced: true } : null),
   },
   {
     method: "PUT",
     path: "/v1/snapshot/restore",
-    params: ["access", "dry-run"],
+    params: ["access", "dry-run", "force"],
     summary: "Restores an archive, chooses what happens to tokens and reports it; not in Consul",
-    handle: (c) => restore(c, { access: accessIn(c), isDryRun: c.query.has("dry-run") }),
+    handle: (c) => restore(c, { access: accessIn(c), isDryRun: c.query.has("dry-run"), isForced: isForced(c) }),
   },
 ];
 
@@ -86,7 +87,11 @@ async function save(c: Context): Promise<Reply> {
 interface Choice {
   readonly access: AccessMode | "";
   readonly isDryRun: boolean;
+  readonly isForced: boolean;
 }
+
+/** The parameter `force`: restore even if the leader seems to lack the memory. */
+export const isForced = (c: Context): boolean => c.query.has("force") && c.query.get("force") !== "false";
 
 /** The parameter `access`, or "" for the datacenter's default. @throws OperationalError */
 export function accessIn(c: Context): AccessMode | "" {
@@ -187,6 +192,7 @@ async function restoreOnMachine(c: Context, file: Chunks, choice: Choice | null)
 async function restoreState(c: Context, file: Chunks, choice: Choice | null): Promise<object | void> {
   const { timers, platform } = c.agent;
   const { size, isConsul, state, whole } = await openSnapshotFile(file, () => ownTurn(timers), platform.gzipStreams);
+  if (isConsul && isHere(c) && c.agent.route.isLeading && !isForced(c)) checkRoomToConvert(platform.host, size);
   const atOnce = async (): Promise<object | void> => inOneCall(c, (await whole()).state, choice);
   // Another datacenter's gateway may lead each part to a server of another version.
   if (size <= SMALL_STATE_BYTES || isConsul || !isHere(c)) return atOnce();

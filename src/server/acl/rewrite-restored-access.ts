@@ -152,7 +152,7 @@ export class AccessRewrite {
 }
 
 /** The decoded frames of a snapshot. The first item of the first one is the log position, and not a record. */
-async function* batchesOf(
+export async function* batchesOf(
   timers: Timers,
   snapshot: Chunks,
   reader: FrameReader,

@@ -11,6 +11,16 @@ import { OperationalError } from "../../types/error.ts";
 import { type Chunks, gathered, type Parts, partsOf, slicesOf } from "../../util/chunks.ts";
 import { type AccessRewrite, rewritten } from "../acl/rewrite-restored-access.ts";
 import type { StoredState } from "../stored-state.ts";
+import {
+  borrowValue,
+  checkRoom,
+  isTight,
+  lendValue,
+  type MemoryFacts,
+  partsByFrame,
+  type PresentKeys,
+  restoreBytes,
+} from "./restore-memory.ts";
 import { SnapshotDecoder, validateSnapshot } from "./snapshot-store.ts";
 
 /** One entry of a restore: the snapshot's bytes from `offset` on. An empty part cancels the restore. */
@@ -70,11 +80,19 @@ export class RestoreReader {
   }
 
   /** Applies a part. Returns the store after the last part, false if earlier parts are missing, otherwise true. */
-  take({ term, index }: Pick<Entry, "term" | "index">, { offset, isLast, data }: RestorePart): StateStore | boolean {
+  take(
+    { term, index }: Pick<Entry, "term" | "index">,
+    { offset, isLast, data }: RestorePart,
+    present: PresentKeys = {},
+  ): StateStore | boolean {
     const before = offset === 0 ? { decoder: loggedDecoder(), term, offset, index } : this.#unfinished;
     this.#unfinished = null;
     if (data.length === 0) return true;
     if (before?.offset !== offset) return false;
+    before.decoder.rewrite = (record) => {
+      lendValue(record, data.buffer, present);
+      return record;
+    };
     before.decoder.push(data);
     if (isLast) return before.decoder.finish().store;
     this.#unfinished = { ...before, offset: offset + data.length, index };
@@ -99,7 +117,7 @@ async function* whole(snapshot: Sized): AsyncGenerator<Uint8Array> {
 export interface RestoreHost {
   readonly timers: Timers;
   readonly leading: boolean;
-  readonly state: { readonly level: number };
+  readonly state: { readonly level: number } & PresentKeys;
   write(part: RestorePart): Promise<unknown>;
 }
 
@@ -122,13 +140,15 @@ export class RestoreWriter {
    * @param snapshot a stream is gathered in memory, unless it has a `length` and can be read twice.
    * @param reachLevel raises the group's level if the snapshot needs that.
    * @param rewrite changes the snapshot's tokens and other access on the way.
-   * @throws OperationalError if the file is damaged (nothing is written then) or the restore does not complete.
+   * @throws OperationalError if the file is damaged or does not fit in memory (nothing is written then), or if the
+   * restore does not complete.
    */
   async write(
     snapshot: Chunks,
     reachLevel?: (level: number) => Promise<void>,
     by?: Author,
     rewrite?: AccessRewrite,
+    { memory, isForced }: { memory?: MemoryFacts; isForced?: boolean | undefined } = {},
   ): Promise<void> {
     if (this.#isBusy) throw new OperationalError("refused", "another snapshot is being restored: wait for it");
     this.#isBusy = true;
@@ -137,11 +157,15 @@ export class RestoreWriter {
       const stored = this.#stored();
       if (stored?.canStage !== true) {
         const bytes = "length" in snapshot ? (snapshot as Sized) : await gathered(snapshot);
-        const { level, records } = await validateSnapshot(timers, bytes);
+        const savesMemory = isTight(memory, bytes.length);
+        if (savesMemory && isForced !== true) checkRoom(memory, await restoreBytes(timers, bytes, this.#host.state));
+        const { level, records } = await validateSnapshot(timers, bytes, (record) => {
+          if (savesMemory) borrowValue(record, this.#host.state);
+        });
         await this.#needLevel(level, reachLevel);
         const partBytes = bytes.length / records < LARGE_RECORD_BYTES ? PART_BYTES : LARGE_PART_BYTES;
         const logged = rewrite ? rewritten(timers, whole(bytes), rewrite) : whole(bytes);
-        await this.#writeParts(partsOf(logged, partBytes), by, rewrite);
+        await this.#writeParts(savesMemory ? partsByFrame(logged) : partsOf(logged, partBytes), by, rewrite);
       } else
         await stored.stage(
           timers,

@@ -119,10 +119,15 @@ export async function* encodeSnapshot(
  * Validates a user-supplied snapshot, a slice at a time. Its store is not kept, to leave room for the next.
  * @throws OperationalError if it is damaged or incomplete, or has invalid records.
  */
-export async function validateSnapshot(timers: Timers, snapshot: Chunks): Promise<{ level: number; records: number }> {
+export async function validateSnapshot(
+  timers: Timers,
+  snapshot: Chunks,
+  checked?: (record: SnapshotRecord) => void,
+): Promise<{ level: number; records: number }> {
   let records = 0;
   const decoder = new SnapshotDecoder((record) => {
     checkSnapshotRecord(record);
+    checked?.(record);
     records++;
   });
   await pushInTurns(decoder, snapshot, pacer(timers));

@@ -411,3 +411,8 @@ test("`doctor` exits with 1 if it cannot reach a working agent or the flags are 
     assert.deepEqual([code, lines], [1, []]);
   }
 });
+
+test("`doctor` does not tell a full client agent to store less data", async (t) => {
+  const facts = await factsOf(t, { Server: false, Resident: { Used: 90 * MIB, Limit: 100 * MIB } });
+  assert.match(judge(facts).Findings.find(({ Check }) => Check === "heap")!.Remedy, /checks and watches/);
+});

@@ -1,5 +1,5 @@
 // `backup`: the commands that read the archive of continuous backups. Their code is loaded when they run.
-import { accessFlag } from "../../../cli/access-flag.ts";
+import { accessFlag, forceRestoreFlag } from "../../../cli/access-flag.ts";
 import type { Command } from "../../../cli/command.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { archiveFlags } from "./archive-flags.ts";
@@ -71,6 +71,7 @@ ${WHERE}`,
       ...archiveFlags,
       at,
       accessFlag,
+      forceRestoreFlag,
       {
         name: "into",
         type: "string",

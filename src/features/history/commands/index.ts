@@ -1,5 +1,5 @@
 // The commands that look at the past: `history`, `history forget`, `diff` and `undo`.
-import { accessFlag } from "../../../cli/access-flag.ts";
+import { accessFlag, forceRestoreFlag } from "../../../cli/access-flag.ts";
 import type { Command } from "../../../cli/command.ts";
 import { yesFlag } from "../../../cli/confirm.ts";
 import { formatFlag } from "../../../cli/format-flag.ts";
@@ -95,6 +95,7 @@ ${MOMENTS}
     flags: [
       momentFlag("at", "The moment to go back to. The default is just before the last change."),
       accessFlag,
+      forceRestoreFlag,
       recurseFlag,
       yesFlag,
     ],

@@ -179,7 +179,7 @@ async function planRestore(call: Invocation, client: Client, { name }: Subject):
         : ["These later changes will be lost:", rowsTable(lost.Rows, call.io.wall(), true), ...more]),
       "Expiring keys, such as logins and counters, are not in the journal, but they are rolled back too.",
     ],
-    write: () => history.undoRestore(restore.Index, { cas, access }),
+    write: () => history.undoRestore(restore.Index, { cas, access, force: call.flags.bool("force") }),
   };
 }
 

@@ -5,6 +5,7 @@ import type { SnapshotPoint } from "../../../raft/types.ts";
 import type { Change } from "../../../state/change.ts";
 import type { Author, Command } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
+import type { Chunks } from "../../../util/chunks.ts";
 import { JournalFiles } from "./segment-files.ts";
 import { heldBytesMax, type JournalHost, pause } from "./host.ts";
 import { jumpEvent, RESTORE_EVENT } from "./kept-records.ts";
@@ -258,7 +259,7 @@ export class Journal {
   }
 
   /** The snapshot that the restore at this index replaced, or null if this server does not have it. */
-  async replacedBy(index: number): Promise<Uint8Array | null> {
+  async replacedBy(index: number): Promise<Chunks | null> {
     const { blobs } = this.#host.platform;
     await this.upkeep();
     const chain = this.files.chain(this.mark.from);

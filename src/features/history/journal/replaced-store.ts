@@ -5,6 +5,7 @@ import type { Blobs } from "../../../platform.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";
 import { SnapshotDecoder, writeSnapshot } from "../../../server/snapshots/snapshot-store.ts";
 import type { StateSnapshot } from "../../../state/snapshot.ts";
+import type { Chunks } from "../../../util/chunks.ts";
 import type { JournalHost } from "./host.ts";
 import { inRange, type JournalPoint } from "./rows.ts";
 import type { Forgetting } from "./segment.ts";
@@ -33,10 +34,18 @@ export async function saveReplaced(
   await writeSnapshot(file, timers, point, view);
 }
 
-/** The snapshot that the restore at this index replaced, or null. */
-export async function readReplaced(blobs: Blobs, index: number): Promise<Uint8Array | null> {
+/** The snapshot that the restore at this index replaced, or null. It stays on disk, and can be read many times. */
+export async function readReplaced(blobs: Blobs, index: number): Promise<Chunks | null> {
   const found = (await listReplaced(blobs)).find((each) => each.index === index);
-  return found === undefined ? null : blobs.read(found.name);
+  if (found === undefined) return null;
+  const file = {
+    length: 0,
+    async *[Symbol.asyncIterator]() {
+      yield* (await blobs.open(found.name)) ?? [];
+    },
+  };
+  for await (const chunk of file) file.length += chunk.length;
+  return file.length === 0 ? null : file;
 }
 
 /** Deletes the snapshot after a week, or after `journal.keep` if that is shorter. */

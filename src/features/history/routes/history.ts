@@ -1,5 +1,5 @@
 // /v1/history: searches the journal, undoes changes and forgets values (docs/history.md). Consul has no such routes.
-import { accessIn } from "../../../http/routes/snapshot.ts";
+import { accessIn, isForced } from "../../../http/routes/snapshot.ts";
 import { kvGet, kvList } from "../../../endpoint/kv.ts";
 import { soon } from "../../../host/inline-or-in-turns.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
@@ -99,7 +99,7 @@ export const historyRoutes: readonly RouteRow[] = [
   {
     method: "PUT",
     path: "/v1/history/undo/restore",
-    params: ["of", "cas", "access"],
+    params: ["of", "cas", "access", "force"],
     summary: "Brings back the state that the last restore replaced",
     handle: explained(undoRestore),
   },
@@ -273,6 +273,11 @@ async function undoRestore(c: Context): Promise<Reply> {
   refuseBlocked(blockedPaths(c), "/v1/snapshot", false);
   const of = indexIn(c, "of", "the index of the restore, from /v1/history?kind=restore");
   return c.reply(
-    await c.act(restoreUndo, { of, access: accessIn(c), cas: indexIn(c, "cas", "the X-Consul-Index of /v1/history") }),
+    await c.act(restoreUndo, {
+      of,
+      access: accessIn(c),
+      isForced: isForced(c),
+      cas: indexIn(c, "cas", "the X-Consul-Index of /v1/history"),
+    }),
   );
 }
