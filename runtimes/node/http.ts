@@ -8,7 +8,7 @@ import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
 import { afterAccepting, noteAccepted } from "./http/accept-first.ts";
 import { Patience } from "./http/patience.ts";
-import { bodyChunks, endedEarly, limitFlowing } from "./http/stream-request.ts";
+import { bodyChunks, endedEarly, limitFlowing, pauseWhenFull } from "./http/stream-request.ts";
 import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
 import { connectionOf } from "./sockets/connection.ts";
 import { HTTP_LIMIT } from "./sockets/limit-report.ts";
@@ -19,7 +19,7 @@ import { pump } from "./http/stream-reply.ts";
 import { encodeTargets } from "./http/non-ascii-urls.ts";
 import { httpServer } from "./http/server.ts";
 import type { UnixSocket } from "./sockets/unix-socket.ts";
-import { MISSES_TRUNCATED_BODIES } from "./workarounds.ts";
+import { BUFFERS_UNREAD_BODIES, MISSES_TRUNCATED_BODIES } from "./workarounds.ts";
 
 export interface HttpListenerOptions extends LimitOptions {
   address: string;
@@ -312,6 +312,7 @@ function serve(handle: Handle, message: IncomingMessage, response: ServerRespons
   // The connection has had its last reply, so its requests must not run.
   if (socket.writableEnded) return void message.resume();
   if (MISSES_TRUNCATED_BODIES) closeIfCutShort(message);
+  if (BUFFERS_UNREAD_BODIES) pauseWhenFull(message);
   const before = socket[TURNS];
   if (before !== undefined && before.served !== null) {
     before.queue(() => serve(handle, message, response, readMs));

@@ -129,6 +129,12 @@ export const RESENDS_ON_BROKEN_CONNECTION: boolean = isDeno;
 export const MISSES_TRUNCATED_BODIES: boolean = isDeno;
 
 /**
+ * `node:http` reads a whole body from our sockets into memory, although nobody takes it. http.ts pauses the socket.
+ * Present in Bun 1.4.5. Try stream-request.test.ts.
+ */
+export const BUFFERS_UNREAD_BODIES: boolean = isBun;
+
+/**
  * A server that is not listening itself closes each connection after one reply. http/server.ts marks it as listening.
  * Present in Deno 2.9.6. Try tls/clients.test.ts.
  */

@@ -1,4 +1,5 @@
 // Streams the body of a request, and reads from its connection only as fast as the chunks are taken.
+import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -7,6 +8,23 @@ import type { Patience } from "./patience.ts";
 /** The error for a body that was cut short. */
 export const endedEarly = (): OperationalError =>
   new OperationalError("invalid-request", "The request ended early: its connection was closed");
+
+/** Leaves the rest of a body in its socket while the message's buffer is full. Reading the message resumes it. */
+export function pauseWhenFull(message: IncomingMessage): void {
+  const { socket } = message;
+  const push = message.push.bind(message);
+  let hasPaused = false;
+  message.push = (chunk: unknown) => {
+    const hasRoom = push(chunk);
+    if (chunk === null) {
+      if (hasPaused) socket.resume();
+    } else if (!hasRoom) {
+      hasPaused = true;
+      socket.pause();
+    }
+    return hasRoom;
+  };
+}
 
 /** Applies a limit to a body that is read as fast as it arrives. */
 export function limitFlowing(stream: Readable, patience: Patience): void {
