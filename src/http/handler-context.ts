@@ -60,7 +60,9 @@ export type HandlerAgent = Pick<
   Agent,
   "config" | "datacenter" | "defaultQuery" | "endpoints" | "log" | "random" | "route" | "timers"
 > & {
-  readonly platform: Pick<Platform, "gzip" | "gzipStreams" | "anchor" | "random"> & { readonly tables?: unknown };
+  readonly platform: Pick<Platform, "gzip" | "gzipStreams" | "host" | "anchor" | "random"> & {
+    readonly tables?: unknown;
+  };
 };
 
 /** The header of a reply from which ACLs have removed something. */

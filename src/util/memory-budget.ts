@@ -16,13 +16,13 @@ type MemoryUse =
   | "garbage";
 
 /**
- * Each use's part of the limit, and the most that it gets. These are ceilings, and nothing is set aside. Data in transit
+ * Each use's part of the limit, and the most that it gets. Nothing is set aside. Data in transit
  * is counted once, but has several copies.
  */
 const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: number]>> = {
   /** Bodies of HTTP requests that have no reply yet. */
   bodies: [1 / 48, 256 * MIB],
-  /** Calls from other agents that have arrived in part. One may be a whole restore. More are dropped, as a last resort. */
+  /** Calls from other agents that have arrived in part. One may be a whole restore. More are dropped. */
   peerBodies: [1 / 2, 1100 * MIB],
   /** Entries on their way to one follower. Further writes wait for them. */
   raft: [1 / 64, 16 * MIB],

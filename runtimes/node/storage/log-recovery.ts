@@ -328,7 +328,7 @@ class Replay {
 /** An entry of this size can share its value with the store, but only if it has a buffer of its own. */
 const DETACHED_BYTES = 64 * 1024;
 
-/** Copies the entries out of a file that consists mostly of large ones. A start would otherwise hold their values twice. */
+/** Copies the entries out of a file of mostly large ones. A start would otherwise hold their values twice. */
 function detachLarge(entries: readonly Entry[], file: ArrayBufferLike): void {
   const read = entries.slice(entries.findLastIndex(({ data }) => data.buffer !== file) + 1);
   const large = read.filter(({ data }) => data.length >= DETACHED_BYTES);
