@@ -2,6 +2,7 @@
 // once. Large calls and answers go in pieces, as fast as the other end confirms them.
 import { PacedQueue, SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
 import type { Carried } from "../src/rpc/link/send-window.ts";
+import { overlaps } from "../src/rpc/link/write-order.ts";
 import { type Cancel, realClock, type StreamClock } from "./peer-clock.ts";
 import {
   ANSWER,
@@ -66,7 +67,7 @@ interface Message {
 const overlapping =
   (own: string) =>
   ({ subject }: Message): boolean =>
-    subject !== undefined && (own.startsWith(subject) || subject.startsWith(own));
+    subject !== undefined && overlaps(own, subject);
 
 /** One end of a stream. */
 export class PeerLink {

@@ -1,6 +1,7 @@
 // The caller's end of a stream. It reports the progress of its calls, and their trackers decide when they have failed.
 // A silent stream is closed, and its pending calls have an unknown outcome, as on a broken connection.
 import type { CallCarrier, CallKind, CallTracker, LinkMeter, OutgoingConnection } from "../src/platform.ts";
+import { overlaps, WriteOrder } from "../src/rpc/link/write-order.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { backoffMs } from "../src/util/backoff.ts";
 import { concat } from "../src/util/bytes.ts";
@@ -127,6 +128,8 @@ export class Stream {
   readonly #waiting = new Set<() => void>();
   /** The calls in flight as separate requests. */
   requests = 0;
+  /** The writes that are not on the stream. It keeps the order of the others itself. */
+  readonly order: WriteOrder = new WriteOrder();
   /** Null unless the stream is open and has a channel binding. */
   connection: OutgoingConnection | null = null;
 
@@ -146,9 +149,10 @@ export class Stream {
     return this.#isOpening && this.#failures === 0;
   }
 
-  /** Whether the open stream can carry this call. */
+  /** Whether the stream is open, and can carry this call. */
   takes(body: Uint8Array): boolean {
-    return body.length <= (this.#stream?.link.isPaced === true ? PACED_CALL_BYTES_MAX : CALL_BYTES_MAX);
+    if (this.#stream === null) return false;
+    return body.length <= (this.#stream.link.isPaced ? PACED_CALL_BYTES_MAX : CALL_BYTES_MAX);
   }
 
   /** Resolves when the opening has succeeded or failed, or after `ms`. */
@@ -164,16 +168,24 @@ export class Stream {
     });
   }
 
+  /** Resolves when the writes that are now on the stream, and overlap this subject, have ended. */
+  untilEnded(subject: string): Promise<unknown> {
+    const writes = this.#pending
+      .values()
+      .filter(({ tracker }) => tracker?.subject !== undefined && overlaps(subject, tracker.subject));
+    return Promise.allSettled(writes.map(({ reply }) => reply));
+  }
+
   /** Forgets the failures to open, since the peer is down altogether. When it is back, it gets a stream at once. */
   excuse(): void {
     this.#failures = 0;
     this.#retryAtMs = 0;
   }
 
-  /** Starts opening the stream, unless it is already opening or backing off. */
+  /** Starts opening the stream, unless it is open, opening or backing off. */
   open(meter: LinkMeter | undefined): void {
     this.#meter = meter ?? this.#meter;
-    if (this.#isOpening || this.#clock.now() < this.#retryAtMs) return;
+    if (this.isOpen || this.#isOpening || this.#clock.now() < this.#retryAtMs) return;
     this.#isOpening = true;
     this.#openStream(this.#address, {
       isOrdered: this.#kind === "bulk",

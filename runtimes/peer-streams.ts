@@ -1,12 +1,13 @@
 // Calls between agents over streams. Each address has one stream for each kind of call, so no kind waits behind
 // another. Streams open in the background. A call uses a separate HTTP request if no stream is open, if its body is too
-// large for one, or if it is gossip, which goes to many agents.
+// large for one, or if it is gossip, which goes to many agents. Writes of one key keep their order either way.
 import type { CallKind, CallTracker, OutgoingConnection, Peers, PlannedCall } from "../src/platform.ts";
 import { SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
+import { SingleCall } from "../src/rpc/link/single-call.ts";
+import type { WriteTicket } from "../src/rpc/link/write-order.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { isPeerPath } from "./peer-call-limits.ts";
 import { realClock, type StreamClock } from "./peer-clock.ts";
-import { PACED_CALL_BYTES_MAX } from "./peer-frames.ts";
 import { type OpenPeerStream, Stream, type StreamCall } from "./peer-stream-client.ts";
 
 /** Closed streams are forgotten beyond this count. No cluster has this many servers. */
@@ -44,17 +45,20 @@ export class StreamPeers implements Peers {
     tracker?: CallTracker,
   ): Promise<Uint8Array> {
     const call = { path, body, timeoutMs, tracker };
-    if (body.length > PACED_CALL_BYTES_MAX || !isPeerPath(path)) return this.#request(address, call);
-    const kind = tracker?.kind ?? "request";
-    const stream = this.#streamTo(address, kind);
-    if (stream.isOpen) return stream.takes(body) ? stream.call(call) : this.#request(address, call);
-    stream.open(tracker?.link);
-    return kind === "control" ? this.#request(address, call) : this.#callBeside(stream, address, call);
+    if (!isPeerPath(path)) return this.#request(address, call);
+    const stream = this.#streamTo(address, tracker?.kind ?? "request");
+    const subject = tracker?.subject;
+    if (stream.takes(body) && !stream.order.holds(subject)) return stream.call(call);
+    if (subject !== undefined) return this.#callInOrder(stream, address, call, subject);
+    if (tracker?.kind !== "control") return this.#callBeside(stream, address, call);
+    stream.open(tracker.link);
+    return this.#request(address, call);
   }
 
   connectionFor({ address, path, body, tracker }: PlannedCall): OutgoingConnection | null {
     const stream = this.#streams[tracker?.kind ?? "request"].get(address);
-    return stream !== undefined && isPeerPath(path) && stream.takes(body) ? stream.connection : null;
+    if (stream === undefined || stream.order.holds(tracker?.subject)) return null;
+    return isPeerPath(path) && stream.takes(body) ? stream.connection : null;
   }
 
   #streamTo(address: string, kind: CallKind): Stream {
@@ -70,18 +74,46 @@ export class StreamPeers implements Peers {
     return this.#requests.call(address, path, body, timeoutMs, undefined, undefined, tracker);
   }
 
+  /** Makes a write that the stream cannot take now, after the earlier writes that it could overtake. */
+  async #callInOrder(stream: Stream, address: string, call: StreamCall, subject: string): Promise<Uint8Array> {
+    const ticket = stream.order.enter(subject);
+    try {
+      if (ticket.ready !== null) await this.#hold(address, call, ticket.ready);
+      if (stream.isOpen && !stream.takes(call.body)) await this.#hold(address, call, stream.untilEnded(subject));
+      return await this.#callBeside(stream, address, call, ticket);
+    } finally {
+      ticket.release();
+    }
+  }
+
+  /** Meanwhile the call's tracker times it like a separate request. */
+  #hold(address: string, { tracker }: StreamCall, until: Promise<unknown>): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const timeOut = (): void => reject(new OperationalError("timeout", `${address}: no answer in time`));
+      tracker?.carriedBy(new SingleCall(() => this.#clock.now(), timeOut, undefined));
+      void until.then(resolve);
+    });
+  }
+
   /**
-   * Makes a call while the stream is not open. Each request takes a connection, which a blocking query holds for
+   * Makes a call that the stream may not take. Each request takes a connection, which a blocking query holds for
    * minutes, and a server has thousands of callers. So only one call goes ahead of a stream that is likely to open. It
    * must be a small one, because nothing paces a request.
    */
-  async #callBeside(stream: Stream, address: string, call: StreamCall): Promise<Uint8Array> {
+  async #callBeside(stream: Stream, address: string, call: StreamCall, ticket?: WriteTicket): Promise<Uint8Array> {
+    stream.open(call.tracker?.link);
     const endMs = this.#clock.now() + call.timeoutMs;
     const isSmall = call.tracker?.kind !== "bulk" && call.body.length <= SMALL_BYTES_MAX;
     const isWaiting = stream.isExpected && (stream.requests > 0 || !isSmall);
     if (isWaiting) await stream.untilOpened(call.timeoutMs / 2);
     const rest = isWaiting ? { ...call, timeoutMs: Math.max(1, Math.ceil(endMs - this.#clock.now())) } : call;
-    if (stream.isOpen && stream.takes(call.body)) return stream.call(rest);
+    if (stream.takes(call.body)) {
+      ticket?.release();
+      return stream.call(rest);
+    }
+    // After this time a small request has arrived, or its connection is dead. Its reply may take much longer.
+    const cancel =
+      ticket && isSmall ? this.#clock.after(call.tracker!.link.silenceMs(undefined, 0), ticket.release) : null;
     stream.requests += 1;
     try {
       return await this.#request(address, rest);
@@ -89,6 +121,7 @@ export class StreamPeers implements Peers {
       if (error instanceof OperationalError && error.code === "unreachable") stream.excuse();
       throw error;
     } finally {
+      cancel?.();
       stream.requests -= 1;
     }
   }
