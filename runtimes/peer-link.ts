@@ -89,8 +89,11 @@ export class PeerLink {
   #isArmed = false;
   #cancelPacing: Cancel | undefined;
   isClosed = false;
-  /** When bytes last arrived, in monotonic time. */
-  heardMs: number;
+  /** When bytes last arrived, plus this agent's own stalls since then. */
+  #quietSinceMs: number;
+  /** When the timer of `watch` should fire next. Any time after that is a stall. */
+  #dueMs = Infinity;
+  #stopWatching: Cancel | undefined;
   /** Counts writes, so that a caller can tell whether its frame has been sent. */
   writes = 0;
 
@@ -101,7 +104,7 @@ export class PeerLink {
     clock: StreamClock = realClock,
   ) {
     this.#clock = clock;
-    this.heardMs = clock.now();
+    this.#quietSinceMs = clock.now();
     this.isPaced = isPaced;
     this.#isOrdered = isOrdered;
     this.#sink = sink;
@@ -110,9 +113,22 @@ export class PeerLink {
     this.#reader = new PeerFrameReader((frame) => this.#take(frame));
   }
 
-  /** For how long nothing has arrived. */
+  /** For how long nothing has arrived. A stall of this agent does not count: it neither read nor sent heartbeats. */
   get quietMs(): number {
-    return this.#clock.now() - this.heardMs;
+    return Math.max(0, Math.min(this.#clock.now(), this.#dueMs) - this.#quietSinceMs);
+  }
+
+  /** Closes the link once `quietMs` exceeds the limit. Until then, it calls `alive` after each check. */
+  watch(intervalMs: number, limitMs: () => number, alive?: () => void): void {
+    const clock = this.#clock;
+    this.#dueMs = clock.now() + intervalMs;
+    this.#stopWatching = clock.every(intervalMs, () => {
+      const { quietMs } = this;
+      this.#quietSinceMs = clock.now() - quietMs;
+      this.#dueMs = clock.now() + intervalMs;
+      if (quietMs > limitMs()) this.close("the peer was silent for too long");
+      else alive?.();
+    });
   }
 
   beat(): void {
@@ -156,7 +172,7 @@ export class PeerLink {
   /** Handles received bytes. */
   chunk(bytes: Uint8Array): void {
     if (this.isClosed) return;
-    this.heardMs = this.#clock.now();
+    this.#quietSinceMs = this.#clock.now();
     try {
       this.#reader.push(bytes);
     } catch (error) {
@@ -178,6 +194,7 @@ export class PeerLink {
     this.#unpaced = [];
     this.#queue.remove(() => true);
     this.#cancelPacing?.();
+    this.#stopWatching?.();
     this.#sink.close();
     this.#events.ended(why);
   }

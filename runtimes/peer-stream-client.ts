@@ -119,7 +119,6 @@ export class Stream {
   #isOpening = false;
   #failures = 0;
   #retryAtMs = 0;
-  #stopBeats: Cancel | undefined;
   /** The number of the newest heartbeat, and when it was sent. */
   #beat = 0;
   #beatMs = 0;
@@ -214,7 +213,10 @@ export class Stream {
     this.#failures = 0;
     this.#usedMs = this.#clock.now();
     stream.hold(false);
-    this.#stopBeats = this.#clock.every(PULSES[this.#kind].beatMs, () => this.#pulse(stream.link));
+    const { link } = stream;
+    const { beatMs, silenceMs } = PULSES[this.#kind];
+    const limitMs = (): number => this.#meter?.silenceMs(silenceMs, link.isPaced ? 0 : undefined) ?? silenceMs;
+    link.watch(beatMs, limitMs, () => this.#pulse(link));
   }
 
   #connectionOf({ binding = null, link }: OpenStream): OutgoingConnection | null {
@@ -293,9 +295,6 @@ export class Stream {
 
   #pulse(link: PeerLink): void {
     const nowMs = this.#clock.now();
-    const { silenceMs } = PULSES[this.#kind];
-    if (nowMs - link.heardMs > (this.#meter?.silenceMs(silenceMs, link.isPaced ? 0 : undefined) ?? silenceMs))
-      return link.close("the peer was silent for too long");
     if (this.#pending.size === 0 && nowMs - this.#usedMs > IDLE_MS) return link.close("idle timeout");
     this.#beatMs = nowMs;
     link.say(BEAT, (this.#beat = (this.#beat + 1) >>> 0));
@@ -305,7 +304,6 @@ export class Stream {
     const link = this.#stream?.link;
     this.#stream = null;
     this.connection = null;
-    this.#stopBeats?.();
     if (link === undefined) return;
     const all = this.#pending.values();
     this.#pending.clear();

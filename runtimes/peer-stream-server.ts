@@ -94,17 +94,14 @@ export function serveStream(
     else throw new Error(`a frame of kind ${kind}`);
   };
   const heard = (isPartial: boolean): void => {
-    if (!isPartial || link.heardMs - toldMs < PROGRESS_MS) return;
-    toldMs = link.heardMs;
+    if (!isPartial || clock.now() - toldMs < PROGRESS_MS) return;
+    toldMs = clock.now();
     link.beat();
   };
   const ended = (): void => {
-    stopWatching();
     for (const id of arriving.keys()) takePieces(id);
   };
-  const stopWatching = clock.every(SILENCE_MS / 3, () => {
-    if (clock.now() - link.heardMs > SILENCE_MS) link.close("the peer was silent for too long");
-  });
   const link: PeerLink = new PeerLink(sink, { take, heard, ended }, { isPaced }, clock);
+  link.watch(SILENCE_MS / 3, () => SILENCE_MS);
   return link;
 }
