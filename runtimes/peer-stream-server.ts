@@ -48,6 +48,8 @@ export function serveStream(
   clock: StreamClock = realClock,
 ): PeerLink {
   const arriving = new Map<number, Arriving>();
+  /** The calls under way whose callers still wait. */
+  const wanted = new Set<number>();
   let underWay = 0;
   let toldMs = clock.now();
   const addPiece = ({ id, payload }: Frame): void => {
@@ -74,23 +76,28 @@ export function serveStream(
     const body = pieces === undefined ? payload.subarray(pathEnd) : concat([...pieces, payload.subarray(pathEnd)]);
     if (!isPeerPath(path) || body.length > callBytesMax(path)) return link.say(FAILED, id);
     underWay += 1;
+    wanted.add(id);
     handle(path, body, from).then(
       (reply) => {
         underWay -= 1;
-        if (!link.isClosed) link.answer(id, reply);
+        if (wanted.delete(id) && !link.isClosed) link.answer(id, reply);
       },
       () => {
         underWay -= 1;
-        if (!link.isClosed) link.say(FAILED, id);
+        if (wanted.delete(id) && !link.isClosed) link.say(FAILED, id);
       },
     );
+  };
+  const cancel = (id: number): void => {
+    takePieces(id);
+    wanted.delete(id);
   };
   const take = (frame: Frame): void => {
     const { kind } = frame;
     if (kind === CALL) answer(frame);
     else if (kind === BEAT) link.say(BEAT, frame.id);
     else if (kind === PART && isPaced) addPiece(frame);
-    else if (kind === CANCEL && isPaced) takePieces(frame.id);
+    else if (kind === CANCEL && isPaced) cancel(frame.id);
     else throw new Error(`a frame of kind ${kind}`);
   };
   const heard = (isPartial: boolean): void => {

@@ -29,3 +29,14 @@ test("a caller that stalls again and again still gives up a silent peer", async 
   }
   assert.equal(write.outcome, "outcome-unknown");
 });
+
+test("the reply to a call that was given up stays at the listener, and other replies do not", async () => {
+  const { caller, call, pass, opened } = streamPair({ workMs: 1000, replyBytes: 2_000_000 });
+  await opened();
+  const givenUp = call(10);
+  const other = call(10);
+  await pass(500);
+  givenUp.seen.carrier!.timeOut();
+  await pass(5000);
+  assert.deepEqual([other.outcome, Math.round(caller.receivedBytes / 1_000_000)], ["answered", 2]);
+});
