@@ -1,5 +1,5 @@
-// The one rule that decides when a call has failed (DESIGN.md, "Links"). A call fails when its connection has been
-// silent for longer than the link allows, or when it moves at less than the lowest rate. Its size is never a reason.
+// Decides when a call has failed (DESIGN.md, "Links"). It has three deadlines: idle, minimum rate and total. Its size is
+// never a reason.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { CallCarrier, CallKind, CallTracker } from "../../platform.ts";
 import { FIRST_SILENCE_MS, type Link, LOWEST_BYTES_PER_MS } from "./link.ts";
@@ -101,21 +101,38 @@ export class TrackedCall implements CallTracker {
   }
 
   #leftMs(): number {
-    const { quietMs, isConfirmed, replyBytes } = this.#carrier!;
-    const { workMs, isUnlimited, isOpenEnded = isUnlimited, limitMs = Infinity, signal } = this.#terms;
+    const { workMs, signal } = this.#terms;
     if (signal?.aborted === true) return 0;
     const { link } = this;
-    const silenceMs = link.silenceMs(workMs, isConfirmed ? 0 : Math.max(this.#queuedBytes, link.largeBytes));
-    const ageMs = this.#timers.now - this.#carriedMs;
-    const grantedMs = isUnlimited ? Infinity : isOpenEnded ? OPEN_ENDED_MS : 0;
-    const earnedMs = (this.#queuedBytes + replyBytes) / LOWEST_BYTES_PER_MS + grantedMs;
+    const { now } = this.#timers;
+    const unseenBytes = this.#carrier!.isConfirmed ? 0 : Math.max(this.#queuedBytes, link.largeBytes);
+    const silenceMs = link.silenceMs(workMs, unseenBytes);
+    return Math.min(this.#idleDeadline(now, silenceMs), this.#rateDeadline(silenceMs), this.#totalDeadline()) - now;
+  }
+
+  /** When the peer will have been silent for too long. */
+  #idleDeadline(now: number, silenceMs: number): number {
+    const { quietMs, isConfirmed } = this.#carrier!;
+    const { isUnlimited, isOpenEnded = isUnlimited } = this.#terms;
+    const { link } = this;
+    const ownHeardMs = Math.max(now - quietMs, this.#carriedMs);
+    if (isConfirmed) return ownHeardMs + silenceMs;
     // A web request has no heartbeats, so the streams beside it show that its peer lives.
-    const isBeside = isOpenEnded === true && !isConfirmed && !link.isGateway;
-    const ownMs = Math.min(quietMs, ageMs);
-    const besideMs = Math.max(this.#timers.now - link.heardMs, isUnlimited ? 0 : ownMs - VOUCHED_MS);
-    const silentMs = isBeside ? Math.min(ownMs, besideMs) : ownMs;
-    const leftMs = silenceMs - Math.max(silentMs, ageMs - earnedMs);
-    return Math.min(leftMs, this.#startedMs + limitMs - this.#timers.now);
+    const anyHeardMs = Math.max(ownHeardMs, link.heardMs);
+    const vouchedMs = isOpenEnded !== true || link.isGateway ? 0 : isUnlimited ? Infinity : VOUCHED_MS;
+    return Math.min(anyHeardMs, ownHeardMs + vouchedMs) + silenceMs;
+  }
+
+  /** When the call will have fallen below the minimum rate, even if its peer lives. */
+  #rateDeadline(silenceMs: number): number {
+    const { isUnlimited, isOpenEnded } = this.#terms;
+    const grantedMs = isUnlimited ? Infinity : isOpenEnded ? OPEN_ENDED_MS : 0;
+    const earnedMs = (this.#queuedBytes + this.#carrier!.replyBytes) / LOWEST_BYTES_PER_MS;
+    return this.#carriedMs + silenceMs + grantedMs + earnedMs;
+  }
+
+  #totalDeadline(): number {
+    return this.#startedMs + (this.#terms.limitMs ?? Infinity);
   }
 
   #check(): void {
