@@ -18,6 +18,8 @@ const STALLED_MS = 3000;
 const DOUBT_MS = 1000;
 /** The check is repeated for a request that should not block, and that another server could take over. */
 const DOUBT_AGAIN_MS = 3000;
+/** And for a write to a URL. Uploads share the link and may all end late, so only pings show that the server lives. */
+const UPLOAD_DOUBT_MS = 20_000;
 
 /**
  * After these errors a request certainly was not carried out. A client agent leaves it to its server to wait for a
@@ -131,6 +133,7 @@ export function whileUpstream<T>(
     const check = (): void => {
       upstream.doubt(peer);
       if (!isWrite && !isBlocking) doubt = timers.after(DOUBT_AGAIN_MS, check);
+      else if (isWrite && peer.address.includes("://")) doubt = timers.after(UPLOAD_DOUBT_MS, check);
     };
     let doubt = timers.after(DOUBT_MS, check);
     return () => {

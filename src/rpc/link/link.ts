@@ -37,6 +37,8 @@ export class Link implements LinkMeter {
   heardMs: number = -Infinity;
   /** The size of the large calls that have not ended. */
   largeBytes = 0;
+  /** None of them is larger than this. */
+  largestBytes = 0;
   /** No patience depends on these two. */
   readonly distance: DistanceMeter = new DistanceMeter();
   readonly rates: Readonly<Record<Direction, RateMeter>> = { sent: new RateMeter(), received: new RateMeter() };

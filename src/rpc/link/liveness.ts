@@ -27,6 +27,8 @@ export interface CallTerms {
 const OPEN_ENDED_MS = 300_000;
 /** How long other connections vouch for a silent web request. Its own may have died unnoticed. */
 const VOUCHED_MS = 60_000;
+/** A peer from which nothing at all arrives gets the time for this much, or for the largest single call. */
+const UNHEARD_BYTES = 1024 * 1024;
 /** Smaller calls delay nothing on any usable link. */
 const LARGE_BYTES = 16 * 1024;
 /** After a stall of this agent, the time in which it reads what has arrived meanwhile. */
@@ -56,6 +58,7 @@ export class TrackedCall implements CallTracker {
     this.#timers = timers;
     this.#startedMs = timers.now;
     this.#largeBytes = bytes > LARGE_BYTES ? bytes : 0;
+    link.largestBytes = Math.max(link.largestBytes, this.#largeBytes);
     this.#queuedBytes = link.largeBytes += this.#largeBytes;
     terms.signal?.addEventListener("abort", this);
   }
@@ -98,6 +101,7 @@ export class TrackedCall implements CallTracker {
     this.#terms.signal?.removeEventListener("abort", this);
     this.#timers.cancel(this.#timer);
     this.link.largeBytes -= this.#largeBytes;
+    this.link.largestBytes = Math.min(this.link.largestBytes, this.link.largeBytes);
   }
 
   #leftMs(): number {
@@ -113,14 +117,16 @@ export class TrackedCall implements CallTracker {
   /** When the peer will have been silent for too long. */
   #idleDeadline(now: number, silenceMs: number): number {
     const { quietMs, isConfirmed } = this.#carrier!;
-    const { isUnlimited, isOpenEnded = isUnlimited } = this.#terms;
+    const { workMs, isUnlimited, isOpenEnded = isUnlimited } = this.#terms;
     const { link } = this;
     const ownHeardMs = Math.max(now - quietMs, this.#carriedMs);
     if (isConfirmed) return ownHeardMs + silenceMs;
     // A web request has no heartbeats, so the streams beside it show that its peer lives.
     const anyHeardMs = Math.max(ownHeardMs, link.heardMs);
     const vouchedMs = isOpenEnded !== true || link.isGateway ? 0 : isUnlimited ? Infinity : VOUCHED_MS;
-    return Math.min(anyHeardMs, ownHeardMs + vouchedMs) + silenceMs;
+    // However many calls wait, a peer that lives answers a ping or the first of them.
+    const limitMs = link.silenceMs(workMs, Math.max(UNHEARD_BYTES, link.largestBytes));
+    return Math.min(Math.min(anyHeardMs, ownHeardMs + vouchedMs) + silenceMs, anyHeardMs + limitMs);
   }
 
   /** When the call will have fallen below the minimum rate, even if its peer lives. */

@@ -92,6 +92,19 @@ test("without reports of progress the limit grows with the size, also for the ca
   assert.deepEqual([beside(), timers.pending], [1000, 0]);
 });
 
+for (const [what, sizes, isHeard, seconds] of [
+  ["many uploads to a frozen peer fails after about a minute", Array(24).fill(400_000), false, 66.5],
+  ["many uploads to a peer that answers others gets the time for all", Array(24).fill(400_000), true, 601],
+  ["one huge upload gets the time for it", [4 * MB, 400_000], false, 251],
+] as const)
+  test(`without reports of progress, a call beside ${what}`, () => {
+    const { run, link, timers } = start({ kind: "request" }, { isConfirmed: false });
+    const uploads = sizes.map((bytes) => new TrackedCall(link, timers, { kind: "request" }, bytes));
+    const failed = run(700_000, () => (isHeard && link.heard(), false));
+    for (const upload of uploads) upload.end();
+    assert.deepEqual([failed, link.largestBytes], [seconds, 0]);
+  });
+
 test("an open-ended web request lasts while the streams beside it hear its peer", () => {
   const { run, link } = start({ kind: "request", workMs: 3000, isOpenEnded: true }, { isConfirmed: false });
   assert.equal(
