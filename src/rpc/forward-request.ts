@@ -29,7 +29,7 @@ const QUERY_TIMEOUT_MS = 10_000;
 const SEARCH_TIMEOUT_MS = 60_000;
 /** Added to the name of a query with `at`. An older server then refuses it, instead of answering for the present. */
 export const PAST_SUFFIX = "@past";
-/** A leader that cannot commit returns an error well before this timeout. */
+/** How long a server may be silent on a command. A leader that lives but cannot commit returns an error itself. */
 const COMMAND_TIMEOUT_MS = 15_000;
 /** A blocking query waits up to a sixteenth longer than requested. */
 const JITTER_SHARE = 1 / 16;

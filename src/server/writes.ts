@@ -19,6 +19,7 @@ import { uuid } from "../util/bytes.ts";
 import type { Sample } from "../util/metric-instruments.ts";
 import { type AccessHold, changesAccess } from "./acl/access-hold.ts";
 import type { AppliedStore, OwnWrite } from "./applied-store.ts";
+import { CommitWatchdog, type WatchdogHost } from "./consensus/commit-watchdog.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
@@ -32,10 +33,8 @@ import type { ServerOptions } from "./server-options.ts";
 import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
 
 /** The server that writes. */
-export interface WritesHost extends Pick<
-  ServerOptions,
-  "platform" | "timers" | "nodeName" | "datacenter" | "sessionTtlMinMs"
-> {
+export interface WritesHost
+  extends WatchdogHost, Pick<ServerOptions, "platform" | "timers" | "nodeName" | "datacenter" | "sessionTtlMinMs"> {
   readonly store: AppliedStore;
   readonly group: RaftMembers;
   readonly federation: Federation;
@@ -59,12 +58,14 @@ export class Writes {
   /** Set by the agent, which knows the other servers' versions. @throws OperationalError if one prevents it. */
   reachLevel: ((level: number, feature: string, accessor: string) => Promise<void>) | null = null;
   readonly #host: WritesHost;
+  readonly #watchdog: CommitWatchdog;
   readonly #context: PrepareContext;
   /** The wide commands whose results are within their limits. */
   readonly #checked = new WeakSet<object>();
 
   constructor(host: WritesHost) {
     this.#host = host;
+    this.#watchdog = new CommitWatchdog(host);
     this.#context = prepareContext(host);
   }
 
@@ -117,7 +118,7 @@ export class Writes {
     if (prepared.command.type === "coordinate.update" && this.#host.duties.coordinates.takes(prepared.command, source))
       return prepared.reply({ ok: true, value: true });
     const command = write === null ? prepared.command : { ...prepared.command, once: write };
-    return andThen(this.propose(command, by, startedMs, sample), prepared.reply);
+    return andThen(this.proposeForClient(command, by, startedMs, sample), prepared.reply);
   }
 
   /** Runs a command on any server. @throws OperationalError `not-leader` unless its endpoint allows that. */
@@ -128,6 +129,17 @@ export class Writes {
     const prepared = endpoint.prepare(this.#context, args, request);
     if ("answer" in prepared) return prepared.answer;
     throw notLeader();
+  }
+
+  /** Like `propose`, but it fails if the log has stalled. The leader's own writes go on waiting. */
+  proposeForClient(
+    command: LoggedCommand,
+    by?: Author,
+    startedMs?: number,
+    sample?: Sample | null,
+  ): CommandResult | Promise<CommandResult> {
+    this.#watchdog.admit();
+    return this.#watchdog.watch(this.propose(command, by, startedMs, sample));
   }
 
   /** @param sample records the time from `startedMs` until the command is applied. */

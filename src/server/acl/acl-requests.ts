@@ -19,7 +19,7 @@ interface AclRequestsHost extends Pick<ServerOptions, "acl" | "platform" | "remo
   readonly server: Pick<LocalServer, "leading" | "reads" | "requests"> & {
     readonly state: StateStore;
     readonly federation: Federation;
-    readonly writes: Pick<AclView, "propose">;
+    readonly writes: { readonly proposeForClient: AclView["propose"] };
   };
 }
 
@@ -59,7 +59,7 @@ export class AclRequests implements AclView {
   }
 
   propose(command: Command, by?: Author): CommandResult | Promise<CommandResult> {
-    return this.#host.server.writes.propose(command, by);
+    return this.#host.server.writes.proposeForClient(command, by);
   }
 
   async takeResetIndex(expected: number): Promise<number> {
