@@ -36,8 +36,13 @@ export class Pacer {
     if (fullTripMs > 0 && now - this.#grewMs > fullTripMs) this.#untilMs = now + ROUND_TRIPS * fullTripMs;
   }
 
+  /** True if the link has just been full, and has lately carried less than this. */
+  isFullBelow(now: number, bytesPerMs: number): boolean {
+    return now < this.#untilMs && this.#bytesPerMs < bytesPerMs;
+  }
+
   sent(now: number, bytes: number): void {
-    const isPaced = now < this.#untilMs && this.#bytesPerMs < BYTES_PER_MS_MAX;
+    const isPaced = this.isFullBelow(now, BYTES_PER_MS_MAX);
     this.dueMs = isPaced ? Math.max(this.dueMs, now) + bytes / (GAIN * this.#bytesPerMs) : -Infinity;
   }
 }

@@ -32,6 +32,14 @@ const RESTART_BYTES_PER_MS = 32 * 1024;
  * that at the same moment, or each would take the queue of the others for distance.
  */
 const PERIOD_MS = 30_000;
+/**
+ * Below 512 kbit/s, a queue may be too short for the usual aim, and then drops the packets of small calls too. So for a
+ * period after a loss, the window aims at only this multiple of the idle round trip.
+ */
+const SHALLOW_AIM = 5 / 4;
+const THINNEST_BYTES_PER_MS = 64;
+const FAR_MS = 500;
+const LOSS_MARKS = 3;
 
 interface Mark {
   readonly sentMs: number;
@@ -60,6 +68,7 @@ export class SendWindow {
   #period = -1;
   /** The round trip that the window aims at. */
   #aimMs = QUEUE_MS;
+  #lostMs = -Infinity;
   /** The next piece measures `baseMs`, so it should be small and travel alone. */
   isProbing = false;
   /** Nothing follows that piece until its echo, so that the queue stays empty for the other connections too. */
@@ -124,9 +133,13 @@ export class SendWindow {
     this.#isPaused = false;
     this.#markedBytes -= bytes;
     this.#baseMs = Math.min(this.#baseMs, roundTripMs);
-    this.#aimMs = 2 * this.#baseMs + QUEUE_MS;
+    // On the thinnest links, pieces arrive together only if they have waited for a lost one.
+    const hasLost = marks.length >= LOSS_MARKS && flightBytes < BYTES_SMALL && this.#isThinnest(now);
+    if (hasLost) this.#lostMs = now;
+    const isShallow = now - this.#lostMs < PERIOD_MS;
+    this.#aimMs = isShallow ? Math.max(QUEUE_MS, this.#baseMs * SHALLOW_AIM) : 2 * this.#baseMs + QUEUE_MS;
     // A thin link delivers piece by piece. If a whole window arrives at once, a busy process has caused the delay.
-    const isWhole = this.#marks.length === 0 && marks.length >= PIECES;
+    const isWhole = this.#marks.length === 0 && marks.length >= PIECES && !hasLost;
     const hasQueued = isGapless && !isWhole && roundTripMs > this.#baseMs * (9 / 8) + QUEUE_MS / 2;
     this.pacer.delivered(now, flightBytes / roundTripMs, hasQueued ? this.#aimMs : 0);
     this.#isStarting &&= this.#bytes < BYTES_SMALL && roundTripMs < this.#baseMs * (9 / 8);
@@ -135,6 +148,11 @@ export class SendWindow {
     // The round trip speaks only for what was in flight then, so a window that is not used does not grow.
     const provenBytes = Math.max(this.#bytes, flightBytes * (1 + gain));
     this.#bytes = Math.max(BYTES_MIN, Math.min(BYTES_MAX, provenBytes, this.#bytes + bytes * gain));
+  }
+
+  /** A shorter round trip shows a fast link to a busy process. On a far link, a low aim would slow the window's growth. */
+  #isThinnest(now: number): boolean {
+    return this.#baseMs > QUEUE_MS / 2 && this.#baseMs < FAR_MS && this.pacer.isFullBelow(now, THINNEST_BYTES_PER_MS);
   }
 
   get #pieceBytes(): number {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PacedQueue } from "../../../src/rpc/link/paced-queue.ts";
+import { SendWindow } from "../../../src/rpc/link/send-window.ts";
 import { Heap } from "../../../src/util/heap.ts";
 
 interface Path {
@@ -123,4 +124,28 @@ test("a message on a thin link that was full does not leave in one burst, and on
   };
   assert.ok(firstBurst(256) < 3000, `${firstBurst(256)}`);
   assert.equal(firstBurst(100_000), 100_000);
+});
+
+test("after a loss on a very thin link, the window shrinks although its echoes came at once", () => {
+  const window = new SendWindow();
+  const sentMs: number[] = [];
+  let nowMs = 0;
+  const fill = (): number => {
+    window.pacer.dueMs = -Infinity;
+    for (let bytes = window.room(nowMs); bytes > 0; bytes = window.room(nowMs)) {
+      window.sent(nowMs, bytes);
+      window.pacer.dueMs = -Infinity;
+      sentMs.push(nowMs);
+    }
+    return sentMs.length;
+  };
+  // At 256 kbit/s a piece takes 45 ms.
+  for (let mark = 1; mark <= 100; mark++) {
+    fill();
+    window.echoed((nowMs = Math.max(nowMs + 45, sentMs.shift()! + 90)), mark);
+  }
+  const before = fill();
+  sentMs.length = 0;
+  window.echoed((nowMs += 250), window.lastMark);
+  assert.ok(fill() < before, `${sentMs.length} pieces after ${before}`);
 });
