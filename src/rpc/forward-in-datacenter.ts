@@ -93,12 +93,20 @@ export class UpstreamLink<T> implements RetryLink<T> {
   }
 }
 
+/** @param isLeaderLost another server leads, or the peer has said that none does. Silence alone does not show that. */
+function lostError({ address }: Peer, isWrite: boolean, isLeaderLost: boolean): OperationalError {
+  const message = isLeaderLost
+    ? `leadership lost while waiting for an answer${isWrite ? "" : ` from ${address}`}`
+    : `lost contact with the server at ${address} while waiting for an answer: check that it runs, and that no firewall blocks its port`;
+  return new OperationalError(isWrite ? "outcome-unknown" : "unreachable", message);
+}
+
 /**
  * Waits for a call to the upstream, unless that server fails or the leader changes.
  * @throws OperationalError `outcome-unknown` for a write and `unreachable` for a read in that case.
  */
 export function whileUpstream<T>(
-  { timers, upstream }: Omit<UpstreamHost, "server">,
+  { server = null, timers, upstream }: Omit<UpstreamHost, "server"> & Partial<UpstreamHost>,
   peer: Peer,
   isWrite: boolean,
   call: Promise<T>,
@@ -116,10 +124,7 @@ export function whileUpstream<T>(
       wasLeaderless = upstream.peer === null;
       const isLost = upstream.isLost(peer) || (!isWrite && upstream.isLeft?.(peer) === true);
       if (timer !== null || !(isRegained || isLost)) return;
-      const error = new OperationalError(
-        isWrite ? "outcome-unknown" : "unreachable",
-        `leadership lost while waiting for an answer${isWrite ? "" : ` from ${peer.address}`}`,
-      );
+      const error = lostError(peer, isWrite, isLost && (server !== null || !upstream.isLost(peer)));
       // A read is simply retried.
       if (!isWrite) return giveUp(error);
       // Contact with the same leader was lost and regained. The write goes on unless its connection has died.

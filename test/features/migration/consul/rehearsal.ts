@@ -192,7 +192,8 @@ export class Rehearsal {
     try {
       return await this.#new.find(({ isRunning }) => isRunning)!.run("proconsul", "migrate", step);
     } catch (error) {
-      if (repeatsLeft === 0 || !/leader changed|leadership lost/.test(String(error))) throw error;
+      if (repeatsLeft === 0 || !/leader changed|leadership lost|lost contact with the server/.test(String(error)))
+        throw error;
       this.#options.print(`  An unplanned election interrupted "${step}".`);
       return this.#migrate(step, repeatsLeft - 1);
     }
