@@ -15,7 +15,8 @@ test("a body that is read slowly or never stays in its socket, and the connectio
     if (BUFFERS_UNREAD_BODIES) pauseWhenFull(message);
     for (let turn = 0; turn < 200; turn++) await setImmediate();
     heldBytes = Math.max(heldBytes, message.readableLength);
-    if (message.url === "/read") await once(message.resume(), "end");
+    // Deno closes a connection whose body was not read.
+    if (message.url === "/read" || "Deno" in globalThis) await once(message.resume(), "end");
     response.end();
   });
   const server = listen((socket) => http.emit("connection", socket)).listen(0, "127.0.0.1");
