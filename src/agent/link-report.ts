@@ -2,7 +2,9 @@
 // Only callers measure, and a server does not call client agents, so nothing here grows with their number.
 import type { RateMeter } from "../rpc/link/rate-meter.ts";
 import type { Peer } from "../rpc/peer-calls.ts";
+import { PING_PATH, STARVED } from "../rpc/ping.ts";
 import { WITNESS_NAME } from "../server/group/server-health.ts";
+import { OperationalError } from "../types/error.ts";
 import {
   isDistantLink,
   isSlowLink,
@@ -19,6 +21,7 @@ import type { PeerNetwork } from "./peer-network.ts";
 import type { LanPools } from "./pool/choose-lan-pool.ts";
 import { serverTags } from "./pool/member-tags.ts";
 import type { Role } from "./role.ts";
+import { type AgentInstruments, STALLS_PERIOD_MS } from "./telemetry/agent-metrics.ts";
 import type { Logger } from "./telemetry/logger.ts";
 
 /** The figures of a link that is no longer used are dropped after this time. */
@@ -27,6 +30,10 @@ const UNUSED_MS = 600_000;
 const THIN_REPEAT_MS = 300_000;
 const DISTANT_REPEAT_MS = 24 * 3_600_000;
 const LINKS_MAX = 256;
+/** As for `doctor`, a process is starved if it is held up for this share of the time. */
+const STARVED_SHARE = 1 / 4;
+/** Such a process is also late to say so. */
+const ASK_MS = 10_000;
 
 /** The parts of the agent that the report reads. */
 export interface LinkedAgent extends AgentBasics {
@@ -34,6 +41,7 @@ export interface LinkedAgent extends AgentBasics {
   readonly lan: LanPools;
   readonly role: Role;
   readonly metrics: Meter;
+  readonly instruments: Pick<AgentInstruments, "stalls">;
   readonly log: Logger;
 }
 
@@ -44,12 +52,17 @@ interface NamedPeer extends Peer {
 /** The links of one agent. */
 export class LinkReport {
   readonly #agent: LinkedAgent;
-  /** When each kind of slowness was last logged for an address. */
+  /** When each kind of slowness was last logged for an address, or a lack of CPU for a node. */
   readonly #logged = new TwoGenerationCache<string, number>(LINKS_MAX);
+  /** The addresses that are being asked whether they are starved, and when each last was. */
+  readonly #asking = new Set<string>();
+  readonly #starvedMs = new TwoGenerationCache<string, number>(LINKS_MAX);
+  readonly #startedMs: number;
 
   constructor(agent: LinkedAgent) {
     this.#agent = agent;
-    agent.network.client.remeasured = (address) => this.#log(address);
+    this.#startedMs = agent.timers.now;
+    agent.network.client.remeasured = (address) => void this.#log(address);
     if (agent.config.server) agent.metrics.gauges((gauge) => this.#gauges(gauge));
   }
 
@@ -58,8 +71,17 @@ export class LinkReport {
     return this.#peers.flatMap((peer) => this.#figuresOf(peer) ?? []).slice(0, LINKS_MAX);
   }
 
+  /** True while this process is short of CPU, which makes all its links seem slow. */
+  get isStarved(): boolean {
+    const { instruments, timers, platform } = this.#agent;
+    const periodMs = Math.min(STALLS_PERIOD_MS, timers.now - this.#startedMs);
+    // A Worker's timers wait while it sleeps.
+    return platform.alarmAt === undefined && instruments.stalls.at(timers.now).totalMs > STARVED_SHARE * periodMs;
+  }
+
   /** Describes the link to an address if it is slow. Otherwise null. */
   slowness(address: string): string | null {
+    if (this.isStarved || this.#isWithin(this.#starvedMs.get(address), STALLS_PERIOD_MS)) return null;
     const link = this.#figuresAt(address);
     return link !== null && isSlowLink(link) ? slowLinkText(link) : null;
   }
@@ -136,15 +158,48 @@ export class LinkReport {
     return { ReplicationLagMs: Math.round(Math.max(0, ...links.map(({ behindMs }) => behindMs))) };
   }
 
-  #log(address: string): void {
+  async #log(address: string): Promise<void> {
     const { timers, log } = this.#agent;
-    const link = this.#figuresAt(address);
-    if (link === null || !isSlowLink(link)) return;
+    const peer = this.#peers.find((each) => each.address === address);
+    const link = peer && this.#figuresOf(peer);
+    if (!link || !isSlowLink(link) || this.#asking.has(address)) return;
     const key = `${isThinLink(link)} ${isDistantLink(link)} ${address}`;
-    const repeatMs = isThinLink(link) ? THIN_REPEAT_MS : DISTANT_REPEAT_MS;
-    if (timers.now - (this.#logged.get(key) ?? -Infinity) < repeatMs) return;
+    if (this.#isWithin(this.#logged.get(key), isThinLink(link) ? THIN_REPEAT_MS : DISTANT_REPEAT_MS)) return;
+    // A URL may lead to any server, or to a Worker that pays for each call.
+    const isPeerStarved = this.isStarved || link.ByUrl ? false : await this.#askIfStarved(peer);
+    if (this.isStarved || isPeerStarved) return this.#logStarved(peer, isPeerStarved ? link.To : link.From);
+    if (isPeerStarved === null) return;
     this.#logged.set(key, timers.now);
     log.warn("a link is slow", { link: slowLinkText(link), effect: slowLinkEffect(link) });
+  }
+
+  /** Null if there is no reply. The next measurement then asks again. */
+  async #askIfStarved(peer: Peer): Promise<boolean | null> {
+    this.#asking.add(peer.address);
+    try {
+      return (await this.#agent.network.client.call(peer, PING_PATH, new Uint8Array(0), ASK_MS))[1] === STARVED;
+    } catch (error) {
+      return error instanceof OperationalError && error.isAnswer ? false : null;
+    } finally {
+      this.#asking.delete(peer.address);
+    }
+  }
+
+  #logStarved(peer: Peer, node: string): void {
+    const { timers, log, network } = this.#agent;
+    const { sent, received } = network.client.linkTo(peer).rates;
+    // These were the rates of the process, and would be held against the link later.
+    sent.bytesPerMs = received.bytesPerMs = null;
+    this.#starvedMs.set(peer.address, timers.now);
+    if (this.#isWithin(this.#logged.get(node), THIN_REPEAT_MS)) return;
+    this.#logged.set(node, timers.now);
+    log.warn("calls are slow because an agent is short of CPU: look at its CPU load, CPU limits and swapping", {
+      node,
+    });
+  }
+
+  #isWithin(sinceMs: number | undefined, ms: number): boolean {
+    return sinceMs !== undefined && this.#agent.timers.now - sinceMs < ms;
   }
 
   /** Another datacenter has the server "any", with the shortest round trip of its servers and the latest rates. */

@@ -10,6 +10,8 @@ export const BILLED = 1;
 /** The server leads or knows its leader, or it does not. Versions up to 0.5.0 neither send nor read these. */
 export const HAS_LEADER = 2;
 export const NO_LEADER = 3;
+/** A second byte, if the server is short of CPU. Versions up to 0.6.0 neither send nor read it. */
+export const STARVED = 1;
 
 const NOTHING = new Uint8Array(0);
 /** It goes the way of the requests that it asks about, so it may wait behind them. */

@@ -28,7 +28,7 @@ import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.
 import type { CallTerms } from "./link/liveness.ts";
 import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
-import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH } from "./ping.ts";
+import { BILLED, HAS_LEADER, NO_LEADER, PING_PATH, STARVED } from "./ping.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
 import {
   type ActionRequest,
@@ -77,6 +77,8 @@ export interface CallServer {
   readonly others?: { readonly client: PeerClient; servers(): readonly Peer[] } | undefined;
   /** Set on a read replica. @throws OperationalError `unreachable` if the caller should ask another server. */
   readonly ready?: ((onlyIf: Freshness | undefined) => Promise<void> | undefined) | undefined;
+  /** True while this process is short of CPU. */
+  isStarved?(): boolean;
   /** Restricts the requests further. */
   admits?(request: AnyRequest): boolean;
 }
@@ -87,7 +89,8 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
   dispatcher.serve(PING_PATH, () => {
     const { topology } = host.route;
     if (topology.sleeps?.(topology.datacenter) === true) return Uint8Array.of(BILLED);
-    return Uint8Array.of(host.server.leader === null ? NO_LEADER : HAS_LEADER);
+    const said = host.server.leader === null ? NO_LEADER : HAS_LEADER;
+    return host.isStarved?.() === true ? Uint8Array.of(said, STARVED) : Uint8Array.of(said);
   });
   dispatcher.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);

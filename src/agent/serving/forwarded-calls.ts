@@ -17,6 +17,7 @@ export interface CalledAgent extends AgentBasics {
   readonly datacenter: string;
   readonly lan: LanPools;
   readonly network: PeerNetwork;
+  readonly links: { readonly isStarved: boolean };
   readonly route: Route;
   readonly gate: Gate;
   readonly endpoints: CallServer["endpoints"];
@@ -44,6 +45,7 @@ export function serveForwarded(agent: CalledAgent, server: Server): void {
     drain,
     answers,
     ready,
+    isStarved: () => agent.links.isStarved,
   };
   serveCalls(network.dispatcher, host);
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);

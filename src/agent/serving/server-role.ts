@@ -51,7 +51,7 @@ export interface ServingAgent extends CalledAgent {
   readonly logs: Logs;
   readonly log: Logger;
   readonly local: { serverUp(): void };
-  readonly links: { slowness(address: string): string | null };
+  readonly links: CalledAgent["links"] & { slowness(address: string): string | null };
   stopped(exitCode: number): void;
   failed(error: unknown): void;
 }
