@@ -1,5 +1,5 @@
-// Decides when a call has failed (DESIGN.md, "Links"). It has three deadlines: idle, minimum rate and total. Its size is
-// never a reason.
+// Decides when a call has failed (DESIGN.md, "Links"). It has three deadlines: idle, minimum rate and total. Its size
+// is never a reason.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { CallCarrier, CallKind, CallTracker } from "../../platform.ts";
 import { FIRST_SILENCE_MS, type Link, LOWEST_BYTES_PER_MS } from "./link.ts";

@@ -150,7 +150,7 @@ export class SendWindow {
     this.#bytes = Math.max(BYTES_MIN, Math.min(BYTES_MAX, provenBytes, this.#bytes + bytes * gain));
   }
 
-  /** A shorter round trip shows a fast link to a busy process. On a far link, a low aim would slow the window's growth. */
+  /** A shorter round trip shows a fast link to a busy process. On a far link, a low aim would slow the growth. */
   #isThinnest(now: number): boolean {
     return this.#baseMs > QUEUE_MS / 2 && this.#baseMs < FAR_MS && this.pacer.isFullBelow(now, THINNEST_BYTES_PER_MS);
   }

@@ -1,5 +1,5 @@
-// Keeps the writes of one key in order while no single connection does. A client that gives up a write may write the key
-// again. If that write overtook the first, the older value would win.
+// Keeps the writes of one key in order while no single connection does. A client that gives up a write may write the
+// key again. If that write overtook the first, the older value would win.
 import { deferred } from "../../util/deferred.ts";
 
 /** With this many subjects, the next write follows all of them and stands for them. That keeps the search short. */

@@ -1,5 +1,5 @@
-// Ends the wait of writes when the leader's log has stopped, as on a disk that hangs. Only the leader can tell that from
-// a slow link or a long queue, so the agents that forward a write wait for its verdict. The entries stay in the log.
+// Ends the wait of writes when the leader's log has stopped, as on a disk that hangs. Only the leader can tell that
+// from a slow link or a long queue, so forwarding agents wait for its verdict. The entries stay in the log.
 import type { Timer } from "../../host/timers.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { OperationalError } from "../../types/error.ts";
