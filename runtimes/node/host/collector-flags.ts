@@ -7,6 +7,8 @@ import { memoryShare } from "../../../src/util/memory-budget.ts";
 
 const MIB = 1024 * 1024;
 const STEP_PERCENT = 25;
+/** With less, a client agent under overload spends half of its time on full collections. */
+const CLIENT_PERCENT = 60;
 const CLIENT_YOUNG_BYTES = 16 * MIB;
 
 const GROWTH = "heap-growing-percent";
@@ -45,14 +47,14 @@ export function collectorFlags(
   // A server may grow by this much between full collections, or by the size of its objects if that is more.
   const roomBytes = memoryShare({ memoryBytes }, "garbage");
   const percent = (100 * Math.max(roomBytes, objects)) / (objects + buffers);
-  const youngBytes = isServer ? Math.max(roomBytes, objects) / 2 : Math.min(roomBytes / 2, CLIENT_YOUNG_BYTES);
+  const youngBytes = isServer ? Math.max(roomBytes, objects) / 2 : Math.min(roomBytes, CLIENT_YOUNG_BYTES);
   return {
-    [GROWTH]: isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : STEP_PERCENT,
+    [GROWTH]: isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : CLIENT_PERCENT,
     // Its limit is fixed at the start, but its growth can be stopped.
     [YOUNG_GROWTH]: young >= youngBytes ? 1 : 2,
     // Values may far exceed the heap's limit. If they counted then, V8 would collect all the time.
     [COUNTS_BUFFERS]: objects + buffers < limit,
-    // A young collection then frees dead buffers after 16 MiB instead of 128.
-    [YOUNG_BUFFERS]: 4,
+    // A young collection then frees dead buffers after 16 MiB, or 8, instead of 128.
+    [YOUNG_BUFFERS]: roomBytes < 16 * MIB ? 2 : 4,
   };
 }
