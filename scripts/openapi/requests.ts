@@ -12,6 +12,7 @@ import { configEntryFields } from "../../src/features/mesh/config-entry/kind-fie
 import { overrideFields } from "../../src/features/mesh/routes/chains-and-exports.ts";
 import { policyBody, roleBody, tokenBody } from "../../src/http/routes/acl-body.ts";
 import { checkBody, serviceBody } from "../../src/http/routes/catalog-body.ts";
+import { HttpCaller } from "../../src/http/body-budget.ts";
 import { Context } from "../../src/http/handler-context.ts";
 import { QueryString } from "../../src/http/query-string.ts";
 import type { RouteRow } from "../../src/http/route-table.ts";
@@ -117,11 +118,11 @@ function bodyRead(row: RouteRow): Promise<BodyRead> {
     const request = new TestRequest(row.method, target, undefined, {});
     const context = new Context(
       agent as unknown as Agent,
-      request,
+      new HttpCaller(request),
       new QueryString(query),
       row.tail === undefined ? "" : path.slice(row.path.length - 1),
     );
-    request.body = () => stop("bytes");
+    context.body = () => stop("bytes");
     context.json = (decoder) => stop({ decoder, required: true });
     context.optionalJson = (decoder) => stop({ decoder, required: false });
     Promise.resolve(row.handle(context)).then(() => resolve(null), reject);

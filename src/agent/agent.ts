@@ -37,6 +37,7 @@ import { LAST_ANSWERS_MS, type Role } from "./role.ts";
 import type { ServerRole } from "./serving/server-role.ts";
 import { agentGauges } from "./telemetry/agent-gauges.ts";
 import { agentInstruments, type AgentInstruments, reportSlowTurns, STALL_MS } from "./telemetry/agent-metrics.ts";
+import { ShedReport } from "./telemetry/shed-report.ts";
 import { type Logger, Logs } from "./telemetry/logger.ts";
 import { Metrics } from "./telemetry/metrics.ts";
 import { Telemetry } from "./telemetry/telemetry.ts";
@@ -66,6 +67,7 @@ export class Agent implements Topology {
   readonly gossipCalls: WorkQueue;
   readonly role: Role;
   readonly route: Route;
+  readonly shed: ShedReport;
   readonly keyring: Keyring;
   readonly dns: AgentDns;
   readonly local: LocalAgent;
@@ -128,6 +130,8 @@ export class Agent implements Topology {
       callFailed: ({ address }) => instruments.callFailed(address),
       holdMs: config.performance.rpcHoldTimeoutMs,
     }));
+    this.shed = new ShedReport(timers, this.metrics, logger);
+    route.admission.onShed = (reason) => this.shed.add(reason);
     const { pool: lan } = this.lan;
     this.keyring = new Keyring({ ...shared, route, encryption: this.encryption, lan, wan: wan?.pool ?? null });
     this.dns = new AgentDns(this);

@@ -36,6 +36,8 @@ export interface DnsServiceOptions {
   wall(): number;
   /** Called for each question about the catalog, cached or not. If it returns false, the reply is SERVFAIL. */
   admit?(): boolean;
+  /** Called for each question over UDP that needs a lookup. If it returns true, there is no reply. */
+  sheds?(datacenter: string): boolean;
 }
 
 /** Totals since the service started. */
@@ -154,6 +156,9 @@ export class DnsService {
     const recurses = context.config.recursors.length > 0;
     const parsed = parseQuestion(query.name, query.type, this.#zones, context.datacenter, recurses);
     if (parsed.lookup.type === "foreign") return this.#foreign(query);
+    const datacenter = "datacenter" in parsed.lookup ? parsed.lookup.datacenter : "";
+    // A resolver would repeat a SERVFAIL at once, or cache it.
+    if (query.transport === "udp" && this.#options.sheds?.(datacenter) === true) return null;
     if (this.#options.admit?.() === false) return this.#refuseQuestion(query.packet, query.transport, RCODE.SERVFAIL);
     const subnet = query.edns?.subnet ?? null;
     const client = { from: subnet === null ? from : subnetAddress(subnet), edns: query.edns !== null };

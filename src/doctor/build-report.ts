@@ -25,6 +25,7 @@ import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { otherAgents } from "./other-agents-check.ts";
 import { otherDatacenters } from "./other-datacenters-check.ts";
+import { overload } from "./overload-check.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
 import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
@@ -75,6 +76,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "recovery-file": ({ recovery }) => recoveryFile(recovery),
   history: ({ agent }) => (agent instanceof Unknown ? null : history(agent)),
   clocks,
+  overload: ({ agent }) => (agent instanceof Unknown ? null : overload(agent)),
   "open-files": ofAgent(openFiles),
   "read-replicas": readReplicas,
   "server-count": serverCount,
@@ -83,7 +85,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
 };
 
 /** These need no leader. */
-const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files", "speed"];
+const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files", "overload", "speed"];
 /** These fail under another datacenter's name, and their remedies would only entrench it. */
 const NAMED_CHECKS = ["agent-token", "dns-token", "registrations", "backup", "recovery-file"];
 const FOLDED = "The finding above must be fixed first";

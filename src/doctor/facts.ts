@@ -235,6 +235,8 @@ export interface AgentFacts {
   KeepsTokens?: boolean;
   /** The folder of init.hcl, if there is one. */
   ConfigDir?: string;
+  /** The requests that the agent has shed in an overload, which ended this long ago. */
+  Shed?: { DNS: number; Abandoned: number; Memory: number; AgoMs: number };
   OpenFilesMax: number | null;
   /** In bytes. */
   Heap: Fill | null;

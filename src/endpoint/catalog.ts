@@ -27,6 +27,7 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   kind: "command",
   name: "catalog.register",
   gateway: { route: "/v1/catalog/register", isWrite: true, values: null },
+  isSheddable: () => true,
   isBatchable: true,
   needs: registerNeeds,
   prepare(context, request): Prepared<true> {

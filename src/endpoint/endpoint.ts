@@ -107,6 +107,11 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   /** Running it twice does no harm, so it is retried like a read if there is no reply. */
   readonly isRepeatable?: true;
   /**
+   * True for a write that only adds or changes data. Under overload it waits, and is dropped if its client gives up.
+   * All others go first, because a lock or a service may depend on them.
+   */
+  isSheddable?(args: A): boolean;
+  /**
    * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that
    * depends on time or randomness is decided here, so that all servers apply the same thing.
    * @param request absent when one endpoint delegates to another.

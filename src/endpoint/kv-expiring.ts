@@ -18,6 +18,7 @@ export const kvPutExpiring: CommandEndpoint<KvPutExpiringArgs, number | false> =
   kind: "command",
   name: "kv.put-expiring",
   gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: oneValue },
+  isSheddable: () => true,
   isBatchable: true,
   raisesLevel: { to: () => EXPIRY_LEVEL, feature: "Expiring keys" },
   needs: ({ key }) => [toWrite("key", key)],

@@ -148,6 +148,7 @@ export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   kind: "command",
   name: "kv.put",
   gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: oneValue },
+  isSheddable: ({ release }) => release === undefined,
   isBatchable: true,
   needs: ({ key }) => [toWrite("key", key)],
   prepare(context, { key, value, flags, cas, acquire, release }): Prepared<boolean> {

@@ -20,6 +20,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   kind: "command",
   name: "session.create",
   gateway: { route: "/v1/session/create", isWrite: true, values: null },
+  isSheddable: () => true,
   isBatchable: true,
   needs: creationNeeds,
   denied(rights, draft, state) {

@@ -81,6 +81,7 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   kind: "command",
   name: "txn.apply",
   gateway: { route: "/v1/txn", isWrite: true, values: (args) => (Array.isArray(args) ? args : [args]) },
+  isSheddable: (operations) => !operations.some(({ verb }) => verb === "unlock" || verb.startsWith("delete")),
   isBatchable: true,
   raisesLevel: { to: txnLevel, feature: "Expiring keys and counters" },
   list: "Results",

@@ -132,8 +132,8 @@ export class Timers {
    * Like `after(0)`, but lets waiting connections in first. Where a turn of the event loop accepts only one, they would
    * otherwise queue up behind long work, each for a whole turn of it.
    */
-  afterArrivals(fire: () => void): void {
-    const latestMs = this.now + ARRIVALS_MS_MAX;
+  afterArrivals(fire: () => void, waitMsMax: number = ARRIVALS_MS_MAX): void {
+    const latestMs = this.now + waitMsMax;
     const wait = (before: number | undefined): void =>
       void this.after(0, () => {
         const accepted = this.#platform.accepted?.();

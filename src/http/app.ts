@@ -5,6 +5,7 @@ import { loadPatternsFor } from "../filter/regex.ts";
 import { turnsOf } from "../host/long-work-turns.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
+import { RequestBodies, HttpCaller } from "./body-budget.ts";
 import { Context } from "./handler-context.ts";
 import { Cors } from "./cors.ts";
 import { errorReply } from "./error-replies.ts";
@@ -37,6 +38,7 @@ import { WebRequest } from "./web-request.ts";
 const UNLIMITED = /^\/(?:debug|v1\/(?:agent|status|operator\/(?:raft|autopilot)))\//;
 
 export class HttpApp {
+  readonly bodies: RequestBodies;
   readonly #agent: Agent;
   #find: (path: string) => PathRoutes | undefined = () => undefined;
   readonly #cache: HttpReplyCache;
@@ -54,6 +56,7 @@ export class HttpApp {
     this.#parts = parts;
     this.#agent = agent;
     this.#answering = parts.filter((part) => part.answer !== undefined);
+    this.bodies = new RequestBodies(agent.timers, () => agent.shed.add("memory"));
     this.#cache = new HttpReplyCache(agent);
     this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
     this.#guard = new Guard(agent.config, (address) => isPublishedPort(agent, address));
@@ -192,11 +195,12 @@ export class HttpApp {
       const { target } = request;
       const question = target.indexOf("?");
       const rawPath = question < 0 ? target : target.slice(0, question);
+      const caller = new HttpCaller(request);
       try {
         const tail = wildcard ? decodeTail(rawPath.slice(tailAt)) : "";
         const context = new Context(
           this.#agent,
-          request,
+          caller,
           new QueryString(question < 0 ? "" : target.slice(question + 1)),
           tail,
         );
@@ -210,25 +214,27 @@ export class HttpApp {
         if (answer instanceof Promise)
           return answer.then(
             (late) => this.#answered(context, late, metrics, startedMs),
-            (error) => this.#failed(request, error, metrics, startedMs),
+            (error) => this.#failed(caller, error, metrics, startedMs),
           );
         return this.#answered(context, answer, metrics, startedMs);
       } catch (error) {
-        return this.#failed(request, error, metrics, startedMs);
+        return this.#failed(caller, error, metrics, startedMs);
       }
     };
   }
 
   #answered(context: Context, answer: Reply, metrics: RouteMetrics, startedMs: number): Reply | Promise<Reply> {
     metrics.record(this.#agent.platform.now() - startedMs, answer.status < 400);
-    const { kept, request, query } = context;
+    const { kept, request, query, caller } = context;
+    caller.release?.();
     const dressed = this.#dress(query.text !== "" && query.has("pretty") ? withFinalNewline(answer) : answer);
     const large = isLarge(dressed);
     if (kept !== null) this.#cache.add(context, { reply: dressed, ...kept, metrics, large });
     return large && acceptsGzip(request) ? gzipped(dressed, this.#agent.platform.gzip) : dressed;
   }
 
-  #failed(request: HttpRequest, error: unknown, metrics: RouteMetrics, startedMs: number): Reply {
+  #failed({ request, release }: HttpCaller, error: unknown, metrics: RouteMetrics, startedMs: number): Reply {
+    release?.();
     metrics.record(this.#agent.platform.now() - startedMs, false);
     const answer = errorReply(error, (cause) => {
       const fields = { method: request.method, url: redacted(request.target), error: cause };

@@ -103,6 +103,10 @@ export class Retargeted implements HttpRequest {
     return this.#request.remoteAddress;
   }
 
+  get bufferedBytes(): number | undefined {
+    return this.#request.bufferedBytes;
+  }
+
   header(name: string): string | null {
     return this.#request.header(name);
   }
@@ -117,6 +121,10 @@ export class Retargeted implements HttpRequest {
 
   onGone(gone: () => void, isHint?: boolean): () => void {
     return this.#request.onGone(gone, isHint);
+  }
+
+  onHangUp(listener: () => void): (() => void) | undefined {
+    return this.#request.onHangUp?.(listener);
   }
 }
 

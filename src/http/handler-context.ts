@@ -29,6 +29,7 @@ import { stringifyJson } from "../util/json.ts";
 import { listIn } from "../util/list-in-answer.ts";
 import { inSteps } from "../util/resumable.ts";
 import type { Work } from "../util/interruptible-work.ts";
+import type { RequestBodies, HttpCaller } from "./body-budget.ts";
 import { BODY_BYTES_MAX } from "./body-limits.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./error-replies.ts";
@@ -74,11 +75,12 @@ export class Context implements Origin {
   /** The request's token, or else the agent's default token. */
   readonly asker: Asker;
   readonly request: HttpRequest;
+  readonly caller: HttpCaller;
   readonly query: QueryString;
   /** The rest of the path after a row's `/*`, percent-decoded; "" for other rows. */
   readonly tail: string;
   /** Answers further requests that this one consists of. The app sets it. */
-  api!: { handle(request: HttpRequest): Reply | Promise<Reply> };
+  api!: { readonly bodies: RequestBodies; handle(request: HttpRequest): Reply | Promise<Reply> };
   /** When the request arrived, on the monotonic clock. */
   startedMs = 0;
   /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
@@ -92,20 +94,22 @@ export class Context implements Origin {
   #isLong = false;
 
   /** @throws OperationalError if the query has too many parameters. */
-  constructor(agent: Agent, request: HttpRequest, query: QueryString, tail: string) {
+  constructor(agent: Agent, caller: HttpCaller, query: QueryString, tail: string) {
+    const { request } = caller;
     query.checkLength();
     this.agent = agent;
     this.target = agent.route;
     this.#tokens = agent.tokens;
     this.asker = tokenOf(request, query) || agent.tokens.default;
     this.request = request;
+    this.caller = caller;
     this.query = query;
     this.tail = tail;
   }
 
   /** The context for one part of this request, with its own parameters. */
   nested(query: QueryString, tail: string): Context {
-    const context = new Context(this.agent as Agent, this.request, query, tail);
+    const context = new Context(this.agent as Agent, this.caller, query, tail);
     context.#body = this.#body;
     context.api = this.api;
     return context;
@@ -130,9 +134,9 @@ export class Context implements Origin {
     return this.tail;
   }
 
-  /** The whole body. @throws OperationalError `payload-too-large`. */
+  /** The whole body. @throws OperationalError `payload-too-large`, or `rate-limited` if memory is short. */
   body(limitBytes: number): Promise<Uint8Array> {
-    if (this.#body === null) return (this.#body = this.request.body(limitBytes));
+    if (this.#body === null) return (this.#body = this.api.bodies.read(this.caller, limitBytes));
     return this.#body.then((bytes) => {
       if (bytes.length <= limitBytes) return bytes;
       throw bodyTooLarge(limitBytes);
@@ -273,7 +277,7 @@ export class Context implements Origin {
 
   /** The origin of a request by the same asker to another datacenter. */
   originIn(datacenter: string): Origin {
-    return { asker: this.asker, datacenter, source: this.request };
+    return { asker: this.asker, datacenter, source: this.request, caller: this.caller };
   }
 
   /** True if the request has `?cached` and `http_config.use_cache` is on. */

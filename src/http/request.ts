@@ -17,6 +17,8 @@ export interface HttpRequest {
    * @throws OperationalError `payload-too-large` as soon as it exceeds `limitBytes`, regardless of Content-Length.
    */
   body(limitBytes: number): Promise<Uint8Array>;
+  /** How much of the body the listener holds until it is read, if it knows. */
+  readonly bufferedBytes?: number | undefined;
   /** Streams the body instead, with the same errors. Absent or undefined if the runtime cannot do that. */
   chunks?(limitBytes: number): AsyncIterator<Uint8Array> | undefined;
   /**
@@ -24,4 +26,9 @@ export interface HttpRequest {
    * @param isHint also report a client that has closed its sending side. It may still read, so it gets its reply.
    */
   onGone(gone: () => void, isHint?: boolean): () => void;
+  /**
+   * Like `onGone` with a hint, but it never touches the connection, and reports the end of the client's input at once.
+   * Without it, a request that waits under overload is never dropped.
+   */
+  onHangUp?(listener: () => void): (() => void) | undefined;
 }

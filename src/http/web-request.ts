@@ -62,6 +62,10 @@ export class WebRequest implements HttpRequest {
     return declared;
   }
 
+  onHangUp(listener: () => void): () => void {
+    return this.onGone(listener);
+  }
+
   onGone(gone: () => void): () => void {
     return onAbort(this.#request.signal)(gone);
   }

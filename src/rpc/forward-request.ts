@@ -90,6 +90,8 @@ export interface WireRequest {
   known?: Versions;
   /** As `QueryOptions.onlyNews`. */
   onlyNews?: true;
+  /** The time until the deadline of a DNS lookup. Servers up to 0.6.0 ignore it. */
+  leftMs?: number;
 }
 
 /** A reply on the wire. Only queries have more than a value. */
@@ -321,11 +323,12 @@ export const isUnknownEndpoint = (error: unknown, name: string): boolean =>
   error instanceof OperationalError && error.message === unknownEndpoint(name).message;
 
 function onWire(
-  { leaderOnly, onlyIf }: CallTarget,
-  { endpoint, args, asker, datacenter, hops }: AnyRequest,
+  { leaderOnly, onlyIf, timers }: CallTarget,
+  { endpoint, args, asker, datacenter, hops, caller }: AnyRequest,
 ): WireRequest {
   const call: WireRequest = { name: endpoint.name, args };
   if (asker !== "") call.token = asker;
+  if (caller?.deadlineMs !== undefined && timers !== undefined) call.leftMs = Math.ceil(caller.deadlineMs - timers.now);
   if (onlyIf !== undefined) call.onlyIf = onlyIf;
   if (leaderOnly) call.leaderOnly = true;
   else if (datacenter !== "") {

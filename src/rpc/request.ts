@@ -5,6 +5,7 @@ import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { WriteName } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import type { ActionEndpoint } from "./action.ts";
+import type { Caller } from "./admission/caller.ts";
 import type { QueryOptions } from "./answer.ts";
 
 /** The asker and the target datacenter of a request. */
@@ -14,6 +15,8 @@ export interface Origin {
   readonly datacenter: string;
   /** Absent for the agent's own work. */
   readonly source?: Source | undefined;
+  /** The client that waits for it. */
+  readonly caller?: Caller | undefined;
 }
 
 /** Where a request started, for the record. It is reported by other agents, so no decision may depend on it. */
@@ -72,10 +75,10 @@ export const askedBy = (asker: Asker): Origin => ({ asker, datacenter: "" });
 export function newRequest<E, A>(
   endpoint: E,
   args: A,
-  { asker, datacenter, source }: Origin,
+  { asker, datacenter, source, caller }: Origin,
   read: QueryOptions = READ_NOW,
 ): RpcRequest<E, A> {
-  return { endpoint, args, asker, datacenter, source, hops: 0, read, write: null };
+  return { endpoint, args, asker, datacenter, source, caller, hops: 0, read, write: null };
 }
 
 /**

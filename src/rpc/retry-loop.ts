@@ -2,6 +2,7 @@
 // over. A link supplies the servers to try: `forward-in-datacenter.ts` for this datacenter, and `datacenter-router.ts`
 // for other datacenters.
 import { OperationalError } from "../types/error.ts";
+import { type Caller, expired } from "./admission/caller.ts";
 import type { Peer } from "./peer-calls.ts";
 
 /** A request to deliver. */
@@ -14,6 +15,8 @@ export interface Delivery<T> {
   readonly holdMs: number;
   /** A client waits for it. The agent's own work has its own retries. */
   readonly hasClient?: boolean;
+  /** No attempt starts after its deadline. */
+  readonly caller?: Caller | undefined;
   send(peer: Peer): T | Promise<T>;
 }
 
@@ -35,10 +38,13 @@ export interface RetryLink<T> {
 export const NO_SERVER: unique symbol = Symbol("no server");
 
 /** Delivers a request over a link. @throws OperationalError from the server, or from the link. */
-export async function retry<T>(link: RetryLink<T>, { isBlocking, holdMs }: Delivery<T>, now: () => number): Promise<T> {
+export async function retry<T>(link: RetryLink<T>, delivery: Delivery<T>, now: () => number): Promise<T> {
+  const { isBlocking, holdMs, caller } = delivery;
+  const deadlineMs = caller?.deadlineMs ?? Infinity;
   let until: number | null = null;
   for (;;) {
     const startedMs = now();
+    if (startedMs >= deadlineMs) throw expired();
     let failure: OperationalError | null = null;
     try {
       const result = link.attempt();
@@ -55,7 +61,7 @@ export async function retry<T>(link: RetryLink<T>, { isBlocking, holdMs }: Deliv
     else if (until === null || hasBlocked) until = now() + holdMs;
     const leftMs = until - now();
     if (leftMs <= 0) throw link.exhausted(failure);
-    if (link.pause !== undefined) await link.pause(leftMs, failure !== null);
+    if (link.pause !== undefined) await link.pause(Math.min(leftMs, Math.max(0, deadlineMs - now())), failure !== null);
   }
 }
 

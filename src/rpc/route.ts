@@ -11,6 +11,7 @@ import type { Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import type { Counter } from "../util/metric-instruments.ts";
+import { Admission } from "./admission/admission.ts";
 import { AnswerCache } from "./answer-cache.ts";
 import { type Answer, type Consistency, type SharedRead } from "./answer.ts";
 import { KnownLists } from "./known-lists.ts";
@@ -90,6 +91,7 @@ export class Route {
   detour: Detour | null = null;
   /** Set when the agent is about to stop. A blocking query then ends with its current slice. */
   isEnding = false;
+  readonly admission: Admission;
   readonly #options: RouteOptions;
   readonly #server: LocalServer | null;
   readonly #cache: AnswerCache;
@@ -106,6 +108,7 @@ export class Route {
     this.#idle = new IdleLinks(options);
     const { timers, topology } = options;
     this.#turns = turnsOf(timers);
+    this.admission = new Admission(timers, () => topology.datacenter);
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
     const fetchLimit = (): FetchLimit | null => options.limits.settings.cacheFetch;
     // A client agent has no store, so it takes the share of a server's own answers.
@@ -157,6 +160,7 @@ export class Route {
   }
 
   stop(): void {
+    this.admission.stop();
     this.#cache.stop();
     this.#idle.stop();
   }
@@ -165,6 +169,10 @@ export class Route {
 
   /** @throws OperationalError if no server answers, the asker is refused or the endpoint fails. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
+    return this.admission.run(request as AnyRequest, () => this.#admittedQuery(request));
+  }
+
+  #admittedQuery<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { endpoint, args, read } = request;
     if (read.cache !== undefined) {
       const key = endpoint.key(args) ?? keyOf(endpoint.name, JSON.stringify(args));
@@ -189,6 +197,7 @@ export class Route {
   ): Answer<R> | Promise<Answer<R>> {
     const { asker, datacenter, read } = request;
     const { cache: _cache, ...options } = read;
+    this.admission.bypass(request);
     if (this.#server === null || this.#isRemote(request))
       return andThen(this.#options.gate.identify(asker), (rights) => {
         // The token may be local to another datacenter, so only the agent that answers can refuse it.
@@ -274,6 +283,10 @@ export class Route {
 
   /** @throws OperationalError as `query`, or `outcome-unknown` if the write may still be applied. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
+    return this.admission.run(request as AnyRequest, () => this.#admittedCommand(request));
+  }
+
+  #admittedCommand<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     this.#count(request);
     if (request.source !== undefined) return this.#turns.timed(request.endpoint.name, () => this.#command(request));
     const here = (): R | Promise<R> => this.#command(request);
@@ -299,6 +312,7 @@ export class Route {
     const { gate, agent } = this.#options;
     const { endpoint, args } = request;
     const { at, isWrite } = endpoint;
+    this.admission.bypass(request);
     const loaded = (): R | Promise<R> => gate.run(request, agent, () => endpoint.run(agent, args, request), !isWrite);
     const server = this.#server;
     const run = (): R | Promise<R> => {
@@ -381,7 +395,7 @@ export class Route {
     const isRemote = this.#isRemote(request);
     if (isRemote && router !== null) return this.#deliverRemote(router, request, handling);
     const { isWrite, here, call } = handling;
-    const { endpoint, read } = request;
+    const { endpoint, read, caller } = request;
     const { readReplicas } = options.upstream;
     const send = (peer: Peer): T | Promise<T> => {
       // A follower answers queries itself. It only needs to know a leader.
@@ -398,7 +412,7 @@ export class Route {
         ? reply
         : whileUpstream(options, peer, isWrite, reply, read.index > 0);
     };
-    const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, send };
+    const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, caller, send };
     if (server !== null && options.gate.isOn && endpoint.kind !== "query")
       delivery.send = (peer) => options.gate.toLeader(request, options.agent, async () => send(peer));
     const toUpstream = (): Promise<T> => retry(new UpstreamLink(options, delivery, here), delivery, options.now);
@@ -434,7 +448,7 @@ export class Route {
     { isWrite, call }: Handling<Q, T>,
   ): Promise<T> {
     const { client, gate, holdMs } = this.#options;
-    const { datacenter, hops, read } = request;
+    const { datacenter, hops, read, caller } = request;
     if (hops >= HOPS_MAX)
       throw new OperationalError(
         "refused",
@@ -446,7 +460,7 @@ export class Route {
     const send = (peer: Peer): Promise<T> =>
       call({ client, peer, leaderOnly: false, holdMs }, { ...request, asker, hops: hops + 1 });
     const hasClient = request.source !== undefined;
-    return await router.deliver(datacenter, { isWrite, hasClient, isBlocking: read.index > 0, holdMs, send });
+    return await router.deliver(datacenter, { isWrite, hasClient, isBlocking: read.index > 0, holdMs, caller, send });
   }
 }
 

@@ -289,7 +289,7 @@ async function answerCall(
 }
 
 /** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */
-function requestOf({ endpoints, admits }: CallServer, call: WireRequest, onGone?: OnGone): AnyRequest {
+function requestOf({ endpoints, admits, route }: CallServer, call: WireRequest, onGone?: OnGone): AnyRequest {
   const { name, args, token = "", datacenter = "", hops = 0, write = null, options, level = 1 } = call;
   const at = typeof options?.at === "string" && name.endsWith(PAST_SUFFIX) ? options.at : undefined;
   const endpoint = endpoints.get(at === undefined ? name : name.slice(0, -PAST_SUFFIX.length));
@@ -312,7 +312,9 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest, onGone?
   }
   const source: Source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
   if (onGone !== undefined && endpoint.kind === "action" && !endpoint.isWrite) source.onGone = onGone;
-  const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, hops, read, write };
+  const { leftMs } = call;
+  const caller = typeof leftMs === "number" ? { deadlineMs: route.timers.now + leftMs, isAdmitted: true } : undefined;
+  const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, caller, hops, read, write };
   if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);
   return request;
 }

@@ -46,6 +46,8 @@ export type ErrorSubcode =
   | "redirected"
   /** With `rate-limited`: the storage has used up a quota, and takes nothing more until that is renewed. */
   | "quota"
+  /** With `rate-limited`: the agent has shed the request. */
+  | "overloaded"
   /** With `permission-denied`: the request's token is unknown, deleted or expired. */
   | "token-unknown"
   /** With `permission-denied`: the token that the request asks about does not exist. */

@@ -6,6 +6,7 @@ const MIB = 1024 * 1024;
 
 type MemoryUse =
   | "bodies"
+  | "waiting"
   | "peerBodies"
   | "raft"
   | "uncommitted"
@@ -22,6 +23,8 @@ type MemoryUse =
 const BUDGET: Readonly<Record<MemoryUse, readonly [share: number, bytesMax: number]>> = {
   /** Bodies of HTTP requests that have no reply yet. */
   bodies: [1 / 48, 256 * MIB],
+  /** Requests that wait for their turn: DNS lookups, and what a runtime has read of a body without being asked. */
+  waiting: [1 / 12, 4096 * MIB],
   /** Calls from other agents that have arrived in part. One may be a whole restore. More are dropped. */
   peerBodies: [1 / 2, 1100 * MIB],
   /** Entries on their way to one follower. Further writes wait for them. */

@@ -282,6 +282,10 @@ export class TestRequest implements HttpRequest {
     return this.#bytes;
   }
 
+  onHangUp(listener: () => void): () => void {
+    return this.onGone(listener);
+  }
+
   onGone(gone: () => void): () => void {
     if (this.#hasLeft) return alreadyGone(gone);
     this.#gone.add(gone);

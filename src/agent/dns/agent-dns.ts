@@ -17,7 +17,7 @@ export class AgentDns {
   /** @param sharers how many services share the platform's budget for cached replies. */
   constructor(agent: DnsAgent, sharers = 2) {
     const { config, platform, random, metrics } = agent;
-    const { limits } = agent.route;
+    const { limits, admission } = agent.route;
     const { domain, altDomain, datacenter } = config;
     this.#read = dnsQueryOptions(config);
     this.#service = new DnsService({
@@ -31,6 +31,7 @@ export class AgentDns {
       wall: () => platform.wall(),
       // `rpc_rate` protects the servers, so it does not apply to a client agent that answers from its cache.
       admit: () => (!config.server && this.#read.cache !== undefined) || limits.refusal("read", "dns") === null,
+      sheds: (where) => admission.shedsLookup(where),
     });
     this.#timing = new DnsTiming(metrics, config.nodeName, () => platform.now());
   }

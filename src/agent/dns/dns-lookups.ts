@@ -11,8 +11,10 @@ import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../.
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthService } from "../../endpoint/health.ts";
 import { queryExecute, type QueryExecution } from "../../endpoint/prepared-query.ts";
+import type { Timers } from "../../host/timers.ts";
+import type { Caller } from "../../rpc/admission/caller.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
-import { newRequest } from "../../rpc/request.ts";
+import { newRequest, type Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
@@ -47,6 +49,24 @@ export interface ExtraLookups {
   virtualAddress?(service: string, queries: DnsQueries): Promise<VirtualAddressResult>;
 }
 
+/** The client of one lookup. It cannot say that it has left, so its deadline stands for that. */
+class Resolver implements Caller {
+  readonly isDns = true;
+  readonly deadlineMs: number;
+  isAdmitted = false;
+  readonly #timers: Timers;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+    this.deadlineMs = timers.now + LOOKUP_TIMEOUT_MS;
+  }
+
+  onHangUp(listener: () => void): () => void {
+    const timer = this.#timers.at(this.deadlineMs, listener);
+    return () => this.#timers.cancel(timer);
+  }
+}
+
 /** @param options the current read options. */
 export function dnsSource(
   { route, platform, timers, tokens, config, metrics }: DnsAgent,
@@ -64,11 +84,17 @@ export function dnsSource(
   };
   const inTime = <T>(answer: Promise<T>): Promise<T> =>
     timers.within(LOOKUP_TIMEOUT_MS, answer, () => new OperationalError("timeout", "DNS lookup timed out"));
+  // The cache goes on fetching for later lookups, so that has no deadline.
+  const originOf = (asker: Asker, datacenter: string): Origin => ({
+    asker,
+    datacenter,
+    caller: options().cache === undefined ? new Resolver(timers) : undefined,
+  });
   const ask: DnsQueries["ask"] = (endpoint, args, datacenter, make) => {
     const asker = tokens.dns;
     const made = (answer: Answer<Parameters<typeof make>[0]>): ReturnType<typeof make> =>
       Object.assign(make(answer.shared.read.value), resultOf(answer, asker));
-    const answer = route.query(newRequest(endpoint, args, { asker, datacenter }, options()));
+    const answer = route.query(newRequest(endpoint, args, originOf(asker, datacenter), options()));
     return answer instanceof Promise ? inTime(answer).then(made) : made(answer);
   };
   const { dns } = platform;
@@ -125,7 +151,11 @@ export function dnsSource(
         throw error;
       };
       try {
-        const answer = executeQuery(route, newRequest(queryExecute, args, { asker, datacenter }, options()), from);
+        const answer = executeQuery(
+          route,
+          newRequest(queryExecute, args, originOf(asker, datacenter), options()),
+          from,
+        );
         return answer instanceof Promise ? inTime(answer).then(made).catch(none) : made(answer);
       } catch (error) {
         return none(error);

@@ -1,4 +1,4 @@
-// Records DNS query latency under Consul's metric names. Queries forwarded to a recursor are not counted.
+// Records DNS query latency under Consul's metric names. Dropped and forwarded queries are not counted.
 import { TYPE } from "../../dns/record-types.ts";
 import type { DnsService } from "../../dns/dns-service.ts";
 import type { Meter, Sample } from "../../util/metric-instruments.ts";
@@ -32,7 +32,7 @@ export class DnsTiming {
     const startedMs = this.#now();
     const { forwarded } = dns.counters;
     const reply = dns.handle(packet, transport, from);
-    if (dns.counters.forwarded !== forwarded) return reply;
+    if (reply === null || dns.counters.forwarded !== forwarded) return reply;
     const type = dns.lastType;
     if (reply instanceof Promise)
       return reply.then((late) => {

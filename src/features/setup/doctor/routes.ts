@@ -159,6 +159,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const CrowdedFolders = await crowdedFolders(agent, asker);
     const { caFile } = config.tls.internalRpc;
     const isBehind = agent.role.server?.reads.catchUp.isDone === false;
+    const shed = agent.shed.recent;
     const heap = host?.heap?.();
     const resident = host?.resident?.();
     const disk = usage?.disk;
@@ -204,6 +205,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       KeepsTokens: config.acl.enableTokenPersistence,
       ...(config.tls.isManaged &&
         caFile.endsWith(`/${CA_FILE}`) && { ConfigDir: caFile.slice(0, -CA_FILE.length - 1) }),
+      ...(shed && { Shed: { DNS: shed.dns, Abandoned: shed.abandoned, Memory: shed.memory, AgoMs: shed.agoMs } }),
       OpenFilesMax: host?.openFilesMax?.() ?? null,
       Heap: heap ? { Used: heap.used, Limit: heap.limit } : null,
       ...(resident && resident.limit < Infinity && { Resident: { Used: resident.used, Limit: resident.limit } }),

@@ -1,0 +1,193 @@
+// Reserves the memory of a large request body before it is read. Until then, the body waits in its socket.
+import type { Timers } from "../host/timers.ts";
+import { SMALL_BODY_BYTES, weightOf } from "../rpc/admission/admission.ts";
+import { type Caller, OVERLOAD_MS, shedError } from "../rpc/admission/caller.ts";
+import { ConcurrencyLimit, type Started } from "../rpc/admission/concurrency-limit.ts";
+import { type Ticket, WaitQueue } from "../rpc/admission/wait-queue.ts";
+import type { OperationalError } from "../types/error.ts";
+import { concat } from "../util/bytes.ts";
+import { readUpTo } from "../util/chunks.ts";
+import { deferred } from "../util/deferred.ts";
+import { memoryShare } from "../util/memory-budget.ts";
+import type { HttpRequest } from "./request.ts";
+
+/** The most that a runtime reads from a socket before it is asked to. */
+const READ_AHEAD_BYTES = 512 * 1024;
+/** A body that takes longer to arrive gives its reservation to the next one. */
+const SLOW_UPLOAD_MS = 1000;
+
+/** One HTTP request, as admission control sees it. */
+export class HttpCaller implements Caller {
+  isAdmitted = false;
+  hasGivenUp = false;
+  bodyBytes = 0;
+  /** Frees the memory of its body. The app calls it when the request has its reply. */
+  release: (() => void) | null = null;
+  readonly request: HttpRequest;
+
+  constructor(request: HttpRequest) {
+    this.request = request;
+  }
+
+  onHangUp(listener: () => void): (() => void) | undefined {
+    return this.request.onHangUp?.(listener);
+  }
+}
+
+interface Upload {
+  readonly caller: HttpCaller;
+  /** Its length, or the most that it may have. */
+  readonly bytes: number;
+  readonly ticket: Ticket<() => void>;
+  readonly reject: (error: OperationalError) => void;
+  /** Its part of the share `bodies`. */
+  reservedBytes: number;
+  /** Its part of the share `waiting`. */
+  waitingBytes: number;
+  started?: Started | undefined;
+  /** Stops listening for a hang-up. */
+  forget?: (() => void) | undefined;
+  hasHungUp?: boolean;
+  isReleased?: boolean;
+}
+
+/** The bodies of one agent's requests. */
+export class RequestBodies {
+  readonly #timers: Timers;
+  readonly #onRefused: () => void;
+  readonly #reservedMax: number;
+  readonly #waitingMax: number;
+  #reservedBytes = 0;
+  #waitingBytes = 0;
+  #isDeferred = false;
+  /** While bodies are shed, no more are read than can be served in time. */
+  readonly #limit = new ConcurrencyLimit();
+  /** Each value reads its body. */
+  readonly #queue = new WaitQueue<() => void>();
+  /** Those that wait for their turn or for a slow client, oldest first. */
+  readonly #waiting = new Set<Upload>();
+
+  constructor(timers: Timers, onRefused: () => void) {
+    this.#timers = timers;
+    this.#onRefused = onRefused;
+    this.#reservedMax = memoryShare(timers, "bodies");
+    this.#waitingMax = memoryShare(timers, "waiting");
+  }
+
+  /** As `HttpRequest.body`. @throws OperationalError `rate-limited` if the body has no memory even to wait in. */
+  read(caller: HttpCaller, limitBytes: number): Promise<Uint8Array> {
+    const { request } = caller;
+    const declared = Number(request.header("content-length") ?? Number.NaN);
+    const whole = (): Promise<Uint8Array> => request.body(limitBytes);
+    if (declared <= SMALL_BODY_BYTES || declared > limitBytes) return whole();
+    return declared > 0 ? this.#reserve(caller, declared, whole) : this.#readUnsized(caller, limitBytes);
+  }
+
+  get #hasRoom(): boolean {
+    const { now } = this.#timers;
+    return this.#reservedBytes < this.#reservedMax && (!this.#limit.isShedding(now) || this.#limit.hasRoom(now));
+  }
+
+  /** Most bodies without a length are small, and must not wait. */
+  async #readUnsized(caller: HttpCaller, limitBytes: number): Promise<Uint8Array> {
+    const stream = caller.request.chunks?.(limitBytes);
+    if (stream === undefined) return await caller.request.body(limitBytes);
+    const start = await readUpTo(() => stream.next(), SMALL_BODY_BYTES);
+    if (start.isWhole) return concat(start.chunks);
+    return await this.#reserve(caller, limitBytes, async () => {
+      const rest = await readUpTo(() => stream.next(), Infinity);
+      return concat([...start.chunks, ...rest.chunks]);
+    });
+  }
+
+  #reserve(caller: HttpCaller, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const { promise, resolve, reject } = deferred<Uint8Array>();
+    const ticket = this.#queue.add(() => void this.#read(upload, read).then(resolve, reject), this.#timers.now);
+    const upload: Upload = { caller, bytes, ticket, reject, reservedBytes: 0, waitingBytes: 0 };
+    caller.release = () => this.#release(upload);
+    upload.forget = caller.onHangUp(() => this.#hungUp(upload));
+    this.#update(upload, 0, Math.min(bytes, caller.request.bufferedBytes ?? READ_AHEAD_BYTES));
+    return promise;
+  }
+
+  async #read(upload: Upload, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const timers = this.#timers;
+    const { caller, bytes, ticket } = upload;
+    const isLate = timers.now - ticket.sinceMs >= OVERLOAD_MS || this.#limit.isShedding(timers.now);
+    upload.started = this.#limit.start(timers.now, weightOf(bytes));
+    this.#account(upload, bytes, 0);
+    const slow = timers.after(SLOW_UPLOAD_MS, () => {
+      this.#end(upload, false);
+      this.#update(upload, 0, bytes);
+    });
+    const body = await read().finally(() => timers.cancel(slow));
+    this.#update(upload, (caller.bodyBytes = body.length), 0);
+    // The end of a connection comes after its body, so it shows only now.
+    if (isLate && upload.hasHungUp !== true) await timers.sleep(1);
+    caller.hasGivenUp = isLate && upload.hasHungUp === true;
+    return body;
+  }
+
+  #hungUp(upload: Upload): void {
+    upload.hasHungUp = true;
+    if (this.#queue.size > 0 && this.#timers.now - upload.ticket.sinceMs >= OVERLOAD_MS) this.#lost(upload);
+  }
+
+  #lost({ ticket }: Upload): void {
+    const { now } = this.#timers;
+    this.#queue.gaveUp(now - ticket.sinceMs);
+    this.#limit.shed(now);
+  }
+
+  #end(upload: Upload, isAnswered: boolean): void {
+    if (upload.started !== undefined) this.#limit.end(this.#timers.now, upload.started, isAnswered);
+    upload.started = undefined;
+  }
+
+  #release(upload: Upload): void {
+    upload.forget?.();
+    this.#queue.remove(upload.ticket);
+    this.#end(upload, upload.caller.bodyBytes > 0 && !upload.caller.hasGivenUp);
+    upload.isReleased = true;
+    this.#update(upload, 0, 0);
+  }
+
+  #startNext(): void {
+    if (this.#queue.size === 0 || this.#isDeferred || !this.#hasRoom) return;
+    const start = (): void => {
+      this.#isDeferred = false;
+      while (this.#queue.size > 0 && this.#hasRoom) this.#queue.take(this.#timers.now)();
+    };
+    this.#isDeferred = this.#limit.isShedding(this.#timers.now);
+    // Otherwise the queue would move into the port's backlog, where heartbeats wait too.
+    if (this.#isDeferred) this.#timers.afterArrivals(start, OVERLOAD_MS);
+    else start();
+  }
+
+  /** No body takes more than half of a share, so a huge one leaves room for others. */
+  #account(upload: Upload, reservedBytes: number, waitingBytes: number): void {
+    this.#reservedBytes -= upload.reservedBytes;
+    this.#waitingBytes -= upload.waitingBytes;
+    this.#reservedBytes += upload.reservedBytes = Math.min(reservedBytes, this.#reservedMax / 2);
+    this.#waitingBytes += upload.waitingBytes = Math.min(waitingBytes, this.#waitingMax / 2);
+    if (waitingBytes > 0) this.#waiting.add(upload);
+    else this.#waiting.delete(upload);
+  }
+
+  #update(upload: Upload, reservedBytes: number, waitingBytes: number): void {
+    if (upload.isReleased === true) this.#account(upload, 0, 0);
+    else this.#account(upload, reservedBytes, waitingBytes);
+    this.#startNext();
+    if (this.#waitingBytes <= this.#waitingMax) return;
+    // The client of the oldest is the most likely to have left.
+    const oldest = this.#waiting.values().next().value!;
+    this.#lost(oldest);
+    this.#release(oldest);
+    this.#onRefused();
+    oldest.reject(noMemory());
+  }
+}
+
+const noMemory = shedError(
+  "The agent has no memory for more large request bodies. The request was not carried out: try again, send fewer at once, or give the agent more memory",
+);

@@ -1,0 +1,94 @@
+// How many requests of one kind may be in flight. One that has left cannot be taken back, and renewals wait behind
+// it at every hop. So the limit follows the delay, as in TCP Vegas: it keeps the way busy, but its queues short.
+import { OVERLOAD_MS } from "./caller.ts";
+
+/** The limit at the start, and the lowest one while no client gives up. Ordinary use never reaches it. */
+const PATIENT_LIMIT = 256;
+const LIMIT_MIN = 8;
+/** A request is on time within twice the latency that it has without a queue, plus this. */
+const QUEUE_MS = 200;
+/** While clients give up, nothing slower is on time. A server's queue may be filled by other agents. */
+const SHEDDING_LATENCY_MS_MAX = 2000;
+/** How long a dropped request or a late answer is remembered. */
+const SHEDDING_MS = 5000;
+
+/** A request in flight. */
+export interface Started {
+  readonly atMs: number;
+  /** How many requests it counts as. */
+  readonly weight: number;
+  /** The weight of all requests up to this one. */
+  readonly sequence: number;
+  /** The weight that was in flight before it. */
+  readonly ahead: number;
+}
+
+/** A pure state machine. */
+export class ConcurrencyLimit {
+  #limit = PATIENT_LIMIT;
+  #started = 0;
+  /** The highest sequence that has ended. An earlier request that goes on is slow by itself, and is in nobody's way. */
+  #ended = 0;
+  #unqueuedMs = Infinity;
+  #latencyMs = 0;
+  #lateAtMs = -Infinity;
+  #shedsUntilMs = -Infinity;
+
+  hasRoom(nowMs: number): boolean {
+    return this.#inFlight < Math.max(this.#limit, this.#lowest(nowMs));
+  }
+
+  /** False while all answers are on time. The limit is then still growing to what the way can take. */
+  isSaturated(nowMs: number): boolean {
+    return nowMs - this.#lateAtMs < SHEDDING_MS;
+  }
+
+  /** True if a request was dropped lately. */
+  isShedding(nowMs: number): boolean {
+    return nowMs < this.#shedsUntilMs;
+  }
+
+  /** True if clients are giving up, or the requests in flight stand in a long queue. */
+  isOverloaded(nowMs: number): boolean {
+    return this.isShedding(nowMs) || this.#latencyMs - this.#unqueuedMs >= OVERLOAD_MS;
+  }
+
+  /** Records that a request was dropped. */
+  shed(nowMs: number): void {
+    this.#shedsUntilMs = nowMs + SHEDDING_MS;
+  }
+
+  start(nowMs: number, weight: number): Started {
+    const ahead = this.#inFlight;
+    return { atMs: nowMs, weight, sequence: (this.#started += weight), ahead };
+  }
+
+  /** @param isAnswered false if no server answered. Its time then says nothing about queues. */
+  end(nowMs: number, request: Started, isAnswered: boolean): void {
+    if (isAnswered) this.#adjust(nowMs, request);
+    this.#ended = Math.max(this.#ended, request.sequence);
+  }
+
+  get #inFlight(): number {
+    return this.#started - this.#ended;
+  }
+
+  #lowest(nowMs: number): number {
+    return this.isShedding(nowMs) ? LIMIT_MIN : PATIENT_LIMIT;
+  }
+
+  /** A limit that is in use doubles in a round trip. A late answer cuts it to what would have been on time. */
+  #adjust(nowMs: number, { atMs, weight, ahead }: Started): void {
+    const latencyMs = (this.#latencyMs = nowMs - atMs);
+    if (ahead < LIMIT_MIN || latencyMs < this.#unqueuedMs) this.#unqueuedMs = latencyMs;
+    const onTimeMs = Math.min(
+      2 * this.#unqueuedMs + QUEUE_MS,
+      this.isShedding(nowMs) ? SHEDDING_LATENCY_MS_MAX : Infinity,
+    );
+    const limit = Math.max(this.#limit, this.#lowest(nowMs));
+    if (latencyMs > onTimeMs) {
+      this.#limit = Math.min(limit, (ahead * onTimeMs) / latencyMs);
+      this.#lateAtMs = nowMs;
+    } else if (this.#inFlight >= limit) this.#limit = limit + weight;
+  }
+}

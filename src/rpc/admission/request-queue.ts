@@ -1,0 +1,123 @@
+// Holds the requests of one kind that are over their concurrency limit. Here they cost little, and can be dropped.
+import type { Timer, Timers } from "../../host/timers.ts";
+import { isSilence } from "../answer-cache-entry.ts";
+import { abandoned, type Caller, OVERLOAD_MS, type ShedReason } from "./caller.ts";
+import { ConcurrencyLimit, type Started } from "./concurrency-limit.ts";
+import { WaitQueue } from "./wait-queue.ts";
+
+/** How often a queue that is not empty measures its pace. */
+const TICK_MS = 500;
+/** Without any answer for this long, the cause is an outage or a slow link. Other rules judge those. */
+const STALLED_MS = 5000;
+
+/** The requests for one endpoint in one datacenter. */
+export class RequestQueue {
+  readonly #timers: Timers;
+  readonly #onShed: (reason: ShedReason) => void;
+  readonly #limit = new ConcurrencyLimit();
+  /** Each value starts its request. */
+  readonly #waiting = new WaitQueue<() => void>();
+  #tick: Timer | null = null;
+  #answeredAtMs = 0;
+  /** The answers since the last tick, and in the last whole tick that had any. */
+  #answers = 0;
+  #answersPerTick = Infinity;
+
+  constructor(timers: Timers, onShed: (reason: ShedReason) => void) {
+    this.#timers = timers;
+    this.#onShed = onShed;
+  }
+
+  /** How many requests wait. */
+  get size(): number {
+    return this.#waiting.size;
+  }
+
+  /** True if the queue has stood for a tick, and a new request would wait for more than another. */
+  get isBackedUp(): boolean {
+    return this.size > Math.max(this.#answers, this.#answersPerTick) && this.#limit.isSaturated(this.#timers.now);
+  }
+
+  /** Records a request that was dropped. */
+  shed(reason: ShedReason): void {
+    this.#limit.shed(this.#timers.now);
+    this.#onShed(reason);
+  }
+
+  /** Runs `work` now or in its turn. @throws OperationalError `rate-limited` if its caller gives up before. */
+  run<T>(caller: Caller, weight: number, work: () => T | Promise<T>): T | Promise<T> {
+    const { now } = this.#timers;
+    if (this.size === 0 && this.#limit.hasRoom(now)) return this.#start(now, weight, work);
+    return new Promise<T>((resolve, reject) => {
+      const start = (): void => {
+        forget?.();
+        try {
+          resolve(this.#start(this.#timers.now, weight, work));
+        } catch (error) {
+          reject(error);
+        }
+      };
+      const ticket = this.#waiting.add(start, now);
+      // The request starts or is dropped at once, because the client's next write of the key must not overtake it.
+      const forget = caller.onHangUp?.(() => {
+        if (!ticket.isWaiting) return;
+        this.#waiting.remove(ticket);
+        const waitedMs = this.#timers.now - now;
+        // A script may write without waiting, and a client that has only closed its sending side looks the same.
+        if (waitedMs < OVERLOAD_MS && !this.#limit.isOverloaded(now + waitedMs)) return start();
+        this.#waiting.gaveUp(waitedMs);
+        this.shed(caller.isDns === true ? "dns" : "abandoned");
+        reject(abandoned());
+      });
+      if (this.#tick === null) this.#nextTick();
+    });
+  }
+
+  /** Starts all that wait, so that they fail like any other request of an agent that stops. */
+  stop(): void {
+    this.#timers.cancel(this.#tick);
+    while (this.size > 0) this.#waiting.take(Infinity)();
+  }
+
+  #start<T>(nowMs: number, weight: number, work: () => T | Promise<T>): T | Promise<T> {
+    const result = work();
+    if (!(result instanceof Promise)) return result;
+    const started = this.#limit.start(nowMs, weight);
+    result.then(
+      () => this.#end(started, true),
+      (error: unknown) => this.#end(started, !isSilence(error)),
+    );
+    return result;
+  }
+
+  #end(started: Started, isAnswered: boolean): void {
+    const { now } = this.#timers;
+    this.#limit.end(now, started, isAnswered);
+    if (isAnswered) {
+      this.#answers += 1;
+      this.#answeredAtMs = now;
+    }
+    while (this.size > 0 && this.#limit.hasRoom(now)) this.#waiting.take(now)();
+  }
+
+  #nextTick(): void {
+    const fromMs = this.#timers.now;
+    this.#answers = 0;
+    this.#tick = this.#timers.after(TICK_MS, () => {
+      const { now } = this.#timers;
+      if (this.#answers > 0) this.#answersPerTick = (this.#answers * TICK_MS) / (now - fromMs);
+      else this.#probe(now);
+      if (this.size > 0) return this.#nextTick();
+      this.#tick = null;
+      this.#answersPerTick = Infinity;
+    });
+  }
+
+  /** Nothing has been answered. The requests in flight may be slow by themselves, which one more will show. */
+  #probe(nowMs: number): void {
+    const waiting = this.#waiting;
+    if (waiting.size > 0) waiting.take(nowMs)();
+    while (waiting.oldest !== null && nowMs - Math.max(waiting.oldest.sinceMs, this.#answeredAtMs) >= STALLED_MS)
+      waiting.take(Infinity)();
+  }
+}

@@ -1,0 +1,76 @@
+// Large request bodies at an agent with 100 MiB.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LARGE, slowServer } from "../rpc/admission/support.ts";
+import type { Node } from "../server/cluster.ts";
+import { readReply, TestRequest } from "../support/agent.ts";
+
+const MEMORY = 100 * 1024 * 1024;
+
+/** A put that notes whether its body was read. */
+function upload(node: Node, key: string, { value = LARGE, isStalled = false, isChunked = false } = {}) {
+  const request = new TestRequest("PUT", `/v1/kv/${key}`, isChunked ? undefined : value, {});
+  const state = { isRead: false, request };
+  request.body = () => ((state.isRead = true), isStalled ? new Promise(() => {}) : Promise.resolve(value));
+  async function* chunks() {
+    for (let at = 0; at < value.length; at += 10_000) yield value.subarray(at, at + 10_000);
+    state.isRead = true;
+  }
+  return Object.assign(state, { reply: readReply(node.running!, Object.assign(request, { chunks })) });
+}
+
+const many = (node: Node, count: number, options = {}) =>
+  Array.from({ length: count }, (_, n) => upload(node, `k${n}`, options));
+
+for (const isChunked of [false, true])
+  test(`${isChunked ? "chunked " : ""}bodies wait unread for their memory, and a small one passes them`, async (t) => {
+    const { cluster, client, server } = await slowServer(t, 0, MEMORY);
+    const value = LARGE.map((_, at) => at % 251);
+    const uploads = many(client, 18, { isChunked, value });
+    await cluster.advance(10);
+    const small = upload(client, "small", { isChunked, value: Uint8Array.of(1) });
+    await cluster.advance(10);
+    assert.deepEqual([uploads.filter(({ isRead }) => isRead).length, small.isRead], [9, true]);
+    for (const { reply } of uploads) assert.equal((await cluster.run(reply)).status, 200);
+    assert.deepEqual((await cluster.run(server.fetch("GET", "/v1/kv/k17?raw"))).bytes, value);
+  });
+
+test("a body that has no memory to wait in is refused unread, and the memory comes back", async (t) => {
+  const { cluster, client, server } = await slowServer(t, 0, MEMORY);
+  const uploads = many(client, 100);
+  const replies = await cluster.run(Promise.all(uploads.map(({ reply }) => reply)));
+  assert.ok(replies.some(({ status }) => status === 429));
+  for (const [n, { status, header }] of replies.entries()) {
+    const stored = await cluster.run(server.fetch("GET", `/v1/kv/k${n}?raw`));
+    const expected = uploads[n]!.isRead ? [200, null, 200] : [429, "1", 404];
+    assert.deepEqual([status, header("retry-after") ?? null, stored.status], expected);
+  }
+  for (const { reply } of many(client, 30)) assert.equal((await cluster.run(reply)).status, 200);
+});
+
+test("with room, no body waits", async (t) => {
+  const { cluster, client } = await slowServer(t, 0);
+  const uploads = many(client, 100);
+  assert.ok(uploads.every(({ isRead }) => isRead));
+  for (const { reply } of uploads) assert.equal((await cluster.run(reply)).status, 200);
+});
+
+test("stalled uploads block no other", async (t) => {
+  const { cluster, client } = await slowServer(t, 0, MEMORY);
+  many(client, 20, { isStalled: true });
+  await cluster.advance(3500);
+  assert.equal((await cluster.run(upload(client, "quick").reply, 200)).status, 200);
+});
+
+test("a large release is carried out although its client has given up, and a plain write is not", async (t) => {
+  const { cluster, client, server } = await slowServer(t, 0, MEMORY);
+  const { ID } = (await cluster.run(server.fetch("PUT", "/v1/session/create"))).json();
+  await cluster.run(server.fetch("PUT", `/v1/kv/lock?acquire=${ID}`));
+  many(client, 30);
+  const release = upload(client, `lock?release=${ID}`);
+  const plain = upload(client, "plain");
+  await cluster.advance(1200);
+  for (const { request } of [release, plain]) request.leave();
+  assert.equal((await cluster.run(release.reply)).json(), true);
+  assert.equal((await cluster.run(plain.reply)).status, 429);
+});
