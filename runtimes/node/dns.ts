@@ -5,12 +5,16 @@ import { createSocket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns/tcp.ts";
 import { listenDnsUdp, type OpenUdp } from "./dns/udp.ts";
+import { ifAvailable } from "./host/system-answers.ts";
 import { ALLOCATES_RECEIVE_BUFFER_PER_PACKET } from "./workarounds.ts";
 
 export { recurse } from "./dns/recursor-sockets.ts";
 
 /** The requested receive buffer size. The kernel may cap it. */
 const RECEIVE_BYTES = 4 * 1024 * 1024;
+const RECEIVE_BYTES_MIN = 32 * 1024;
+/** Linux charges a small packet 832 bytes, and doubles the requested size. */
+const PACKET_BYTES = 416;
 /** With port 0, how many UDP ports to try in order to find one that is also free for TCP. */
 const PORT_TRIES = 10;
 
@@ -57,6 +61,11 @@ export const openDgram: OpenUdp = async (address, port, sharing, receive) => {
   return {
     port: socket.address().port,
     send: (packet, to, at) => void (isOpen && socket.send(packet, 0, packet.length, to, at)),
+    limit(packets) {
+      if (!isOpen || ALLOCATES_RECEIVE_BUFFER_PER_PACKET) return;
+      const bytes = Math.min(RECEIVE_BYTES, Math.max(RECEIVE_BYTES_MIN, Math.ceil(packets) * PACKET_BYTES));
+      ifAvailable(() => socket.setRecvBufferSize(bytes));
+    },
     close() {
       isOpen = false;
       return new Promise((closed) => socket.close(() => closed()));

@@ -3,12 +3,16 @@
 import { readFile } from "node:fs/promises";
 import { OperationalError } from "../../../src/types/error.ts";
 import { plainAddress } from "../../../src/util/ip-address.ts";
+import { memoryShare } from "../../../src/util/memory-budget.ts";
+import { watchKernelDrops } from "./kernel-drops.ts";
+import { UdpBacklog } from "./udp-backlog.ts";
+import { memoryLimit } from "../host/heap-watch.ts";
 import type { DnsHandle, DnsListener, DnsListenOptions } from "./tcp.ts";
 import { ownAddresses } from "../host/facts.ts";
 import { listenError } from "../sockets/open-port.ts";
 
-/** Limit on a socket's unanswered queries. Further packets are dropped. */
-const WAITING_MAX = 4096;
+/** The agent sheds queries by time. This bounds the memory of those that it cannot judge, such as cached ones. */
+const QUERY_BYTES = 4096;
 const SOCKETS_MAX = 256;
 const SCAN_MS = 1000;
 /** A machine with thousands of addresses spends at most this share of its time on listing them. */
@@ -26,6 +30,8 @@ export type Send = (packet: Uint8Array, port: number, address: string) => void;
 /** A bound socket. */
 export interface UdpSocket extends DnsListener {
   readonly send: Send;
+  /** As `BacklogHost.limit`. Absent if the socket has only the system's small buffer. */
+  limit?(packets: number): void;
 }
 
 /** Binds a socket, which passes its packets to `receive`. Rejects with the runtime's error. */
@@ -53,6 +59,7 @@ class Sockets {
   readonly #handle: DnsHandle;
   readonly #options: DnsListenOptions;
   readonly #byAddress = new Map<string, UdpSocket>();
+  readonly #countDrops = watchKernelDrops((count) => this.#options.report?.dropped?.(count));
   #sharing: Sharing = "none";
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -69,7 +76,13 @@ class Sockets {
     let socket: UdpSocket | undefined;
     const send: Send = (...packet) => socket?.send(...packet);
     const reply = isWildcard(address) ? this.#fromAskedAddress(send) : send;
-    socket = await this.#open(address, this.port, this.#sharing, answering(this.#handle, this.#options, reply));
+    const backlog = new UdpBacklog({
+      now: () => performance.now(),
+      limit: (packets) => socket?.limit?.(packets),
+      busy: () => this.#countDrops(this.port),
+    });
+    const receive = answering(this.#handle, this.#options, backlog, reply);
+    socket = await this.#open(address, this.port, this.#sharing, receive);
     if (this.#isClosed || this.#byAddress.has(address)) return socket.close();
     this.#byAddress.set(address, socket);
     this.port = socket.port;
@@ -149,7 +162,8 @@ async function loopbackPeerOf(ownPort: number, peerPort: number): Promise<string
 }
 
 /** Answers packets, synchronously if possible. It never throws: the handler's errors go to `onError`. */
-function answering(handle: DnsHandle, { onError }: DnsListenOptions, send: Send): Send {
+function answering(handle: DnsHandle, { onError, report }: DnsListenOptions, backlog: UdpBacklog, send: Send): Send {
+  const waitingMax = memoryShare({ memoryBytes: memoryLimit() }, "waiting") / QUERY_BYTES;
   let waiting = 0;
   const answerLater = async (pending: Promise<Uint8Array | null>, port: number, address: string): Promise<void> => {
     waiting += 1;
@@ -163,7 +177,7 @@ function answering(handle: DnsHandle, { onError }: DnsListenOptions, send: Send)
     }
   };
   return (packet, port, address) => {
-    if (waiting >= WAITING_MAX) return;
+    if (!backlog.admit() || waiting >= waitingMax) return report?.dropped?.(1);
     try {
       const answer = handle(packet, "udp", plainAddress(address));
       if (answer instanceof Promise) void answerLater(answer, port, address);

@@ -8,6 +8,8 @@ export interface LimitReport {
   refused(address: string, why: string): void;
   /** An idle connection was closed to make room for one of this listener. */
   evicted(): void;
+  /** This many DNS queries were dropped before the agent saw them. */
+  dropped?(queries: number): void;
 }
 
 /** The `listener` label of the metrics. */
@@ -25,6 +27,7 @@ export function limitReport(listener: ListenerName, running: () => Agent | undef
       log.note(address || "unix", why);
     },
     evicted: () => running()?.instruments.connectionEvicted(listener),
+    dropped: (queries) => running()?.shed.add("dns", queries),
   };
 }
 
