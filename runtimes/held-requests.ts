@@ -11,6 +11,7 @@ import {
   type HttpListenerOptions,
   listenHttpOnSockets,
 } from "./node/http.ts";
+import { isHeartbeat } from "./node/http/heartbeats.ts";
 import { atLimit, HTTP_LIMIT, type LimitReport } from "./node/sockets/limit-report.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -33,11 +34,13 @@ export class HeldRequests {
     return this.#count;
   }
 
-  /** The 429 for a client that is at its limit, or else null. */
+  /** The 429 for a client that is at its limit, or else null. Heartbeats have as many places again. */
   refusal(request: HttpRequest): Reply | null {
     const { max } = this;
     // Reading the address can cost system calls.
-    if (max === 0 || this.#count < max || (this.#countOf.get(request.remoteAddress) ?? 0) < max) return null;
+    if (max === 0 || this.#count < max) return null;
+    const allowed = isHeartbeat(request.method, request.target) ? 2 * max : max;
+    if ((this.#countOf.get(request.remoteAddress) ?? 0) < allowed) return null;
     this.#report?.refused(request.remoteAddress, atLimit(max, HTTP_LIMIT));
     return textReply(429, BUSY_TEXT, [...RETRY_AFTER, ERROR_HEADER, "rate-limited"]);
   }

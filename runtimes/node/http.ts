@@ -7,13 +7,15 @@ import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
 import { afterAccepting, noteAccepted } from "./http/accept-first.ts";
+import { beginsHeartbeat, isHeartbeat } from "./http/heartbeats.ts";
 import { Patience } from "./http/patience.ts";
-import { bodyChunks, endedEarly, limitFlowing, pauseWhenFull } from "./http/stream-request.ts";
+import { bodyChunks, endedEarly, limitFlowing, onEndOfInput, pauseWhenFull } from "./http/stream-request.ts";
 import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
 import { connectionOf } from "./sockets/connection.ts";
 import { HTTP_LIMIT } from "./sockets/limit-report.ts";
 import { addressOf, listen, type TlsAcceptor, withoutHandshake } from "./sockets/open-port.ts";
-import { HEAD_SLACK_BYTES, PlainConnection } from "./http/fast-path.ts";
+import { DISCARDED_MS_MAX } from "./http/fast-body.ts";
+import { HEAD_SLACK_BYTES, PlainConnection, type PlainOptions } from "./http/fast-path.ts";
 import { LastLines } from "./http/fast-reply.ts";
 import { pump } from "./http/stream-reply.ts";
 import { encodeTargets } from "./http/non-ascii-urls.ts";
@@ -114,6 +116,7 @@ async function listenWith(
   takesPlain: boolean,
   tls?: TlsAcceptor,
 ): Promise<HttpListener> {
+  const inTurn = afterAccepting(handle);
   const server = httpServer(
     {
       maxHeaderSize: (options.headersMaxBytes ?? HEADERS_BYTES_MAX) + HEAD_SLACK_BYTES,
@@ -128,7 +131,7 @@ async function listenWith(
       keepAliveTimeout: options.idleTimeoutMs ?? IDLE_MS,
       noDelay: true,
     },
-    (request, response) => serve(handle, request, response, options.readTimeoutMs ?? READ_MS),
+    (request, response) => serve(inTurn, request, response, options.readTimeoutMs ?? READ_MS),
     tls !== undefined,
   );
   // Otherwise `node:http` drops the requests of a client that has closed its sending side.
@@ -136,7 +139,7 @@ async function listenWith(
   const open = new Set<Socket>();
   const others = server.listeners("connection") as ((socket: Socket) => void)[];
   const plain = {
-    handle: afterAccepting(handle),
+    handle: inTurn,
     others: (socket: Socket) => {
       for (const take of others) take.call(server, socket);
       encodeTargets(socket);
@@ -145,6 +148,7 @@ async function listenWith(
     firstMs: options.headersTimeoutMs ?? HEADERS_MS,
     idleMs: options.idleTimeoutMs ?? IDLE_MS,
     lastLines: new LastLines(options.idleTimeoutMs ?? IDLE_MS),
+    patience: (socket: Socket) => bodyPatience(socket, options.readTimeoutMs ?? READ_MS),
     open,
   };
   server.removeAllListeners("connection").on("connection", (socket: Socket) => {
@@ -152,7 +156,7 @@ async function listenWith(
     const connection = connectionOf(socket);
     const refusal = connection.lacksDescriptor ? FULL : BUSY;
     connection.refuseRequest = () => void (socket.writable && socket.end(refusal));
-    if (connection.isDismissed) refuse(socket, connection.refuseRequest, open);
+    if (connection.isDismissed) refuse(socket, connection.refuseRequest, plain);
     else if (takesPlain) void new PlainConnection(socket, plain);
     else plain.others(socket);
   });
@@ -195,13 +199,22 @@ async function listenWith(
   };
 }
 
-/** Discards all input, and replies once it begins. */
-function refuse(socket: Socket, reply: () => void, open: Set<Socket>): void {
+/** Discards all input, and replies once it begins. A heartbeat is served instead. */
+function refuse(socket: Socket, reply: () => void, { open, others }: PlainOptions): void {
   // A burst may open more connections than can wait before it writes on any. A bare close would leave the outcome
   // of their requests unknown. This connection has never been used, so it is in no pool.
   connectionOf(socket).farewell = reply;
   open.add(socket);
-  socket.on("data", reply).once("end", () => socket.end());
+  const end = (): void => void socket.end();
+  socket.once("end", end).once("data", (bytes: Buffer) => {
+    if (!beginsHeartbeat(bytes)) {
+      socket.on("data", () => {});
+      return reply();
+    }
+    socket.off("end", end).pause().unshift(bytes);
+    others(socket);
+    socket.resume();
+  });
   socket.once("close", () => open.delete(socket));
 }
 
@@ -234,6 +247,8 @@ class NodeRequest implements HttpRequest {
     const declared = Number(message.headers["content-length"] ?? Number.NaN);
     if (declared > limitBytes) return Promise.reject(tooLarge(declared, limitBytes));
     if (Number.isNaN(declared) && message.headers["transfer-encoding"] === undefined) return Promise.resolve(NOTHING);
+    // It may have waited for memory.
+    if (message.destroyed) return Promise.reject(endedEarly());
     return new Promise((resolve, reject) => {
       if (!message.complete) limitFlowing(message, this.#patience());
       let chunks: Uint8Array[] = [];
@@ -284,14 +299,22 @@ class NodeRequest implements HttpRequest {
     };
   }
 
-  #patience(): Patience {
-    const { socket } = this.#message;
-    return new Patience(this.#readMs, () => {
-      if (socket.writable && !this.#response.headersSent) socket.end(TOO_SLOW);
-      // The client may never close its side.
-      setTimeout(() => socket.destroy(), TOO_SLOW_LINGER_MS).unref();
-    });
+  onHangUp(listener: () => void): () => void {
+    return onEndOfInput(this.#message.socket, listener);
   }
+
+  #patience(): Patience {
+    return bodyPatience(this.#message.socket, this.#readMs, this.#response);
+  }
+}
+
+/** Ends a connection whose body is too slow, with a 408 unless its reply has begun. */
+function bodyPatience(socket: Socket, readMs: number, response?: ServerResponse): Patience {
+  return new Patience(readMs, () => {
+    if (socket.writable && response?.headersSent !== true) socket.end(TOO_SLOW);
+    // The client may never close its side.
+    setTimeout(() => socket.destroy(), TOO_SLOW_LINGER_MS).unref();
+  });
 }
 
 /** Takes a half-close for a full one, which looks the same until something is written. Returns how to cancel that. */
@@ -317,6 +340,14 @@ function serve(handle: Handle, message: IncomingMessage, response: ServerRespons
   if (before !== undefined && before.served !== null) {
     before.queue(() => serve(handle, message, response, readMs));
     return;
+  }
+  const connection = connectionOf(socket);
+  if (connection.isDismissed) {
+    if (!isHeartbeat(message.method, message.url)) {
+      connection.refuseRequest?.();
+      return void message.resume();
+    }
+    response.shouldKeepAlive = false;
   }
   const answer = handle(new NodeRequest(message, response, readMs));
   if (!(answer instanceof Promise)) {
@@ -423,7 +454,6 @@ function discard(message: IncomingMessage): void {
   message.once("close", () => clearTimeout(timer));
 }
 const DISCARDED_BYTES_MAX = 64 * 1024 * 1024;
-const DISCARDED_MS_MAX = 10_000;
 
 /** A reply in the form that `node:http` needs. */
 interface WireForm {

@@ -1,18 +1,23 @@
 // A fast path for simple HTTP/1.1 requests, where the overhead of `node:http` is several times the cost of answering. A
 // plain request has a request line, ordinary headers and a body of known length. On anything else (chunks, `Expect`, an
-// upgrade, a partial or malformed request), `node:http` takes over the connection permanently, from the start of that
+// upgrade, a partial or malformed head), `node:http` takes over the connection permanently, from the start of that
 // request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC 9112).
 import type { Socket } from "node:net";
 import { isEndless, type Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
+import type { FullCode } from "../../../src/types/error.ts";
 import { andThen } from "../../../src/util/and-then.ts";
+import { ArrivingBody } from "./fast-body.ts";
+import type { Patience } from "./patience.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
+import { beginsHeartbeat } from "./heartbeats.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
 import { type Connection, connectionOf } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { inBurst } from "./reply-bursts.ts";
+import { onEndOfInput } from "./stream-request.ts";
 import { pump } from "./stream-reply.ts";
 
 /** Options shared by all connections of a listener. */
@@ -27,6 +32,8 @@ export interface PlainOptions {
   /** Idle timeout between requests. */
   readonly idleMs: number;
   readonly lastLines: LastLines;
+  /** The limit for a client that sends a large body. Without it, `node:http` reads those. */
+  readonly patience?: (socket: Socket) => Patience;
   /** The sockets served here, to be closed with the listener. */
   readonly open: Set<Socket>;
 }
@@ -41,10 +48,16 @@ const WAITING_BYTES_MAX = 64 * 1024;
 /** Python sends a body just after its head. It is awaited this long, if it is likely to arrive in one piece. */
 const BODY_WAIT_MS = 50;
 const AWAITED_BYTES_MAX = 16 * 1024;
+/** A larger body goes to `node:http`, which can stream it. */
+const ARRIVING_BYTES_MAX = 1024 * 1024;
 
 /** Every reply begins so. Sent ahead byte by byte, it shows whether a client still reads: a closed one resets. */
 const REPLY_START = "HTTP/1.1";
 const FIRST_PROBE_MS = 2;
+
+const OVERLOADED: FullCode = "rate-limited/overloaded";
+/** A close with unread input is a reset, so the client gets this long to read its refusal. */
+const SHED_LINGER_MS = 500;
 
 const METHODS: ReadonlySet<string> = new Set(["GET", "PUT", "POST", "DELETE"]);
 const VERSION = " HTTP/1.1";
@@ -87,14 +100,16 @@ function readHeaders(lines: string): Headers | null {
   return isPlain ? { values, bodyBytes: Number(length), isLast } : null;
 }
 
+type Body = Uint8Array | ArrivingBody;
+
 class PlainRequest implements HttpRequest {
   readonly method: string;
   readonly target: string;
   readonly #headers: ReadonlyMap<string, string>;
-  readonly #body: Uint8Array;
+  readonly #body: Body;
   readonly #connection: PlainConnection;
 
-  constructor(method: string, target: string, headers: Headers["values"], body: Uint8Array, from: PlainConnection) {
+  constructor(method: string, target: string, headers: Headers["values"], body: Body, from: PlainConnection) {
     this.method = method;
     this.target = target;
     this.#headers = headers;
@@ -106,13 +121,26 @@ class PlainRequest implements HttpRequest {
     return this.#connection.remoteAddress;
   }
 
+  get bufferedBytes(): number | undefined {
+    return this.#body instanceof ArrivingBody ? this.#body.bufferedBytes : undefined;
+  }
+
   header(name: string): string | null {
     return this.#headers.get(name) ?? null;
   }
 
   body(limitBytes: number): Promise<Uint8Array> {
     const body = this.#body;
-    return body.length > limitBytes ? Promise.reject(tooLarge(body.length, limitBytes)) : Promise.resolve(body);
+    if (body.length > limitBytes) return Promise.reject(tooLarge(body.length, limitBytes));
+    return body instanceof ArrivingBody ? body.read() : Promise.resolve(body);
+  }
+
+  async *chunks(limitBytes: number): AsyncGenerator<Uint8Array> {
+    yield await this.body(limitBytes);
+  }
+
+  onHangUp(listener: () => void): () => void {
+    return this.#connection.onHangUp(listener);
   }
 
   onGone(gone: () => void, isHint = false): () => void {
@@ -144,6 +172,8 @@ export class PlainConnection {
   #probe: NodeJS.Timeout | undefined;
   /** A request whose body is awaited. */
   #begun: { readonly bytes: Buffer; readonly timer: NodeJS.Timeout } | null = null;
+  /** The large body that the next bytes belong to. */
+  #arriving: ArrivingBody | null = null;
 
   constructor(socket: Socket, options: PlainOptions) {
     this.#socket = socket;
@@ -170,15 +200,33 @@ export class PlainConnection {
     return () => listeners.delete(gone);
   }
 
+  onHangUp(listener: () => void): () => void {
+    return onEndOfInput(this.#socket, listener);
+  }
+
   readonly #began = (): void => void this.#socket.setTimeout(this.#options.idleMs);
 
   readonly #came = (bytes: Buffer): void => {
+    if (this.#arriving !== null) return this.#addToBody(this.#arriving, bytes);
     const begun = this.#takeBegun();
     if (begun !== null) return this.#serve(Buffer.concat([begun, bytes]));
     if (!this.#isBusy) return this.#serve(bytes);
     this.#waiting = this.#waiting === null ? bytes : Buffer.concat([this.#waiting, bytes]);
     if (this.#waiting.length > WAITING_BYTES_MAX) this.#socket.pause();
   };
+
+  #addToBody(body: ArrivingBody, bytes: Buffer): void {
+    const { missingBytes } = body;
+    body.add(bytes.subarray(0, missingBytes));
+    if (bytes.length > missingBytes) this.#waiting = bytes.subarray(missingBytes);
+    if (bytes.length >= missingBytes) this.#endBody();
+  }
+
+  #endBody(): void {
+    const body = this.#arriving;
+    this.#arriving = null;
+    body?.end();
+  }
 
   /**
    * After a half-close, ordinary requests are still answered. Blocking queries and endless streams are not, because
@@ -191,6 +239,7 @@ export class PlainConnection {
       this.#isHalf = true;
       if (this.#gone?.size) this.#startProbes();
     } else this.#socket.end();
+    this.#endBody();
   };
 
   /** Long work is under way for a client that may be gone. The pauses grow, because a reset takes a round trip. */
@@ -230,6 +279,7 @@ export class PlainConnection {
     this.#endProbes();
     this.#isBusy = true;
     this.#waiting = null;
+    this.#endBody();
     const gone = this.#gone;
     this.#gone = null;
     for (const tell of gone?.keys() ?? []) tell();
@@ -238,6 +288,8 @@ export class PlainConnection {
   /** Answers the requests in `bytes`, in order. */
   #serve(bytes: Buffer): void {
     this.#connection.busy();
+    if (this.#connection.isDismissed)
+      return beginsHeartbeat(bytes) ? this.#handOn(bytes) : this.#connection.refuseRequest?.();
     let at = 0;
     while (at < bytes.length) {
       const end = bytes.indexOf(END_OF_HEAD, at);
@@ -286,9 +338,14 @@ export class PlainConnection {
     const headers = this.#headers;
     const bodyAt = end + END_OF_HEAD.length;
     if (headers === null) return null;
-    if (bytes.length - bodyAt < headers.bodyBytes)
-      return bodyAt === bytes.length && headers.bodyBytes <= AWAITED_BYTES_MAX ? "head only" : null;
-    return new PlainRequest(method, target, headers.values, bytes.subarray(bodyAt, bodyAt + headers.bodyBytes), this);
+    const { bodyBytes, values } = headers;
+    const body = bytes.subarray(bodyAt, bodyAt + bodyBytes);
+    if (body.length === bodyBytes) return new PlainRequest(method, target, values, body, this);
+    if (bodyBytes <= AWAITED_BYTES_MAX) return body.length === 0 ? "head only" : null;
+    const { patience } = this.#options;
+    if (patience === undefined || bodyBytes > ARRIVING_BYTES_MAX || method === "GET" || this.#isHalf) return null;
+    this.#arriving = new ArrivingBody(this.#socket, bytes, bodyAt, bodyBytes, patience(this.#socket));
+    return new PlainRequest(method, target, values, this.#arriving, this);
   }
 
   /** Waits once for more bytes. A slow body goes to `node:http`, which enforces the timeouts. */
@@ -330,11 +387,18 @@ export class PlainConnection {
     if (!socket.writable) {
       if (body instanceof ReadableStream) void body.cancel().catch(() => {});
     } else if (body instanceof ReadableStream) void this.#pump(reply, body);
+    else if (this.#arriving !== null && reply.headers.includes(OVERLOADED)) this.#shed(reply);
     else {
       this.#write(reply);
       if (socket.writableNeedDrain) socket.once("drain", () => this.#next());
       else this.#next();
     }
+  }
+
+  /** Refuses a body without reading it, which would cost half as much as serving it. */
+  #shed(reply: Reply): void {
+    writeReply(this.#socket, reply, this.#options.lastLines.text(true), this.#endProbes());
+    setTimeout(this.#failed, SHED_LINGER_MS).unref();
   }
 
   get #isLast(): boolean {
@@ -349,6 +413,7 @@ export class PlainConnection {
   }
 
   #next(): void {
+    if (this.#arriving !== null) return this.#arriving.discard(() => this.#next());
     if (this.#isLast) return this.#close();
     const waiting = this.#waiting;
     this.#isBusy = false;

@@ -2,6 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { tooLarge } from "../../../src/http/web-request.ts";
+import { alreadyGone } from "../../../src/rpc/request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { Patience } from "./patience.ts";
 
@@ -24,6 +25,18 @@ export function pauseWhenFull(message: IncomingMessage): void {
     }
     return hasRoom;
   };
+}
+
+/** Implements `HttpRequest.onHangUp` for a connection of HTTP/1. */
+export function onEndOfInput(socket: Readable, listener: () => void): () => void {
+  if (socket.readableEnded || socket.destroyed) return alreadyGone(listener);
+  const forget = (): void => void socket.off("end", ended).off("close", ended);
+  const ended = (): void => {
+    forget();
+    listener();
+  };
+  socket.on("end", ended).on("close", ended);
+  return forget;
 }
 
 /** Applies a limit to a body that is read as fast as it arrives. */

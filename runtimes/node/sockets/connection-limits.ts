@@ -111,7 +111,6 @@ export class ConnectionLimit {
       if (why === null) return this.#place(connection, address);
       this.#options.report?.refused(address, why);
       connection.dismiss();
-      connection.refuseRequest?.();
     };
   }
 

@@ -14,7 +14,7 @@ const connections = new WeakMap<Socket, Connection>();
 export class Connection {
   /** By `performance.now()`. Infinite while it is busy. */
   idleSinceMs: number = BUSY;
-  /** A limit has refused or evicted it. None of its requests may run. */
+  /** A limit has refused or evicted it. None of its requests may run, except a heartbeat. */
   isDismissed = false;
   /** It was refused for lack of descriptors. */
   lacksDescriptor = false;

@@ -22,6 +22,7 @@ import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { BUSY_TEXT, type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
 import { percentEncoded } from "../http/non-ascii-urls.ts";
+import { isHeartbeat } from "../http/heartbeats.ts";
 import { pump } from "../http/stream-reply.ts";
 
 /** Concurrent requests per connection, as in Go. */
@@ -37,7 +38,11 @@ const ignore = (): void => {};
 /** Returns a function that serves a connection whose handshake is complete. */
 export function http2Server(handle: Handle, options: HttpListenerOptions): (socket: Socket) => void {
   const serving = serverOf(handle, options);
-  const refusing = serverOf(() => textReply(429, BUSY_TEXT, [...RETRY_AFTER, ERROR_HEADER, "rate-limited"]), options);
+  const busy = textReply(429, BUSY_TEXT, [...RETRY_AFTER, ERROR_HEADER, "rate-limited"]);
+  const refusing = serverOf(
+    (request) => (isHeartbeat(request.method, request.target) ? handle(request) : busy),
+    options,
+  );
   // Without a GOAWAY, the client would try again on the same connection.
   refusing.on("session", (session) =>
     session.once("stream", (stream) => stream.once("close", () => setImmediate(() => session.close()))),
@@ -132,6 +137,10 @@ class Http2Request implements HttpRequest {
     const patience = new Patience(this.#readMs, () => abort(stream));
     const isCut = (): boolean => stream.aborted || stream.closed || stream.destroyed;
     return bodyChunks(stream, patience, Number(this.#headers["content-length"] ?? 0), limitBytes, isCut);
+  }
+
+  onHangUp(listener: () => void): () => void {
+    return this.onGone(listener);
   }
 
   onGone(gone: () => void): () => void {
