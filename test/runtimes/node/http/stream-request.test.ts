@@ -15,14 +15,17 @@ test("a body that is read slowly or never stays in its socket, and the connectio
     if (BUFFERS_UNREAD_BODIES) pauseWhenFull(message);
     for (let turn = 0; turn < 200; turn++) await setImmediate();
     heldBytes = Math.max(heldBytes, message.readableLength);
-    // Deno closes a connection whose body was not read.
-    if (message.url === "/read" || "Deno" in globalThis) await once(message.resume(), "end");
+    if (message.url === "/read") await once(message.resume(), "end");
+    // The listener also drains a body that nobody has read.
+    else message.resume();
     response.end();
   });
+  // Deno keeps no connection alive on a server that does not listen.
+  await once(http.listen(0, "127.0.0.1"), "listening");
   const server = listen((socket) => http.emit("connection", socket)).listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = connect((server.address() as AddressInfo).port, "127.0.0.1");
-  t.after(() => void [client.destroy(), server.close()]);
+  t.after(() => void [client.destroy(), server.close(), http.close()]);
   for (const bytes of [BYTES, 100_000])
     for (const path of ["/read", "/unread", "/read"]) {
       client.write(`PUT ${path} HTTP/1.1\r\nHost: a\r\nContent-Length: ${bytes}\r\n\r\n`);
