@@ -6,10 +6,8 @@ import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { listen } from "../../runtimes/node/sockets/open-port.ts";
+import { checkSize } from "../support/sizes.ts";
 import { childEnvironment } from "../system/conformance/agent-process.ts";
-
-/** Scripts run `kv get` in loops, and each file costs time. This keeps it within 2.5 times an empty Node program. */
-const FILES_MAX = 80;
 
 const root = new URL("../../", import.meta.url);
 const PROGRAM = `
@@ -19,7 +17,7 @@ const PROGRAM = `
   process.on("exit", () => process.stderr.write(JSON.stringify([files, process.moduleLoadList])));
   await (await import("./runtimes/main.ts")).main(process.argv.slice(1));`;
 
-test("`kv get` does not load the agent, other commands, TLS or Node's fetch", async (t) => {
+test("`kv get` fits its size limit, and does not load the agent, other commands, TLS or Node's fetch", async (t) => {
   const server = createServer((_, reply) => void reply.end('[{"Key":"key","Value":"dmFsdWU="}]'));
   after(() => server.close());
   const { port } = await listen(server, { address: "127.0.0.1", port: 0 });
@@ -29,8 +27,8 @@ test("`kv get` does not load the agent, other commands, TLS or Node's fetch", as
   assert.equal(stdout, "value\n");
   const [urls, ofNode] = JSON.parse(stderr) as [string[], string[]];
   const files = urls.filter((url) => url.startsWith("file:")).map((url) => url.slice(root.href.length));
-  t.diagnostic(`${files.length} files`);
-  assert.ok(files.length <= FILES_MAX, files.join("\n"));
+  // Scripts run `kv get` in loops, and each file costs time.
+  checkSize(t, "kv get, files", files.length);
   const isForeign =
     /node_modules|\/(?:agent|server|state|http|tls|storage|checks)\/|features\/.*\/|commands\/(?!kv-get|version|unsupported)/;
   assert.deepEqual(

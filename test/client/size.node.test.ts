@@ -5,10 +5,9 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { buildSync } from "esbuild";
+import { checkSize } from "../support/sizes.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-/** It has room, because a limit that is counted in bytes makes the code terse. */
-const MAX = 34 * 1024;
 
 /** The size of this program in bytes, after bundling, minifying and gzip. */
 function weigh(program: string): number {
@@ -23,21 +22,20 @@ function weigh(program: string): number {
   return gzipSync(outputFiles[0]!.contents, { level: 9 }).length;
 }
 
-test("the full createClient is less than 34 KiB after gzip", (t) => {
+test("the full createClient fits its size limit", (t) => {
   const client = weigh('export { createClient } from "./src/client/index.ts"');
   const all = weigh('export * from "./src/client/index.ts"');
-  t.diagnostic(`${client} bytes; ${all} with every other export`);
-  assert.ok(client > 5_000 && client < MAX, `${client} bytes`);
-  assert.ok(all - client < 415, `${all} bytes with every other export`);
+  assert.ok(client > 5_000, `${client} bytes`);
+  checkSize(t, "client, gzipped bytes", client);
+  checkSize(t, "client with every export, gzipped bytes", all);
 });
 
-test("importing one small export of the client adds only a few hundred bytes to a bundle", () => {
-  const codec = weigh('export { json } from "./src/client/index.ts"');
-  const errors = weigh('export { ClientError } from "./src/client/index.ts"');
-  assert.ok(codec < 425 && errors < 300, `${codec} and ${errors} bytes`);
+test("a small export of the client, imported alone, fits its size limit", (t) => {
+  for (const name of ["json", "ClientError"])
+    checkSize(t, `client's ${name} alone, gzipped bytes`, weigh(`export { ${name} } from "./src/client/index.ts"`));
 });
 
-test("the routing client is less than 42 KiB after gzip, and loads RE2 only on demand", (t) => {
+test("the routing client fits its size limit, and loads RE2 only on demand", (t) => {
   const { outputFiles } = buildSync({
     entryPoints: [`${root}src/client/routing/index.ts`],
     bundle: true,
@@ -51,6 +49,7 @@ test("the routing client is less than 42 KiB after gzip, and loads RE2 only on d
     outputFiles
       .filter(({ path }) => path.includes("re2-") === isRe2)
       .reduce((sum, { contents }) => sum + gzipSync(contents, { level: 9 }).length, 0);
-  t.diagnostic(`${sizeOf(false)} bytes, and ${sizeOf(true)} for RE2`);
-  assert.ok(sizeOf(false) < 42 * 1024 && sizeOf(true) > 20_000, `${sizeOf(false)} bytes`);
+  assert.ok(sizeOf(true) > 20_000, `${sizeOf(true)} bytes for RE2`);
+  checkSize(t, "routing client, gzipped bytes", sizeOf(false));
+  checkSize(t, "routing client's RE2, gzipped bytes", sizeOf(true));
 });

@@ -5,9 +5,7 @@ import { buildPage } from "../../../scripts/page.ts";
 import { pageProxy } from "../../../src/features/page/commands/page-proxy.ts";
 import { FilledDatacenter, ROOT } from "../../acl/filled-datacenter.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../../support/agent.ts";
-
-/** An operator on a bad link of 400 kbit/s gets the files in about a second. */
-const BYTES_MAX = 57 * 1024;
+import { checkSize } from "../../support/sizes.ts";
 
 before(buildPage);
 
@@ -17,7 +15,7 @@ async function start(t: TestContext, options: TestAgentOptions): Promise<TestAge
   return agent.fetch;
 }
 
-test("the web page is served under its content path, has a strict CSP and fits in 57 KiB", async (t) => {
+test("the web page is served under its content path, has a strict CSP and fits its size limit", async (t) => {
   const fetch = await start(t, { settings: { ui_config: { content_path: "/ops/page" } } });
   for (const path of ["/", "/ops/page"]) {
     const location = (await fetch("GET", path)).header("location") ?? "";
@@ -37,8 +35,8 @@ test("the web page is served under its content path, has a strict CSP and fits i
     assert.match(file.header("cache-control") ?? "", /immutable/);
     bytes += file.bytes.length;
   }
-  t.diagnostic(`${bytes} bytes`);
-  assert.ok(bytes > 10_000 && bytes <= BYTES_MAX, `${bytes} bytes`);
+  assert.ok(bytes > 10_000, `${bytes} bytes`);
+  checkSize(t, "web UI's first load, gzipped bytes", bytes);
   for (const path of ["/ui/", "/ops/pages", "/ops/page/page-0.js"])
     assert.equal((await fetch("GET", path)).status, 404);
   assert.equal((await fetch("PUT", view)).status, 405);

@@ -10,9 +10,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-
-/** In gzipped KiB. A phone on a slow network of 1.6 Mbit/s fetches this much in under two seconds. */
-const KIB_MAX = 350;
+import { checkSize } from "../../support/sizes.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const outdir = mkdtempSync(join(tmpdir(), "proconsul-browser-"));
@@ -33,7 +31,7 @@ const PROGRAM = `
   console.log(JSON.stringify({ atStart, answers }));
   process.exit();`;
 
-test("a browser agent downloads at most 350 KiB before its first answer, and the rest on demand", async (t) => {
+test("a browser agent fits its size limit until its first answer, and loads the rest on demand", async (t) => {
   const entryPoints = [join(root, "runtimes/browser/index.ts")];
   await build({
     entryPoints,
@@ -50,7 +48,7 @@ test("a browser agent downloads at most 350 KiB before its first answer, and the
   const [all, matching, none, self] = answers.map((text) => JSON.parse(text));
   assert.deepEqual([Object.keys(all), matching, none, self.Config.NodeName], [["web"], all, {}, "page"]);
   // Each file is a request of its own, so each is compressed alone.
-  const kib = atStart.reduce((sum, url) => sum + gzipSync(readFileSync(new URL(url)), { level: 9 }).length, 0) / 1024;
-  t.diagnostic(`${kib.toFixed(1)} KiB gzip in ${atStart.length} files`);
-  assert.ok(kib > 100 && kib <= KIB_MAX, `${kib} KiB`);
+  const bytes = atStart.reduce((sum, url) => sum + gzipSync(readFileSync(new URL(url)), { level: 9 }).length, 0);
+  assert.ok(bytes > 100 * 1024, `${bytes} bytes`);
+  checkSize(t, "browser agent, gzipped bytes", bytes);
 });

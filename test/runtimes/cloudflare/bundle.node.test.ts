@@ -10,23 +10,26 @@ import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
+import { checkSize } from "../../support/sizes.ts";
 import { childEnvironment } from "../../system/conformance/agent-process.ts";
 import { codeIn, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-/** Limits in gzipped KiB, including static imports. One may rise if users gain more than the wait costs them. */
-const KIB_MAX = {
+/** The limit on an upload: https://developers.cloudflare.com/workers/platform/limits/#worker-size */
+const UPLOAD_BYTES_MAX = 64 * 1024 * 1024;
+/** Each is measured with its static imports. */
+const PARTS = [
   // Every cold start compiles this before it answers, at each of Cloudflare's locations.
-  index: 11.6,
+  "index",
   // The first request to a sleeping datacenter waits for this.
-  "datacenter-object": 440,
+  "datacenter-object",
   // A checker may start cold for each round of checks, and its start delays them.
-  "checker-object": 17,
+  "checker-object",
   // A stale read waits for this when its replica starts cold.
-  "replica-object": 90,
+  "replica-object",
   // An election waits for this when the witness starts cold.
-  "witness-object": 54,
-};
+  "witness-object",
+];
 
 const dir = mkdtempSync(join(tmpdir(), "proconsul-bundle-"));
 after(() => rmSync(dir, { recursive: true, force: true }));
@@ -39,12 +42,14 @@ test("each part of the Worker fits its size limit, and the whole has no CLI, gos
   const { stdout: said } = await promisify(execFile)(program, words, { cwd: root, env: environment });
   assert.match(said, /env\.DATACENTER \(DatacenterObject\)/);
   const code = codeIn(dir);
-  for (const [part, most] of Object.entries(KIB_MAX)) {
+  for (const part of PARTS) {
     const entry = Object.keys(code).find((name) => name.startsWith(part));
-    const kib = kibOf(code, loadedBy(code, entry as string));
-    t.diagnostic(`${part}: ${kib.toFixed(1)} KiB gzip`);
-    assert.ok(kib > 1 && kib <= most, `${part}: ${kib} KiB gzip`);
+    const bytes = gzippedBytes(code, loadedBy(code, entry as string));
+    assert.ok(bytes > 1024, `${part}: ${bytes} bytes`);
+    checkSize(t, `Worker's ${part}, gzipped bytes`, bytes);
   }
+  checkSize(t, "Worker's code for common requests, gzipped bytes", gzippedBytes(code, commonModules(code)));
+  assert.ok(Buffer.byteLength(Object.values(code).join("")) <= UPLOAD_BYTES_MAX, "Cloudflare would refuse the upload");
   assert.doesNotMatch(Object.values(code).join("\n"), /from\s*"node:|require\("node:|Usage: |gossip stopped/);
   assert.doesNotMatch(Object.values(code).join("\n"), /The shortest session TTL/, "the texts of settings");
 });
@@ -62,9 +67,7 @@ test("Worker modules create no Error objects at load time, which would slow the 
 
 test("a Worker serves common requests without loading its lazy modules", async () => {
   const all = codeIn(dir);
-  const entries = Object.keys(all).filter((name) => /^(?:index|datacenter-object|agent-settings|server)\b/.test(name));
-  const kept = new Set(entries.flatMap((name) => [...loadedBy(all, name)]));
-  assert.ok(kibOf(all, kept) <= KIB_MAX["datacenter-object"], `${kibOf(all, kept)} KiB`);
+  const kept = commonModules(all);
   const worker = await LocalWorker.start({ code: Object.fromEntries([...kept].map((name) => [name, all[name]!])) });
   after(() => worker.stop());
   const service = { Name: "web", Port: 80, Check: { TTL: "1m", Status: "passing" } };
@@ -116,5 +119,11 @@ function loadedBy(code: WorkerCode, name: string, loaded: Set<string> = new Set(
   return loaded;
 }
 
-const kibOf = (code: WorkerCode, names: Iterable<string>): number =>
-  gzipSync(Array.from(names, (name) => code[name]).join("\n"), { level: 9 }).length / 1024;
+/** The modules that common requests need. */
+function commonModules(code: WorkerCode): Set<string> {
+  const entries = Object.keys(code).filter((name) => /^(?:index|datacenter-object|agent-settings|server)\b/.test(name));
+  return new Set(entries.flatMap((name) => [...loadedBy(code, name)]));
+}
+
+const gzippedBytes = (code: WorkerCode, names: Iterable<string>): number =>
+  gzipSync(Array.from(names, (name) => code[name]).join("\n"), { level: 9 }).length;

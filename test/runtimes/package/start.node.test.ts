@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { buildIfStale } from "../../support/built.ts";
+import { checkSize } from "../../support/sizes.ts";
 import { root } from "../../support/suites.ts";
 import { runtimeCommand, RUNTIMES, startAgentProcess } from "../../system/conformance/agent-process.ts";
 import { runProgram } from "../../system/package/built-package.ts";
 
 const CLI = join(root, "dist/cli.js");
-const SCRIPT_BYTES_MAX = 5_200_000;
 
 await buildIfStale();
 
@@ -56,7 +56,7 @@ test("Deno with limited permissions starts without the cache", async (t) => {
   assert.deepEqual(fs.readdirSync(dir), []);
 });
 
-test("the agent loads one script, and neither other commands, HTTP/2 nor Node's fetch", async (t) => {
+test("the agent loads one script within its size limit, and neither other commands, HTTP/2 nor Node's fetch", async (t) => {
   const dir = newFolder(t);
   const spy = `const files = [];
     require("node:module").registerHooks({ load: (url, context, next) => (files.push(url), next(url, context)) });
@@ -64,14 +64,14 @@ test("the agent loads one script, and neither other commands, HTTP/2 nor Node's 
   fs.writeFileSync(join(dir, "spy.cjs"), spy);
   await runOnce([...runtimeCommand("node"), "--require", join(dir, "spy.cjs")], dir);
   const [urls, ofNode] = JSON.parse(fs.readFileSync(join(dir, "loaded"), "utf8")) as [string[], string[]];
-  assert.ok(urls.filter((url) => url.startsWith("file:")).length <= 4, urls.join("\n"));
+  checkSize(t, "agent's start, files", urls.filter((url) => url.startsWith("file:")).length);
   assert.ok(ofNode.includes("NativeModule http"));
   assert.deepEqual(
     ofNode.filter((name) => /undici|NativeModule http2$/.test(name)),
     [],
   );
   const script = fs.readFileSync(join(root, "dist/agent-script.js"), "latin1");
-  assert.ok(script.length <= SCRIPT_BYTES_MAX, `${script.length} bytes`);
+  checkSize(t, "agent's script, bytes", script.length);
   assert.ok(script.includes('"src/agent/agent.ts"') && !script.includes('"src/cli/commands/'));
 });
 

@@ -1,4 +1,5 @@
 // What the runner prints.
+import { sizesIn } from "../sizes.ts";
 import type { FileReport } from "./reports.ts";
 import type { Result } from "./results.ts";
 
@@ -15,7 +16,7 @@ export function printResult(result: Result): void {
   if (failed > 0 && output !== "") printList("the end of its output", output.trimEnd().split("\n").slice(-LOG_LINES));
 }
 
-/** Prints the slowest jobs, the skips and the failures. */
+/** Prints the slowest jobs, the sizes, the skips and the failures. */
 export function printSummary(results: readonly Result[]): void {
   const all = results.flatMap(({ job, reports }) => reports.map((report) => ({ runtime: job.runtime, ...report })));
   const slowest = results.toSorted((a, b) => b.ms - a.ms).slice(0, SLOWEST);
@@ -24,6 +25,7 @@ export function printSummary(results: readonly Result[]): void {
     "the slowest",
     slowest.map(({ ms, job }) => `${seconds(ms)} ${job.title}`),
   );
+  printList("sizes", [...new Set(results.flatMap(({ output }) => sizesIn(output)))].sort());
   printList(
     "skipped",
     all.flatMap(({ runtime, file, skips }) =>

@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { type Gateway, proxySuite } from "../../runtimes/hono/suite.ts";
+import { checkSize } from "../../support/sizes.ts";
 import type { Result } from "../client-runtimes/tests.ts";
 import { RUNTIMES, runtimeCommand, type RuntimeName } from "../conformance/agent-process.ts";
 import { type BuiltPackage, succeed } from "./built-package.ts";
@@ -159,7 +160,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
     }
   });
 
-  test("the proconsul/hono export loads only the client, and stays within its size limit", async () => {
+  test("the proconsul/hono export loads only the client, and stays within its size limit", async (t) => {
     const { outputFiles, metafile } = await build({
       stdin: { contents: `export * from "proconsul/hono";`, resolveDir: built().dir },
       bundle: true,
@@ -173,11 +174,11 @@ export function appEntryTests(built: () => BuiltPackage): void {
     );
     // Count what a runtime loads without a bundler.
     const bytes = Object.values(metafile.inputs).reduce((sum, input) => sum + input.bytes, 0);
-    assert.ok(bytes < 140_000, `${bytes} bytes`);
+    checkSize(t, "proconsul/hono, bytes", bytes);
     assert.doesNotMatch(outputFiles[0]?.text ?? "", /"serfHealth"|AppendEntries/);
   });
 
-  test("the adapters share the client's files, load no package, and add little", async () => {
+  test("the adapters share the client's files, load no package, and fit their size limits", async (t) => {
     const inputsOf = async (name: string) => {
       const stdin = { contents: `export * as all from "proconsul/${name}";`, resolveDir: built().dir };
       const { metafile } = await build({
@@ -191,14 +192,11 @@ export function appEntryTests(built: () => BuiltPackage): void {
       return Object.entries(metafile.inputs).filter(([path]) => !path.endsWith("<stdin>"));
     };
     const shared = new Set((await inputsOf("client")).map(([path]) => path));
-    for (const [name, bytesMax] of [
-      ["unstorage-driver", 9_400],
-      ["better-auth", 1_650],
-    ] as const) {
+    for (const name of ["unstorage-driver", "better-auth"]) {
       const own = (await inputsOf(name)).filter(([path]) => !shared.has(path));
       for (const [path] of own) assert.match(path, /proconsul\/dist\//);
       const bytes = own.reduce((sum, [, input]) => sum + input.bytes, 0);
-      assert.ok(bytes > 0 && bytes < bytesMax, `${name} adds ${bytes} bytes`);
+      checkSize(t, `proconsul/${name} without the client, bytes`, bytes);
     }
   });
 

@@ -5,15 +5,18 @@ import { mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { temporaryDir } from "../../support/process.ts";
+import { checkSize } from "../../support/sizes.ts";
 import { startAgentProcess } from "../conformance/agent-process.ts";
 import { makeRepository, STEP_MS, succeed } from "./built-package.ts";
 import { root, section } from "./console-examples.ts";
 import { oldRuntime } from "./old-runtime.ts";
 
-/** What a first start may install, apart from a newer Node. */
+/** Catches a download of the development tools. Caches hold the registry's metadata, so they have no fixed size. */
 const INSTALLED_MB_MAX = 40;
 const which = (name) => realpathSync(execFileSync("sh", ["-c", `command -v ${name}`], { encoding: "utf8" }).trim());
-const megabytes = (path) => Number.parseInt(execFileSync("du", ["-sm", "--exclude=node-linux-*", path]).toString());
+/** The size of a folder, apart from a newer Node. */
+const du = (flags, path) => Number.parseInt(execFileSync("du", [flags, "--exclude=node-linux-*", path]).toString());
+const megabytes = (path) => du("-sm", path);
 
 describe("a fresh clone", () => {
   const folder = temporaryDir();
@@ -52,7 +55,7 @@ describe("a fresh clone", () => {
     ["node 24", "npm run agent"],
   ];
   for (const [runtime, command] of ways)
-    test(`on ${runtime}, \`${command}\` starts twice, keeps a key and serves the page`, async () => {
+    test(`on ${runtime}, \`${command}\` starts twice, keeps a key, serves the page and fits its size limit`, async (t) => {
       assert.ok(section("README.md", "Quick start").includes(command));
       const { clone, cache, words } = await machineWith(runtime);
       for (const isFirst of [true, false]) {
@@ -75,6 +78,7 @@ describe("a fresh clone", () => {
           await agent.stop();
         }
       }
+      checkSize(t, `first install on ${runtime}, bytes`, du("-sb", join(clone, "node_modules")));
       // Deno keeps compiled sources beside its downloads.
       const size = megabytes(join(clone, "node_modules")) + megabytes(runtime === "deno" ? join(cache, "npm") : cache);
       assert.ok(size < INSTALLED_MB_MAX, `${size} MB`);

@@ -7,6 +7,7 @@ import { after, before, describe, test, type TestContext } from "node:test";
 import { codeIn, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
+import { checkSize } from "../../support/sizes.ts";
 import { releasedWorker } from "../upgrades/released-worker.ts";
 import { answers, assertAnswers, fill, VARIABLES } from "../upgrades/worker-data.ts";
 import { type BuiltPackage, succeed } from "./built-package.ts";
@@ -14,8 +15,6 @@ import { plain, root, section, tour, type } from "./console-examples.ts";
 import { type Terminal, terminal, wranglerVariables } from "./wrangler.ts";
 
 const PAGE = "docs/workers-app.md";
-/** What a cold start compiles besides the modules that it imports. Joined with the rest, it has 2 MB. */
-const ENTRY_BYTES_MAX = 20_000;
 const blockOf = (text: string, language: string): string =>
   new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\`$`, "m").exec(text)?.[1] ?? "";
 const textOf = async (server: Terminal, path: string): Promise<string> => (await server.fetch(path)).text();
@@ -45,13 +44,14 @@ export function workerProjectTests(built: () => BuiltPackage): void {
     });
     after(() => folder.remove());
 
-    test("a project from `new worker` passes its own test, and is ready to deploy", async () => {
+    test("a project from `new worker` passes its own test, fits its size limit, and is ready to deploy", async (t) => {
       // Without this variable, Node would take the run for a part of this one, and skip it.
       assert.match(await run("env -u NODE_TEST_CONTEXT npm test"), /pass 1\n/);
       const said = await run("npx wrangler deploy --dry-run --outdir .wrangler/upload");
       assert.match(said, /env\.DATACENTER \(DatacenterObject\)/);
       const upload = codeIn(join(project, ".wrangler/upload"));
-      assert.ok(upload["index.js"]!.length < ENTRY_BYTES_MAX, said);
+      // What a cold start compiles besides the modules that it imports. Joined with the rest, it has 2 MB.
+      checkSize(t, "entry of a new Worker, bytes", upload["index.js"]!.length);
       assert.ok(Object.keys(upload).some((name) => name.startsWith("cloudflare/datacenter-object-")));
     });
 
