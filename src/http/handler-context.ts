@@ -20,8 +20,7 @@ import {
 } from "../rpc/answer.ts";
 import { failsIfGone, newRequest, type Origin, type Source } from "../rpc/request.ts";
 import type { Route } from "../rpc/route.ts";
-import { bodyTooLarge } from "../types/body-too-large.ts";
-import { OperationalError } from "../types/error.ts";
+import { bodyTooLarge, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
 import type { Decoder } from "../util/decode-json.ts";

@@ -172,3 +172,7 @@ export const refused = (message: string): OperationalError => new OperationalErr
 /** A malformed request. */
 export const invalid = (message: string, cause?: unknown): OperationalError =>
   new OperationalError("invalid-request", message, { cause });
+
+/** The refusal of a request whose body is above its route's limit. */
+export const bodyTooLarge = (bytesMax: number): OperationalError =>
+  new OperationalError("payload-too-large", `Request body too large, max size: ${bytesMax} bytes`);

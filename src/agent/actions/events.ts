@@ -2,8 +2,7 @@
 import { toWrite } from "../../acl/rights.ts";
 import { encode } from "../../codec/value.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
-import { bodyTooLarge } from "../../types/body-too-large.ts";
-import { OperationalError } from "../../types/error.ts";
+import { bodyTooLarge, OperationalError } from "../../types/error.ts";
 import { decodeEvent, encodeEvent, type ReceivedEvent, USER_EVENT } from "../recent-user-events.ts";
 import { type AgentAction, type Listing, LOCAL_READ, visibleRows } from "./action.ts";
 import { untilChanged } from "./local-blocking-reads.ts";

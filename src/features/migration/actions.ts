@@ -4,7 +4,7 @@ import type { AgentAction } from "../../agent/actions/action.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
 import type { CallArgs } from "../../endpoint/gateway-checks.ts";
-import { bodyTooLarge } from "../../types/body-too-large.ts";
+import { bodyTooLarge } from "../../types/error.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../types/migration.ts";
 import {
   type ConsulCall,
