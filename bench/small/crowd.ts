@@ -8,6 +8,8 @@ import type { Settings } from "./settings.ts";
 
 /** An agent takes 200 connections from one address, so callers come from many. */
 const ADDRESSES = 250;
+/** Node reads 32 packets from a socket in each turn, so with one socket the answers would be late here. */
+const DNS_SOCKETS = 64;
 const SMALL_BYTES = 200;
 const NOISE = randomBytes(16 * 2 ** 20);
 
@@ -42,7 +44,7 @@ export class Crowd {
   readonly #connectionsMax: number;
   readonly #free: HttpCaller[] = [];
   readonly #busy = new Set<HttpCaller>();
-  readonly #socket = createSocket({ type: "udp4", recvBufferSize: 4 * 2 ** 20 });
+  readonly #sockets = Array.from({ length: DNS_SOCKETS }, () => createSocket({ type: "udp4" }));
   readonly #queries = new Map<number, (outcome: string) => void>();
   readonly #outcomes = new Map<string, number>();
   #queryId = 0;
@@ -51,9 +53,10 @@ export class Crowd {
     this.#agent = agent;
     this.#patienceMs = 1000 * patience;
     this.#connectionsMax = connections;
-    this.#socket.on("message", (reply) => {
-      this.#queries.get(reply.readUInt16BE(0))?.(reply.readUInt16BE(6) > 0 ? "ok" : `rcode ${reply[3]! & 15}`);
-    });
+    for (const socket of this.#sockets)
+      socket.on("message", (reply) => {
+        this.#queries.get(reply.readUInt16BE(0))?.(reply.readUInt16BE(6) > 0 ? "ok" : `rcode ${reply[3]! & 15}`);
+      });
   }
 
   /** How each `request` has ended. */
@@ -80,7 +83,11 @@ export class Crowd {
   async lookUp(service: string): Promise<string> {
     const id = this.#queryId++ & 0xffff;
     if (this.#queries.has(id)) return "unsent";
-    this.#socket.send(dnsQuery(id, `${service}.service.consul`), this.#agent.ports.dns, "127.0.0.1");
+    this.#sockets[id % DNS_SOCKETS]!.send(
+      dnsQuery(id, `${service}.service.consul`),
+      this.#agent.ports.dns,
+      "127.0.0.1",
+    );
     const outcome = await this.#inTime(new Promise((resolve) => this.#queries.set(id, resolve)));
     this.#queries.delete(id);
     return outcome;
