@@ -12,6 +12,8 @@ export { recurse } from "./dns/recursor-sockets.ts";
 
 /** The requested receive buffer size. The kernel may cap it. */
 const RECEIVE_BYTES = 4 * 1024 * 1024;
+/** A jumbo frame. With the default of 64 KiB for each packet, a flood would keep the garbage collector busy. */
+const QUERY_BYTES_MAX = 9216;
 const RECEIVE_BYTES_MIN = 32 * 1024;
 /** Linux charges a small packet 832 bytes, and doubles the requested size. */
 const PACKET_BYTES = 416;
@@ -45,7 +47,7 @@ export const openDgram: OpenUdp = async (address, port, sharing, receive) => {
     type: ipv6 ? "udp6" : "udp4",
     reusePort: sharing === "port",
     reuseAddr: sharing === "address",
-    recvBufferSize: ALLOCATES_RECEIVE_BUFFER_PER_PACKET ? undefined : RECEIVE_BYTES,
+    recvBufferSize: ALLOCATES_RECEIVE_BUFFER_PER_PACKET ? QUERY_BYTES_MAX : RECEIVE_BYTES,
     // Replies go to a packet's source address, so there is nothing to resolve.
     lookup: (hostname, _options, found) => found(null, hostname, ipv6 ? 6 : 4),
   });

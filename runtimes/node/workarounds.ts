@@ -195,7 +195,7 @@ export const ACCEPTS_ONE_AT_A_TIME: boolean = !isBun && !isDeno;
 
 /**
  * The `recvBufferSize` of `node:dgram` does not reach the kernel, and is allocated for each packet instead. dns.ts
- * leaves it out. Present in Deno 2.9.6. Try dns/udp-buffers.test.ts.
+ * keeps it small. Present in Deno 2.9.6. Try dns/udp-buffers.test.ts.
  */
 export const ALLOCATES_RECEIVE_BUFFER_PER_PACKET: boolean = isDeno;
 
