@@ -38,6 +38,11 @@ export class ConcurrencyLimit {
     return this.#inFlight < Math.max(this.#limit, this.#lowest(nowMs));
   }
 
+  /** True if so few are in flight that no limit applies. */
+  get isNearlyIdle(): boolean {
+    return this.#inFlight < LIMIT_MIN;
+  }
+
   /** False while all answers are on time. The limit is then still growing to what the way can take. */
   isSaturated(nowMs: number): boolean {
     return nowMs - this.#lateAtMs < SHEDDING_MS;

@@ -9,6 +9,8 @@ import { WaitQueue } from "./wait-queue.ts";
 const TICK_MS = 500;
 /** Without any answer for this long, the cause is an outage or a slow link. Other rules judge those. */
 const STALLED_MS = 5000;
+/** While gossip, Raft or a check is this overdue, requests wait. A CPU limit alone pauses for up to 100 ms. */
+const LATE_TIMER_MS = 150;
 
 /** The requests for one endpoint in one datacenter. */
 export class RequestQueue {
@@ -47,7 +49,7 @@ export class RequestQueue {
   /** Runs `work` now or in its turn. @throws OperationalError `rate-limited` if its caller gives up before. */
   run<T>(caller: Caller, weight: number, work: () => T | Promise<T>): T | Promise<T> {
     const { now } = this.#timers;
-    if (this.size === 0 && this.#limit.hasRoom(now)) return this.#start(now, weight, work);
+    if (this.size === 0 && this.#hasRoom(now)) return this.#start(now, weight, work);
     return new Promise<T>((resolve, reject) => {
       const start = (): void => {
         forget?.();
@@ -97,7 +99,16 @@ export class RequestQueue {
       this.#answers += 1;
       this.#answeredAtMs = now;
     }
-    while (this.size > 0 && this.#limit.hasRoom(now)) this.#waiting.take(now)();
+    this.#startWaiting(now);
+  }
+
+  #hasRoom(nowMs: number): boolean {
+    const limit = this.#limit;
+    return limit.isNearlyIdle || (limit.hasRoom(nowMs) && (this.#timers.lateMs ?? 0) < LATE_TIMER_MS);
+  }
+
+  #startWaiting(nowMs: number): void {
+    while (this.size > 0 && this.#hasRoom(nowMs)) this.#waiting.take(nowMs)();
   }
 
   #nextTick(): void {
@@ -107,6 +118,7 @@ export class RequestQueue {
       const { now } = this.#timers;
       if (this.#answers > 0) this.#answersPerTick = (this.#answers * TICK_MS) / (now - fromMs);
       else this.#probe(now);
+      this.#startWaiting(now);
       if (this.size > 0) return this.#nextTick();
       this.#tick = null;
       this.#answersPerTick = Infinity;
