@@ -4,10 +4,9 @@ import { SMALL_BODY_BYTES, weightOf } from "../rpc/admission/admission.ts";
 import { type Caller, OVERLOAD_MS, shedError } from "../rpc/admission/caller.ts";
 import { ConcurrencyLimit, type Started } from "../rpc/admission/concurrency-limit.ts";
 import { type Ticket, WaitQueue } from "../rpc/admission/wait-queue.ts";
-import type { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
 import { readUpTo } from "../util/chunks.ts";
-import { deferred } from "../util/deferred.ts";
+import { type Deferred, deferred } from "../util/deferred.ts";
 import { memoryShare } from "../util/memory-budget.ts";
 import type { HttpRequest } from "./request.ts";
 
@@ -15,6 +14,11 @@ import type { HttpRequest } from "./request.ts";
 const READ_AHEAD_BYTES = 512 * 1024;
 /** A body that takes longer to arrive gives its reservation to the next one. */
 const SLOW_UPLOAD_MS = 1000;
+/**
+ * A hang-up hides behind an unread body, and reading every body to find out would leave no time to serve any. So once
+ * this many clients have given up, a body that has waited for long is refused.
+ */
+const HANG_UPS_OF_A_STORM = 3;
 
 /** One HTTP request, as admission control sees it. */
 export class HttpCaller implements Caller {
@@ -38,8 +42,9 @@ interface Upload {
   readonly caller: HttpCaller;
   /** Its length, or the most that it may have. */
   readonly bytes: number;
-  readonly ticket: Ticket<() => void>;
-  readonly reject: (error: OperationalError) => void;
+  readonly read: () => Promise<Uint8Array>;
+  readonly body: Deferred<Uint8Array>;
+  ticket: Ticket<Upload>;
   /** Its part of the share `bodies`. */
   reservedBytes: number;
   /** Its part of the share `waiting`. */
@@ -60,10 +65,11 @@ export class RequestBodies {
   #reservedBytes = 0;
   #waitingBytes = 0;
   #isDeferred = false;
+  /** The clients that have given up since shedding began. */
+  #hangUps = 0;
   /** While bodies are shed, no more are read than can be served in time. */
   readonly #limit = new ConcurrencyLimit();
-  /** Each value reads its body. */
-  readonly #queue = new WaitQueue<() => void>();
+  readonly #queue = new WaitQueue<Upload>();
   /** Those that wait for their turn or for a slow client, oldest first. */
   readonly #waiting = new Set<Upload>();
 
@@ -101,18 +107,17 @@ export class RequestBodies {
   }
 
   #reserve(caller: HttpCaller, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const { promise, resolve, reject } = deferred<Uint8Array>();
-    const ticket = this.#queue.add(() => void this.#read(upload, read).then(resolve, reject), this.#timers.now);
-    const upload: Upload = { caller, bytes, ticket, reject, reservedBytes: 0, waitingBytes: 0 };
+    const upload = { caller, bytes, read, body: deferred(), reservedBytes: 0, waitingBytes: 0 } as Upload;
+    upload.ticket = this.#queue.add(upload, this.#timers.now);
     caller.release = () => this.#release(upload);
     upload.forget = caller.onHangUp(() => this.#hungUp(upload));
     this.#update(upload, 0, Math.min(bytes, caller.request.bufferedBytes ?? READ_AHEAD_BYTES));
-    return promise;
+    return upload.body.promise;
   }
 
-  async #read(upload: Upload, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+  async #read(upload: Upload): Promise<Uint8Array> {
     const timers = this.#timers;
-    const { caller, bytes, ticket } = upload;
+    const { caller, bytes, read, ticket } = upload;
     const isLate = timers.now - ticket.sinceMs >= OVERLOAD_MS || this.#limit.isShedding(timers.now);
     upload.started = this.#limit.start(timers.now, weightOf(bytes));
     this.#account(upload, bytes, 0);
@@ -122,19 +127,22 @@ export class RequestBodies {
     });
     const body = await read().finally(() => timers.cancel(slow));
     this.#update(upload, (caller.bodyBytes = body.length), 0);
-    // The end of a connection comes after its body, so it shows only now.
-    if (isLate && upload.hasHungUp !== true) await timers.sleep(1);
+    // The end of a connection comes after its body, so it shows only once the socket has been read again.
+    for (let turns = isLate ? 2 : 0; turns > 0 && upload.hasHungUp !== true; turns--) await timers.sleep(0);
     caller.hasGivenUp = isLate && upload.hasHungUp === true;
     return body;
   }
 
   #hungUp(upload: Upload): void {
     upload.hasHungUp = true;
-    if (this.#queue.size > 0 && this.#timers.now - upload.ticket.sinceMs >= OVERLOAD_MS) this.#lost(upload);
+    if (this.#queue.size === 0 || this.#timers.now - upload.ticket.sinceMs < OVERLOAD_MS) return;
+    this.#lost(upload);
+    this.#hangUps += 1;
   }
 
   #lost({ ticket }: Upload): void {
     const { now } = this.#timers;
+    if (!this.#limit.isShedding(now)) this.#hangUps = 0;
     this.#queue.gaveUp(now - ticket.sinceMs);
     this.#limit.shed(now);
   }
@@ -149,14 +157,18 @@ export class RequestBodies {
     this.#queue.remove(upload.ticket);
     this.#end(upload, upload.caller.bodyBytes > 0 && !upload.caller.hasGivenUp);
     upload.isReleased = true;
-    this.#update(upload, 0, 0);
+    this.#account(upload, 0, 0);
+    this.#startNext();
   }
 
   #startNext(): void {
     if (this.#queue.size === 0 || this.#isDeferred || !this.#hasRoom) return;
     const start = (): void => {
       this.#isDeferred = false;
-      while (this.#queue.size > 0 && this.#hasRoom) this.#queue.take(this.#timers.now)();
+      while (this.#queue.size > 0 && this.#hasRoom) {
+        const next = this.#queue.take(this.#timers.now);
+        this.#read(next).then(next.body.resolve, next.body.reject);
+      }
     };
     this.#isDeferred = this.#limit.isShedding(this.#timers.now);
     // Otherwise the queue would move into the port's backlog, where heartbeats wait too.
@@ -175,16 +187,25 @@ export class RequestBodies {
   }
 
   #update(upload: Upload, reservedBytes: number, waitingBytes: number): void {
-    if (upload.isReleased === true) this.#account(upload, 0, 0);
-    else this.#account(upload, reservedBytes, waitingBytes);
+    if (upload.isReleased === true) return;
+    this.#account(upload, reservedBytes, waitingBytes);
     this.#startNext();
-    if (this.#waitingBytes <= this.#waitingMax) return;
     // The client of the oldest is the most likely to have left.
-    const oldest = this.#waiting.values().next().value!;
-    this.#lost(oldest);
-    this.#release(oldest);
+    while (this.#waitingBytes > this.#waitingMax) this.#refuse(this.#waiting.values().next().value!);
+    while (this.#isOverdue(this.#queue.oldest)) this.#refuse(this.#queue.oldest!.value);
+  }
+
+  #isOverdue(ticket: Ticket<Upload> | null): boolean {
+    if (ticket === null || this.#hangUps < HANG_UPS_OF_A_STORM) return false;
+    const { now } = this.#timers;
+    return this.#limit.isShedding(now) && now - ticket.sinceMs >= OVERLOAD_MS;
+  }
+
+  #refuse(upload: Upload): void {
+    this.#lost(upload);
+    this.#release(upload);
     this.#onRefused();
-    oldest.reject(noMemory());
+    upload.body.reject(noMemory());
   }
 }
 

@@ -74,3 +74,13 @@ test("a large release is carried out although its client has given up, and a pla
   assert.equal((await cluster.run(release.reply)).json(), true);
   assert.equal((await cluster.run(plain.reply)).status, 429);
 });
+
+for (const quitters of [1, 5])
+  test(`after ${quitters} hang-ups, bodies that have waited long are ${quitters > 1 ? "refused unread" : "still served"}`, async (t) => {
+    const { cluster, client } = await slowServer(t, 0, MEMORY);
+    const uploads = many(client, 40);
+    await cluster.advance(1100);
+    for (const { request } of uploads.slice(12, 12 + quitters)) request.leave();
+    const { status } = await cluster.run(uploads[30]!.reply);
+    assert.deepEqual([status, uploads[30]!.isRead], quitters > 1 ? [429, false] : [200, true]);
+  });
