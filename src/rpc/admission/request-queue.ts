@@ -11,6 +11,8 @@ const TICK_MS = 500;
 const STALLED_MS = 5000;
 /** While gossip, Raft or a check is this overdue, requests wait. A CPU limit alone pauses for up to 100 ms. */
 const LATE_TIMER_MS = 150;
+/** So few waiting requests are never too many. */
+const BURST = 32;
 
 /** The requests for one endpoint in one datacenter. */
 export class RequestQueue {
@@ -20,6 +22,7 @@ export class RequestQueue {
   /** Each value starts its request. */
   readonly #waiting = new WaitQueue<() => void>();
   #tick: Timer | null = null;
+  #wasTickLate = false;
   #answeredAtMs = 0;
   /** The answers since the last tick, and in the last whole tick that had any. */
   #answers = 0;
@@ -35,9 +38,11 @@ export class RequestQueue {
     return this.#waiting.size;
   }
 
-  /** True if the queue has stood for a tick, and a new request would wait for more than another. */
+  /** True if a new request would wait for more than a tick, or if the agent has no time even to queue it. */
   get isBackedUp(): boolean {
-    return this.size > Math.max(this.#answers, this.#answersPerTick) && this.#limit.isSaturated(this.#timers.now);
+    if (this.size <= Math.max(this.#answers, BURST)) return false;
+    if (this.#lagsBehind || this.#wasTickLate) return true;
+    return this.size > this.#answersPerTick && this.#limit.isSaturated(this.#timers.now);
   }
 
   /** Records a request that was dropped. */
@@ -102,9 +107,13 @@ export class RequestQueue {
     this.#startWaiting(now);
   }
 
+  get #lagsBehind(): boolean {
+    return (this.#timers.lateMs ?? 0) >= LATE_TIMER_MS;
+  }
+
   #hasRoom(nowMs: number): boolean {
     const limit = this.#limit;
-    return limit.isNearlyIdle || (limit.hasRoom(nowMs) && (this.#timers.lateMs ?? 0) < LATE_TIMER_MS);
+    return limit.isNearlyIdle || (limit.hasRoom(nowMs) && !this.#lagsBehind);
   }
 
   #startWaiting(nowMs: number): void {
@@ -119,6 +128,7 @@ export class RequestQueue {
       if (this.#answers > 0) this.#answersPerTick = (this.#answers * TICK_MS) / (now - fromMs);
       else this.#probe(now);
       this.#startWaiting(now);
+      this.#wasTickLate = this.size > 0 && now - fromMs >= TICK_MS + LATE_TIMER_MS;
       if (this.size > 0) return this.#nextTick();
       this.#tick = null;
       this.#answersPerTick = Infinity;

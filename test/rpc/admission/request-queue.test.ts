@@ -11,17 +11,17 @@ function queueOf() {
   const run = (work: () => Promise<unknown>) => queue.run({ isAdmitted: false }, 1, () => (clock.started++, work()));
   const hang = (count: number) => Array.from({ length: count }, () => run(() => new Promise(() => {})));
   const pass = (ms: number) => ((clock.nowMs += ms), timers.wake());
-  return { clock, timers, run, hang, pass };
+  return { queue, clock, timers, run, hang, pass };
 }
 
 test("while a timer is overdue, only a few requests start", () => {
-  const { clock, timers, hang, pass } = queueOf();
+  const { queue, clock, timers, hang, pass } = queueOf();
   timers.after(0, () => {});
   clock.nowMs = 200;
   hang(100);
-  assert.equal(clock.started, 8);
+  assert.deepEqual([clock.started, queue.isBackedUp], [8, true]);
   pass(500);
-  assert.equal(clock.started, 100);
+  assert.deepEqual([clock.started, queue.isBackedUp], [100, false]);
 });
 
 test("requests that never end lose their places once a later one is answered", async () => {
