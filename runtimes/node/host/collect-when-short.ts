@@ -12,6 +12,8 @@ const CALM_MS = 200;
 const BUSY_MS = 10;
 /** Below this part of the limit, a collection would only cost time. */
 const SHORT = 0.6;
+/** V8 collects in the background by itself, and a forced collection stops a throttled agent for a second or two. */
+const V8_SHORT = 0.75;
 /** About what a busy runtime takes beside its heap and buffers: Bun, Deno and Node. */
 const RUNTIME_BYTES = (LACKS_V8_HEAP ? 44 : IGNORES_LATE_V8_FLAGS ? 64 : 24) * 1024 * 1024;
 
@@ -20,10 +22,16 @@ export interface Collector {
   /** In bytes, with garbage. */
   sizes(): { objects: number; buffers: number };
   collect(): void;
+  /** Replaces `SHORT`. */
+  readonly short?: number;
 }
 
 /** Returns a function that collects if need be, and says in how many milliseconds to call it again. */
-export function garbageWatch({ sizes, collect }: Collector, limit: number, resident: () => HeapUse): () => number {
+export function garbageWatch(
+  { sizes, collect, short = SHORT }: Collector,
+  limit: number,
+  resident: () => HeapUse,
+): () => number {
   const shareBytes = memoryShare({ memoryBytes: limit }, "garbage");
   const total = ({ objects, buffers } = sizes()): number => objects + buffers;
   let lowestBytes = total();
@@ -40,7 +48,7 @@ export function garbageWatch({ sizes, collect }: Collector, limit: number, resid
     const { used } = resident();
     // A process that lives beyond its limit has swap space.
     const roomBytes = used > limit ? shareBytes : Math.min(shareBytes, (limit - used) / 2);
-    if (used < SHORT * limit || bytes - lowestBytes < roomBytes) return waitMs;
+    if (used < short * limit || bytes - lowestBytes < roomBytes) return waitMs;
     collect();
     lowestBytes = total();
     return waitMs;
@@ -50,6 +58,7 @@ export function garbageWatch({ sizes, collect }: Collector, limit: number, resid
 function v8Collector(): Collector {
   let gc: ((options?: { type: string }) => void) | undefined;
   return {
+    short: V8_SHORT,
     sizes() {
       const { used_heap_size: objects, external_memory: buffers } = getHeapStatistics();
       return { objects, buffers };
