@@ -11,8 +11,8 @@ const TICK_MS = 500;
 const STALLED_MS = 5000;
 /** While gossip, Raft or a check is this overdue, requests wait. A CPU limit alone pauses for up to 100 ms. */
 const LATE_TIMER_MS = 150;
-/** So few waiting requests are never too many. */
-const BURST = 32;
+/** This many may arrive together after a single pause, which is no overload. */
+const BURST = 300;
 
 /** The requests for one endpoint in one datacenter. */
 export class RequestQueue {
@@ -40,8 +40,8 @@ export class RequestQueue {
 
   /** True if a new request would wait for more than a tick, or if the agent has no time even to queue it. */
   get isBackedUp(): boolean {
-    if (this.size <= Math.max(this.#answers, BURST)) return false;
-    if (this.#lagsBehind || this.#wasTickLate) return true;
+    if (this.size <= this.#answers) return false;
+    if (this.size > BURST && (this.#lagsBehind || this.#wasTickLate)) return true;
     return this.size > this.#answersPerTick && this.#limit.isSaturated(this.#timers.now);
   }
 

@@ -19,9 +19,11 @@ test("while a timer is overdue, only a few requests start", () => {
   timers.after(0, () => {});
   clock.nowMs = 200;
   hang(100);
-  assert.deepEqual([clock.started, queue.isBackedUp], [8, true]);
+  assert.deepEqual([clock.started, queue.isBackedUp], [8, false]);
+  hang(300);
+  assert.ok(queue.isBackedUp);
   pass(500);
-  assert.deepEqual([clock.started, queue.isBackedUp], [100, false]);
+  assert.deepEqual([clock.started, queue.isBackedUp], [256, false]);
 });
 
 test("requests that never end lose their places once a later one is answered", async () => {
