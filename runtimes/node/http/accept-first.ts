@@ -1,8 +1,10 @@
 // Lets a busy port accept the connections that wait for it. libuv accepts one in each turn of the event loop, so a new
 // client would wait a long turn for each one ahead of it, and its heartbeat could come too late. While connections
-// arrive in every turn, requests therefore wait, which keeps the turns short.
+// arrive in every turn, requests therefore wait, which keeps the turns short. On every runtime they also wait
+// once they have had their slice of a turn, or hundreds of ready sockets would keep gossip waiting for seconds.
 import { setImmediate } from "node:timers";
 import type { HttpRequest } from "../../../src/http/request.ts";
+import { WaitQueue } from "../../../src/rpc/admission/wait-queue.ts";
 import { isHeartbeat } from "./heartbeats.ts";
 import { ACCEPTS_ONE_AT_A_TIME } from "../workarounds.ts";
 
@@ -14,12 +16,17 @@ const QUEUE_TURNS = 3;
  */
 const FIRST_TURNS = 64;
 const TURNS_MAX = 256;
+/** Much longer than the slice of `request-queue.ts`, so that a crowd waits there, where hang-ups are noticed. */
+const SLICE_MS = 150;
 
 let turns = 0;
 let turnsAllowed = FIRST_TURNS;
 let hasAccepted = false;
 let isCounting = false;
-let waiting: (() => void)[] = [];
+/** Requests that have waited for connections, and need not do so again. */
+let released = 0;
+let sliceFromMs: number | null = null;
+const waiting = new WaitQueue<() => void>();
 
 /** Reports a connection that was accepted in this turn. */
 export function noteAccepted(): void {
@@ -28,14 +35,35 @@ export function noteAccepted(): void {
   isCounting = hasAccepted = true;
 }
 
-/** Wraps a handler, so that its requests wait while connections queue. */
+/** Wraps a handler, so that its requests wait while connections queue, or once the turn is long. */
 export function afterAccepting<Asked extends Pick<HttpRequest, "method" | "target">, Answer>(
   handle: (request: Asked) => Answer | Promise<Answer>,
 ): (request: Asked) => Answer | Promise<Answer> {
   return (request) =>
-    turns < QUEUE_TURNS || isHeartbeat(request.method, request.target)
+    (waiting.size === 0 && mayStart()) || isHeartbeat(request.method, request.target)
       ? handle(request)
-      : new Promise<void>((go) => waiting.push(go)).then(() => handle(request));
+      : new Promise<void>((go) => waiting.add(go, 0)).then(() => handle(request));
+}
+
+function mayStart(): boolean {
+  if (turns >= QUEUE_TURNS && released === 0) return false;
+  const nowMs = performance.now();
+  if (sliceFromMs === null) setImmediate(endSlice);
+  return nowMs - (sliceFromMs ??= nowMs) < SLICE_MS;
+}
+
+function endSlice(): void {
+  sliceFromMs = null;
+  if (waiting.size > 0) void startWaiting();
+}
+
+async function startWaiting(): Promise<void> {
+  while (waiting.size > 0 && mayStart()) {
+    released = Math.max(0, released - 1);
+    waiting.take(0)();
+    // The request runs now, so that its time counts.
+    await Promise.resolve();
+  }
 }
 
 function endTurn(): void {
@@ -44,7 +72,6 @@ function endTurn(): void {
   hasAccepted = false;
   if (isCounting) return void setImmediate(endTurn);
   turns = 0;
-  const resumes = waiting;
-  waiting = [];
-  for (const resume of resumes) resume();
+  released = waiting.size;
+  void startWaiting();
 }

@@ -9,10 +9,8 @@ import { WaitQueue } from "./wait-queue.ts";
 const TICK_MS = 500;
 /** Without any answer for this long, the cause is an outage or a slow link. Other rules judge those. */
 const STALLED_MS = 5000;
-/** While gossip, Raft or a check is this overdue, requests wait. A CPU limit alone pauses for up to 100 ms. */
-const LATE_TIMER_MS = 150;
-/** This many may arrive together after a single pause, which is no overload. */
-const BURST = 300;
+/** Requests start for this long in one turn of the event loop. Gossip, Raft and checks need several turns each. */
+const SLICE_MS = 25;
 
 /** The requests for one endpoint in one datacenter. */
 export class RequestQueue {
@@ -22,7 +20,8 @@ export class RequestQueue {
   /** Each value starts its request. */
   readonly #waiting = new WaitQueue<() => void>();
   #tick: Timer | null = null;
-  #wasTickLate = false;
+  #sliceFromMs: number | null = null;
+  #sliceSpentAtMs = -Infinity;
   #answeredAtMs = 0;
   /** The answers since the last tick, and in the last whole tick that had any. */
   #answers = 0;
@@ -38,11 +37,11 @@ export class RequestQueue {
     return this.#waiting.size;
   }
 
-  /** True if a new request would wait for more than a tick, or if the agent has no time even to queue it. */
+  /** True if the queue has stood for a tick, a new request would wait for more than another, and no more can run. */
   get isBackedUp(): boolean {
-    if (this.size <= this.#answers) return false;
-    if (this.size > BURST && (this.#lagsBehind || this.#wasTickLate)) return true;
-    return this.size > this.#answersPerTick && this.#limit.isSaturated(this.#timers.now);
+    if (this.size <= Math.max(this.#answers, this.#answersPerTick)) return false;
+    const { now } = this.#timers;
+    return this.#limit.isSaturated(now) || now - this.#sliceSpentAtMs < OVERLOAD_MS;
   }
 
   /** Records a request that was dropped. */
@@ -104,20 +103,27 @@ export class RequestQueue {
       this.#answers += 1;
       this.#answeredAtMs = now;
     }
-    this.#startWaiting(now);
-  }
-
-  get #lagsBehind(): boolean {
-    return (this.#timers.lateMs ?? 0) >= LATE_TIMER_MS;
+    this.#startWaiting();
   }
 
   #hasRoom(nowMs: number): boolean {
-    const limit = this.#limit;
-    return limit.isNearlyIdle || (limit.hasRoom(nowMs) && !this.#lagsBehind);
+    if (this.size === 0 && this.#limit.isNearlyIdle) return true;
+    if (!this.#limit.hasRoom(nowMs)) return false;
+    if (this.#sliceFromMs === null) {
+      this.#sliceFromMs = nowMs;
+      this.#timers.after(0, () => {
+        this.#sliceFromMs = null;
+        this.#startWaiting();
+      });
+    }
+    if (nowMs - this.#sliceFromMs < SLICE_MS) return true;
+    this.#sliceSpentAtMs = nowMs;
+    return false;
   }
 
-  #startWaiting(nowMs: number): void {
-    while (this.size > 0 && this.#hasRoom(nowMs)) this.#waiting.take(nowMs)();
+  #startWaiting(): void {
+    const timers = this.#timers;
+    while (this.size > 0 && this.#hasRoom(timers.now)) this.#waiting.take(timers.now)();
   }
 
   #nextTick(): void {
@@ -127,8 +133,7 @@ export class RequestQueue {
       const { now } = this.#timers;
       if (this.#answers > 0) this.#answersPerTick = (this.#answers * TICK_MS) / (now - fromMs);
       else this.#probe(now);
-      this.#startWaiting(now);
-      this.#wasTickLate = this.size > 0 && now - fromMs >= TICK_MS + LATE_TIMER_MS;
+      this.#startWaiting();
       if (this.size > 0) return this.#nextTick();
       this.#tick = null;
       this.#answersPerTick = Infinity;

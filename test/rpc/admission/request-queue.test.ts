@@ -11,19 +11,15 @@ function queueOf() {
   const run = (work: () => Promise<unknown>) => queue.run({ isAdmitted: false }, 1, () => (clock.started++, work()));
   const hang = (count: number) => Array.from({ length: count }, () => run(() => new Promise(() => {})));
   const pass = (ms: number) => ((clock.nowMs += ms), timers.wake());
-  return { queue, clock, timers, run, hang, pass };
+  return { clock, run, hang, pass };
 }
 
-test("while a timer is overdue, only a few requests start", () => {
-  const { queue, clock, timers, hang, pass } = queueOf();
-  timers.after(0, () => {});
-  clock.nowMs = 200;
-  hang(100);
-  assert.deepEqual([clock.started, queue.isBackedUp], [8, false]);
-  hang(300);
-  assert.ok(queue.isBackedUp);
-  pass(500);
-  assert.deepEqual([clock.started, queue.isBackedUp], [256, false]);
+test("requests start only for a part of each turn", () => {
+  const { clock, run, pass } = queueOf();
+  for (let n = 0; n < 100; n++) run(() => new Promise(() => clock.nowMs++));
+  assert.equal(clock.started, 8 + 25);
+  pass(0);
+  assert.equal(clock.started, 8 + 50);
 });
 
 test("requests that never end lose their places once a later one is answered", async () => {

@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { listenHttp } from "../../../../runtimes/node/http.ts";
+import { afterAccepting } from "../../../../runtimes/node/http/accept-first.ts";
 import { acceptedCount } from "../../../../runtimes/node/sockets/open-port.ts";
 import { reply } from "../../../../src/http/reply.ts";
 import { eventually } from "../../../support/eventually.ts";
@@ -55,4 +56,16 @@ test("a request that waits is still served if its client resets the connection",
 test("requests are served in between if connections keep arriving", async (t) => {
   const accepted = await crowd(t, 120);
   assert.ok(accepted[30]! <= 64, `the 30th request ran after ${accepted[30]} connections`);
+});
+
+test("after a long turn, requests wait for the next one in their order, and a heartbeat does not", async (t) => {
+  await new Promise(setImmediate);
+  let nowMs = performance.now();
+  t.mock.method(performance, "now", () => nowMs);
+  const ran: string[] = [];
+  const handle = afterAccepting(({ target }) => void (ran.push(target), (nowMs += 100)));
+  const all = ["/1", "/2", "/3", "/4", "/v1/session/renew/a"].map((target) => handle({ method: "PUT", target }));
+  assert.deepEqual(ran, ["/1", "/2", "/v1/session/renew/a"]);
+  await Promise.all(all);
+  assert.deepEqual(ran.slice(3), ["/3", "/4"]);
 });
