@@ -1,9 +1,10 @@
 // The DNS listener on Deno. UDP uses Deno.listenDatagram if `--unstable-net` enables it, and node:dgram otherwise.
 // TCP works as on Node.
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
 import type { OpenUdp, Send } from "../node/dns/udp.ts";
-import { listenBoth, openDgram } from "../node/dns.ts";
+import { listenBoth, openDgram, PACKETS_PER_TURN } from "../node/dns.ts";
 
 export { recurse } from "../node/dns.ts";
 export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns/tcp.ts";
@@ -52,7 +53,9 @@ const openDatagrams: OpenUdp = async (address, port, sharing, receive) => {
 
 async function receiveAll(connection: DatagramConnection, receive: Send, isOpen: () => boolean): Promise<void> {
   const buffer = new Uint8Array(PACKET_BYTES_MAX);
-  while (isOpen()) {
+  for (let packets = 1; isOpen(); packets++) {
+    // Otherwise a flood would keep Deno from reading any TCP socket.
+    if (packets % PACKETS_PER_TURN === 0) await nextTurn();
     try {
       const [packet, sender] = await connection.receive(buffer);
       receive(packet, sender.port, sender.hostname);

@@ -1,12 +1,13 @@
 // The DNS listener on `node:dgram` and `node:net`, with UDP and TCP on one port, and the recursor client. Bun and Deno
 // reuse the TCP and recursor code, and use their own UDP sockets where those are faster.
 
-import { createSocket } from "node:dgram";
+import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
+import { setImmediate } from "node:timers";
 import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns/tcp.ts";
 import { listenDnsUdp, type OpenUdp } from "./dns/udp.ts";
 import { ifAvailable } from "./host/system-answers.ts";
-import { ALLOCATES_RECEIVE_BUFFER_PER_PACKET } from "./workarounds.ts";
+import { ALLOCATES_RECEIVE_BUFFER_PER_PACKET, UDP_STARVES_TCP } from "./workarounds.ts";
 
 export { recurse } from "./dns/recursor-sockets.ts";
 
@@ -17,6 +18,8 @@ const QUERY_BYTES_MAX = 9216;
 const RECEIVE_BYTES_MIN = 32 * 1024;
 /** Linux charges a small packet 832 bytes, and doubles the requested size. */
 const PACKET_BYTES = 416;
+/** As many as Node reads from a socket in one turn of the event loop. */
+export const PACKETS_PER_TURN = 32;
 /** With port 0, how many UDP ports to try in order to find one that is also free for TCP. */
 const PORT_TRIES = 10;
 
@@ -60,6 +63,7 @@ export const openDgram: OpenUdp = async (address, port, sharing, receive) => {
   }
   socket.on("message", (packet, sender) => receive(packet, sender.port, sender.address));
   let isOpen = true;
+  if (UDP_STARVES_TCP) readInTurns(socket, () => isOpen);
   return {
     port: socket.address().port,
     send: (packet, to, at) => void (isOpen && socket.send(packet, 0, packet.length, to, at)),
@@ -74,3 +78,16 @@ export const openDgram: OpenUdp = async (address, port, sharing, receive) => {
     },
   };
 };
+
+/** `node:dgram` has no way to pause, so this uses the socket's handle, if it finds one. */
+function readInTurns(socket: Socket, isOpen: () => boolean): void {
+  const handle = Object.getOwnPropertySymbols(socket)
+    .map((key) => (Reflect.get(socket, key) as { handle?: { recvStop?(): void; recvStart(): void } } | null)?.handle)
+    .find(Boolean);
+  let packets = 0;
+  socket.on("message", () => {
+    if (++packets % PACKETS_PER_TURN !== 0 || handle?.recvStop === undefined) return;
+    handle.recvStop();
+    setImmediate(() => isOpen() && handle.recvStart());
+  });
+}

@@ -200,6 +200,12 @@ export const ACCEPTS_ONE_AT_A_TIME: boolean = !isBun && !isDeno;
 export const ALLOCATES_RECEIVE_BUFFER_PER_PACKET: boolean = isDeno;
 
 /**
+ * While a UDP socket has 128 packets for each turn, no TCP socket is read at all. dns.ts therefore pauses it.
+ * Present in Deno 2.9.6. Try dns/udp-buffers.test.ts.
+ */
+export const UDP_STARVES_TCP: boolean = isDeno;
+
+/**
  * The interval between TCP keep-alive probes stays at the system's 75 s. On Linux, sockets/keep-alive.ts triggers the
  * probes itself. Present in Deno 2.9.6. Try test/system/network/lost-client.slow.ts.
  */

@@ -1,7 +1,7 @@
 // Bounds the time that a query waits in a UDP socket, and the time that a flood keeps the agent from its other work.
 import { setImmediate } from "node:timers";
 
-/** Bun and Deno read a socket until it is empty. After this long in one turn, dropping the rest empties it. */
+/** Bun reads a socket until it is empty. After this long in one turn, dropping the rest empties it. */
 const TURN_MS_MAX = 250;
 /** A socket that has had packets in every turn for this long may hold only as many as were read meanwhile. */
 const BACKLOG_MS = 500;
