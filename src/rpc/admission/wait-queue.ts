@@ -4,6 +4,8 @@
 
 /** Each client that gives up lets this many go first. A few impatient clients thus hardly change the order. */
 const NEWEST_FOR_EACH_LOSS = 3;
+/** A client may have spent most of its time in a socket, so a short wait here does not show a short timeout. */
+const TIMEOUT_MS_MIN = 5000;
 
 /** A place in a `WaitQueue`. */
 export interface Ticket<T> {
@@ -48,7 +50,7 @@ export class WaitQueue<T> {
 
   /** Records that a client has given up after this wait. */
   gaveUp(waitedMs: number): void {
-    this.#timeoutMs = waitedMs;
+    this.#timeoutMs = Math.max(waitedMs, TIMEOUT_MS_MIN);
     this.#newestFirst = Math.min(this.size, this.#newestFirst + NEWEST_FOR_EACH_LOSS);
   }
 
