@@ -10,6 +10,12 @@ const OF_A_WORKER = ["The datacenter's memory is full"];
 /** The rows and sections that the tests of their own feature go through. */
 const TESTED_ELSEWHERE = new Map([
   ["while this server was running", "runtimes/node/storage/moved-data.node.test.ts"],
+  ["lost contact with the server", "rpc/silent-server.node.test.ts"],
+  ["the leader has committed nothing", "server/consensus/commit-watchdog.node.test.ts"],
+  ["no memory for more large request bodies", "http/body-budget.node.test.ts"],
+  ["This restore needs about", "server/snapshots/restore-memory.node.test.ts"],
+  ["some are shed", "rpc/admission/overload.node.test.ts"],
+  ["an agent is short of CPU", "agent/link-report.node.test.ts"],
   ["Point-in-time restore", "features/backup/exact.slow.ts"],
   ["Missing or damaged objects", "features/backup/exact.slow.ts"],
   ["Restoring into a Worker", "runtimes/cloudflare/restore.slow.ts"],
