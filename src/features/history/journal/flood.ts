@@ -2,6 +2,7 @@
 // soon give way anyway. See "Large values" in DESIGN.md.
 import { lendChunk } from "../../../host/lend-chunk.ts";
 import type { Blobs } from "../../../platform.ts";
+import { isTight } from "../../../server/snapshots/restore-memory.ts";
 import { concat, lengthOf } from "../../../util/bytes.ts";
 import { listOf } from "../../../util/pieces.ts";
 import { BlockWriter, isValuePiece, readHeads } from "./block.ts";
@@ -28,6 +29,12 @@ export function isFlood(host: JournalHost, { from, to }: Segment, content: Segme
   const { all, large } = sizesOf(content);
   const segments = Math.min(2, Math.max(1 / 4, (to.atMs - from.atMs) / FLOOD_MS));
   return large >= all * FLOOD_SHARE && large >= segments * segmentBytes(host);
+}
+
+/** True if one huge write, such as a restore, leaves no memory for compression, which makes four copies of its rows. */
+export function lacksRoomToCompress(host: JournalHost, content: SegmentContent): boolean {
+  const { all } = sizesOf(content);
+  return all > segmentBytes(host) + CHUNK_BYTES && isTight(host.platform.host, all);
 }
 
 /** The outline of unsaved content, unless it would be too large. */

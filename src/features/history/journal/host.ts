@@ -8,7 +8,7 @@ import type { ServerOptions } from "../../../server/server-options.ts";
 
 /** The surroundings of a journal. */
 export interface JournalHost extends Pick<ServerOptions, "log"> {
-  readonly platform: Pick<Platform, "blobs" | "tables" | "compression" | "wall" | "now">;
+  readonly platform: Pick<Platform, "blobs" | "tables" | "compression" | "wall" | "now" | "host">;
   readonly timers: Timers;
   readonly journal: JournalConfig;
 }

@@ -4,7 +4,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { lengthOf } from "../../../util/bytes.ts";
 import { memoryShare } from "../../../util/memory-budget.ts";
 import { listOf, type Pieces } from "../../../util/pieces.ts";
-import { isFlood, outlineOf, writePieces } from "./flood.ts";
+import { isFlood, lacksRoomToCompress, outlineOf, writePieces } from "./flood.ts";
 import { JournalClock } from "./retention-clock.ts";
 import { heldBytesMax, type JournalHost } from "./host.ts";
 import { JournalRoom } from "./disk-budget.ts";
@@ -127,7 +127,7 @@ export class JournalFiles {
   async #save(segment: Segment): Promise<void> {
     const host = this.#host;
     const content = await this.read(segment);
-    const isRaw = isFlood(host, segment, content);
+    const isRaw = isFlood(host, segment, content) || lacksRoomToCompress(host, content);
     const file = await (isRaw ? segmentPieces(content, undefined) : encodeSegment(content, host.platform.compression));
     if (this.isStopped || !this.has(segment)) return;
     await this.write(segment, file);
