@@ -9,6 +9,10 @@ import { isConsulState } from "../../util/snapshot-tar.ts";
 import type { Pause } from "../../util/interruptible-work.ts";
 import { type ConsulState, readConsulState } from "./consul/snapshot-to-rows.ts";
 import { type RowSource, writeConsulState, type WriteReport } from "./consul/rows-to-snapshot.ts";
+import { TYPE, visitRecords } from "./consul/state-bin-layout.ts";
+
+/** What a row takes while it is converted, beside its data. */
+const ROW_BYTES = 1600;
 
 /** @throws OperationalError if the file is damaged or is not Consul's. */
 export async function readConsulSnapshotFile(file: Uint8Array, pause?: Pause): Promise<ConsulState> {
@@ -25,6 +29,19 @@ export async function writeConsulSnapshotFile(
 ): Promise<WriteReport & { file: Uint8Array }> {
   const { state, ...report } = await writeConsulState(source, base, pause);
   return { file: await packSnapshotFile(state, source.index, wallMs, pause), ...report };
+}
+
+/** Estimates the memory for `convertConsulState` and for gathering its result. @throws as that function. */
+export async function conversionBytes(timers: Timers, state: Uint8Array): Promise<number> {
+  let total = 0;
+  await visitRecords(
+    state,
+    // Most of a registration is its node once more, and the names of empty fields. Neither is kept.
+    ({ type, bytes }) =>
+      void (total += type === TYPE.Register ? (ROW_BYTES + bytes.length) / 2 : ROW_BYTES + 2 * bytes.length),
+    () => ownTurn(timers),
+  );
+  return total;
 }
 
 /** Converts Consul's `state.bin` to ours. @throws OperationalError `invalid-request` if it is malformed. */

@@ -3,8 +3,9 @@ import { commonLevel } from "../../agent/actions/autopilot-level.ts";
 import type { Agent } from "../../agent/agent.ts";
 import type { Origin } from "../../rpc/request.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
+import { checkRoom, isTight } from "../../server/snapshots/restore-memory.ts";
 import type { Restored, RestoreOptions } from "../../types/restore-access.ts";
-import { convertConsulState } from "./consul-snapshot.ts";
+import { conversionBytes, convertConsulState } from "./consul-snapshot.ts";
 
 /** Runs on the leader. @throws OperationalError if the snapshot is malformed or too large. */
 export async function restoreConsulState(
@@ -15,6 +16,9 @@ export async function restoreConsulState(
 ): Promise<Restored> {
   const { serverRole, log, platform, timers } = agent;
   if (platform.tables !== undefined) checkConsulSize(state.length);
+  // A tiny key of Consul takes more than `isTight` expects.
+  if (options.isForced !== true && isTight(platform.host, 2 * state.length))
+    checkRoom(platform.host, { bytes: await conversionBytes(timers, state) });
   const { snapshot, leftOut } = await convertConsulState(timers, state, commonLevel(agent));
   const Access = await serverRole.restore(snapshot, origin, options);
   // Consul's own command line ignores the reply.

@@ -19,7 +19,7 @@ import {
   type MemoryFacts,
   partsByFrame,
   type PresentKeys,
-  restoreBytes,
+  restoreCost,
 } from "./restore-memory.ts";
 import { SnapshotDecoder, validateSnapshot } from "./snapshot-store.ts";
 
@@ -158,7 +158,7 @@ export class RestoreWriter {
       if (stored?.canStage !== true) {
         const bytes = "length" in snapshot ? (snapshot as Sized) : await gathered(snapshot);
         const savesMemory = isTight(memory, bytes.length);
-        if (savesMemory && isForced !== true) checkRoom(memory, await restoreBytes(timers, bytes, this.#host.state));
+        if (savesMemory && isForced !== true) checkRoom(memory, await restoreCost(timers, bytes, this.#host.state));
         const { level, records } = await validateSnapshot(timers, bytes, (record) => {
           if (savesMemory) borrowValue(record, this.#host.state);
         });

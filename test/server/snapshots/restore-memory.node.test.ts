@@ -1,8 +1,10 @@
 // Restores on servers that have little memory left.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { writeConsulSnapshotFile } from "../../../src/features/migration/consul-snapshot.ts";
 import { equal } from "../../../src/util/bytes.ts";
 import { noise } from "../../support/noise.ts";
+import { fileOf, stateOf, storeOfKeys } from "../../support/snapshot-files.ts";
 import { Cluster, type Node } from "../cluster.ts";
 
 const MIB = 1024 * 1024;
@@ -71,4 +73,69 @@ test("garbage does not count against a restore, and each server holds an unchang
     assert.ok(equal(server.state.kvGet("6").value!.Value, noise(VALUE_BYTES, 6)));
     assert.equal(server.state.hash(), leader.server.state.hash());
   }
+});
+
+/** One server, whose memory the test sets. Garbage gets 1 MiB. */
+async function single(t: TestContext) {
+  const mib = { used: 0, limit: 200 };
+  const host = {
+    hostname: "small",
+    facts: () => ({}),
+    memory: () => ({ rss: 0, heapUsed: 0, heapTotal: 0 }),
+    resident: () => ({ used: mib.used * MIB, limit: mib.limit * MIB }),
+  };
+  const compress = t.mock.fn(async (bytes: Uint8Array) => bytes);
+  const compression = { compress, decompress: async (bytes: Uint8Array) => bytes };
+  const cluster = await Cluster.start(1, { platformOf: () => ({ host, compression, memoryBytes: 8 * MIB }) });
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  const restore = async (body: Uint8Array, path = "snapshot"): Promise<string> => {
+    const reply = await ask(leader, path, { method: "PUT", body });
+    return reply.ok ? "ok" : reply.text();
+  };
+  return { leader, mib, compress, restore };
+}
+
+const keysFile = (count: number, bytes: number) => fileOf(stateOf(storeOfKeys(count, () => new Uint8Array(bytes))));
+
+test("the history of a large restore is compressed only if there is memory for that", async (t) => {
+  for (const used of [0, 170]) {
+    const { leader, mib, compress, restore } = await single(t);
+    mib.used = used;
+    assert.equal(await restore(keysFile(3000, 2000)), "ok");
+    assert.equal(
+      compress.mock.calls.some(({ arguments: [bytes] }) => bytes.length > MIB),
+      used === 0,
+    );
+    assert.equal((await (await ask(leader, "history?kind=restore")).json()).Rows.length, 1);
+  }
+});
+
+test("the history of new and deleted keys counts against a restore, and unchanged keys have none", async (t) => {
+  const { mib, restore } = await single(t);
+  const file = keysFile(3000, 2000);
+  mib.used = 184;
+  assert.match(await restore(file), /needs about/);
+  assert.equal(await restore(file, "snapshot?force"), "ok");
+  assert.equal(await restore(file), "ok");
+  mib.used = 195;
+  assert.match(await restore(keysFile(5, VALUE_BYTES)), /needs about/);
+});
+
+test("unchanged large values need no room in a running server, but a restart must fit", async (t) => {
+  const { leader, mib, restore } = await single(t);
+  await restore(keysFile(24, VALUE_BYTES));
+  const file = new Uint8Array(await leader.cluster.run((await ask(leader, "snapshot")).arrayBuffer()));
+  mib.used = 197;
+  assert.equal(await restore(file), "ok");
+  Object.assign(mib, { used: 55, limit: 58 });
+  assert.match(await restore(file), /needs about 60 MiB/);
+});
+
+test("a snapshot of Consul with many small keys is refused before its conversion, which a dry run needs too", async (t) => {
+  const { mib, restore } = await single(t);
+  const { file } = await writeConsulSnapshotFile(storeOfKeys(6000, () => new Uint8Array(50)).snapshot(), { wallMs: 0 });
+  mib.used = 196;
+  assert.match(await restore(file, "snapshot/restore?dry-run"), /needs about/);
+  assert.equal(await restore(file, "snapshot?force"), "ok");
 });
