@@ -45,7 +45,7 @@ export class Admission {
     else if (read.consistency === "stale") kind += " stale";
     const queue = this.#queueOf(this.#keyOf(kind, datacenter));
     if (caller.hasGivenUp !== true) return queue.run(caller, weight, work);
-    queue.shed("abandoned");
+    this.onShed("abandoned");
     throw abandoned();
   }
 

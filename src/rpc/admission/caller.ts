@@ -12,7 +12,7 @@ export interface Caller {
   readonly deadlineMs?: number;
   /** The size of its body, once that has been read. */
   bodyBytes?: number;
-  /** It hung up during a long wait for memory. */
+  /** It hung up while its body waited for memory, and its write is no longer wanted. */
   hasGivenUp?: boolean;
   /** Work for it has begun, so its further requests neither wait nor are dropped. */
   isAdmitted: boolean;

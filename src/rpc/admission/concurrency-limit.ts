@@ -1,6 +1,5 @@
 // How many requests of one kind may be in flight. One that has left cannot be taken back, and renewals wait behind
 // it at every hop. So the limit follows the delay, as in TCP Vegas: it keeps the way busy, but its queues short.
-import { OVERLOAD_MS } from "./caller.ts";
 
 /** The limit at the start, and the lowest one while no client gives up. Ordinary use never reaches it. */
 const PATIENT_LIMIT = 256;
@@ -30,7 +29,6 @@ export class ConcurrencyLimit {
   /** The highest sequence that has ended. An earlier request that goes on is slow by itself, and is in nobody's way. */
   #ended = 0;
   #unqueuedMs = Infinity;
-  #latencyMs = 0;
   #lateAtMs = -Infinity;
   #shedsUntilMs = -Infinity;
 
@@ -51,11 +49,6 @@ export class ConcurrencyLimit {
   /** True if a request was dropped lately. */
   isShedding(nowMs: number): boolean {
     return nowMs < this.#shedsUntilMs;
-  }
-
-  /** True if clients are giving up, or the requests in flight stand in a long queue. */
-  isOverloaded(nowMs: number): boolean {
-    return this.isShedding(nowMs) || this.#latencyMs - this.#unqueuedMs >= OVERLOAD_MS;
   }
 
   /** Records that a request was dropped. */
@@ -84,7 +77,7 @@ export class ConcurrencyLimit {
 
   /** A limit that is in use doubles in a round trip. A late answer cuts it to what would have been on time. */
   #adjust(nowMs: number, { atMs, weight, ahead }: Started): void {
-    const latencyMs = (this.#latencyMs = nowMs - atMs);
+    const latencyMs = nowMs - atMs;
     if (ahead < LIMIT_MIN || latencyMs < this.#unqueuedMs) this.#unqueuedMs = latencyMs;
     const onTimeMs = Math.min(
       2 * this.#unqueuedMs + QUEUE_MS,

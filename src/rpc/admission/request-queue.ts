@@ -22,6 +22,7 @@ export class RequestQueue {
   #tick: Timer | null = null;
   #sliceFromMs: number | null = null;
   #sliceSpentAtMs = -Infinity;
+  #ticks = 0;
   #answeredAtMs = 0;
   /** The answers since the last tick, and in the last whole tick that had any. */
   #answers = 0;
@@ -64,15 +65,18 @@ export class RequestQueue {
         }
       };
       const ticket = this.#waiting.add(start, now);
+      const ticks = this.#ticks;
       // The request starts or is dropped at once, because the client's next write of the key must not overtake it.
       const forget = caller.onHangUp?.(() => {
         if (!ticket.isWaiting) return;
         this.#waiting.remove(ticket);
-        const waitedMs = this.#timers.now - now;
-        // A script may write without waiting, and a client that has only closed its sending side looks the same.
-        if (waitedMs < OVERLOAD_MS && !this.#limit.isOverloaded(now + waitedMs)) return start();
-        this.#waiting.gaveUp(waitedMs);
-        this.shed(caller.isDns === true ? "dns" : "abandoned");
+        const leftMs = this.#timers.now;
+        // A script may write without waiting, and a client that has only closed its sending side looks the same. Only
+        // a client that stayed for a whole tick has given up. Time alone would not tell, because a turn can be long.
+        if (this.#ticks - ticks >= 2) this.#limit.shed(leftMs);
+        if (!this.#limit.isShedding(leftMs)) return start();
+        this.#waiting.gaveUp(leftMs - now);
+        this.#onShed(caller.isDns === true ? "dns" : "abandoned");
         reject(abandoned());
       });
       if (this.#tick === null) this.#nextTick();
@@ -131,6 +135,7 @@ export class RequestQueue {
     this.#answers = 0;
     this.#tick = this.#timers.after(TICK_MS, () => {
       const { now } = this.#timers;
+      this.#ticks += 1;
       if (this.#answers > 0) this.#answersPerTick = (this.#answers * TICK_MS) / (now - fromMs);
       else this.#probe(now);
       this.#startWaiting();
