@@ -14,7 +14,7 @@ import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/conn
 import { connectionOf } from "./sockets/connection.ts";
 import { HTTP_LIMIT } from "./sockets/limit-report.ts";
 import { addressOf, listen, type TlsAcceptor, withoutHandshake } from "./sockets/open-port.ts";
-import { DISCARDED_MS_MAX } from "./http/fast-body.ts";
+import { DISCARDED_MS_MAX, isShed, SHED_LINGER_MS } from "./http/fast-body.ts";
 import { HEAD_SLACK_BYTES, PlainConnection, type PlainOptions } from "./http/fast-path.ts";
 import { LastLines } from "./http/fast-reply.ts";
 import { pump } from "./http/stream-reply.ts";
@@ -419,7 +419,10 @@ function write(reply: Reply, message: IncomingMessage, response: ServerResponse)
   const isUnread =
     !message.complete &&
     (message.headers["content-length"] !== undefined || message.headers["transfer-encoding"] !== undefined);
-  if (isUnread) discard(message);
+  if (isUnread && isShed(reply)) {
+    response.shouldKeepAlive = false;
+    setTimeout(() => message.socket.destroy(), SHED_LINGER_MS).unref();
+  } else if (isUnread) discard(message);
   const { headers, whole } = wireForm(reply);
   response.writeHead(reply.status, headers);
   if (whole !== undefined) {

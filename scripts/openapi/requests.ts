@@ -122,6 +122,7 @@ function bodyRead(row: RouteRow): Promise<BodyRead> {
       new QueryString(query),
       row.tail === undefined ? "" : path.slice(row.path.length - 1),
     );
+    context.command = (endpoint) => call({ endpoint } as AnyRequest) as never;
     context.body = () => stop("bytes");
     context.json = (decoder) => stop({ decoder, required: true });
     context.optionalJson = (decoder) => stop({ decoder, required: false });

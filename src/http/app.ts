@@ -31,7 +31,7 @@ import type { HttpRequest } from "./request.ts";
 import { RouteMetrics } from "./route-metrics.ts";
 import type { Method, RouteRow } from "./route-table.ts";
 import { routerOf } from "./router.ts";
-import { canonicalTarget, collapsedTarget, decodeTail, redacted, Retargeted } from "./canonical-path.ts";
+import { canonicalTarget, collapsedTarget, decodeTail, pathOf, redacted, Retargeted } from "./canonical-path.ts";
 import { WebRequest } from "./web-request.ts";
 
 /** Rate limits do not apply to the agent's local routes, or to those that diagnose and repair a cluster. */
@@ -265,11 +265,6 @@ interface PathRoutes {
   readonly methods: Map<Method, RouteRow>;
   serve: Serve | null;
 }
-
-const pathOf = (target: string): string => {
-  const question = target.indexOf("?");
-  return question < 0 ? target : target.slice(0, question);
-};
 
 function byPath(rows: readonly RouteRow[]): Map<string, PathRoutes> {
   const paths = new Map<string, PathRoutes>();

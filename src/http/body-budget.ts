@@ -1,19 +1,26 @@
 // Reserves the memory of a large request body before it is read. Until then, the body waits in its socket.
-import type { Timers } from "../host/timers.ts";
+import type { Timer, Timers } from "../host/timers.ts";
 import { SMALL_BODY_BYTES, weightOf } from "../rpc/admission/admission.ts";
 import { type Caller, OVERLOAD_MS, shedError } from "../rpc/admission/caller.ts";
 import { ConcurrencyLimit, type Started } from "../rpc/admission/concurrency-limit.ts";
 import { type Ticket, WaitQueue } from "../rpc/admission/wait-queue.ts";
+import { LOWEST_BYTES_PER_MS } from "../rpc/link/link.ts";
 import { concat } from "../util/bytes.ts";
 import { readUpTo } from "../util/chunks.ts";
 import { type Deferred, deferred } from "../util/deferred.ts";
 import { memoryShare } from "../util/memory-budget.ts";
+import { pathOf } from "./canonical-path.ts";
 import type { HttpRequest } from "./request.ts";
 
 /** The most that a runtime reads from a socket before it is asked to. */
 const READ_AHEAD_BYTES = 512 * 1024;
-/** A body that takes longer to arrive gives its reservation to the next one. */
-const SLOW_UPLOAD_MS = 1000;
+/** A container's limit also counts what the kernel holds of a waiting body. */
+const SOCKET_BYTES = 64 * 1024;
+/** When an upload is first looked at, and how often after that. */
+const FIRST_LOOK_MS = 50;
+const LOOK_MS = 1000;
+/** A client that is still there this long after its body is waiting for the reply. */
+const STAYED_MS = 250;
 /**
  * A hang-up hides behind an unread body, and reading every body to find out would leave no time to serve any. So once
  * this many clients have given up, a body that has waited for long is refused.
@@ -52,7 +59,12 @@ interface Upload {
   started?: Started | undefined;
   /** Stops listening for a hang-up. */
   forget?: (() => void) | undefined;
+  timer: Timer | null;
   hasHungUp?: boolean;
+  /** Its client was still there a while after the body. */
+  hasStayed?: boolean;
+  /** A later write to its path has gone ahead. */
+  isOvertaken?: boolean;
   isReleased?: boolean;
 }
 
@@ -72,6 +84,8 @@ export class RequestBodies {
   readonly #queue = new WaitQueue<Upload>();
   /** Those that wait for their turn or for a slow client, oldest first. */
   readonly #waiting = new Set<Upload>();
+  /** Those that had to wait for their turn, and are not read yet. */
+  readonly #delayed = new Set<Upload>();
 
   constructor(timers: Timers, onRefused: () => void) {
     this.#timers = timers;
@@ -87,6 +101,19 @@ export class RequestBodies {
     const whole = (): Promise<Uint8Array> => request.body(limitBytes);
     if (declared <= SMALL_BODY_BYTES || declared > limitBytes) return whole();
     return declared > 0 ? this.#reserve(caller, declared, whole) : this.#readUnsized(caller, limitBytes);
+  }
+
+  /**
+   * Reports a write to the record that its path names. Its client may have given up an earlier one, whose hang-up
+   * hides behind the body. That one must not land afterwards.
+   */
+  overtake({ target }: HttpRequest, arrivedMs: number): void {
+    if (this.#delayed.size === 0) return;
+    const path = pathOf(target);
+    for (const upload of this.#delayed) {
+      if (upload.ticket.sinceMs > arrivedMs) return;
+      if (pathOf(upload.caller.request.target) === path) upload.isOvertaken = true;
+    }
   }
 
   get #hasRoom(): boolean {
@@ -107,35 +134,61 @@ export class RequestBodies {
   }
 
   #reserve(caller: HttpCaller, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const upload = { caller, bytes, read, body: deferred(), reservedBytes: 0, waitingBytes: 0 } as Upload;
+    const upload = { caller, bytes, read, body: deferred(), timer: null, reservedBytes: 0, waitingBytes: 0 } as Upload;
     upload.ticket = this.#queue.add(upload, this.#timers.now);
     caller.release = () => this.#release(upload);
     upload.forget = caller.onHangUp(() => this.#hungUp(upload));
-    this.#update(upload, 0, Math.min(bytes, caller.request.bufferedBytes ?? READ_AHEAD_BYTES));
+    this.#update(upload, 0, Math.min(bytes, Math.max(SOCKET_BYTES, caller.request.bufferedBytes ?? READ_AHEAD_BYTES)));
+    if (upload.ticket.isWaiting) this.#delayed.add(upload);
     return upload.body.promise;
   }
 
   async #read(upload: Upload): Promise<Uint8Array> {
     const timers = this.#timers;
-    const { caller, bytes, read, ticket } = upload;
-    const isLate = timers.now - ticket.sinceMs >= OVERLOAD_MS || this.#limit.isShedding(timers.now);
+    const { caller, bytes, read } = upload;
     upload.started = this.#limit.start(timers.now, weightOf(bytes));
     this.#account(upload, bytes, 0);
-    const slow = timers.after(SLOW_UPLOAD_MS, () => {
-      this.#end(upload, false);
-      this.#update(upload, 0, bytes);
-    });
-    const body = await read().finally(() => timers.cancel(slow));
+    this.#watch(upload, caller.request.bufferedBytes === undefined ? LOOK_MS : FIRST_LOOK_MS);
+    const body = await read();
+    this.#later(upload, STAYED_MS, () => (upload.hasStayed = true));
     this.#update(upload, (caller.bodyBytes = body.length), 0);
+    const isDoubted = (): boolean => upload.isOvertaken === true || this.#limit.isShedding(timers.now);
     // The end of a connection comes after its body, so it shows only once the socket has been read again.
-    for (let turns = isLate ? 2 : 0; turns > 0 && upload.hasHungUp !== true; turns--) await timers.sleep(0);
-    caller.hasGivenUp = isLate && upload.hasHungUp === true;
+    for (let turns = 0; turns < 2 && isDoubted() && upload.hasHungUp !== true; turns++) await timers.sleep(0);
+    caller.hasGivenUp = isDoubted() && upload.hasHungUp === true;
+    this.#delayed.delete(upload);
     return body;
   }
 
+  /** A stalled upload keeps only what has arrived. A slow one gives its reservation back if it can wait elsewhere. */
+  #watch(upload: Upload, waitMs: number): void {
+    const { caller, bytes } = upload;
+    const before = caller.request.bufferedBytes ?? bytes;
+    this.#later(upload, waitMs, () => {
+      const arrived = caller.request.bufferedBytes ?? bytes;
+      const isStalled = arrived - before < waitMs * LOWEST_BYTES_PER_MS;
+      const fits = this.#waitingBytes - upload.waitingBytes + bytes <= this.#waitingMax / 2;
+      this.#watch(upload, LOOK_MS);
+      if (!isStalled && (waitMs < LOOK_MS || !fits)) return this.#update(upload, bytes, 0);
+      this.#end(upload, false);
+      this.#update(upload, 0, isStalled ? arrived : bytes);
+    });
+  }
+
+  /** Sets the upload's one timer. The sockets are read before it fires, however long a turn takes. */
+  #later(upload: Upload, waitMs: number, fire: () => void): void {
+    const timers = this.#timers;
+    timers.cancel(upload.timer);
+    if (upload.isReleased !== true)
+      upload.timer = timers.after(waitMs / 2, () => (upload.timer = timers.after(waitMs / 2, fire)));
+  }
+
+  /** A client that left with its body may be a script that never waits, so that alone is no sign of overload. */
   #hungUp(upload: Upload): void {
+    const { now } = this.#timers;
     upload.hasHungUp = true;
-    if (this.#queue.size === 0 || this.#timers.now - upload.ticket.sinceMs < OVERLOAD_MS) return;
+    const isLate = this.#limit.isShedding(now) && now - upload.ticket.sinceMs >= OVERLOAD_MS;
+    if (this.#queue.size === 0 || !(upload.hasStayed === true || isLate)) return;
     this.#lost(upload);
     this.#hangUps += 1;
   }
@@ -154,6 +207,8 @@ export class RequestBodies {
 
   #release(upload: Upload): void {
     upload.forget?.();
+    this.#timers.cancel(upload.timer);
+    this.#delayed.delete(upload);
     this.#queue.remove(upload.ticket);
     this.#end(upload, upload.caller.bodyBytes > 0 && !upload.caller.hasGivenUp);
     upload.isReleased = true;

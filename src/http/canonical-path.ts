@@ -137,3 +137,9 @@ export function decodeTail(raw: string): string {
     throw new OperationalError("invalid-request", `The path has a percent-encoding that is not UTF-8: ${raw}`);
   }
 }
+
+/** A target without its query. */
+export const pathOf = (target: string): string => {
+  const question = target.indexOf("?");
+  return question < 0 ? target : target.slice(0, question);
+};

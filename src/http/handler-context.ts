@@ -266,6 +266,7 @@ export class Context implements Origin {
 
   /** Runs a command. */
   command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, read?: QueryOptions): R | Promise<R> {
+    if (this.tail !== "") this.api.bodies.overtake(this.request, this.startedMs);
     return this.target.command(newRequest(endpoint, args, this, read));
   }
 

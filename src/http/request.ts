@@ -17,7 +17,7 @@ export interface HttpRequest {
    * @throws OperationalError `payload-too-large` as soon as it exceeds `limitBytes`, regardless of Content-Length.
    */
   body(limitBytes: number): Promise<Uint8Array>;
-  /** How much of the body the listener holds until it is read, if it knows. */
+  /** How much of the body the listener holds so far, if it knows. */
   readonly bufferedBytes?: number | undefined;
   /** Streams the body instead, with the same errors. Absent or undefined if the runtime cannot do that. */
   chunks?(limitBytes: number): AsyncIterator<Uint8Array> | undefined;

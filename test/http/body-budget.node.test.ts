@@ -66,11 +66,11 @@ test("a large release is carried out although its client has given up, and a pla
   const { cluster, client, server } = await slowServer(t, 0, MEMORY);
   const { ID } = (await cluster.run(server.fetch("PUT", "/v1/session/create"))).json();
   await cluster.run(server.fetch("PUT", `/v1/kv/lock?acquire=${ID}`));
-  many(client, 30);
+  const [quitter] = many(client, 30).slice(8);
   const release = upload(client, `lock?release=${ID}`);
   const plain = upload(client, "plain");
-  await cluster.advance(1200);
-  for (const { request } of [release, plain]) request.leave();
+  await cluster.advance(500);
+  for (const { request } of [quitter!, release, plain]) request.leave();
   assert.equal((await cluster.run(release.reply)).json(), true);
   assert.equal((await cluster.run(plain.reply)).status, 429);
 });
@@ -80,7 +80,50 @@ for (const quitters of [1, 5])
     const { cluster, client } = await slowServer(t, 0, MEMORY);
     const uploads = many(client, 40);
     await cluster.advance(1100);
-    for (const { request } of uploads.slice(12, 12 + quitters)) request.leave();
+    for (const { request } of uploads.slice(11, 11 + quitters)) request.leave();
     const { status } = await cluster.run(uploads[30]!.reply);
     assert.deepEqual([status, uploads[30]!.isRead], quitters > 1 ? [429, false] : [200, true]);
+  });
+
+for (const memoryBytes of [undefined, 10 * MEMORY])
+  test(`a script that does not wait loses none of its large writes in ${memoryBytes ?? "ample"} bytes`, async (t) => {
+    const { cluster, client } = await slowServer(t, 0, memoryBytes);
+    const replies = [];
+    for (let n = 0; n < 150; n++) {
+      const { request, reply } = upload(client, `k${n}`);
+      request.leave();
+      replies.push(reply);
+      await cluster.advance(20);
+    }
+    for (const { status } of await cluster.run(Promise.all(replies))) assert.equal(status, 200);
+  });
+
+test("a body that was given up while it waited does not overwrite its client's next write", async (t) => {
+  const { cluster, client } = await slowServer(t, 0, MEMORY);
+  many(client, 9, { isStalled: true });
+  const older = upload(client, "key");
+  const other = upload(client, "other");
+  await cluster.advance(300);
+  for (const { request } of [older, other]) request.leave();
+  await cluster.run(client.fetch("PUT", "/v1/kv/key", "newer"));
+  assert.deepEqual([(await cluster.run(older.reply)).status, (await cluster.run(other.reply)).status], [429, 200]);
+  assert.equal((await cluster.run(client.fetch("GET", "/v1/kv/key?raw"))).text, "newer");
+});
+
+for (const [kind, count, takesMs] of [
+  ["stalled", 100, Infinity],
+  ["steady", 60, 5000],
+] as const)
+  test(`${kind} uploads cause no refusal if the listener reports their progress`, async (t) => {
+    const { cluster, client } = await slowServer(t, 0, MEMORY);
+    for (let n = 0; n < count; n++) {
+      const request = new TestRequest("PUT", `/v1/kv/k${n}`, LARGE, {});
+      let fromMs = Infinity;
+      request.body = () =>
+        new Promise((resolve) => cluster.at((fromMs = cluster.nowMs) + takesMs, () => resolve(LARGE)));
+      const get = () => (LARGE.length * Math.max(0, cluster.nowMs - fromMs)) / takesMs;
+      void readReply(client.running!, Object.defineProperty(request, "bufferedBytes", { get }));
+    }
+    assert.equal((await cluster.run(upload(client, "next").reply, kind === "stalled" ? 1000 : 30_000)).status, 200);
+    assert.equal(client.running!.agent.shed.recent, null);
   });

@@ -1,53 +1,65 @@
 // A large body on the fast path. It stays in its socket until the agent has the memory for it, and is then copied once.
 import type { Socket } from "node:net";
+import type { Reply } from "../../../src/http/reply.ts";
+import type { FullCode } from "../../../src/types/error.ts";
 import { deferred } from "../../../src/util/deferred.ts";
 import { Patience } from "./patience.ts";
 import { endedEarly } from "./stream-request.ts";
 
 /** How long a client may go on sending a body after its reply. */
 export const DISCARDED_MS_MAX = 10_000;
-/** The usual size of one read from a socket. */
-const READ_BYTES = 64 * 1024;
+/** A close with unread input is a reset, so a client whose body is shed gets this long to read its refusal. */
+export const SHED_LINGER_MS = 500;
+const OVERLOADED: FullCode = "rate-limited/overloaded";
+
+/** True if the rest of the request's body must stay unread, because that would cost half as much as serving it. */
+export const isShed = ({ headers }: Reply): boolean => headers.includes(OVERLOADED);
+
+/** A paused socket goes on reading until its buffer is full. This fills it, and is skipped afterwards. */
+let filler = Buffer.alloc(0);
 
 /** A body of known length, of which only the start has arrived. */
 export class ArrivingBody {
   readonly length: number;
-  /** As in `HttpRequest`. */
-  readonly bufferedBytes: number;
   readonly #socket: Socket;
   readonly #whole = deferred<Uint8Array | null>();
   #patience: Patience;
+  /** What came with the head, until the body is read or dropped. */
+  #start: Buffer | null;
   /** Null unless the body is wanted. */
   #into: Buffer | null = null;
-  /** The offset in the body of the socket's next byte. It is negative at first. */
-  #at: number;
-  #isOver = false;
+  #arrivedBytes: number;
+  #fillerBytes: number;
   #discarded: (() => void) | null = null;
 
-  /**
-   * @param chunk the last read from the socket, in which the body begins at `bodyAt`
-   * @param patience runs only once the body is wanted
-   */
-  constructor(socket: Socket, chunk: Buffer, bodyAt: number, length: number, patience: Patience) {
+  /** @param patience runs only once the body is wanted */
+  constructor(socket: Socket, start: Buffer, length: number, patience: Patience) {
     this.length = length;
     this.#socket = socket;
     this.#patience = patience;
-    this.#at = -bodyAt;
-    // A paused socket goes on reading until its buffer is full. The whole chunk usually fills that.
-    socket.pause().unshift(chunk);
-    const fullBytes = socket.readableHighWaterMark;
-    this.bufferedBytes = chunk.length < fullBytes ? chunk.length + Math.max(fullBytes, READ_BYTES) : chunk.length;
+    this.#start = start;
+    this.#arrivedBytes = start.length;
+    if (filler.length < socket.readableHighWaterMark) filler = Buffer.alloc(socket.readableHighWaterMark);
+    this.#fillerBytes = filler.length;
+    socket.pause().unshift(filler);
+  }
+
+  /** As in `HttpRequest`. */
+  get bufferedBytes(): number {
+    return this.#arrivedBytes;
   }
 
   /** How many more bytes of the socket belong to this request. */
   get missingBytes(): number {
-    return this.length - this.#at;
+    return this.#fillerBytes + this.length - this.#arrivedBytes;
   }
 
   /** @throws OperationalError if the connection ends before the body. */
   async read(): Promise<Uint8Array> {
-    if (this.#into === null && !this.#isOver) {
+    if (this.#start !== null) {
       this.#into = Buffer.allocUnsafeSlow(this.length);
+      this.#into.set(this.#start);
+      this.#start = null;
       this.#resume();
     }
     const body = await this.#whole.promise;
@@ -56,28 +68,34 @@ export class ArrivingBody {
   }
 
   /** Takes up to `missingBytes`. */
-  add(chunk: Buffer): void {
+  add(bytes: Buffer): void {
+    const chunk = bytes.subarray(this.#fillerBytes);
+    this.#fillerBytes -= bytes.length - chunk.length;
     if (this.#into !== null) {
-      this.#into.set(chunk.subarray(Math.max(0, -this.#at)), Math.max(0, this.#at));
+      this.#into.set(chunk, this.#arrivedBytes);
       this.#patience.rest(chunk.length);
       this.#patience.wait();
     }
-    this.#at += chunk.length;
+    this.#arrivedBytes += chunk.length;
+  }
+
+  /** Lets go of what has arrived. */
+  drop(): void {
+    this.#start = this.#into = null;
+    this.#patience.rest();
   }
 
   /** Nothing more will arrive, because the body is whole or the connection has ended. */
   end(): void {
-    this.#isOver = true;
-    this.#patience.rest();
     this.#whole.resolve(this.missingBytes === 0 ? this.#into : null);
+    this.drop();
     this.#discarded?.();
   }
 
   /** Skips the rest after an early reply, which closing the connection could destroy. Calls `then` at the end. */
   discard(then: () => void): void {
-    this.#into = null;
+    this.drop();
     this.#discarded = then;
-    this.#patience.rest();
     this.#patience = new Patience(DISCARDED_MS_MAX, () => this.#socket.destroy());
     this.#resume();
   }

@@ -7,9 +7,8 @@ import { isEndless, type Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
-import type { FullCode } from "../../../src/types/error.ts";
 import { andThen } from "../../../src/util/and-then.ts";
-import { ArrivingBody } from "./fast-body.ts";
+import { ArrivingBody, isShed, SHED_LINGER_MS } from "./fast-body.ts";
 import type { Patience } from "./patience.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { beginsHeartbeat } from "./heartbeats.ts";
@@ -54,10 +53,6 @@ const ARRIVING_BYTES_MAX = 1024 * 1024;
 /** Every reply begins so. Sent ahead byte by byte, it shows whether a client still reads: a closed one resets. */
 const REPLY_START = "HTTP/1.1";
 const FIRST_PROBE_MS = 2;
-
-const OVERLOADED: FullCode = "rate-limited/overloaded";
-/** A close with unread input is a reset, so the client gets this long to read its refusal. */
-const SHED_LINGER_MS = 500;
 
 const METHODS: ReadonlySet<string> = new Set(["GET", "PUT", "POST", "DELETE"]);
 const VERSION = " HTTP/1.1";
@@ -344,7 +339,7 @@ export class PlainConnection {
     if (bodyBytes <= AWAITED_BYTES_MAX) return body.length === 0 ? "head only" : null;
     const { patience } = this.#options;
     if (patience === undefined || bodyBytes > ARRIVING_BYTES_MAX || method === "GET" || this.#isHalf) return null;
-    this.#arriving = new ArrivingBody(this.#socket, bytes, bodyAt, bodyBytes, patience(this.#socket));
+    this.#arriving = new ArrivingBody(this.#socket, body, bodyBytes, patience(this.#socket));
     return new PlainRequest(method, target, values, this.#arriving, this);
   }
 
@@ -387,7 +382,7 @@ export class PlainConnection {
     if (!socket.writable) {
       if (body instanceof ReadableStream) void body.cancel().catch(() => {});
     } else if (body instanceof ReadableStream) void this.#pump(reply, body);
-    else if (this.#arriving !== null && reply.headers.includes(OVERLOADED)) this.#shed(reply);
+    else if (this.#arriving !== null && isShed(reply)) this.#shed(reply);
     else {
       this.#write(reply);
       if (socket.writableNeedDrain) socket.once("drain", () => this.#next());
@@ -395,8 +390,9 @@ export class PlainConnection {
     }
   }
 
-  /** Refuses a body without reading it, which would cost half as much as serving it. */
+  /** Refuses a body without reading it. */
   #shed(reply: Reply): void {
+    this.#arriving?.drop();
     writeReply(this.#socket, reply, this.#options.lastLines.text(true), this.#endProbes());
     setTimeout(this.#failed, SHED_LINGER_MS).unref();
   }
