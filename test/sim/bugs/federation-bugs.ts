@@ -79,7 +79,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
       "return await router.deliver(",
       'const kept = (this.kept ??= new Map());\nconst key = JSON.stringify([datacenter, request.endpoint.name, request.args]);\nconst isKept = request.endpoint.kind === "query" && read.consistency === "stale" && read.index === 0;\nif (isKept && kept.has(key)) return kept.get(key);\nconst answer = await router.deliver(',
     ),
-    edit("rpc/route.ts", "holdMs, send });", "holdMs, send });\nif (isKept) kept.set(key, answer);\nreturn answer;"),
+    edit("rpc/route.ts", "caller, send });", "caller, send });\nif (isKept) kept.set(key, answer);\nreturn answer;"),
   ),
   bug(
     "doubled-call-done-twice",
