@@ -22,11 +22,11 @@ export class ShedReport {
   constructor(timers: Timers, meter: Meter, log: Logger) {
     this.#timers = timers;
     this.#log = log;
-    const counter = (reason: ShedReason): Counter =>
+    const of = (reason: ShedReason): Counter =>
       meter.counter("overload.shed", "Counts requests that an overloaded agent dropped or refused", [
         ["reason", reason],
       ]);
-    this.#counters = { dns: counter("dns"), abandoned: counter("abandoned"), memory: counter("memory") };
+    this.#counters = { dns: of("dns"), abandoned: of("abandoned"), memory: of("memory") };
   }
 
   /** The totals of the last overload, and the time since its end. Null if there was none lately. */
