@@ -6,7 +6,7 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
-import { afterAccepting, noteAccepted } from "./http/accept-first.ts";
+import { afterAccepting, noteAccepted, startInTurn } from "./http/accept-first.ts";
 import { beginsHeartbeat, isHeartbeat } from "./http/heartbeats.ts";
 import { Patience } from "./http/patience.ts";
 import { bodyChunks, endedEarly, limitFlowing, onEndOfInput, pauseWhenFull } from "./http/stream-request.ts";
@@ -184,7 +184,8 @@ async function listenWith(
     noteAccepted();
     limit.admit(socket);
   };
-  const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, admit });
+  const pace = tls === withoutHandshake ? startInTurn : undefined;
+  const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, admit, pace });
   return {
     port: listener.port,
     limit: (value) => {

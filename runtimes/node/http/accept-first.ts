@@ -18,6 +18,7 @@ const FIRST_TURNS = 64;
 const TURNS_MAX = 256;
 /** Much longer than the slice of `request-queue.ts`, so that a crowd waits there, where hang-ups are noticed. */
 const SLICE_MS = 150;
+const CONNECTIONS_AT_ONCE = 32;
 
 let turns = 0;
 let turnsAllowed = FIRST_TURNS;
@@ -27,6 +28,8 @@ let isCounting = false;
 let released = 0;
 let sliceFromMs: number | null = null;
 const waiting = new WaitQueue<() => void>();
+const paused = new WaitQueue<() => void>();
+let startedConnections = 0;
 
 /** Reports a connection that was accepted in this turn. */
 export function noteAccepted(): void {
@@ -43,6 +46,24 @@ export function afterAccepting<Asked extends Pick<HttpRequest, "method" | "targe
     (waiting.size === 0 && mayStart()) || isHeartbeat(request.method, request.target)
       ? handle(request)
       : new Promise<void>((go) => waiting.add(go, 0)).then(() => handle(request));
+}
+
+/** Lets a paused connection start in its turn. Bun and Deno would otherwise read hundreds of bodies at once. */
+export function startInTurn(start: () => void): void {
+  if (paused.size === 0 && startedConnections < CONNECTIONS_AT_ONCE) startConnection(start);
+  else paused.add(start, 0);
+}
+
+/** The first requests of these connections come in the next turn, and the next group waits behind them. */
+function startConnection(start: () => void): void {
+  if (startedConnections++ === 0)
+    setImmediate(() => setImmediate(() => (waiting.size === 0 ? nextGroup() : waiting.add(nextGroup, 0))));
+  start();
+}
+
+function nextGroup(): void {
+  startedConnections = 0;
+  for (let left = Math.min(paused.size, CONNECTIONS_AT_ONCE); left > 0; left--) startConnection(paused.take(0));
 }
 
 function mayStart(): boolean {

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { OperationalError } from "../../../src/types/error.ts";
 import { plainAddress, joinHostPort } from "../../../src/util/ip-address.ts";
 import { bindUnix, type UnixSocket } from "./unix-socket.ts";
+import { connectionOf } from "./connection.ts";
 import { keepAlive } from "./keep-alive.ts";
 import { REPORTS_MISSING_ADDRESS_AS_EINVAL } from "../workarounds.ts";
 
@@ -12,6 +13,8 @@ export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => v
 
 /** Options for `listen`. */
 export interface ListenOptions {
+  /** With `tls`, nothing is read from a new connection until this calls `start`. */
+  pace?: ((start: () => void) => void) | undefined;
   address: string;
   port: number;
   /** Listen here instead of on the address and port. */
@@ -34,23 +37,28 @@ export interface Listener {
 
 /** Serves a port with `server`. @throws OperationalError with the address if it cannot be bound. */
 export async function listen(server: Server, options: ListenOptions): Promise<Listener> {
-  const { tls } = options;
+  const { tls, pace } = options;
   if (tls === undefined) return bind(server, options);
-  const front = createServer({ noDelay: true, allowHalfOpen: true });
+  const front = createServer({ noDelay: true, allowHalfOpen: true, pauseOnConnect: pace !== undefined });
   const open = new Set<Socket>();
   const track = (socket: Socket): void => {
     if (open.has(socket)) return;
     open.add(socket);
     socket.on("error", () => socket.destroy()).once("close", () => open.delete(socket));
   };
-  front.on("connection", (raw: Socket) => {
-    track(raw);
+  const start = (raw: Socket): void => {
     if (raw.destroyed) return;
     tls(raw, (socket) => {
       track(socket);
       server.emit("connection", socket);
       socket.resume();
     });
+  };
+  front.on("connection", (raw: Socket) => {
+    track(raw);
+    // One that is to be refused must get its reply before the limits close it.
+    if (pace === undefined || connectionOf(raw).isDismissed) start(raw);
+    else pace(() => start(raw));
   });
   const listener = await bind(front, options);
   // `node:http` starts to enforce its timeouts on this event.

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { listenHttp } from "../../../../runtimes/node/http.ts";
-import { afterAccepting } from "../../../../runtimes/node/http/accept-first.ts";
+import { afterAccepting, startInTurn } from "../../../../runtimes/node/http/accept-first.ts";
 import { acceptedCount } from "../../../../runtimes/node/sockets/open-port.ts";
 import { reply } from "../../../../src/http/reply.ts";
 import { eventually } from "../../../support/eventually.ts";
@@ -68,4 +68,13 @@ test("after a long turn, requests wait for the next one in their order, and a he
   assert.deepEqual(ran, ["/1", "/2", "/v1/session/renew/a"]);
   await Promise.all(all);
   assert.deepEqual(ran.slice(3), ["/3", "/4"]);
+});
+
+test("a crowd of paused connections starts in groups, in its order", async () => {
+  const all = Array.from({ length: 100 }, (_, n) => n);
+  const started: number[] = [];
+  for (const n of all) startInTurn(() => started.push(n));
+  assert.equal(started.length, 32);
+  await eventually("all have started", () => started.length === all.length);
+  assert.deepEqual(started, all);
 });
