@@ -6,7 +6,7 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
-import { afterAccepting, noteAccepted, startInTurn } from "./http/accept-first.ts";
+import { afterAccepting, noteAccepted, noteUnpaused, startInTurn } from "./http/accept-first.ts";
 import { beginsHeartbeat, isHeartbeat } from "./http/heartbeats.ts";
 import { Patience } from "./http/patience.ts";
 import { bodyChunks, endedEarly, limitFlowing, onEndOfInput, pauseWhenFull } from "./http/stream-request.ts";
@@ -131,7 +131,10 @@ async function listenWith(
       keepAliveTimeout: options.idleTimeoutMs ?? IDLE_MS,
       noDelay: true,
     },
-    (request, response) => serve(inTurn, request, response, options.readTimeoutMs ?? READ_MS),
+    (request, response) => {
+      noteUnpaused();
+      serve(inTurn, request, response, options.readTimeoutMs ?? READ_MS);
+    },
     tls !== undefined,
   );
   // Otherwise `node:http` drops the requests of a client that has closed its sending side.

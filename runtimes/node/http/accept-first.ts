@@ -38,6 +38,11 @@ export function noteAccepted(): void {
   isCounting = hasAccepted = true;
 }
 
+/** Reports a request of `node:http`, which reads ahead in its body. So few of those may wait for connections. */
+export function noteUnpaused(): void {
+  if (turns >= QUEUE_TURNS) turns += TURNS_MAX / CONNECTIONS_AT_ONCE;
+}
+
 /** Wraps a handler, so that its requests wait while connections queue, or once the turn is long. */
 export function afterAccepting<Asked extends Pick<HttpRequest, "method" | "target">, Answer>(
   handle: (request: Asked) => Answer | Promise<Answer>,
