@@ -60,7 +60,8 @@ test("list requests get 429 while too many list responses are open, per caller o
 
 test("large HTTP reads get 429 when too many are queued, and disconnects free their slots", () =>
   withKeys(async (agent) => {
-    const send = (at: number) => agent.send("GET", `/v1/kv/?keys&separator=-${at}`);
+    // Without an index, they would wait for admission instead.
+    const send = (at: number) => agent.send("GET", `/v1/kv/?keys&index=1&separator=-${at}`);
     const waiting = Array.from({ length: 512 }, (_, at) => send(at));
     const refused = send(512).reply;
     const own = agent.agent.route.query(newRequest(kvKeys, { prefix: "", separator: "/" }, askedBy("")));
