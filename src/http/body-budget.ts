@@ -82,8 +82,8 @@ export class RequestBodies {
   /** While bodies are shed, no more are read than can be served in time. */
   readonly #limit = new ConcurrencyLimit();
   readonly #queue = new WaitQueue<Upload>();
-  /** Those that wait for their turn or for a slow client, oldest first. */
-  readonly #waiting = new Set<Upload>();
+  /** All that are not released, oldest first. */
+  readonly #uploads = new Set<Upload>();
   /** Those that had to wait for their turn, and are not read yet. */
   readonly #delayed = new Set<Upload>();
 
@@ -136,6 +136,7 @@ export class RequestBodies {
   #reserve(caller: HttpCaller, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const upload = { caller, bytes, read, body: deferred(), timer: null, reservedBytes: 0, waitingBytes: 0 } as Upload;
     upload.ticket = this.#queue.add(upload, this.#timers.now);
+    this.#uploads.add(upload);
     caller.release = () => this.#release(upload);
     upload.forget = caller.onHangUp(() => this.#hungUp(upload));
     this.#update(upload, 0, Math.min(bytes, Math.max(SOCKET_BYTES, caller.request.bufferedBytes ?? READ_AHEAD_BYTES)));
@@ -207,6 +208,7 @@ export class RequestBodies {
 
   #release(upload: Upload): void {
     upload.forget?.();
+    this.#uploads.delete(upload);
     this.#timers.cancel(upload.timer);
     this.#delayed.delete(upload);
     this.#queue.remove(upload.ticket);
@@ -237,8 +239,6 @@ export class RequestBodies {
     this.#waitingBytes -= upload.waitingBytes;
     this.#reservedBytes += upload.reservedBytes = Math.min(reservedBytes, this.#reservedMax / 2);
     this.#waitingBytes += upload.waitingBytes = Math.min(waitingBytes, this.#waitingMax / 2);
-    if (waitingBytes > 0) this.#waiting.add(upload);
-    else this.#waiting.delete(upload);
   }
 
   #update(upload: Upload, reservedBytes: number, waitingBytes: number): void {
@@ -246,7 +246,10 @@ export class RequestBodies {
     this.#account(upload, reservedBytes, waitingBytes);
     this.#startNext();
     // The client of the oldest is the most likely to have left.
-    while (this.#waitingBytes > this.#waitingMax) this.#refuse(this.#waiting.values().next().value!);
+    for (const oldest of this.#uploads) {
+      if (this.#waitingBytes <= this.#waitingMax) break;
+      if (oldest.waitingBytes > 0) this.#refuse(oldest);
+    }
     while (this.#isOverdue(this.#queue.oldest)) this.#refuse(this.#queue.oldest!.value);
   }
 

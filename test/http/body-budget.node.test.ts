@@ -127,3 +127,11 @@ for (const [kind, count, takesMs] of [
     assert.equal((await cluster.run(upload(client, "next").reply, kind === "stalled" ? 1000 : 30_000)).status, 200);
     assert.equal(client.running!.agent.shed.recent, null);
   });
+
+test("when stalled uploads fill the memory, they are refused before a later one", async (t) => {
+  const { cluster, client } = await slowServer(t, 0, MEMORY);
+  const [first] = many(client, 43, { isStalled: true });
+  await cluster.advance(1500);
+  const next = upload(client, "next");
+  assert.deepEqual([(await cluster.run(first!.reply)).status, (await cluster.run(next.reply)).status], [429, 200]);
+});
