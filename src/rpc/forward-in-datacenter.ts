@@ -131,7 +131,9 @@ export function whileUpstream<T>(
       if (!isLost) return void upstream.ping?.(peer).catch(() => giveUp(error));
       // A former leader still reports the results of its writes, so wait for them.
       timer = timers.after(STEPPED_DOWN_MS, () => {
-        if (upstream.isStalled?.(peer) === true) timer = timers.after(STALLED_MS, () => giveUp(error));
+        // A server that has only paused may have answered another call by now, and needs time for this one.
+        const isBack = server === null && !upstream.isLost(peer);
+        if (isBack || upstream.isStalled?.(peer) === true) timer = timers.after(STALLED_MS, () => giveUp(error));
         else giveUp(error);
       });
     });
