@@ -1,6 +1,8 @@
 // Servers whose store consists of large values.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { kvPut } from "../../../src/endpoint/kv.ts";
+import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { Cluster, type Node } from "../cluster.ts";
 
 const VALUE_BYTES = 250_000;
@@ -61,9 +63,10 @@ test("on small machines, writes beyond Raft's share wait, and one that is larger
   const cluster = await Cluster.start(3, { platformOf: () => ({ memoryBytes: 60 * VALUE_BYTES }) });
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
-  const statuses: number[] = [];
-  for (let key = 0; key < 10; key++)
-    void leader.fetch("PUT", `/v1/kv/${key}`, new Uint8Array(VALUE_BYTES)).then(({ status }) => statuses.push(status));
-  await cluster.until(() => statuses.length === 10, "all puts");
-  assert.deepEqual(new Set(statuses), new Set([200]));
+  // Like forwarded writes, these do not wait for the memory of HTTP bodies first.
+  const put = (_: unknown, at: number) =>
+    leader.running!.agent.route.command(
+      newRequest(kvPut, { key: `${at}`, value: new Uint8Array(VALUE_BYTES), flags: 0 }, askedBy("")),
+    );
+  assert.deepEqual(new Set(await cluster.run(Promise.all(Array.from({ length: 10 }, put)))), new Set([true]));
 });
