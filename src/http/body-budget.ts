@@ -188,6 +188,8 @@ export class RequestBodies {
   #hungUp(upload: Upload): void {
     const { now } = this.#timers;
     upload.hasHungUp = true;
+    // One that breaks off its upload has not waited for this agent.
+    if (!upload.ticket.isWaiting && upload.caller.bodyBytes === 0) return;
     const isLate = this.#limit.isShedding(now) && now - upload.ticket.sinceMs >= OVERLOAD_MS;
     if (this.#queue.size === 0 || !(upload.hasStayed === true || isLate)) return;
     this.#lost(upload);

@@ -135,3 +135,12 @@ test("when stalled uploads fill the memory, they are refused before a later one"
   const next = upload(client, "next");
   assert.deepEqual([(await cluster.run(first!.reply)).status, (await cluster.run(next.reply)).status], [429, 200]);
 });
+
+test("stalled uploads that break off are not taken for clients that gave up", async (t) => {
+  const { cluster, client } = await slowServer(t, 0, MEMORY);
+  const stalled = many(client, 36, { isStalled: true });
+  await cluster.advance(4500);
+  const patient = many(client, 25);
+  for (const { request } of stalled) request.leave();
+  for (const { reply } of patient) assert.equal((await cluster.run(reply)).status, 200);
+});
