@@ -62,7 +62,7 @@ test("while all turns are taken, the log goes on, and so do questions about spac
 
 test("every module of a running agent that works on files in the pool takes turns", () => {
   const ofCommands = /^(?:cli.|builtin|storage.(?:seed|stopped)-server)/;
-  const readsOnlyProc = /^(?:dns.udp|host.usage|http.upload)\.ts$/;
+  const readsOnlyProc = /^(?:dns.udp|dns.kernel-drops|host.usage|http.upload)\.ts$/;
   const folder = join(root, "runtimes/node");
   for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
     if (!name.endsWith(".ts") || ofCommands.test(name) || readsOnlyProc.test(name)) continue;
