@@ -2,7 +2,7 @@
 // bytes. An entry is a kind byte, the term, the data length and the data; its index follows from `prevIndex`. A batch
 // is a sequence of length-prefixed messages. Decoding checks the structure; raft/message-check.ts checks the values.
 import type { AppendEntries, Entry, EntryKind, Message } from "../raft/types.ts";
-import { allocate } from "../util/byte-pool.ts";
+import { allocate, allocateForLog } from "../util/byte-pool.ts";
 import { join, LARGE_BYTES } from "../util/pieces.ts";
 
 const TYPES: readonly Message["type"][] = [
@@ -199,7 +199,7 @@ function readAppend(reader: RaftReader, term: number): AppendEntries | null {
 function copied(entries: Entry[]): Entry[] {
   let smallBytes = 0;
   for (const { data } of entries) if (data.length < LARGE_BYTES) smallBytes += data.length;
-  const small = allocate(smallBytes);
+  const small = allocateForLog(smallBytes);
   let at = 0;
   return entries.map(({ index, term, kind, data }) => {
     if (data.length >= LARGE_BYTES) return { index, term, kind, data: new Uint8Array(data) };

@@ -1,6 +1,6 @@
 // Writes the format that value.ts describes.
 import { assert, unreachable } from "../util/assert.ts";
-import { allocate } from "../util/byte-pool.ts";
+import { allocate, allocateForLog, type Room } from "../util/byte-pool.ts";
 import { userMapPrototype } from "../util/user-map.ts";
 import { FORMAT } from "./value-format.ts";
 
@@ -52,8 +52,8 @@ export class Encoder {
   }
 
   /** A copy of what was written since the last reset. */
-  copy(): Uint8Array<ArrayBuffer> {
-    const copy = allocate(this.#at);
+  copy(room: Room = allocate): Uint8Array<ArrayBuffer> {
+    const copy = room(this.#at);
     copy.set(this.view());
     return copy;
   }
@@ -318,4 +318,11 @@ export function encode(value: unknown): Uint8Array<ArrayBuffer> {
   shared.reset();
   shared.write(value);
   return shared.copy();
+}
+
+/** Like `encode`, for the data of a Raft entry. */
+export function encodeForLog(value: unknown): Uint8Array<ArrayBuffer> {
+  shared.reset();
+  shared.write(value);
+  return shared.copy(allocateForLog);
 }

@@ -1,6 +1,6 @@
 // Turns commands into entries of the log: it runs the endpoint's `prepare`, checks the result and proposes it.
 import type { Rights } from "../acl/rights.ts";
-import { encode } from "../codec/value.ts";
+import { encodeForLog } from "../codec/value-encoder.ts";
 import type { AclView } from "../endpoint/acl/server-view.ts";
 import { awaitsLevel, type PrepareContext } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
@@ -175,7 +175,7 @@ export class Writes {
     else if (state.isFrozen && (command.data.length > 0 || command.isLast)) throw refused(FENCED);
     if (command.type !== "server.restore") this.#host.memory?.admit(command);
     const logged = this.#stamped(command, by);
-    const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
+    const pending: OwnWrite = new PendingWrite(encodeForLog(logged), logged, startedMs, sample);
     instruments.proposals.add(1);
     consensus().propose(pending);
     return pending.outcome();

@@ -6,20 +6,26 @@ const SLAB_BYTES = 4096;
 /** Longer arrays have a buffer of their own. */
 const CUT_BYTES_MAX = 1024;
 
-let slab = new ArrayBuffer(SLAB_BYTES);
-let used = 0;
+function pool(): Room {
+  let slab = new ArrayBuffer(SLAB_BYTES);
+  let used = 0;
+  return (length) => {
+    if (length > CUT_BYTES_MAX) return new Uint8Array(length);
+    if (used + length > SLAB_BYTES) {
+      slab = new ArrayBuffer(SLAB_BYTES);
+      used = 0;
+    }
+    const cut = new Uint8Array(slab, used, length);
+    used += length;
+    return cut;
+  };
+}
 
 /** Returns a zeroed array of `length` bytes that overlaps no other. */
-export function allocate(length: number): Uint8Array<ArrayBuffer> {
-  if (length > CUT_BYTES_MAX) return new Uint8Array(length);
-  if (used + length > SLAB_BYTES) {
-    slab = new ArrayBuffer(SLAB_BYTES);
-    used = 0;
-  }
-  const cut = new Uint8Array(slab, used, length);
-  used += length;
-  return cut;
-}
+export const allocate: Room = /* @__PURE__ */ pool();
+
+/** Like `allocate`, for Raft's entries. They live long, and would keep the messages between them alive. */
+export const allocateForLog: Room = /* @__PURE__ */ pool();
 
 /** Provides `length` bytes to fill. */
 export type Room = (length: number) => Uint8Array<ArrayBuffer>;
