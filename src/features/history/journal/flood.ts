@@ -8,7 +8,7 @@ import { listOf } from "../../../util/pieces.ts";
 import { BlockWriter, isValuePiece, readHeads } from "./block.ts";
 import { type JournalHost, pause } from "./host.ts";
 import { addLightened, isLarge } from "./large-values.ts";
-import { borrowed, type Outline, type Segment, segmentBytes, type SegmentContent } from "./segment.ts";
+import { borrowed, type Outline, type Segment, segmentBytes, type SegmentContent, tailBytes } from "./segment.ts";
 
 /** Large values are a flood if they take this share of a segment, and would fill a whole one within this time. */
 const FLOOD_SHARE = 3 / 4;
@@ -27,8 +27,8 @@ function sizesOf({ blocks }: SegmentContent): { all: number; large: number } {
 /** True if the unsaved segment is part of a flood. So is one huge write, such as a restore, however long the calm. */
 export function isFlood(host: JournalHost, { from, to }: Segment, content: SegmentContent): boolean {
   const { all, large } = sizesOf(content);
-  const segments = Math.min(2, Math.max(1 / 4, (to.atMs - from.atMs) / FLOOD_MS));
-  return large >= all * FLOOD_SHARE && large >= segments * segmentBytes(host);
+  const segments = Math.min(2, (to.atMs - from.atMs) / FLOOD_MS);
+  return large >= Math.max(all * FLOOD_SHARE, tailBytes(host) / 4, segments * segmentBytes(host));
 }
 
 /** True if one huge write, such as a restore, leaves no memory for compression, which makes four copies of its rows. */

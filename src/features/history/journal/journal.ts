@@ -14,7 +14,7 @@ import { JournalReader } from "./reader.ts";
 import { expireReplaced, forgetReplaced, readReplaced, saveReplaced } from "./replaced-store.ts";
 import type { JournalView, KeptChange } from "./rows.ts";
 import { Scrubber } from "./scrub-forgotten.ts";
-import { type Boundary, type Segment, SEGMENT_SHARE, segmentBytes, type SegmentContent } from "./segment.ts";
+import { type Boundary, type Segment, SEGMENT_SHARE, tailBytes, type SegmentContent } from "./segment.ts";
 import { storeDifference } from "./store-difference.ts";
 import { JournalTail, type TailMark } from "./tail.ts";
 import { Thinner } from "./thin-hot-keys.ts";
@@ -57,7 +57,7 @@ export class Journal {
   #tail: JournalTail;
   readonly #thinner: Thinner;
   readonly #isStored: boolean;
-  readonly #segmentBytes: number;
+  readonly #tailBytes: number;
   readonly #writeBytes: number;
   #upkeep: Promise<void> = Promise.resolve();
   #isUpkeepQueued = false;
@@ -74,7 +74,7 @@ export class Journal {
     this.scrubber = new Scrubber(host, this.files);
     this.#tail = new JournalTail(journal.exclude, platform.tables?.table("journal"));
     this.#isStored = platform.tables !== undefined;
-    this.#segmentBytes = segmentBytes(host);
+    this.#tailBytes = tailBytes(host);
     this.#writeBytes = Math.min(heldBytesMax(host), journal.bytesMax / 2);
   }
 
@@ -180,7 +180,7 @@ export class Journal {
 
   #isDue(nowMs: number): boolean {
     const { bytes, mark } = this.#tail;
-    if (bytes >= this.#segmentBytes || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
+    if (bytes >= this.#tailBytes || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
     return bytes > 0 && nowMs - mark.from.atMs > this.#host.journal.keepMs * SEGMENT_SHARE;
   }
 

@@ -2,6 +2,7 @@
 import { Decoder, encode } from "../../../codec/value.ts";
 import type { Compression } from "../../../platform.ts";
 import type { KeyRange } from "../../../state/command.ts";
+import { memoryShare } from "../../../util/memory-budget.ts";
 import { joined, type Pieces } from "../../../util/pieces.ts";
 import { concat, lengthOf } from "../../../util/bytes.ts";
 import { crc32c } from "../../../util/crc32c.ts";
@@ -16,6 +17,8 @@ const CHECKSUM_BYTES = 4;
 const SEGMENT_BYTES = 4 * 1024 * 1024;
 /** On table storage, a read of the journal may fetch every row of the tail, so the tail is kept short. */
 const STORED_SEGMENT_BYTES = 512 * 1024;
+/** The tail's part of the history's memory. The rest is for segments that wait for the disk. */
+const TAIL_SHARE = 1 / 32;
 /** A segment takes at most this share of `keep` and `max_size`, because it is deleted as a whole. */
 export const SEGMENT_SHARE: number = 1 / 8;
 
@@ -171,3 +174,7 @@ export function expand(
 /** The size of the rows at which a segment ends. */
 export const segmentBytes = ({ platform, journal }: JournalHost): number =>
   Math.min(platform.tables === undefined ? SEGMENT_BYTES : STORED_SEGMENT_BYTES, journal.bytesMax * SEGMENT_SHARE);
+
+/** Like `segmentBytes`, for new rows. A small machine saves them sooner, because that takes several copies. */
+export const tailBytes = (host: JournalHost): number =>
+  Math.min(segmentBytes(host), memoryShare(host.timers, "history") * TAIL_SHARE);
