@@ -89,8 +89,9 @@ export class SnapshotTaker implements ServerPart {
   #isDue(factor: number): boolean {
     const { platform, store, snapshotThreshold } = this.#host;
     const configured = Math.min(snapshotThreshold * ENTRY_BYTES, LOG_BYTES_MIN * THRESHOLD_FACTOR_MAX);
+    const raised = configured > LOG_BYTES_MIN ? configured : 0;
     const fitting = Math.min(LOG_BYTES_MIN * factor, logBytesMax(platform));
-    if (this.#logBytes > Math.max(fitting, configured, this.#snapshotBytes)) return true;
+    if (this.#logBytes > Math.max(fitting, raised, this.#snapshotBytes)) return true;
     return this.#grown >= snapshotThreshold * (store.isStored ? 1 : factor);
   }
 
