@@ -9,6 +9,8 @@ const MIB = 1024 * 1024;
 const STEP_PERCENT = 25;
 /** With less, a client agent under overload spends half of its time on full collections. */
 const CLIENT_PERCENT = 60;
+/** If full collections are this far apart, a small machine can afford more of them. */
+const CALM_MS = 20_000;
 const CLIENT_YOUNG_BYTES = 16 * MIB;
 
 const GROWTH = "heap-growing-percent";
@@ -38,18 +40,21 @@ export function tunableFlags(v8: string, given: string): string[] {
   return (KNOWN.get(v8.split(".", 2).join(".")) ?? []).filter((name) => !own.includes(name));
 }
 
-/** The value of each flag. */
+/** The value of each flag. @param sinceFullMs the time since the last full collection */
 export function collectorFlags(
   { objects, buffers, young, limit }: HeapSizes,
   isServer: boolean,
   memoryBytes: number = Infinity,
+  sinceFullMs: number = 0,
 ): Record<string, number | boolean> {
   // A server may grow by this much between full collections, or by the size of its objects if that is more.
   const roomBytes = memoryShare({ memoryBytes }, "garbage");
   const percent = (100 * Math.max(roomBytes, objects)) / (objects + buffers);
   const youngBytes = isServer ? Math.max(roomBytes, objects) / 2 : Math.min(roomBytes, CLIENT_YOUNG_BYTES);
+  const busyPercent = isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : CLIENT_PERCENT;
+  const isSmall = roomBytes < memoryShare({}, "garbage");
   return {
-    [GROWTH]: isServer ? Math.min(100, Math.ceil(percent / STEP_PERCENT) * STEP_PERCENT) : CLIENT_PERCENT,
+    [GROWTH]: isSmall && sinceFullMs > CALM_MS ? STEP_PERCENT : busyPercent,
     // Its limit is fixed at the start, but its growth can be stopped.
     [YOUNG_GROWTH]: young >= youngBytes ? 1 : 2,
     // Values may far exceed the heap's limit. If they counted then, V8 would collect all the time.

@@ -42,3 +42,11 @@ test("no flag is set on an untried version, or in place of the operator's", () =
   assert.deepEqual(tunableFlags("12.4.254", "--heap_growing_percent=50"), ["semi-space-growth-factor"]);
   assert.deepEqual(tunableFlags("12.4.254", "--max-semi-space-size=64"), ["heap-growing-percent"]);
 });
+
+test("the heap gets less room only while it is calm on a small machine", () => {
+  const sizes = { objects: 25 * MIB, buffers: 9 * MIB, young: 2 * MIB, limit: 256 * MIB };
+  const growth = (memoryMiB: number, sinceFullMs: number, isServer = false) =>
+    collectorFlags(sizes, isServer, memoryMiB * MIB, sinceFullMs)["heap-growing-percent"];
+  assert.deepEqual([growth(100, 60_000), growth(100, 5000), growth(1024, 60_000)], [25, 60, 60]);
+  assert.deepEqual([growth(200, 60_000, true), growth(200, 5000, true), growth(1024, 60_000, true)], [25, 75, 100]);
+});
