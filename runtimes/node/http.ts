@@ -6,8 +6,8 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
-import { afterAccepting, noteAccepted, noteUnpaused, startInTurn } from "./http/accept-first.ts";
 import { beginsHeartbeat, isHeartbeat } from "./http/heartbeats.ts";
+import { Intake } from "./http/intake.ts";
 import { Patience } from "./http/patience.ts";
 import { bodyChunks, endedEarly, limitFlowing, onEndOfInput, pauseWhenFull } from "./http/stream-request.ts";
 import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
@@ -86,6 +86,8 @@ const BROKEN = new Map([
 const TLS_HANDSHAKE = 0x16;
 const TELL_TLS_MS = 60_000;
 
+const intake = new Intake();
+
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export const listenHttp = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
   listenWith(handle, options, true);
@@ -116,7 +118,7 @@ async function listenWith(
   takesPlain: boolean,
   tls?: TlsAcceptor,
 ): Promise<HttpListener> {
-  const inTurn = afterAccepting(handle);
+  const inTurn = intake.guard(handle);
   const server = httpServer(
     {
       maxHeaderSize: (options.headersMaxBytes ?? HEADERS_BYTES_MAX) + HEAD_SLACK_BYTES,
@@ -132,7 +134,7 @@ async function listenWith(
       noDelay: true,
     },
     (request, response) => {
-      noteUnpaused();
+      intake.accepts.noteReadAhead();
       serve(inTurn, request, response, options.readTimeoutMs ?? READ_MS);
     },
     tls !== undefined,
@@ -184,10 +186,10 @@ async function listenWith(
   const fullReply = tls === undefined || tls === withoutHandshake ? FULL : undefined;
   const limit = new ConnectionLimit(options, { ...RULES, fullReply, perClientMax: () => max });
   const admit = (socket: Socket): void => {
-    noteAccepted();
+    intake.accepts.noteAccepted();
     limit.admit(socket);
   };
-  const pace = tls === withoutHandshake ? startInTurn : undefined;
+  const pace = tls === withoutHandshake ? intake.startInTurn : undefined;
   const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, admit, pace });
   return {
     port: listener.port,

@@ -107,6 +107,10 @@ export class Retargeted implements HttpRequest {
     return this.#request.bufferedBytes;
   }
 
+  get isOutOfOrder(): boolean | undefined {
+    return this.#request.isOutOfOrder;
+  }
+
   header(name: string): string | null {
     return this.#request.header(name);
   }

@@ -31,4 +31,6 @@ export interface HttpRequest {
    * Without it, a request that waits under overload is never dropped.
    */
   onHangUp?(listener: () => void): (() => void) | undefined;
+  /** An overloaded listener sets this while it reads later connections first. */
+  isOutOfOrder?: boolean | undefined;
 }

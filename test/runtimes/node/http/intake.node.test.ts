@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { listenHttp } from "../../../../runtimes/node/http.ts";
-import { afterAccepting, startInTurn } from "../../../../runtimes/node/http/accept-first.ts";
+import { Intake } from "../../../../runtimes/node/http/intake.ts";
 import { acceptedCount } from "../../../../runtimes/node/sockets/open-port.ts";
 import { reply } from "../../../../src/http/reply.ts";
 import { eventually } from "../../../support/eventually.ts";
@@ -63,7 +63,7 @@ test("after a long turn, requests wait for the next one in their order, and a he
   let nowMs = performance.now();
   t.mock.method(performance, "now", () => nowMs);
   const ran: string[] = [];
-  const handle = afterAccepting(({ target }) => void (ran.push(target), (nowMs += 100)));
+  const handle = new Intake().guard(({ target }) => void (ran.push(target), (nowMs += 100)));
   const all = ["/1", "/2", "/3", "/4", "/v1/session/renew/a"].map((target) => handle({ method: "PUT", target }));
   assert.deepEqual(ran, ["/1", "/2", "/v1/session/renew/a"]);
   await Promise.all(all);
@@ -73,8 +73,27 @@ test("after a long turn, requests wait for the next one in their order, and a he
 test("a crowd of paused connections starts in groups, in its order", async () => {
   const all = Array.from({ length: 100 }, (_, n) => n);
   const started: number[] = [];
+  const { startInTurn } = new Intake();
   for (const n of all) startInTurn(() => started.push(n));
   assert.equal(started.length, 32);
   await eventually("all have started", () => started.length === all.length);
   assert.deepEqual(started, all);
+});
+
+test("once a connection is overdue, new ones pass it, and requests say so until none is left", async (t) => {
+  let nowMs = performance.now();
+  const clock = t.mock.method(performance, "now", () => nowMs);
+  const intake = new Intake();
+  const isOutOfOrder = () => intake.guard((request) => request.isOutOfOrder === true)({ method: "PUT", target: "/" });
+  const started = new Map<number, unknown>();
+  for (let n = 0; n < 1000; n++) intake.startInTurn(() => started.set(n, isOutOfOrder()));
+  nowMs += 3000;
+  while (started.size === 32) await new Promise(setImmediate);
+  assert.deepEqual(
+    [31, 32, 40, 999].map((n) => started.get(n)),
+    [false, true, undefined, true],
+  );
+  clock.mock.restore();
+  await eventually("the overload has ended", async () => !(await isOutOfOrder()));
+  assert.equal(started.size, 1000);
 });
