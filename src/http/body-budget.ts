@@ -5,6 +5,7 @@ import { type Caller, OVERLOAD_MS, shedError } from "../rpc/admission/caller.ts"
 import { ConcurrencyLimit, type Started } from "../rpc/admission/concurrency-limit.ts";
 import { type Ticket, WaitQueue } from "../rpc/admission/wait-queue.ts";
 import { LOWEST_BYTES_PER_MS } from "../rpc/link/link.ts";
+import type { Origin } from "../rpc/request.ts";
 import { concat } from "../util/bytes.ts";
 import { readUpTo } from "../util/chunks.ts";
 import { type Deferred, deferred } from "../util/deferred.ts";
@@ -30,7 +31,10 @@ const HANG_UPS_OF_A_STORM = 3;
 /** One HTTP request, as admission control sees it. */
 export class HttpCaller implements Caller {
   isAdmitted = false;
+  isOutOfOrder: boolean;
   hasGivenUp = false;
+  /** It releases a lock, so its body is the last to be refused. */
+  isUrgent = false;
   bodyBytes = 0;
   /** Frees the memory of its body. The app calls it when the request has its reply. */
   release: (() => void) | null = null;
@@ -38,6 +42,7 @@ export class HttpCaller implements Caller {
 
   constructor(request: HttpRequest) {
     this.request = request;
+    this.isOutOfOrder = request.isOutOfOrder === true;
   }
 
   onHangUp(listener: () => void): (() => void) | undefined {
@@ -45,8 +50,12 @@ export class HttpCaller implements Caller {
   }
 }
 
-interface Upload {
+/** Who sends a request, and where to. */
+export interface Sender extends Pick<Origin, "asker" | "datacenter"> {
   readonly caller: HttpCaller;
+}
+
+interface Upload extends Sender {
   /** Its length, or the most that it may have. */
   readonly bytes: number;
   readonly read: () => Promise<Uint8Array>;
@@ -60,11 +69,8 @@ interface Upload {
   /** Stops listening for a hang-up. */
   forget?: (() => void) | undefined;
   timer: Timer | null;
-  hasHungUp?: boolean;
   /** Its client was still there a while after the body. */
   hasStayed?: boolean;
-  /** A later write to its path has gone ahead. */
-  isOvertaken?: boolean;
   isReleased?: boolean;
 }
 
@@ -95,24 +101,27 @@ export class RequestBodies {
   }
 
   /** As `HttpRequest.body`. @throws OperationalError `rate-limited` if the body has no memory even to wait in. */
-  read(caller: HttpCaller, limitBytes: number): Promise<Uint8Array> {
-    const { request } = caller;
+  read(sender: Sender, limitBytes: number): Promise<Uint8Array> {
+    const { request } = sender.caller;
     const declared = Number(request.header("content-length") ?? Number.NaN);
     const whole = (): Promise<Uint8Array> => request.body(limitBytes);
     if (declared <= SMALL_BODY_BYTES || declared > limitBytes) return whole();
-    return declared > 0 ? this.#reserve(caller, declared, whole) : this.#readUnsized(caller, limitBytes);
+    return declared > 0 ? this.#reserve(sender, declared, whole) : this.#readUnsized(sender, limitBytes);
   }
 
   /**
    * Reports a write to the record that its path names. Its client may have given up an earlier one, whose hang-up
    * hides behind the body. That one must not land afterwards.
+   * @param isPrefix the write covers all paths that begin with its own
    */
-  overtake({ target }: HttpRequest, arrivedMs: number): void {
+  overtake(sender: Sender, arrivedMs: number, isPrefix: boolean): void {
     if (this.#delayed.size === 0) return;
-    const path = pathOf(target);
+    const path = pathOf(sender.caller.request.target);
     for (const upload of this.#delayed) {
       if (upload.ticket.sinceMs > arrivedMs) return;
-      if (pathOf(upload.caller.request.target) === path) upload.isOvertaken = true;
+      if (upload.asker !== sender.asker || upload.datacenter !== sender.datacenter) continue;
+      const earlier = pathOf(upload.caller.request.target);
+      if (isPrefix ? earlier.startsWith(path) : earlier === path) upload.caller.isOutOfOrder = true;
     }
   }
 
@@ -122,19 +131,30 @@ export class RequestBodies {
   }
 
   /** Most bodies without a length are small, and must not wait. */
-  async #readUnsized(caller: HttpCaller, limitBytes: number): Promise<Uint8Array> {
+  async #readUnsized(sender: Sender, limitBytes: number): Promise<Uint8Array> {
+    const { caller } = sender;
     const stream = caller.request.chunks?.(limitBytes);
     if (stream === undefined) return await caller.request.body(limitBytes);
     const start = await readUpTo(() => stream.next(), SMALL_BODY_BYTES);
     if (start.isWhole) return concat(start.chunks);
-    return await this.#reserve(caller, limitBytes, async () => {
+    return await this.#reserve(sender, limitBytes, async () => {
       const rest = await readUpTo(() => stream.next(), Infinity);
       return concat([...start.chunks, ...rest.chunks]);
     });
   }
 
-  #reserve(caller: HttpCaller, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const upload = { caller, bytes, read, body: deferred(), timer: null, reservedBytes: 0, waitingBytes: 0 } as Upload;
+  #reserve({ caller, asker, datacenter }: Sender, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const upload = {
+      caller,
+      asker,
+      datacenter,
+      bytes,
+      read,
+      body: deferred(),
+      timer: null,
+      reservedBytes: 0,
+      waitingBytes: 0,
+    } as Upload;
     upload.ticket = this.#queue.add(upload, this.#timers.now);
     this.#uploads.add(upload);
     caller.release = () => this.#release(upload);
@@ -153,10 +173,7 @@ export class RequestBodies {
     const body = await read();
     this.#later(upload, STAYED_MS, () => (upload.hasStayed = true));
     this.#update(upload, (caller.bodyBytes = body.length), 0);
-    const isDoubted = (): boolean => upload.isOvertaken === true || this.#limit.isShedding(timers.now);
-    // The end of a connection comes after its body, so it shows only once the socket has been read again.
-    for (let turns = 0; turns < 2 && isDoubted() && upload.hasHungUp !== true; turns++) await timers.sleep(0);
-    caller.hasGivenUp = isDoubted() && upload.hasHungUp === true;
+    caller.isOutOfOrder ||= this.#limit.isShedding(timers.now);
     this.#delayed.delete(upload);
     return body;
   }
@@ -187,7 +204,6 @@ export class RequestBodies {
   /** A client that left with its body may be a script that never waits, so that alone is no sign of overload. */
   #hungUp(upload: Upload): void {
     const { now } = this.#timers;
-    upload.hasHungUp = true;
     // One that breaks off its upload has not waited for this agent.
     if (!upload.ticket.isWaiting && upload.caller.bodyBytes === 0) return;
     const isLate = this.#limit.isShedding(now) && now - upload.ticket.sinceMs >= OVERLOAD_MS;
@@ -247,16 +263,21 @@ export class RequestBodies {
     if (upload.isReleased === true) return;
     this.#account(upload, reservedBytes, waitingBytes);
     this.#startNext();
-    // The client of the oldest is the most likely to have left.
-    for (const oldest of this.#uploads) {
-      if (this.#waitingBytes <= this.#waitingMax) break;
-      if (oldest.waitingBytes > 0) this.#refuse(oldest);
-    }
+    this.#makeRoom(false);
+    this.#makeRoom(true);
     while (this.#isOverdue(this.#queue.oldest)) this.#refuse(this.#queue.oldest!.value);
   }
 
+  /** The client of the oldest is the most likely to have left. */
+  #makeRoom(amongUrgent: boolean): void {
+    for (const oldest of this.#uploads) {
+      if (this.#waitingBytes <= this.#waitingMax) return;
+      if (oldest.waitingBytes > 0 && oldest.caller.isUrgent === amongUrgent) this.#refuse(oldest);
+    }
+  }
+
   #isOverdue(ticket: Ticket<Upload> | null): boolean {
-    if (ticket === null || this.#hangUps < HANG_UPS_OF_A_STORM) return false;
+    if (ticket === null || ticket.value.caller.isUrgent || this.#hangUps < HANG_UPS_OF_A_STORM) return false;
     const { now } = this.#timers;
     return this.#limit.isShedding(now) && now - ticket.sinceMs >= OVERLOAD_MS;
   }

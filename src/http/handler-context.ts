@@ -135,7 +135,7 @@ export class Context implements Origin {
 
   /** The whole body. @throws OperationalError `payload-too-large`, or `rate-limited` if memory is short. */
   body(limitBytes: number): Promise<Uint8Array> {
-    if (this.#body === null) return (this.#body = this.api.bodies.read(this.caller, limitBytes));
+    if (this.#body === null) return (this.#body = this.api.bodies.read(this, limitBytes));
     return this.#body.then((bytes) => {
       if (bytes.length <= limitBytes) return bytes;
       throw bodyTooLarge(limitBytes);
@@ -266,7 +266,8 @@ export class Context implements Origin {
 
   /** Runs a command. */
   command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, read?: QueryOptions): R | Promise<R> {
-    if (this.tail !== "") this.api.bodies.overtake(this.request, this.startedMs);
+    const isPrefix = this.request.method === "DELETE" && this.query.has("recurse");
+    if (this.tail !== "" || isPrefix) this.api.bodies.overtake(this, this.startedMs, isPrefix);
     return this.target.command(newRequest(endpoint, args, this, read));
   }
 

@@ -110,6 +110,33 @@ test("a body that was given up while it waited does not overwrite its client's n
   assert.equal((await cluster.run(client.fetch("GET", "/v1/kv/key?raw"))).text, "newer");
 });
 
+for (const [method, target, status] of [
+  ["DELETE", "/v1/kv/ke?recurse", 429],
+  ["DELETE", "/v1/kv/?recurse", 429],
+  ["PUT", "/v1/kv/ke", 200],
+  ["PUT", "/v1/kv/key?dc=other", 200],
+  ["PUT", "/v1/kv/key?token=other", 200],
+] as const)
+  test(`a waiting body whose client has left gets ${status} after ${method} ${target}`, async (t) => {
+    const { cluster, client } = await slowServer(t, 0, MEMORY);
+    many(client, 9, { isStalled: true });
+    const older = upload(client, "key");
+    older.request.leave();
+    await cluster.run(client.fetch(method, target));
+    assert.equal((await cluster.run(older.reply)).status, status);
+  });
+
+test("a large release keeps its place while other bodies are refused", async (t) => {
+  const { cluster, client, server } = await slowServer(t, 0, MEMORY);
+  const { ID } = (await cluster.run(server.fetch("PUT", "/v1/session/create"))).json();
+  await cluster.run(server.fetch("PUT", `/v1/kv/lock?acquire=${ID}`));
+  many(client, 9);
+  const release = upload(client, `lock?release=${ID}`);
+  const [next] = many(client, 100);
+  assert.equal((await cluster.run(next!.reply)).status, 429);
+  assert.equal((await cluster.run(release.reply)).json(), true);
+});
+
 for (const [kind, count, takesMs] of [
   ["stalled", 100, Infinity],
   ["steady", 60, 5000],

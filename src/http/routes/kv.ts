@@ -74,6 +74,7 @@ async function putKey(c: Context): Promise<Reply> {
     if (acquire !== null) args.acquire = acquire;
     const release = query.get("release");
     if (release !== null) args.release = release;
+    c.caller.isUrgent = release !== null;
     const ttl = query.get("ttl");
     if (ttl !== null && ttl !== "") {
       if (acquire === null && release === null) return await putExpiring(c, args, ttl, warning);

@@ -3,7 +3,7 @@
 import type { Timers } from "../../host/timers.ts";
 import { memoryShare } from "../../util/memory-budget.ts";
 import type { AnyRequest, Origin } from "../request.ts";
-import { abandoned, type ShedReason } from "./caller.ts";
+import { abandoned, type Caller, type ShedReason } from "./caller.ts";
 import { RequestQueue } from "./request-queue.ts";
 
 /** A larger body counts as several requests, and must reserve its memory. */
@@ -44,7 +44,16 @@ export class Admission {
     else if (weight > 1) kind += " large";
     else if (read.consistency === "stale") kind += " stale";
     const queue = this.#queueOf(this.#keyOf(kind, datacenter));
-    if (caller.hasGivenUp !== true) return queue.run(caller, weight, work);
+    if (caller.isOutOfOrder !== true) return queue.run(caller, weight, work);
+    return this.#requireClient(caller).then(() => queue.run(caller, weight, work));
+  }
+
+  /** The end of a connection comes after its request, so it shows only once the socket has been read again. */
+  async #requireClient(caller: Caller): Promise<void> {
+    const forget = caller.onHangUp?.(() => (caller.hasGivenUp = true));
+    for (let turns = 0; turns < 2 && caller.hasGivenUp !== true; turns++) await this.#timers.sleep(0);
+    forget?.();
+    if (caller.hasGivenUp !== true) return;
     this.onShed("abandoned");
     throw abandoned();
   }

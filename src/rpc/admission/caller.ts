@@ -12,7 +12,9 @@ export interface Caller {
   readonly deadlineMs?: number;
   /** The size of its body, once that has been read. */
   bodyBytes?: number;
-  /** It hung up while its body waited for memory, and its write is no longer wanted. */
+  /** Later requests have passed it while it was unread. Its client may have given it up, and written again. */
+  readonly isOutOfOrder?: boolean;
+  /** It was out of order, and its client had hung up. */
   hasGivenUp?: boolean;
   /** Work for it has begun, so its further requests neither wait nor are dropped. */
   isAdmitted: boolean;

@@ -5,6 +5,7 @@ import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { examine, found } from "../../features/setup/doctor-support.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
+import { readReply, TestRequest } from "../../support/agent.ts";
 import { ask, impatient, LARGE, lookUp, slowServer, storm } from "./support.ts";
 
 const MIB = 1024 * 1024;
@@ -74,6 +75,16 @@ test("a script that does not wait has its write carried out during a burst", asy
   const { request, reply } = ask(client, "PUT", "/v1/kv/script", "x");
   request.leave();
   assert.equal((await cluster.run(reply)).status, 200);
+});
+
+test("a write that its listener read out of order is dropped only if its client has left", async (t) => {
+  const { cluster, client } = await slowServer(t, 0);
+  const requests = ["stays", "leaves"].map((value) => new TestRequest("PUT", "/v1/kv/%6bey", value, {}));
+  const replies = requests.map((each) => readReply(client.running!, Object.assign(each, { isOutOfOrder: true })));
+  requests[1]!.leave();
+  const [stayed, left] = await cluster.run(Promise.all(replies));
+  assert.deepEqual([stayed!.status, left!.status], [200, 429]);
+  assert.equal((await cluster.run(client.fetch("GET", "/v1/kv/key?raw"))).text, "stays");
 });
 
 test("overload drops an abandoned write, but no release or deregistration, and starves no patient client", async (t) => {
