@@ -22,16 +22,19 @@ export interface Levels {
 /**
  * The levels of this build. A level defines the content of log entries and snapshots (docs/operating/upgrading.md).
  * Version 0.1.0 uses level 1. Level 2 adds ACLs and the CA, and level 3 invitations, alerts and
- * autopilot's Enterprise settings. For level 4, see the constants below. A group stays at the `usual` level unless its
- * leader's configuration needs more, so that it can still be downgraded. Only tests write to this object.
+ * autopilot's Enterprise settings. For later ones, see the constants below. A group stays at the `usual` level unless
+ * its leader's configuration needs more, so that it can still be downgraded. Only tests write to this object.
  */
-export const LEVELS: Levels & { usual: number } = { min: 1, max: 4, usual: 1 };
+export const LEVELS: Levels & { usual: number } = { min: 1, max: 5, usual: 1 };
 
 /** From this level, the facts of `state/before-level-4.ts` have records of their own. */
 export const RECORDS_LEVEL = 4;
 
 /** From this level, keys can expire and be incremented. */
 export const EXPIRY_LEVEL = 4;
+
+/** From this level, a write with an idempotency key happens once. */
+export const IDEMPOTENCY_LEVEL = 5;
 
 /** Builds that support this level know read replicas. The group itself need not be at that level. */
 export const READ_REPLICA_LEVEL = 3;
