@@ -90,7 +90,7 @@ const intake = new Intake();
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export const listenHttp = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
-  listenWith(handle, options, true);
+  listenWith(handle, options, true, withoutHandshake);
 
 /** Like `listenHttp`, but uses `node:http` for every request. */
 export const listenNodeHttp = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
@@ -103,9 +103,8 @@ export const listenHttpWithTls = (
   tls: TlsAcceptor,
 ): Promise<HttpListener> => listenWith(handle, options, true, tls);
 
-/** Like `listenHttp`, for Bun and Deno. */
-export const listenHttpOnSockets = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
-  listenWith(handle, options, true, withoutHandshake);
+/** The name under which Bun and Deno import `listenHttp`, beside their own. */
+export const listenHttpOnSockets: typeof listenHttp = (handle, options) => listenHttp(handle, options);
 
 /** Whether the options ask for something that the native servers of Bun and Deno cannot do. */
 export const needsSockets = ({ unix, writeTimeoutMs = 0 }: HttpListenerOptions): boolean =>
