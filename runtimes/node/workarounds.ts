@@ -189,7 +189,7 @@ export const FETCH_USER_AGENT: string = isBun || isDeno ? navigator.userAgent : 
 
 /**
  * A port accepts only one connection in a turn of the event loop, so http/accept-first.ts keeps those turns short.
- * Present in Node 24. Try http/accept-first.node.test.ts.
+ * Present in Node 24. Try http/intake.node.test.ts.
  */
 export const ACCEPTS_ONE_AT_A_TIME: boolean = !isBun && !isDeno;
 
