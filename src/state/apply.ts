@@ -1,8 +1,9 @@
 // Applies a command through its descriptor, and then does what follows from any command's changes.
 
-import { fromNewerVersion } from "../version.ts";
-import { isRefusal } from "./commands/descriptor.ts";
-import { type Command, type CommandResult, COMMANDS } from "./command.ts";
+import { fromNewerVersion, IDEMPOTENCY_LEVEL } from "../version.ts";
+import { isRefusal, type Refusal } from "./commands/descriptor.ts";
+import { applyOnce, forgetResults } from "./commands/idempotency.ts";
+import { type Command, type CommandResult, COMMANDS, type CommandValue } from "./command.ts";
 import { FENCED, isFrozen } from "./commands/source-of-truth-fence.ts";
 import type { IndexTable } from "./index-table.ts";
 import { stampWrites } from "./kv-version-stamp.ts";
@@ -18,7 +19,14 @@ export function applyCommand(tx: Transaction, topics: IndexTable, command: Comma
   const descriptor = COMMANDS.get(command.type);
   if (descriptor === undefined) throw fromNewerVersion("an entry of the log");
   if (isFrozen(tx.tables.migration.record) && !descriptor.ignoresFreeze) return { ok: false, error: FENCED };
-  const outcome = descriptor.apply(tx, command, topics);
+  const { idempotency, forget } = command;
+  if (forget !== undefined && tx.tables.level >= IDEMPOTENCY_LEVEL) forgetResults(tx, forget);
+  if (idempotency === undefined) return settled(tx, command, descriptor.apply(tx, command, topics));
+  const value = applyOnce(tx, idempotency, () => settled(tx, command, descriptor.apply(tx, command, topics)));
+  return { ok: true, value: value as unknown as CommandValue };
+}
+
+function settled(tx: Transaction, command: Command, outcome: CommandValue | Refusal): CommandResult {
   if (isRefusal(outcome)) {
     tx.rollback();
     return { ok: false, error: outcome };

@@ -3,6 +3,7 @@
 // Verbs follow https://developer.hashicorp.com/consul/api-docs (kv, txn, catalog, session, query, config, coordinate).
 
 import type { CommandDescriptor, Refusal } from "./commands/descriptor.ts";
+import type { IdempotencyKey } from "./commands/idempotency.ts";
 import * as descriptors from "./commands/list.ts";
 
 type Descriptor = (typeof descriptors)[keyof typeof descriptors];
@@ -31,10 +32,12 @@ interface CommandMetadata {
   atMs?: number;
   /** For the journal. The store ignores it, as does version 0.1.0. */
   by?: Author;
-  /** The keys whose old values the journal must forget. Ignored like `by`. */
+  /** The keys whose old values the journal must forget. From level 5, kept results forget them too. */
   forget?: KeyRange;
   /** The write name of a forwarded write. Each name is applied at most once. */
   once?: WriteName;
+  /** From level 5, a client's idempotency key. The result's value is then a `KeyedResult`. */
+  idempotency?: IdempotencyKey;
 }
 
 /**

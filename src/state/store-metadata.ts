@@ -35,4 +35,6 @@ export interface Lasting {
   alertMessages: readonly QueuedMessage[];
   writes: readonly SenderRecord[];
   level: number;
+  /** The latest start of a write with an idempotency key. */
+  latestStartMs?: number;
 }

@@ -20,6 +20,7 @@ import { convertToLevel4 } from "./before-level-4.ts";
 import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
 import { growthOf, type Written } from "./commands/growth.ts";
+import { dropKeys, type IdempotencyKey, latestStartMs, repeatedBy } from "./commands/idempotency.ts";
 import type { HeldRows } from "./storage/held-rows.ts";
 import { federationRestored } from "./commands/federation.ts";
 import { isFrozen } from "./commands/source-of-truth-fence.ts";
@@ -41,6 +42,7 @@ import { CA_TOPIC } from "./tables/ca.ts";
 import { CHECKS_TOPIC } from "./tables/checks.ts";
 import { CONFIG_TOPIC, configEntryTopic, configKindTopic, configTermTopic } from "./tables/config.ts";
 import { coordinateTopic } from "./tables/coordinates.ts";
+import type { KeptWrite } from "./tables/idempotency-keys.ts";
 import { NODES_TOPIC } from "./tables/nodes.ts";
 import { isTemplate, QUERIES_TOPIC, queryNameTopic, queryTopic, templateTopics } from "./tables/queries.ts";
 import { INSTANCES_TOPIC } from "./tables/services.ts";
@@ -149,6 +151,18 @@ export class StateStore extends AclReads {
     return this.#writes.resultOf(write);
   }
 
+  /** The earlier write that an idempotency key repeats. */
+  repeatedBy(key: IdempotencyKey): KeptWrite | undefined {
+    return repeatedBy(this.tables, key);
+  }
+
+  /** When the next kept result is due, or Infinity. On storage, it reads no row while there is none. */
+  get firstResultDeadlineMs(): number {
+    if (this.held !== null && !this.held.mark?.bytes["idempotencyKeys"]) return Infinity;
+    const keys = this.tables.idempotencyKeys;
+    return keys.records.size === 0 ? Infinity : keys.firstDeadlineMs(this.wall());
+  }
+
   /** The group's level: see `LEVELS` in version.ts. */
   get level(): number {
     return this.tables.level;
@@ -198,6 +212,7 @@ export class StateStore extends AclReads {
       alertMessages: this.alertMessages(),
       writes: this.#writes.records(),
       level: this.level,
+      latestStartMs: latestStartMs(this.tables),
     };
   }
 
@@ -213,6 +228,7 @@ export class StateStore extends AclReads {
       tx.write({ table: "migration", key: "", before: this.migration, after: migration });
     timelineRestored(tx, timeline);
     alertsRestored(tx, lasting.alerts, lasting.alertMessages);
+    dropKeys(tx, this.tables.idempotencyKeys.all(), lasting.latestStartMs);
     if (level >= RECORDS_LEVEL) convertToLevel4(tx);
     this.#settle(tx);
   }

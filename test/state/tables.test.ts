@@ -75,6 +75,12 @@ const COMMANDS: Command[] = [
   ALERT_COMMANDS["alert.record"],
   ...BEFORE_LEVEL_4_COMMANDS,
   ...Object.values(LEVEL_4_COMMANDS),
+  ...[1, 70_000].map((atMs) => ({
+    ...kv.set("once"),
+    atMs,
+    idempotency: { id: `${atMs}`, request: "r", sequence: 0, startMs: atMs },
+  })),
+  { type: "idempotency.expire", limit: 9, atMs: 70_000 },
 ];
 
 const log = new Log();

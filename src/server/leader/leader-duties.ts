@@ -37,6 +37,8 @@ export class LeaderDuties implements ServerPart {
   readonly coordinates: CoordinateBatches;
   readonly #reaper: TombstoneReaper;
   readonly #sweeper: ExpirySweeper;
+  /** For the results of writes with an idempotency key. */
+  readonly #resultSweeper: ExpirySweeper;
   /** Null unless the server sleeps. */
   readonly #deferred: DeferredSessions | null;
   #leading = false;
@@ -75,10 +77,14 @@ export class LeaderDuties implements ServerPart {
       tombstones: () => server.state.tombstones(),
       reap: (index, limit) => server.write({ type: "tombstone.reap", index, limit }),
     });
+    const clocks = { timers: host.timers, sleeps: platform.tables !== undefined, wall: () => platform.wall() };
+    this.#resultSweeper = new ExpirySweeper({
+      ...clocks,
+      firstDeadlineMs: () => server.state.firstResultDeadlineMs,
+      sweep: (limit) => server.write({ type: "idempotency.expire", limit }),
+    });
     this.#sweeper = new ExpirySweeper({
-      timers: host.timers,
-      sleeps: platform.tables !== undefined,
-      wall: () => platform.wall(),
+      ...clocks,
       firstDeadlineMs: () => (server.state.isFrozen ? Infinity : server.state.kvFirstDeadlineMs),
       sweep: async (limit) =>
         instruments.expiredKeys.add(Number(await server.write({ type: "kv.expire", limit }, "key expired"))),
@@ -92,6 +98,12 @@ export class LeaderDuties implements ServerPart {
     else this.#deferred.start();
     this.#reaper.start();
     this.#sweeper.schedule();
+    this.#resultSweeper.schedule();
+  }
+
+  /** A result is kept even if its write has changed nothing. */
+  commandDone(): void {
+    if (this.#leading) this.#resultSweeper.schedule();
   }
 
   #resumeSessions(): void {
@@ -119,6 +131,7 @@ export class LeaderDuties implements ServerPart {
     this.coordinates.clear();
     this.#reaper.stop();
     this.#sweeper.stop();
+    this.#resultSweeper.stop();
   }
 
   /** Updates timers and lock delays after an entry is applied. */

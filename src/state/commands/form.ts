@@ -4,7 +4,9 @@
 
 import { OperationalError } from "../../types/error.ts";
 import { oneOf } from "../../util/shape-check.ts";
+import { IDEMPOTENCY_LEVEL } from "../../version.ts";
 import { type Command, COMMANDS } from "../command.ts";
+import { idempotencyKeyForm } from "./idempotency.ts";
 
 const form = oneOf<{ type: string }, "type">(
   "type",
@@ -19,12 +21,14 @@ const form = oneOf<{ type: string }, "type">(
  */
 export function checkCommand(command: Command, level: number): void {
   const descriptor = COMMANDS.get(command.type);
-  if ((descriptor?.levelOf?.(command) ?? descriptor?.level ?? 1) > level)
+  const { idempotency } = command;
+  const needed = descriptor?.levelOf?.(command) ?? descriptor?.level ?? 1;
+  if (needed > level || (idempotency !== undefined && IDEMPOTENCY_LEVEL > level))
     throw new OperationalError(
       "refused",
       `some servers of this datacenter run a version that does not know ${command.type}: upgrade all of them first`,
     );
-  const flaw = form(command);
+  const flaw = form(command) ?? (idempotency === undefined ? null : idempotencyKeyForm(idempotency));
   if (flaw === null) return;
   throw new OperationalError(
     "invalid-request",

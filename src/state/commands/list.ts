@@ -30,3 +30,4 @@ export { inviteWorkerCommand, noteReplicationTokenCommand } from "./replication-
 export { countAbsenceCommand } from "./token-purpose.ts";
 export { levelSetCommand, tombstoneReapCommand } from "./upkeep.ts";
 export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";
+export { idempotencyAnswerCommand, idempotencyExpireCommand } from "./idempotency.ts";

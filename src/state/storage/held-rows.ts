@@ -1,5 +1,6 @@
 // Counts the memory that the tables of a stored state take once they are loaded. A runtime with little memory cannot
 // measure its heap. The counts are part of the store's mark, so they cost no row and need no table.
+import { HELD_WARNING } from "../../types/held-memory.ts";
 import { heapBytes } from "../../util/memory-budget.ts";
 import { TABLES } from "../schema.ts";
 import type { StateStorage } from "./stored-tables.ts";
@@ -75,6 +76,12 @@ export class HeldRows {
   get isOverfull(): boolean {
     const { memory } = this.#storage;
     return memory !== undefined && this.bytes > memory.heldBytes * RESERVE;
+  }
+
+  /** True once what is left belongs to the catalog and to sessions. */
+  get isFillingUp(): boolean {
+    const { memory } = this.#storage;
+    return memory !== undefined && this.bytes > memory.heldBytes * HELD_WARNING;
   }
 
   /** What an answer may copy from rows that stay on storage. Null while the rows are loaded, and answers share them. */

@@ -30,3 +30,5 @@ export { alertMessages } from "./alert-messages.ts";
 export { tokenPurposes } from "./token-purposes.ts";
 export { datacenterFacts } from "./datacenter-facts.ts";
 export { retirements } from "./retirements.ts";
+export { idempotencyKeys } from "./idempotency-keys.ts";
+export { idempotencyFloor } from "./idempotency-floor.ts";

@@ -84,6 +84,8 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "kv.delete-tree": { type: "kv.delete-tree", prefix: "two/" },
   "kv.set-expiring": { type: "kv.set-expiring", key: "new", value: bytes("1"), flags: 1, ttlMs: 1000, index: 0 },
   "kv.expire": { type: "kv.expire", limit: 9 },
+  "idempotency.answer": { type: "idempotency.answer", answer: true },
+  "idempotency.expire": { type: "idempotency.expire", limit: 9 },
   "catalog.register": register(n1, { service: { ...web, Port: 81 }, checks: [c1, held] }),
   "catalog.deregister": { type: "catalog.deregister", node: "n1", serviceId: "web", checkId: "c1" },
   "session.create": { type: "session.create", session: session("s2", "n1", { Name: "leader", ...bound }) },
@@ -153,6 +155,13 @@ function commandsBefore({ type }: Command): readonly Command[] {
   if (type in LEVEL_4_COMMANDS) return BEFORE_LEVEL_4_COMMANDS;
   if (type === "kv.set-expiring") return [{ type: "level.set", level: 4 }];
   if (type === "kv.expire") return [{ type: "level.set", level: 4 }, VALID["kv.set-expiring"]];
+  if (type === "idempotency.expire") {
+    const idempotency = { id: "a", request: "r", sequence: 0, startMs: null };
+    return [
+      { type: "level.set", level: 5 },
+      { ...VALID["idempotency.answer"], idempotency },
+    ];
+  }
   if (type === "ca.set") return [VALID["level.set"]];
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];
   if (type === "virtual-ip.assign") return [...BEFORE, VALID["level.set"], VALID["virtual-ip.start"]];
@@ -171,7 +180,10 @@ function apply(command: Command): CommandResult {
   const before = commandsBefore(command);
   for (const [at, each] of before.entries()) assert.ok(store.apply(2 + at, each).result.ok);
   const index = Math.max(INDEX, store.lastIndex + 1);
-  const { result } = store.apply(index, command.type === "kv.expire" ? { ...command, atMs: 2e12 } : command);
+  const { result } = store.apply(
+    index,
+    /^(?:kv|idempotency)\.expire$/.test(command.type) ? { ...command, atMs: 2e12 } : command,
+  );
   for (const [at, each] of AFTER.entries()) store.apply(index + 1 + at, each);
   return result;
 }

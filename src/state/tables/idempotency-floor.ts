@@ -1,0 +1,21 @@
+// The table that says, in a single row, up to which start the store may have forgotten idempotency keys.
+
+import { integer, record } from "../../util/shape-check.ts";
+import { SingleRowTable } from "../storage/row-table.ts";
+import type { TableDescriptor } from "../table-descriptor.ts";
+
+interface IdempotencyFloor {
+  /** The latest start of a write whose result has been dropped. */
+  StartMs: number;
+}
+
+/** The descriptor of the `idempotencyFloor` table. */
+export const idempotencyFloor: TableDescriptor<IdempotencyFloor, SingleRowTable<IdempotencyFloor>> = {
+  level: 5,
+  position: 31,
+  label: "IdempotencyFloor",
+  form: record<IdempotencyFloor>({ StartMs: integer }),
+  key: () => "",
+  create: () => new SingleRowTable(),
+  topics: () => [],
+};
