@@ -4,7 +4,7 @@ import type { RouteRow } from "../../src/http/route-table.ts";
 import { routes } from "../whole-api.ts";
 import { CONSUL_VERSION, VERSION } from "../../src/version.ts";
 import { isServed, routeFor } from "../reference/served-routes.ts";
-import { parametersOf } from "./parameters.ts";
+import { IDEMPOTENCY_KEY, parametersOf } from "./parameters.ts";
 import { type Described, describedOperations } from "./reply-schemas.ts";
 import { requestBodyOf } from "./requests.ts";
 import { BOOLEAN, Components, INTEGER, mapValues, pascalCase, STRING, UINT64 } from "./schema.ts";
@@ -84,7 +84,10 @@ async function operationOf(
     operationId: method.toLowerCase() + pascalCase(relative.replaceAll("{", "by-")),
     tags: [relative.split(/[/.]/)[0]],
     summary: summary || route.summary,
-    parameters: parametersOf(path, route.params, components),
+    parameters: [
+      ...parametersOf(path, route.params, components),
+      ...(route.takesIdempotencyKey ? [components.add("parameters", "Idempotency-Key", IDEMPOTENCY_KEY)] : []),
+    ],
     requestBody: await requestBodyOf(route, components),
     responses,
   };

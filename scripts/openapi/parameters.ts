@@ -206,3 +206,11 @@ export function parametersOf(path: string, params: readonly string[], components
     return own === undefined ? components.add("parameters", key, parameter) : parameter;
   });
 }
+
+/** The header of a route that takes an idempotency key. */
+export const IDEMPOTENCY_KEY: object = {
+  name: "Idempotency-Key",
+  in: "header",
+  description: "A repeat within a minute gets the first reply, if X-Proconsul-Idempotency says honoured",
+  schema: { type: "string" },
+};

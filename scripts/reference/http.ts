@@ -29,7 +29,7 @@ export async function httpPage(): Promise<string> {
   const row = (route: RouteRow): string[] => [
     code(`${route.method} ${pathOf(route)}`),
     plain(route.summary),
-    parameters(route),
+    [parameters(route), route.takesIdempotencyKey && "[idempotency key](../idempotency.md)"].filter(Boolean).join(", "),
     permissions.get(route) as string,
   ];
   return page(

@@ -3,6 +3,7 @@ import { type Need, type Rights, toRead } from "../acl/rights.ts";
 import type { FieldSet } from "../filter/field-types.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/record-fields.ts";
 import { compileFilter } from "../filter/filter.ts";
+import type { CommandResult } from "../state/command.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/commands/catalog.ts";
 import { requireRoomForTags } from "../state/storage/room-for-tags.ts";
 import type { NodeServices, Read, ServiceInstance } from "../state/reads/results.ts";
@@ -29,6 +30,7 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   gateway: { route: "/v1/catalog/register", isWrite: true, values: null },
   isSheddable: () => true,
   isBatchable: true,
+  replay: written,
   needs: registerNeeds,
   prepare(context, request): Prepared<true> {
     const { node, service, checks, skipNodeUpdate } = request;
@@ -43,15 +45,14 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
       checks,
       skipNodeUpdate,
     };
-    return {
-      command,
-      reply(result) {
-        if (!result.ok) throw refused(result.error.message);
-        return true;
-      },
-    };
+    return { command, reply: written };
   },
 };
+
+function written(result: CommandResult): true {
+  if (!result.ok) throw refused(result.error.message);
+  return true;
+}
 
 /** @throws OperationalError with Consul's message if the node has no name or its ID is not a UUID. */
 export function checkNode(name: string, id: string): void {
@@ -75,17 +76,12 @@ export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {
   name: "catalog.deregister",
   gateway: { route: "/v1/catalog/deregister", isWrite: true, values: null },
   isBatchable: true,
+  replay: written,
   needs: deregisterNeeds,
   denied: refuseDeregister,
   prepare(_context, { node, serviceId, checkId }): Prepared<true> {
     if (node === "") throw refused("Must provide node");
-    return {
-      command: { type: "catalog.deregister", node, serviceId, checkId },
-      reply(result) {
-        if (!result.ok) throw refused(result.error.message);
-        return true;
-      },
-    };
+    return { command: { type: "catalog.deregister", node, serviceId, checkId }, reply: written };
   },
 };
 

@@ -4,6 +4,7 @@ import * as catalog from "./catalog.ts";
 import * as coordinate from "./coordinate.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as health from "./health.ts";
+import { keyed } from "./idempotent.ts";
 import * as kvExpiring from "./kv-expiring.ts";
 import * as kvFeed from "./kv-feed.ts";
 import * as kv from "./kv.ts";
@@ -36,7 +37,7 @@ export const commonEndpoints: readonly StoreEndpoint[] = endpointsIn(
   kvFeed,
   session,
   txn,
-);
+).flatMap((each) => (each.kind === "command" && each.replay ? [each, keyed(each) as StoreEndpoint] : [each]));
 
 type Rows = (readonly [string, unknown])[];
 const rows = (map: ReadonlyMap<string, unknown>): Rows => [...map];

@@ -112,6 +112,11 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
    */
   isSheddable?(args: A): boolean;
   /**
+   * Declares that it takes an idempotency key (`idempotent.ts`). It reads a result as the `reply` of `prepare` does,
+   * and must return an `answer` as it is.
+   */
+  replay?(result: CommandResult): R;
+  /**
    * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that
    * depends on time or randomness is decided here, so that all servers apply the same thing.
    * @param request absent when one endpoint delegates to another.

@@ -1,6 +1,7 @@
 // Writes of expiring keys. They have an endpoint of their own, because an older server would ignore a new argument of
 // `kv.put`, and keep the key for ever.
 import { toWrite } from "../acl/rights.ts";
+import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import { EXPIRY_LEVEL } from "../version.ts";
@@ -21,6 +22,7 @@ export const kvPutExpiring: CommandEndpoint<KvPutExpiringArgs, number | false> =
   isSheddable: () => true,
   isBatchable: true,
   raisesLevel: { to: () => EXPIRY_LEVEL, feature: "Expiring keys" },
+  replay: deadlineOf,
   needs: ({ key }) => [toWrite("key", key)],
   prepare({ state }, { key, value, flags, cas, ttlMs }): Prepared<number | false> {
     refuseDuringMigration(state);
@@ -29,13 +31,15 @@ export const kvPutExpiring: CommandEndpoint<KvPutExpiringArgs, number | false> =
     if (problem !== null) throw new OperationalError("conflict", problem);
     return {
       command: { type: "kv.set-expiring", key, value, flags, ttlMs, ...(cas !== undefined && { index: cas }) },
-      reply(result) {
-        if (result.ok) return result.value as number | false;
-        throw new OperationalError(result.error.code, result.error.message);
-      },
+      reply: deadlineOf,
     };
   },
 };
+
+function deadlineOf(result: CommandResult): number | false {
+  if (result.ok) return result.value as number | false;
+  throw new OperationalError(result.error.code, result.error.message);
+}
 
 /** Returns an error message if another datacenter also writes the key, or else null. */
 export function twoWayProblem(state: StateStore, key: string): string | null {

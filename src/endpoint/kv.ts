@@ -150,6 +150,7 @@ export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: oneValue },
   isSheddable: ({ release }) => release === undefined,
   isBatchable: true,
+  replay: applied,
   needs: ({ key }) => [toWrite("key", key)],
   prepare(context, { key, value, flags, cas, acquire, release }): Prepared<boolean> {
     refuseCopy(context.state, key, false);
@@ -199,6 +200,7 @@ export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
   name: "kv.delete",
   gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: null },
   isBatchable: true,
+  replay: applied,
   needs: ({ key, recurse }) => [recurse ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)],
   prepare({ state }, args): Prepared<boolean> {
     const { key, recurse, cas } = args;

@@ -1,5 +1,6 @@
 // Sessions: https://developer.hashicorp.com/consul/api-docs/session.
 import { type Need, type Rights, toWrite } from "../acl/rights.ts";
+import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Session } from "../types/records.ts";
@@ -22,6 +23,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
   gateway: { route: "/v1/session/create", isWrite: true, values: null },
   isSheddable: () => true,
   isBatchable: true,
+  replay: createdId,
   needs: creationNeeds,
   denied(rights, draft, state) {
     // The usual error message would name a server that the asker is not allowed to see.
@@ -45,14 +47,16 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
     };
     return {
       command: { type: "session.create", session },
-      reply(result) {
-        if (!result.ok) throw new OperationalError("refused", `apply failed: ${result.error.message}`);
-        // For a repeated write, this is the ID from the first attempt.
-        return result.value as string;
-      },
+      reply: createdId,
     };
   },
 };
+
+/** For a repeated write, this is the ID from the first attempt. */
+function createdId(result: CommandResult): string {
+  if (!result.ok) throw new OperationalError("refused", `apply failed: ${result.error.message}`);
+  return result.value as string;
+}
 
 /** A session from another datacenter may name no node. It then belongs to the first healthy server. */
 function nodeOf(draft: SessionDraft, state: StateStore): string {
@@ -81,6 +85,7 @@ export const sessionDestroy: CommandEndpoint<string, true> = {
   name: "session.destroy",
   gateway: { route: "/v1/session/destroy/*", subject: itself, isWrite: true, values: null },
   isBatchable: true,
+  replay: () => true,
   needs: sessionNeeds,
   prepare({ state }, id): Prepared<true> {
     if (state.session(id).value === null) return { answer: true };

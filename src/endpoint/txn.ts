@@ -1,4 +1,5 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
+import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { type TxnError, txnLevel, type TxnOperation, type TxnOutcome } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
@@ -85,6 +86,7 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   isBatchable: true,
   raisesLevel: { to: txnLevel, feature: "Expiring keys and counters" },
   list: "Results",
+  replay: outcomeOf,
   ...txnWriteGuard,
   wide: {
     applies: (operations) => Array.isArray(operations) && operations.some(isTree),
@@ -111,15 +113,14 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
     if (faults.length > 0) return { answer: { Results: null, Errors: faults } };
     // Reads need no permission, so they must not be able to fill the log.
     if (txnIsRead(operations)) return { answer: context.state.txnRead(operations) };
-    return {
-      command: { type: "txn", operations: loggedOperations(context, operations) },
-      reply: (result) =>
-        result.ok
-          ? (result.value as TxnOutcome)
-          : { Results: null, Errors: [{ OpIndex: 0, What: result.error.message }] },
-    };
+    return { command: { type: "txn", operations: loggedOperations(context, operations) }, reply: outcomeOf };
   },
 };
+
+function outcomeOf(result: CommandResult): TxnOutcome {
+  if (result.ok) return result.value as TxnOutcome;
+  return { Results: null, Errors: [{ OpIndex: 0, What: result.error.message }] };
+}
 
 /** Why a key cannot be written in this way here, or null. @throws OperationalError if no key can. */
 function writeProblem(state: StateStore, { verb, key, ttlMs, by }: TxnOperation & { kind: "kv" }): string | null {

@@ -12,6 +12,7 @@ import { errorReply } from "./error-replies.ts";
 import type { FeaturePart } from "./feature.ts";
 import { Guard, isPublishedPort } from "./access-guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
+import { IdempotentWrite, STRICT_PREFIX, StrictRequest } from "./idempotent-write.ts";
 import { QueryString } from "./query-string.ts";
 import { HttpReplyCache, type KeptReply } from "./reply-cache.ts";
 import {
@@ -139,9 +140,15 @@ export class HttpApp {
       // Browsers do not follow redirects for a CORS preflight.
       target = elsewhere;
     }
-    const asked = target === request.target ? request : new Retargeted(request, target);
-    const path = pathOf(target);
-    const refusal = this.#guard.refusal(asked, path) ?? this.#overLimit(asked);
+    let asked = target === request.target ? request : new Retargeted(request, target);
+    let path = pathOf(target);
+    let refusal = this.#guard.refusal(asked, path);
+    if (path.startsWith(STRICT_PREFIX)) {
+      asked = new StrictRequest(asked);
+      path = pathOf(asked.target);
+      refusal ??= this.#guard.refusal(asked, path);
+    }
+    refusal ??= this.#overLimit(asked);
     if (refusal !== null) return this.#dress(refusal);
     for (const part of this.#answering) {
       const answer = part.answer?.(asked, path);
@@ -196,16 +203,15 @@ export class HttpApp {
       const question = target.indexOf("?");
       const rawPath = question < 0 ? target : target.slice(0, question);
       const caller = new HttpCaller(request);
+      const query = new QueryString(question < 0 ? "" : target.slice(question + 1));
+      const idempotency = IdempotentWrite.of(request, query);
       try {
         const tail = wildcard ? decodeTail(rawPath.slice(tailAt)) : "";
-        const context = new Context(
-          this.#agent,
-          caller,
-          new QueryString(question < 0 ? "" : target.slice(question + 1)),
-          tail,
-        );
+        const context = new Context(this.#agent, caller, query, tail);
         context.startedMs = startedMs;
         context.api = this;
+        context.idempotency = idempotency;
+        idempotency?.begin(row.takesIdempotencyKey === true);
         refuseEnterprise(context);
         if (resolver !== null && question >= 0 && context.query.has("token")) resolver.warnings.tokenInQuery();
         const run = (): Reply | Promise<Reply> => turns.timed(name, () => row.handle(context));
@@ -214,33 +220,40 @@ export class HttpApp {
         if (answer instanceof Promise)
           return answer.then(
             (late) => this.#answered(context, late, metrics, startedMs),
-            (error) => this.#failed(caller, error, metrics, startedMs),
+            (error) => this.#failed(caller, idempotency, error, metrics, startedMs),
           );
         return this.#answered(context, answer, metrics, startedMs);
       } catch (error) {
-        return this.#failed(caller, error, metrics, startedMs);
+        return this.#failed(caller, idempotency, error, metrics, startedMs);
       }
     };
   }
 
   #answered(context: Context, answer: Reply, metrics: RouteMetrics, startedMs: number): Reply | Promise<Reply> {
     metrics.record(this.#agent.platform.now() - startedMs, answer.status < 400);
-    const { kept, request, query, caller } = context;
+    const { kept, request, query, caller, idempotency } = context;
     caller.release?.();
-    const dressed = this.#dress(query.text !== "" && query.has("pretty") ? withFinalNewline(answer) : answer);
+    const shown = query.text !== "" && query.has("pretty") ? withFinalNewline(answer) : answer;
+    const dressed = this.#dress(idempotency?.mark(shown) ?? shown);
     const large = isLarge(dressed);
     if (kept !== null) this.#cache.add(context, { reply: dressed, ...kept, metrics, large });
     return large && acceptsGzip(request) ? gzipped(dressed, this.#agent.platform.gzip) : dressed;
   }
 
-  #failed({ request, release }: HttpCaller, error: unknown, metrics: RouteMetrics, startedMs: number): Reply {
+  #failed(
+    { request, release }: HttpCaller,
+    idempotency: IdempotentWrite | null,
+    error: unknown,
+    metrics: RouteMetrics,
+    startedMs: number,
+  ): Reply {
     release?.();
     metrics.record(this.#agent.platform.now() - startedMs, false);
     const answer = errorReply(error, (cause) => {
       const fields = { method: request.method, url: redacted(request.target), error: cause };
       this.#agent.logs.log("error", "agent.http", "request failed: this is a bug", fields);
     });
-    return this.#dress(answer);
+    return this.#dress(idempotency?.mark(answer) ?? answer);
   }
 
   /** Adds the configured response headers and default policy. */

@@ -2,6 +2,7 @@
 // `Access-Control-Allow-Origin` in `http_config.response_headers`. This file then adds the other headers that browsers
 // need, unless the operator has set them too.
 import { ERROR_HEADER } from "../types/error.ts";
+import { IDEMPOTENCY_HEADERS } from "./idempotent-write.ts";
 import type { HttpRequest } from "./request.ts";
 
 /** The headers that clients read. */
@@ -19,6 +20,7 @@ const EXPOSED = [
   ERROR_HEADER,
   "X-Proconsul-Expires-At",
   "X-Proconsul-Warning",
+  ...IDEMPOTENCY_HEADERS,
 ].join(", ");
 /** How long a browser may cache a preflight reply. */
 const REMEMBERED_SECONDS = "600";

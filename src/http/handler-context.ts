@@ -32,6 +32,7 @@ import type { RequestBodies, HttpCaller } from "./body-budget.ts";
 import { BODY_BYTES_MAX } from "./body-limits.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./error-replies.ts";
+import type { IdempotentWrite, Send } from "./idempotent-write.ts";
 import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
 import { inParts, isTooLarge, requireRoom } from "./large-value.ts";
@@ -82,6 +83,8 @@ export class Context implements Origin {
   api!: { readonly bodies: RequestBodies; handle(request: HttpRequest): Reply | Promise<Reply> };
   /** When the request arrived, on the monotonic clock. */
   startedMs = 0;
+  /** The app sets it if the request has an idempotency key. */
+  idempotency: IdempotentWrite | null = null;
   /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
   kept: { readonly shared: SharedRead<unknown>; readonly consistency: Consistency } | null = null;
   /** Takes the request's queries and commands. A feature may put another in the place of the agent's route. */
@@ -111,6 +114,7 @@ export class Context implements Origin {
     const context = new Context(this.agent as Agent, this.caller, query, tail);
     context.#body = this.#body;
     context.api = this.api;
+    context.idempotency = this.idempotency;
     return context;
   }
 
@@ -268,12 +272,16 @@ export class Context implements Origin {
   command<A, R>(endpoint: CommandEndpoint<A, R>, args: A, read?: QueryOptions): R | Promise<R> {
     const isPrefix = this.request.method === "DELETE" && this.query.has("recurse");
     if (this.tail !== "" || isPrefix) this.api.bodies.overtake(this, this.startedMs, isPrefix);
-    return this.target.command(newRequest(endpoint, args, this, read));
+    if (this.idempotency === null) return this.target.command(newRequest(endpoint, args, this, read));
+    const send: Send = (sent, given) => this.target.command(newRequest(sent, given, this, read));
+    return this.idempotency.run(send, endpoint, args, this.#body);
   }
 
   /** Like `command`, but a non-empty `datacenter` from the body overrides the query string. */
   commandIn<A, R>(datacenter: string, endpoint: CommandEndpoint<A, R>, args: A): R | Promise<R> {
-    return this.agent.route.command(newRequest(endpoint, args, this.originIn(datacenter || this.datacenter)));
+    const origin = this.originIn(datacenter || this.datacenter);
+    const send: Send = (sent, given) => this.agent.route.command(newRequest(sent, given, origin));
+    return this.idempotency?.run(send, endpoint, args, this.#body) ?? send(endpoint, args);
   }
 
   /** The origin of a request by the same asker to another datacenter. */

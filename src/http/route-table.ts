@@ -14,6 +14,8 @@ export interface RouteRow {
   readonly params: readonly string[];
   /** What the route does, in one line. */
   readonly summary: string;
+  /** All of its commands have `replay`. */
+  readonly takesIdempotencyKey?: true;
   handle(context: Context): Reply | Promise<Reply>;
 }
 

@@ -43,7 +43,7 @@ export interface RightsResolver {
 /** How many filtered copies of one answer are cached. An answer with nothing hidden needs no copy. */
 const FILTERED_COPIES_MAX = 16;
 /** The commands that look records up to find their needs. */
-const WRITES_CATALOG = /^(?:catalog\.register|intention\.set|txn\.apply)$/;
+const WRITES_CATALOG = /^(?:catalog\.register|intention\.set|txn\.apply)(?:\.once)?$/;
 
 /** The authorization of one agent. */
 export class Gate {

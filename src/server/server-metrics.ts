@@ -2,6 +2,7 @@
 // path only adds numbers. https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { Role } from "../raft/types.ts";
 import { type Command, COMMANDS } from "../state/command.ts";
+import { KEYED_SUFFIX } from "../endpoint/idempotent.ts";
 import { CONFIG_ENTRY_KINDS } from "../types/config-entry-kinds.ts";
 import { type Counter, type Labels, type Meter, pollShare, type Sample } from "../util/metric-instruments.ts";
 
@@ -79,7 +80,12 @@ export class ServerInstruments {
       "Time it takes to take a snapshot and to write it",
     );
     this.#snapshotPersisted = samples(["raft.snapshot.persist", "fsm.persist"], "Time it takes to write a snapshot");
-    this.commands = new Map([...ENDPOINTS].map(([endpoint, [name, help]]) => [endpoint, meter.sample(name, help)]));
+    this.commands = new Map(
+      [...ENDPOINTS].flatMap(([endpoint, [name, help]]) => {
+        const sample = meter.sample(name, help);
+        return [endpoint, endpoint + KEYED_SUFFIX].map((each) => [each, sample] as const);
+      }),
+    );
     for (const { type, metric } of COMMANDS.values()) {
       const [name, op] = metric;
       const labels: Labels = op === undefined ? [] : [["op", op]];

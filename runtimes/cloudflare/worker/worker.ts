@@ -14,7 +14,7 @@ import { answerWitness } from "./witness-route.ts";
 import { TOKEN_HEADER, withAclMark } from "../acl-mismatch.ts";
 import { workerConfig } from "./worker-config.ts";
 
-const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-Token";
+const ALLOWED_HEADERS = "Authorization, Content-Type, Idempotency-Key, X-Consul-Index, X-Consul-Token";
 /**
  * Headers stripped from external requests. The first two may carry a secret that is not an ACL token, which the agent
  * would store. Only the Worker and its objects may set the others.

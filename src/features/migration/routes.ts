@@ -72,6 +72,8 @@ export function relaying(agent: Agent, row: RouteRow): RouteRow["handle"] {
   return (c) => {
     // Consul would ignore `?at=` and answer for the present, so such a request is never relayed.
     if (c.query.text !== "" && c.query.has("at")) return row.handle(c);
+    // Consul would ignore the idempotency key too.
+    if (c.idempotency?.isStrict === true) return row.handle(c);
     return link.either(
       () => row.handle(c),
       () => frontReply(agent, c, row),

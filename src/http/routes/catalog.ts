@@ -28,6 +28,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/register",
     params: [],
     summary: "Registers a node, optionally with a service and checks",
+    takesIdempotencyKey: true,
     handle: register,
   },
   {
@@ -35,6 +36,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     path: "/v1/catalog/deregister",
     params: [],
     summary: "Removes a node, a service or a check",
+    takesIdempotencyKey: true,
     handle: deregister,
   },
   {

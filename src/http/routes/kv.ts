@@ -32,6 +32,7 @@ export const kvRoutes: readonly RouteRow[] = [
     tail: "key",
     params: ["flags", "cas", "acquire", "release", "ttl"],
     summary: "Writes a key, optionally with check-and-set, a lock operation or a TTL",
+    takesIdempotencyKey: true,
     handle: putKey,
   },
   {
@@ -40,6 +41,7 @@ export const kvRoutes: readonly RouteRow[] = [
     tail: "key",
     params: ["recurse", "cas"],
     summary: "Deletes a key or everything below a prefix",
+    takesIdempotencyKey: true,
     handle: deleteKey,
   },
 ];

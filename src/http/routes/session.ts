@@ -34,6 +34,7 @@ export const sessionRoutes: readonly RouteRow[] = [
     path: "/v1/session/create",
     params: [],
     summary: "Creates a session",
+    takesIdempotencyKey: true,
     handle: create,
   },
   {
@@ -42,6 +43,7 @@ export const sessionRoutes: readonly RouteRow[] = [
     tail: "session",
     params: [],
     summary: "Destroys a session",
+    takesIdempotencyKey: true,
     handle: destroy,
   },
   {

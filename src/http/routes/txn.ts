@@ -33,6 +33,7 @@ export const txnRoutes: readonly RouteRow[] = [
     path: "/v1/txn",
     params: ["stale", "consistent", "at"],
     summary: "Runs up to 128 operations atomically",
+    takesIdempotencyKey: true,
     handle: run,
   },
 ];

@@ -1,4 +1,4 @@
-// TTLs and counters during a migration. The fake Consul would take them, so a relayed one shows.
+// TTLs, counters and strict idempotency keys during a migration. A relayed one would show at the fake Consul.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { migrationWrite } from "../../../../src/features/migration/actions.ts";
@@ -38,6 +38,10 @@ async function assertRefused(w: World, phase: string): Promise<void> {
       assert.match(`${status} ${text}`, /^501 Consul has no expiring keys/, `${phase} ${node.name} ${write}`);
     }
     await assert.rejects(passOn(w, w.client, write), { status: 501 });
+  }
+  for (const node of [w.leader, w.follower, w.client]) {
+    const query = `once-key=k&once-start=${Math.floor(node.running!.agent.platform.wall())}`;
+    assert.equal((await w.ask(node, "PUT", `/v1/once/kv/brief?${query}`, "1")).status, 412, `${phase} ${node.name}`);
   }
   assert.equal(w.phase, phase);
   assert.deepEqual(

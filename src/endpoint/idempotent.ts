@@ -1,0 +1,155 @@
+// Derives the endpoint for writes with an idempotency key from the plain one. It has a name of its own, so that an
+// older server on the way refuses it, and cannot drop the key.
+import type { Command, CommandResult } from "../state/command.ts";
+import {
+  type IdempotencyKey,
+  idempotencyKeyForm,
+  type KeyedResult,
+  type KeyRefusal,
+} from "../state/commands/idempotency.ts";
+import type { StateStore } from "../state/store.ts";
+import type { KeptWrite } from "../state/tables/idempotency-keys.ts";
+import { type ErrorCode, invalid, OperationalError } from "../types/error.ts";
+import { andThen } from "../util/and-then.ts";
+import { IDEMPOTENCY_LEVEL } from "../version.ts";
+import { awaitsLevel, type CommandEndpoint, type Prepared } from "./endpoint.ts";
+import type { CommandChecks } from "./gateway-checks.ts";
+import { refuseDuringMigration } from "./kv-expiring.ts";
+
+/** Ends the name of such an endpoint. */
+export const KEYED_SUFFIX = ".once";
+
+/** The arguments of the plain endpoint, with a key. */
+export interface Keyed<A> {
+  key: IdempotencyKey;
+  args: A;
+}
+
+type Verdict = Exclude<KeyedResult, KeyRefusal>["verdict"];
+
+/** What became of the key, with the plain endpoint's result or error unless the write was refused for its key. */
+export type KeyedAnswer<R> =
+  | { verdict: Verdict; value: R }
+  | { verdict: Verdict; error: { code: ErrorCode; message: string } }
+  | KeyRefusal;
+
+type KeyedEndpoint<A, R> = CommandEndpoint<Keyed<A>, KeyedAnswer<R>>;
+
+const derived = new WeakMap<object, unknown>();
+
+/** The keyed form of an endpoint that has `replay`. */
+export function keyed<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
+  if (!derived.has(plain)) derived.set(plain, derive(plain));
+  return derived.get(plain) as KeyedEndpoint<A, R>;
+}
+
+const ignored = <R>(value: R): KeyedAnswer<R> => ({ verdict: "ignored", value });
+
+function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
+  const { visible, denied, wide } = plain;
+  return {
+    kind: "command",
+    name: plain.name + KEYED_SUFFIX,
+    gateway: gatewayOf(plain.gateway),
+    ...(plain.isBatchable && { isBatchable: true }),
+    isSheddable: ({ args }) => plain.isSheddable?.(args) === true,
+    raisesLevel: { to: (call) => (isStrict(call) ? IDEMPOTENCY_LEVEL : 1), feature: "Idempotency keys" },
+    needs: (call, state) => firstOf(state, call)?.Needs ?? plain.needs(call.args, state),
+    ...(denied && {
+      denied: (rights, call, state) => {
+        // The plain endpoint's answer would say that nothing was written.
+        if (firstOf(state, call) !== undefined) throw new OperationalError("permission-denied", "Permission denied");
+        return ignored(denied(rights, call.args, state));
+      },
+    }),
+    ...(visible && {
+      visible: (answer, rights, { args }, state) =>
+        "value" in answer ? { ...answer, value: visible(answer.value, rights, args, state) } : answer,
+    }),
+    ...(wide && {
+      wide: {
+        applies: (call) => wide.applies(call?.args),
+        check: (state, call, rights) => (firstOf(state, call) ? null : wide.check(state, call.args, rights)),
+        *complete(answer, rights) {
+          return "value" in answer ? { ...answer, value: yield* wide.complete(answer.value, rights) } : answer;
+        },
+      },
+    }),
+    prepare(context, call, request) {
+      const { state } = context;
+      const first = firstOf(state, call);
+      if (first !== undefined) return { answer: answerOf(plain, { verdict: "replayed", result: first.Result }) };
+      if (state.held?.isFillingUp === true) return { answer: { verdict: "full" } };
+      refuseDuringMigration(state);
+      const prepared = plain.prepare(context, call.args, request);
+      if (state.level >= IDEMPOTENCY_LEVEL || isStrict(call)) return withKey(plain, call, state, prepared);
+      // The agent then calls the plain endpoint, which raises the level for its own feature.
+      if (awaitsLevel(plain, call.args, state.level)) throw new OperationalError("unsupported", "the level is too low");
+      if ("answer" in prepared) return { answer: andThen(prepared.answer, ignored) };
+      return { command: prepared.command, reply: (result) => ignored(prepared.reply(result)) };
+    },
+  };
+}
+
+/** The call may be malformed. */
+const isStrict = (call: Keyed<unknown>): boolean => typeof call?.key?.startMs === "number";
+
+/** The write that a call repeats. @throws OperationalError if it has no valid key. */
+function firstOf(state: StateStore, call: Keyed<unknown>): KeptWrite | undefined {
+  if (idempotencyKeyForm(call?.key) !== null) throw invalid("the call has a malformed idempotency key");
+  return state.repeatedBy(call.key);
+}
+
+function withKey<A, R>(
+  plain: CommandEndpoint<A, R>,
+  { key: { id, request, sequence, startMs }, args }: Keyed<A>,
+  state: StateStore,
+  prepared: Prepared<R>,
+): Prepared<KeyedAnswer<R>> {
+  const needs = plain.needs(args, state);
+  // It writes nothing however often it comes, and anybody may send it, so it must take no room.
+  if ("answer" in prepared && !needs.some(({ access }) => access === "write"))
+    return { answer: andThen(prepared.answer, (value): KeyedAnswer<R> => ({ verdict: "honoured", value })) };
+  const idempotency: IdempotencyKey = { id, request, sequence, startMs };
+  if (needs.some(({ resource }) => resource !== "key")) idempotency.needs = needs;
+  const command =
+    "answer" in prepared ? ({ type: "idempotency.answer", answer: prepared.answer } as Command) : prepared.command;
+  return {
+    command: { ...command, idempotency },
+    reply(result) {
+      if (!result.ok) throw new OperationalError(result.error.code, result.error.message);
+      return answerOf(plain, result.value as unknown as KeyedResult);
+    },
+  };
+}
+
+function answerOf<A, R>(plain: CommandEndpoint<A, R>, keyedResult: KeyedResult): KeyedAnswer<R> {
+  if (!("result" in keyedResult)) return keyedResult;
+  const { verdict, result } = keyedResult;
+  if (result === null)
+    throw new OperationalError(
+      "outcome-unknown",
+      'This write was carried out before, and was not repeated. "history forget" has removed its result',
+    );
+  try {
+    return { verdict, value: plain.replay!(result as CommandResult) };
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    return { verdict, error: { code: error.code, message: error.message } };
+  }
+}
+
+/** Makes a gateway's checks look at the plain arguments. */
+function gatewayOf(checks: CommandChecks): CommandChecks {
+  const { subject } = checks;
+  const values = checks.isWrite ? checks.values : null;
+  const argsOf = (call: unknown): unknown => Object(call).args;
+  return {
+    ...checks,
+    isWrite: true,
+    values: values && ((call) => values(argsOf(call))),
+    ...(subject !== undefined && {
+      subject: (call: unknown) => (typeof subject === "string" ? Object(argsOf(call))[subject] : subject(argsOf(call))),
+    }),
+  };
+}

@@ -1,0 +1,151 @@
+// A request with an idempotency key, in its header or in the strict form of its URL (docs/idempotency.md).
+import type { CommandEndpoint } from "../endpoint/endpoint.ts";
+import { keyed, type KeyedAnswer } from "../endpoint/idempotent.ts";
+import type { IdempotencyKey } from "../state/commands/idempotency.ts";
+import { invalid, OperationalError } from "../types/error.ts";
+import { encodeBase64 } from "../util/base64.ts";
+import { bulkSha256 } from "../util/bulk-sha256.ts";
+import { utf8 } from "../util/bytes.ts";
+import { pathOf, Retargeted } from "./canonical-path.ts";
+import type { QueryString } from "./query-string.ts";
+import type { Reply } from "./reply.ts";
+import type { HttpRequest } from "./request.ts";
+import { tokenOf } from "./request-token.ts";
+
+/** Takes the place of `/v1/` in the strict form. Consul and older agents know no such path, so they refuse it. */
+export const STRICT_PREFIX = "/v1/once/";
+
+const VERDICT_HEADER = "X-Proconsul-Idempotency";
+const REPLAYED_HEADER = "Idempotent-Replayed";
+const TIME_HEADER = "X-Proconsul-Time";
+/** The headers that say what became of a key. */
+export const IDEMPOTENCY_HEADERS: readonly string[] = [VERDICT_HEADER, REPLAYED_HEADER, TIME_HEADER];
+
+const KEY_BYTES_MAX = 255;
+/** These parameters do not say what is written. */
+const INCIDENTAL = /^(?:token|cluster-id|once-(?:key|start|sequence))$/;
+
+const REFUSALS = {
+  full: "The servers have no room for this idempotency key or its result. Try again later, or send the write without /v1/once",
+  expired: `The servers cannot tell whether this write came before, because once-start is too old or too far ahead, or its key has been used again. If no earlier attempt can have arrived, start again with a new key and the time in ${TIME_HEADER}`,
+};
+
+/** A request in the strict form, with the plain target. Guards and routes therefore need not know the form. */
+export class StrictRequest extends Retargeted {
+  constructor(request: HttpRequest) {
+    super(request, `/v1/${request.target.slice(STRICT_PREFIX.length)}`);
+  }
+}
+
+/** Runs a command for the request. */
+export type Send = <A, R>(endpoint: CommandEndpoint<A, R>, args: A) => R | Promise<R>;
+
+/** The key of one request, and what has become of it. */
+export class IdempotentWrite {
+  /** The request is refused if its key cannot be honoured. */
+  readonly isStrict: boolean;
+  readonly #request: HttpRequest;
+  readonly #query: QueryString;
+  /** Empty if it is ignored. */
+  #key = "";
+  #startMs: number | null = null;
+  #sequence: number | null = null;
+  /** A large tree is deleted by several commands. */
+  #steps = 0;
+  #headers: readonly string[] = [VERDICT_HEADER, "ignored"];
+
+  /** Null if the request has no key. */
+  static of(request: HttpRequest, query: QueryString): IdempotentWrite | null {
+    const hasKey =
+      request instanceof StrictRequest || (request.method !== "GET" && request.header("idempotency-key") !== null);
+    return hasKey ? new IdempotentWrite(request, query) : null;
+  }
+
+  private constructor(request: HttpRequest, query: QueryString) {
+    this.#request = request;
+    this.#query = query;
+    this.isStrict = request instanceof StrictRequest;
+  }
+
+  /** Reads the key. @throws OperationalError only for the strict form. */
+  begin(routeTakesKey: boolean): void {
+    const key = (this.isStrict ? this.#query.get("once-key") : this.#request.header("idempotency-key")) ?? "";
+    // A header has a character for each byte.
+    if (routeTakesKey && (this.isStrict ? utf8(key) : key).length <= KEY_BYTES_MAX) this.#key = key;
+    if (!this.isStrict) return;
+    if (!routeTakesKey)
+      throw this.#refusal("unsupported", "This route takes no idempotency key. Send the request without /v1/once");
+    if (this.#key === "") throw invalid(`once-key must have 1 to ${KEY_BYTES_MAX} bytes, such as a random UUID`);
+    this.#startMs = this.#number("once-start", "the time of the first attempt, in milliseconds since 1970");
+    if (this.#query.has("once-sequence")) this.#sequence = this.#number("once-sequence", "a whole number");
+  }
+
+  /** Runs a command with the key. If that is refused, a request that is not strict goes on without it. */
+  async run<A, R>(send: Send, endpoint: CommandEndpoint<A, R>, args: A, body: Promise<Uint8Array> | null): Promise<R> {
+    if (this.#key === "") return await send(endpoint, args);
+    const key = this.#hashed(await body);
+    this.#headers = [VERDICT_HEADER, "ignored"];
+    let answer: KeyedAnswer<R>;
+    try {
+      answer = await send(keyed(endpoint), { key, args });
+    } catch (error) {
+      if (error instanceof OperationalError && error.code === "outcome-unknown") this.#headers = [];
+      if (!isUnsupported(error)) throw error;
+      if (key.startMs === null) return await send(endpoint, args);
+      throw this.#refusal("unsupported", `The servers cannot honour idempotency keys yet (${error.message})`);
+    }
+    if (answer.verdict === "full" || answer.verdict === "expired") {
+      if (key.startMs === null) return await send(endpoint, args);
+      const time = answer.verdict === "expired" ? [TIME_HEADER, String(answer.timeMs)] : [];
+      throw this.#refusal(answer.verdict, REFUSALS[answer.verdict], time);
+    }
+    this.#steps += 1;
+    this.#headers =
+      answer.verdict === "replayed"
+        ? [VERDICT_HEADER, "honoured", REPLAYED_HEADER, "true"]
+        : [VERDICT_HEADER, answer.verdict];
+    if ("error" in answer) throw new OperationalError(answer.error.code, answer.error.message);
+    return answer.value;
+  }
+
+  /** Adds the headers that say what became of the key. */
+  mark({ status, headers, body }: Reply): Reply {
+    return { status, headers: [...headers, ...this.#headers], body };
+  }
+
+  #hashed(body: Uint8Array | null): IdempotencyKey {
+    const { method, target } = this.#request;
+    // Not the agent's default token, which may differ at the next agent.
+    const owner = [tokenOf(this.#request, this.#query), this.#key, this.isStrict];
+    const what = [method, pathOf(target), this.#query.pairs.filter(([name]) => !INCIDENTAL.test(name))];
+    const content = hashOf([owner, what], body);
+    const request = this.isStrict ? hashOf([content, this.#startMs, this.#sequence]) : content;
+    // Once a part has been written, the rest must not be refused.
+    if (this.#steps > 0) return { id: hashOf([request, this.#steps]), request, sequence: 0, startMs: null };
+    const id = this.#sequence === null ? content : hashOf(owner);
+    return { id, request, sequence: this.#sequence ?? 0, startMs: this.#startMs };
+  }
+
+  #number(name: string, meaning: string): number {
+    const text = this.#query.get(name) ?? "";
+    if (!/^\d{1,15}$/.test(text)) throw invalid(`${name} must be ${meaning}`);
+    return Number(text);
+  }
+
+  #refusal(verdict: string, reason: string, headers: readonly string[] = []): OperationalError {
+    this.#headers = [VERDICT_HEADER, verdict, ...headers];
+    return new OperationalError("refused", `${reason}. This attempt was not carried out`, { status: 412 });
+  }
+}
+
+/** A server is too old, the format version cannot be raised, or Consul still has the data. Nothing was written. */
+const isUnsupported = (error: unknown): error is OperationalError =>
+  error instanceof OperationalError &&
+  (error.code === "unsupported" || error.code === "migrating" || (error.code === "refused" && error.status === 503));
+
+function hashOf(fields: readonly unknown[], body: Uint8Array | null = null): string {
+  const hash = bulkSha256();
+  hash.update(utf8(JSON.stringify(fields)));
+  if (body !== null) hash.update(body);
+  return encodeBase64(hash.digest().subarray(0, 18));
+}
