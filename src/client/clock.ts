@@ -1,6 +1,6 @@
 // Time and randomness, injected so that tests and other schedulers can control them. Nothing here runs at module load,
 // because Workers allow neither timers nor random numbers outside a request.
-import { BACKOFF_MAX_MS, BACKOFF_MS } from "./retries-and-timeouts.ts";
+import { BACKOFF_MAX_MS, BACKOFF_MS, SUSPENDED_MS } from "./retries-and-timeouts.ts";
 
 /** Resolves after `ms`, or at once when the signal is aborted; never rejects. */
 export type Sleep = (ms: number, signal?: AbortSignal) => Promise<void>;
@@ -58,6 +58,24 @@ export const systemClock: Clock = {
   sleep: timerSleep,
   random: () => (crypto.getRandomValues(new Uint32Array(1))[0] as number) / 2 ** 32,
 };
+
+/**
+ * Returns a `now` that also counts the time for which the machine was suspended, which only the wall clock shows. It
+ * never goes back. A wall clock that is set forward looks the same, so things then seem older than they are.
+ */
+export function countingSuspends({ now, wall }: Pick<Clock, "now"> & Partial<Clock>): Clock["now"] {
+  // A program's own clock cannot be compared with the runtime's.
+  if (!wall || (now === systemClock.now) !== (wall === systemClock.wall)) return now;
+  let lastOffsetMs = Infinity;
+  let suspendedMs = 0;
+  return () => {
+    const nowMs = now();
+    const offsetMs = wall() - nowMs;
+    if (offsetMs - lastOffsetMs > SUSPENDED_MS) suspendedMs += offsetMs - lastOffsetMs;
+    lastOffsetMs = offsetMs;
+    return nowMs + suspendedMs;
+  };
+}
 
 /** The delay after consecutive failures. Jitter takes off up to half. */
 export function backoffMs(failures: number, random: () => number = systemClock.random): number {

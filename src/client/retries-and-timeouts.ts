@@ -89,6 +89,8 @@ export const EXIT_GAP_MS = 100;
 export const TICK_MS = 5_000;
 /** If it has not looked for this long, the process was frozen. */
 export const FROZEN_MS = 7_000;
+/** If the wall clock gains more than this on the monotonic one, the machine was suspended. */
+export const SUSPENDED_MS = 1_000;
 /** After a gap such as a freeze, `ready` waits this long for the watch to catch up. */
 export const CATCH_UP_MS = 1_000;
 /** A wait for a key's deadline reads the clock this often, because that may jump, and timers end at 24 days. */

@@ -8,7 +8,7 @@ export class FakeClock implements Clock {
   #now = 0;
   #seed = 1;
   /** The wall clock's offset from the monotonic clock. */
-  readonly #epoch: number;
+  #epoch: number;
   readonly sleeps: Set<{ until: number; wake(): void }> = new Set();
 
   constructor(epoch = 1_700_000_000_000) {
@@ -34,6 +34,16 @@ export class FakeClock implements Clock {
       signal?.addEventListener("abort", sleep.wake);
       this.sleeps.add(sleep);
     });
+
+  /** Lets time pass without running any timer, as for a process that is stopped. */
+  freeze(ms: number): void {
+    this.#now += ms;
+  }
+
+  /** Moves only the wall clock, as for a machine that is suspended. */
+  suspend(ms: number): void {
+    this.#epoch += ms;
+  }
 
   /** Advances time, stopping at each sleeper's deadline. */
   async advance(ms: number): Promise<void> {

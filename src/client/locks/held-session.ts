@@ -1,7 +1,7 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import { inLane, patient } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
-import { onAbort, within } from "../clock.ts";
+import { countingSuspends, onAbort, within } from "../clock.ts";
 import { abortedBecause, isRefusal } from "../outage.ts";
 import { ANSWER_MS, LAST_REPLY_MS, RENEW_RETRY_MS } from "../retries-and-timeouts.ts";
 import type { SessionArea } from "../api/session.ts";
@@ -17,11 +17,15 @@ export interface HeldSession {
   readonly id: string;
   /** Aborted when the session is gone or ended, or was not renewed for a whole TTL. */
   readonly lost: AbortSignal;
+  /** Aborts `lost` if the TTL is over. After a freeze, the program may run before any timer does. */
+  readonly checkTtl: () => void;
   /** Stops renewing, and leaves the session to its TTL. */
   readonly abandon: () => void;
   /** Stops renewing and destroys the session. Errors are ignored, because the TTL ends the session anyway. */
   readonly end: () => Promise<void>;
 }
+
+const NOT_RENEWED = "the session could not be renewed within its TTL";
 
 /** Creates a session. If the caller gives up first, the request goes on, and its session is destroyed. */
 async function create(
@@ -60,10 +64,12 @@ export async function holdSession(
   sessions: SessionArea,
   request: SessionRequest,
   ttlMs: number,
-  { now, sleep }: Timing,
+  timing: Timing,
   stop?: AbortSignal,
   createMs: number = Infinity,
 ): Promise<HeldSession> {
+  const { sleep } = timing;
+  const now = countingSuspends(timing);
   // Count from the send time. The agent cannot start the TTL any earlier.
   let endsAt = now() + ttlMs;
   const id = await create(sessions, { ...request, TTL: `${ttlMs / 1000}s` }, sleep, stop, createMs);
@@ -75,7 +81,7 @@ export async function holdSession(
     for (;;) {
       await sleep(Math.max(0, Math.min(dueAt, endsAt) - now()), over.signal);
       const sentAt = now();
-      if (over.signal.aborted || sentAt >= endsAt) return "the session could not be renewed within its TTL";
+      if (over.signal.aborted || sentAt >= endsAt) return NOT_RENEWED;
       try {
         // Leave time for a second attempt, but stop when the TTL expires. Another client may then hold our locks.
         const leftMs = endsAt - sentAt;
@@ -97,6 +103,9 @@ export async function holdSession(
   return {
     id,
     lost: over.signal,
+    checkTtl() {
+      if (!over.signal.aborted && now() >= endsAt) over.abort(abortedBecause(NOT_RENEWED));
+    },
     abandon: () => over.abort(),
     end() {
       over.abort();

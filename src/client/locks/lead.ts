@@ -42,13 +42,19 @@ export async function lead(
     const since = now();
     let pauseMs = 0;
     const ended = new AbortController();
-    onAbort(lost, () => stop.aborted || report(onError, `leadership of ${key}`, lost.reason, true), ended.signal);
+    // Asking `lost` reads the clock. Work that blocks the thread for a whole TTL would then be repeated for ever.
+    let wasInterrupted = false;
+    const onLost = (): void => {
+      wasInterrupted = true;
+      if (!stop.aborted) report(onError, `leadership of ${key}`, lost.reason, true);
+    };
+    onAbort(lost, onLost, ended.signal);
     try {
       if (!lost.aborted) await work({ signal: lost, fence, guard, session });
-      if (!lost.aborted) return;
+      if (!wasInterrupted) return;
     } catch (error) {
       // Work that is interrupted usually throws, and that is no fault.
-      if (!lost.aborted) {
+      if (!wasInterrupted) {
         // The pause gives another instance its turn. It starts short again after a leadership that outlasted it.
         failures = now() - since > backoffMs(failures + 1, () => 1) ? 1 : failures + 1;
         pauseMs = backoffMs(failures, random);

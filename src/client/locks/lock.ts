@@ -5,6 +5,7 @@ import type { SessionArea } from "../api/session.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { inLane, patient } from "../budget/budget.ts";
 import { asyncDispose, either, systemClock, within } from "../clock.ts";
+import { checkedSignal } from "./checked-signal.ts";
 import type { HeldSession, Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
 import type { Waits } from "./lock-waits.ts";
@@ -279,7 +280,7 @@ const longest = (waitMs: number, graceMs = WAIT_GRACE_MS): number => waitMs * 1.
 /** Watches a key that the session has acquired. Returns nothing if it is lost already. */
 async function hold<E>(
   recipe: Recipe<E>,
-  { id, abandon, end, lost: ended }: HeldSession,
+  { id, abandon, end, checkTtl, lost: ended }: HeldSession,
   Key: string,
   timed: Timed,
   options: LockOptions & Timing & { sessionTtlMs: number; timer: Timing["sleep"] },
@@ -354,7 +355,7 @@ async function hold<E>(
     session: id,
     fence,
     guard: { KV: { Verb: "check-session", Key, Session: id } },
-    lost,
+    lost: checkedSignal(lost, checkTtl),
     release,
     cleanUp: recipe.cleanUp,
     // Ignore errors on disposal. If the release fails, the session's TTL frees the lock.
