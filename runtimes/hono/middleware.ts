@@ -30,6 +30,8 @@ function forRequest(client: Client, c: Context): Client {
   const { kv } = client;
   return {
     ...client,
+    lock: ((key, options) => client.lock(key, withDefaults({ waitUntil }, options))) as Client["lock"],
+    lead: (key, work, options) => client.lead(key, work, withDefaults({ waitUntil }, options)),
     discover: (name, options) => client.discover(name, withDefaults({ waitUntil }, options)),
     kv: {
       ...kv,

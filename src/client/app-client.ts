@@ -190,7 +190,7 @@ export function clientWith<D extends Discovery>(
     status: statusArea(transport),
     transport,
   };
-  waitsOf(client.session).budget = budget;
+  Object.assign(waitsOf(client.session), { budget, waitUntil });
   return client;
 }
 

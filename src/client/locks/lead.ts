@@ -12,7 +12,7 @@ export interface Leadership extends Pick<Lock, "fence" | "guard" | "session"> {
 }
 
 /** Options for leader election with `lead`. */
-export interface LeadOptions extends Pick<LockOptions, "sessionName" | "sessionTtlMs" | "value"> {
+export interface LeadOptions extends Pick<LockOptions, "sessionName" | "sessionTtlMs" | "value" | "waitUntil"> {
   /** Gives up leadership, or stops waiting for it. The lock is released when the function has returned. */
   signal?: AbortSignal;
   /**

@@ -9,6 +9,8 @@ export interface Waits {
   readonly open: Set<() => Promise<unknown>>;
   /** Absent in a client that the program has made itself. */
   budget?: ConnectionBudget;
+  /** The client's option. */
+  waitUntil?: ((promise: Promise<unknown>) => void) | undefined;
   /** True once the servers have granted a session, which shows that they know the agent's node. */
   hadSession?: boolean;
 }

@@ -10,6 +10,7 @@ import type { HeldSession, Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
 import type { Waits } from "./lock-waits.ts";
 import { waitsOf } from "./lock-waits.ts";
+import { requestExtension } from "./request-extension.ts";
 import { abortedBecause, isOutage, report } from "../outage.ts";
 import {
   ANSWER_MS,
@@ -62,6 +63,8 @@ export interface LockOptions extends Optional<Timing> {
   signal?: AbortSignal;
   /** Called for each error after which acquiring or releasing is retried. Throw to stop. Default: a console warning. */
   onError?(error: unknown): void;
+  /** Keeps a Worker's request alive until the lock is released, if its visitor disconnects. Default: the client's. */
+  waitUntil?(promise: Promise<unknown>): void;
 }
 
 /** Options with no timeout or signal, so the result is never null. */
@@ -202,6 +205,8 @@ async function waitFor<E>(
   let index: Uint64 | undefined;
   /** Whether the session may hold the key, for example after a reply was lost. */
   let mayHold = false;
+  const extension = requestExtension(options.waitUntil ?? waits.waitUntil);
+  let isHeld = false;
   let failures = 0;
   let isSilent = false;
 
@@ -213,12 +218,15 @@ async function waitFor<E>(
     key ??= await timed(async (inner) => recipe.key(id, inner));
     const read = await timed((inner) => recipe.read({ index, wait: `${waitMs}ms`, signal: inner }), index ? waitMs : 0);
     mayHold = true;
+    extension.begin();
     const result = await recipe.attempt(read.value, id, timed);
     mayHold = result === "ours";
+    if (!mayHold) extension.end();
     index = result === "taken" ? read.index : undefined;
     if (result === "refused") await sleep(left(LOCK_DELAY_RETRY_MS), signal);
     signal.throwIfAborted();
-    if (mayHold) return hold(recipe, session as HeldSession, key, timed, { ...options, sessionTtlMs, timer });
+    if (mayHold)
+      return hold(recipe, session as HeldSession, key, timed, { ...options, sessionTtlMs, timer }, extension.end);
   };
 
   const giveUp = async ({ id, abandon, end }: HeldSession): Promise<void> => {
@@ -239,6 +247,7 @@ async function waitFor<E>(
           waits.hadSession = true;
         }
         const lock = await contend(session);
+        isHeld = !!lock;
         if (lock) session = undefined;
         if (lock || now() >= endsAt) return lock ?? null;
         failures = 0;
@@ -254,11 +263,11 @@ async function waitFor<E>(
     }
   } finally {
     if (session) {
-      const leaving = giveUp(session);
+      const leaving = giveUp(session).finally(extension.end);
       // A caller with a time limit does not wait for a silent agent twice. The cleaning up then goes on by itself.
       if (mayHold || !isSilent)
         await within(sleep, tryForMs < Infinity ? LAST_TRY_MS : Infinity, null, () => leaving).catch(() => {});
-    }
+    } else if (!isHeld) extension.end();
   }
 }
 
@@ -277,13 +286,17 @@ function lastingErrors(waits: Waits, now: Timing["now"]): (error: unknown, sessi
 /** The longest that a read can take which blocks for `waitMs`. Servers add up to a sixteenth. */
 const longest = (waitMs: number, graceMs = WAIT_GRACE_MS): number => waitMs * 1.0625 + graceMs;
 
-/** Watches a key that the session has acquired. Returns nothing if it is lost already. */
+/**
+ * Watches a key that the session has acquired. Returns nothing if it is lost already.
+ * @param onOver is called when nothing more will be sent for the lock
+ */
 async function hold<E>(
   recipe: Recipe<E>,
   { id, abandon, end, checkTtl, lost: ended }: HeldSession,
   Key: string,
   timed: Timed,
   options: LockOptions & Timing & { sessionTtlMs: number; timer: Timing["sleep"] },
+  onOver: () => void,
 ): Promise<Lock | undefined> {
   const { monitorRetries = Infinity, monitorRetryMs = 2_000, sessionTtlMs, now, sleep, timer } = options;
   const over = new AbortController();
@@ -326,13 +339,15 @@ async function hold<E>(
   const release = (): Promise<void> => {
     over.abort();
     released.abort();
-    return (releasing ??= giveBack().then(end, async (error: unknown) => {
-      releasing = undefined;
-      // If the key went with the session, the lock delay would apply, and another `release` could not help.
-      if (isOutage(error)) abandon();
-      else await end();
-      throw error;
-    }));
+    return (releasing ??= giveBack()
+      .then(end, async (error: unknown) => {
+        releasing = undefined;
+        // If the key went with the session, the lock delay would apply, and another `release` could not help.
+        if (isOutage(error)) abandon();
+        else await end();
+        throw error;
+      })
+      .finally(onOver));
   };
 
   let read = await timed(patientRead);
@@ -349,7 +364,7 @@ async function hold<E>(
       // The caller has only stopped the monitoring, and may still be at work.
       if (options.signal?.aborted) return;
       await sleep(LET_GO_MS, released.signal);
-      if (!released.signal.aborted) await end();
+      if (!released.signal.aborted) await end().then(onOver);
     });
   return {
     session: id,

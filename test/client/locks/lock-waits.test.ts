@@ -109,3 +109,18 @@ test("a request that arrives after close waits for its lock, and gets it", async
   await using next = await waiting;
   assert.equal(store.entries.get("k")?.Session, next.session);
 });
+
+test("waitUntil covers the time in which a lock is held, but not the wait for it", async () => {
+  const store = new FakeStore();
+  let open = 0;
+  const waitUntil = (promise: Promise<unknown>) => void (open++, promise.then(() => open--));
+  const client = createClient({ fetch: store.agent.fetch, waitUntil });
+  const first = await client.lock("k");
+  const waiting = client.lock("k");
+  await until(() => store.blocked === 2);
+  const whileHeld = open;
+  await first.release();
+  await (await waiting).release();
+  assert.deepEqual([whileHeld, open], [1, 0]);
+  await (await client.lock("k", { waitUntil: () => assert.fail("there is no request") })).release();
+});
