@@ -12,6 +12,7 @@ import { QueuedRequest } from "./queued-request.ts";
 const RENEWS = /^(session\/renew|agent\/check\/(pass|warn|fail|update))\//;
 const FOR_AGENT = /^(agent\/|event\/list$)/;
 const FOR_ANY_SERVER = /^(status\/|(catalog|coordinate)\/datacenters$)/;
+const WRITING_VERB = /"Verb"\s*:\s*"(?!get|check-)/i;
 const FOR_PRIMARY = /^(acl|config|connect\/intentions)\b/;
 
 /** Returns the queue of a client with these options. It throws ClientError if `concurrency` is invalid. */
@@ -51,10 +52,11 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
   };
 }
 
-function answererOf({ method, path, options: { consistency, maxStale, cached } = {} }: ClientRequest): Answerer {
+function answererOf({ method, path, body, options: { consistency, maxStale, cached } = {} }: ClientRequest): Answerer {
   if (FOR_AGENT.test(path)) return "agent";
   if (FOR_ANY_SERVER.test(path)) return "server";
-  if (method !== "GET" && path !== "txn") return "leader";
+  const onlyReads = method === "GET" || (path === "txn" && typeof body === "string" && !WRITING_VERB.test(body));
+  if (!onlyReads) return "leader";
   // A server whose copy is older than `maxStale` asks the leader, as a cache does when it misses.
   if (cached || maxStale) return "cache";
   return consistency === "stale" ? "server" : "leader";

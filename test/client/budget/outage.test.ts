@@ -123,3 +123,12 @@ test("a call with a signal waits five minutes for a frozen agent, unless it sets
     assert.equal(clock.now(), expected);
   }
 });
+
+for (const options of [{ consistency: "stale" }, { cached: true }] as const)
+  test(`a read with ${JSON.stringify(options)} passes writing transactions that have the same option`, async () => {
+    const it = outage({ held: /txn/ });
+    for (const Key of names(16))
+      it.client.txn([{ KV: { Verb: "get", Key } }, { KV: { Verb: "set", Key, Value: "" } }], options).catch(() => {});
+    assert.equal((await whilst(it.clock, 250, it.client.kv.get("flag", options))).value?.Key, "flag");
+    assert.ok(it.clock.now() < 2_000);
+  });
