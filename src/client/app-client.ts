@@ -4,7 +4,7 @@ import type { Added } from "./added.ts";
 import { budgetOf } from "./budget/budget.ts";
 import { queueOf } from "./budget/queue.ts";
 import type { Clock } from "./clock.ts";
-import { asyncDispose, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
+import { asyncDispose, countingSuspends, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
 import type { TokenSource, TransportOptions } from "./transport.ts";
 import { Transport } from "./transport.ts";
 import type { AgentArea } from "./api/agent.ts";
@@ -138,6 +138,7 @@ export function clientWith<D extends Discovery>(
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
   const transport = new Transport(options, queueOf(options));
   const clock: Clock = withDefaults(systemClock, options.clock);
+  clock.now = countingSuspends(clock);
   const { waitUntil } = options;
   const budget = budgetOf(transport.identity({}).base, options);
   const feeds = sharedFeeds(reader, clock, budget, options);

@@ -241,9 +241,7 @@ export function openFeed<W>(
       confirmed(answer);
     },
     onValue: take,
-    onGap(lostMs) {
-      confirmedAt -= lostMs;
-      answeredAt -= lostMs;
+    onGap() {
       retryAt = -Infinity;
       if (answers.latest) catchUpBy = now() + (isInherited() ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS));
       else void recall();

@@ -93,3 +93,15 @@ test("a replica beyond the limit of watches tells its age, and gets a watch when
   await w.put("further", "on");
   await w.until(() => w.follow("further").lookup().value === "on");
 });
+
+for (const background of [false, undefined])
+  test(`a replica with background: ${background} counts the hour for which its machine was suspended, once`, async (t) => {
+    const w = await world(t);
+    const flag = w.client.kv.follow("flag", text, { background });
+    await w.whilst(flag.ready());
+    w.freeze(3_600_000, true);
+    await w.put("flag", "on");
+    const ready = flag.ready();
+    assert.equal(Math.round(flag.lookup().ageMs / 60_000), 60);
+    assert.equal((await w.whilst(ready)).value, "on");
+  });
