@@ -44,6 +44,8 @@ export const LEASE_MS = 10_000;
 export const POLL_MIN_MS = 1_000;
 /** A queue that moves extends the time limit of a replica's first read, or of a request for a lock, up to this. */
 export const PATIENCE_MS = 60_000;
+/** A timeout names a refusal by a full agent that is at most this old. Refused requests ask about once a second. */
+export const FULL_MS = 3_000;
 /** The clients of a process share at most this many values: two for each address. */
 export const SHARED_MAX = 2_000;
 

@@ -2,12 +2,13 @@
 // its own, so that no kind waits behind another.
 import { LOOPBACK } from "../call-fetch.ts";
 import type { Clock, Sleep } from "../clock.ts";
-import { isEdgeRuntime, systemClock } from "../clock.ts";
+import { isEdgeRuntime, systemClock, TimeoutError } from "../clock.ts";
 import { processWide, type Sharer } from "../process-wide.ts";
 import {
   DISTANCE_REPLIES,
   DISTANT_CALLS_MAX,
   DISTANT_CALLS_PER_SECOND,
+  FULL_MS,
   LANE_SIZES,
   LEASE_MS,
   PATIENCE_MS,
@@ -36,6 +37,8 @@ export class ConnectionBudget {
   readonly now: () => number;
   /** Grows while the agent works through a queue of the client's own requests. */
   progress = 0;
+  /** When the agent last refused a connection because it was full. */
+  fullAt: number | undefined;
   readonly #lanes = new Map<string, RequestLane>();
   #reserved = 0;
   #replies = 0;
@@ -52,7 +55,9 @@ export class ConnectionBudget {
   noteReply(tookMs: number, isFull: boolean): void {
     this.#replies++;
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
-    if (isFull) this.#ignoresDistance = true;
+    if (!isFull) return;
+    this.#ignoresDistance = true;
+    this.fullAt = this.now();
   }
 
   #sizeOf(name: LaneName): number {
@@ -100,3 +105,13 @@ export function patient(sleep: Sleep, budget: ConnectionBudget | undefined): Sle
     }
   };
 }
+
+/** Makes the error for such a time limit. Requests wait for a full agent, which would otherwise look like a silent one. */
+export const timeoutIn =
+  (budget: ConnectionBudget | undefined) =>
+  (message: string): TimeoutError =>
+    new TimeoutError(
+      budget?.fullAt !== undefined && budget.now() - budget.fullAt <= FULL_MS
+        ? `${message}: the agent replies 429, too many connections from this IP (limits.http_max_conns_per_client)`
+        : message,
+    );

@@ -1,5 +1,5 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
-import { inLane, patient } from "../budget/budget.ts";
+import { inLane, patient, timeoutIn } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { countingSuspends, onAbort, within } from "../clock.ts";
 import { abortedBecause, isRefusal } from "../outage.ts";
@@ -38,15 +38,20 @@ async function create(
   stop?.throwIfAborted();
   const over = new AbortController();
   const end = (): void => over.abort();
-  const timer = patient(sleep, waitsOf(sessions).budget);
-  const creating = within(timer, 2 * ANSWER_MS, over.signal, (signal) =>
-    sessions.create(request, inLane("upkeep", { signal })),
+  const { budget } = waitsOf(sessions);
+  const timer = patient(sleep, budget);
+  const creating = within(
+    timer,
+    2 * ANSWER_MS,
+    over.signal,
+    (signal) => sessions.create(request, inLane("upkeep", { signal })),
+    timeoutIn(budget),
   );
   creating.then(end, end);
   // A process that shuts down must not wait long for a silent agent.
   onAbort(stop, () => void sleep(LAST_REPLY_MS, over.signal).then(end), over.signal);
   try {
-    return await within(timer, limitMs, stop, () => creating);
+    return await within(timer, limitMs, stop, () => creating, timeoutIn(budget));
   } catch (error) {
     creating.then((id) => destroy(sessions, id, sleep)).catch(() => {});
     throw error;

@@ -3,7 +3,7 @@
 import type { KvRequests } from "../kv/requests.ts";
 import type { SessionArea } from "../api/session.ts";
 import type { Uint64 } from "../../types/records.ts";
-import { inLane, patient } from "../budget/budget.ts";
+import { inLane, patient, timeoutIn } from "../budget/budget.ts";
 import { asyncDispose, either, systemClock, within } from "../clock.ts";
 import { checkedSignal } from "./checked-signal.ts";
 import type { HeldSession, Timing } from "./held-session.ts";
@@ -214,7 +214,7 @@ async function waitFor<E>(
   const contend = async ({ id, lost }: HeldSession): Promise<Lock | undefined> => {
     const signal = either(lost, stop);
     const waitMs = left(LOCK_WAIT_MS);
-    const timed: Timed = (send, blocksMs) => within(timer, limit(blocksMs), signal, send);
+    const timed: Timed = (send, blocksMs) => within(timer, limit(blocksMs), signal, send, timeoutIn(waits.budget));
     key ??= await timed(async (inner) => recipe.key(id, inner));
     const read = await timed((inner) => recipe.read({ index, wait: `${waitMs}ms`, signal: inner }), index ? waitMs : 0);
     mayHold = true;

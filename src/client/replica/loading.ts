@@ -1,4 +1,5 @@
 // The time limit of those who wait for a feed's answer. By default it counts silence, so a slow link is only slow.
+import { type ConnectionBudget, timeoutIn } from "../budget/budget.ts";
 import { type Clock, type Sleep, TimeoutError, within } from "../clock.ts";
 import { BREAKS_MAX, LOOKUP_MS } from "../retries-and-timeouts.ts";
 
@@ -21,7 +22,12 @@ export interface Loading {
 }
 
 /** @param givenMs the program's own limit, which holds even while an answer arrives */
-export function loadingFrom(address: string, { now, sleep }: Clock, givenMs: number | undefined): Loading {
+export function loadingFrom(
+  address: string,
+  { now, sleep }: Clock,
+  givenMs: number | undefined,
+  budget?: ConnectionBudget,
+): Loading {
   const timeoutMs = givenMs ?? LOOKUP_MS;
   let heardAt = -Infinity;
   let endings = 0;
@@ -54,7 +60,7 @@ export function loadingFrom(address: string, { now, sleep }: Clock, givenMs: num
         await timer(ms, over);
         if (givenMs === undefined) await untilSilent(over);
       };
-      const late = (silent: string): Error => cutShort() ?? new TimeoutError(`${silent} from ${address}`);
+      const late = (silent: string): Error => cutShort() ?? timeoutIn(budget)(`${silent} from ${address}`);
       return within(untilDue, timeoutMs, signal, task, late);
     },
     async unlessLong(refreshing) {

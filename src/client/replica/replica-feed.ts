@@ -48,7 +48,7 @@ export function openFeed<W>(
   const { now, wall, sleep, random } = clock;
   const timeoutMs = givenMs ?? LOOKUP_MS;
   const reading = sharedRead(now, timeoutMs);
-  const loading = loadingFrom(target.address, clock, givenMs);
+  const loading = loadingFrom(target.address, clock, givenMs, budget);
   const { wait: change, notify: changed } = wakeup();
   const values = new WeakMap<object, unknown>();
   const expiry = deadlines(wall);
