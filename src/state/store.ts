@@ -137,8 +137,10 @@ export class StateStore extends AclReads {
   apply<C extends Command>(index: number, command: C): Applied<CommandValues[C["type"]]> {
     type Result = CommandResult<CommandValues[C["type"]]>;
     this.skip(indexAfterJump(index, command));
-    const { once } = command;
-    const before = once === undefined ? undefined : this.#writes.resultOf(once);
+    const { once, idempotency } = command;
+    // The result of a write with a key is kept only under that key.
+    const isKept = idempotency !== undefined && this.repeatedBy(idempotency) !== undefined;
+    const before = once === undefined || isKept ? undefined : this.#writes.resultOf(once);
     if (before !== undefined) return { result: before as Result, changes: [], topics: [] };
     const tx = new Transaction(this.tables, this.appliedIndex, command.atMs);
     const result = applyCommand(tx, this.topics, command);

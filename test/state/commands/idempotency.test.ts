@@ -100,3 +100,12 @@ test("large results have limits of their own, and a refused write leaves nothing
   for (let n = 0; n < 40; n++) assert.equal(write(`k${n}`, "get"), n < 33 ? "honoured" : "full");
   assert.equal(count(store, "n"), 33);
 });
+
+test("a forwarded write that reaches the log twice gets its result, as it does without a key", () => {
+  const store = newStore();
+  const put: Command = { ...kv.set("k", "v"), idempotency: keyOf("a", null), once: ["agent", 1, 0], atMs: NOW_MS };
+  const { result } = apply(store, put);
+  assert.deepEqual(apply(store, put), { verdict: "replayed", result });
+  sweep(store, NOW_MS + YEAR_MS);
+  assert.deepEqual(store.apply(store.lastIndex + 1, put).changes, []);
+});
