@@ -8,6 +8,8 @@ export interface DriverConnection {
   client?: Client | undefined;
   /** Default: the variable CONSUL_HTTP_ADDR, or else "http://127.0.0.1:8500". */
   address?: string | undefined;
+  /** Several agents to fail over between, in place of `address`. */
+  addresses?: readonly string[] | undefined;
   /** Default: the variable CONSUL_HTTP_TOKEN. Prefer that, because Nitro writes the options into its build. */
   token?: TokenSource | undefined;
   /** Default: the agent's own. */
@@ -26,15 +28,19 @@ interface Environments {
 
 /** @throws TypeError if one option would make the driver ignore another */
 export function checkConnection(options: DriverConnection): void {
-  const ignored = (["address", "token", "datacenter", "fetch", "binding"] as const).find((name) => options[name]);
+  const ignored = (["address", "addresses", "token", "datacenter", "fetch", "binding"] as const).find(
+    (name) => options[name],
+  );
   if (options.client && ignored) throw new TypeError(`give only one of the options client and ${ignored}`);
+  if (options.address && options.addresses) throw new TypeError("give only one of the options address and addresses");
   if (options.binding && options.fetch) throw new TypeError("give only one of the options binding and fetch");
 }
 
 /** Reads the environment, which a Worker gets with its first request. @throws TypeError for an unknown binding */
-export function connect({ address, token, datacenter, fetch, binding }: DriverConnection): Client {
+export function connect({ address, addresses, token, datacenter, fetch, binding }: DriverConnection): Client {
   return createClient({
-    address: address ?? variable("CONSUL_HTTP_ADDR"),
+    address: address ?? (addresses ? undefined : variable("CONSUL_HTTP_ADDR")),
+    addresses,
     token: token ?? variable("CONSUL_HTTP_TOKEN"),
     datacenter,
     fetch: typeof binding === "string" ? bindingNamed(binding) : (binding ?? fetch),

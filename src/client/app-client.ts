@@ -21,6 +21,7 @@ import type { StatusArea } from "./api/status.ts";
 import { statusArea } from "./api/status.ts";
 import type { Txn } from "./api/txn.ts";
 import { txnCall } from "./api/txn.ts";
+import { failoverOf } from "./failover/failover.ts";
 import type { KvArea } from "./kv/kv.ts";
 import { kvArea } from "./kv/kv.ts";
 import { updater } from "./kv/update.ts";
@@ -44,6 +45,11 @@ import { type Optional, withDefaults } from "./with-defaults.ts";
 
 /** Options for `createClient`. */
 export interface ClientOptions<Token extends TokenSource = string> extends TransportOptions<Token> {
+  /**
+   * Failover: the agents of one cluster, in place of `address`. The client uses one until that fails, and repeats calls
+   * without writing twice. One entry is enough for a load balancer or a Worker.
+   */
+  addresses?: readonly string[] | undefined;
   /**
    * How many requests of one kind the process sends at a time. Default: 16 calls, or up to 96 for a distant agent.
    * With `Infinity`, no request waits, not even for an agent that is full.
@@ -122,7 +128,7 @@ interface AddedToClient {
 
 /** Creates a client. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions<TokenSource> = {}): Client {
-  return clientWith(discover, options, new Transport(options, queueOf(options)));
+  return clientWith(discover, options, new Transport(options, queueOf(options), failoverOf(options)));
 }
 
 /**
@@ -136,7 +142,8 @@ export function clientWith<D extends Discovery>(
   reader: Transport,
   closing?: (feed: Feed<unknown>) => unknown,
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
-  const transport = new Transport(options, queueOf(options));
+  const failover = failoverOf(options);
+  const transport = new Transport(options, queueOf(options), failover);
   const clock: Clock = withDefaults(systemClock, options.clock);
   clock.now = countingSuspends(clock);
   const { waitUntil } = options;

@@ -7,6 +7,14 @@ export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
 export const UNSENT: RegExp =
   /REFUSED|\bconnect\b|typo in the url|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
 
+/** Whether this error of `fetch` proves that no byte was sent. Its text may quote the URL, which proves nothing. */
+export const wasUnsent = (error: unknown, url: string): boolean =>
+  UNSENT.test(
+    reason(error)
+      .replace(url, "")
+      .replace(/\bhttps?:\/\/\S+/g, ""),
+  );
+
 /** Matches a URL on this machine. */
 export const LOOPBACK: RegExp = /^\w+:\/\/(localhost|127\.[\d.]+|\[::1])[:/]/;
 

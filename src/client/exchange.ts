@@ -1,10 +1,10 @@
 // One request on its way: its token, its turn in the queue, its limit on silence and its reply.
-import { type callFetch, type ClientFetch, isStream, reason, UNSENT } from "./call-fetch.ts";
+import { type callFetch, type ClientFetch, isStream, reason, wasUnsent } from "./call-fetch.ts";
 import { isBytes } from "./json.ts";
-import { type Attempt, isFull, type Queued, type Received } from "./received.ts";
+import { type Attempt, type Carried, isFull, type Queued, type Ready, type Received } from "./received.ts";
 import { ROTATIONS_MAX } from "./retries-and-timeouts.ts";
 import { sendOnce } from "./send-once.ts";
-import { type Silence, waitMsOf } from "./silence.ts";
+import { Silence, waitMsOf } from "./silence.ts";
 
 /** The key under which `fetch` gets a replica's `reload`. Only a test agent looks for it. */
 export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
@@ -19,6 +19,8 @@ interface Outgoing {
   method: string;
   body?: unknown;
   token: string | TokenFunction | undefined;
+  /** Set if the client has `addresses`. */
+  carry?: ((ready: Ready) => Carried) | undefined;
   options?: {
     signal?: AbortSignal;
     reload?: unknown;
@@ -47,6 +49,7 @@ export class Exchange {
   /** Kept only if the client has headers, which a program may change for each call. A long queue would hold many. */
   #kept: Headers | undefined;
   #stage: "getting-token" | "unsent" | "sent" = "unsent";
+  #carried: Carried | undefined;
 
   /** @param streams tells whether the caller reads the body of this response. @throws TypeError for a bad token */
   constructor(
@@ -76,12 +79,17 @@ export class Exchange {
 
   /** Leaves the queue, and says what went wrong. */
   fail(cause: unknown): string {
-    const { method, options } = this.#request;
+    const { options } = this.#request;
     this.#queued?.end(!!options?.signal?.aborted);
     const why = reason(cause);
     if (this.#stage === "getting-token") return `the token function failed: ${why}`;
-    const mayHaveHappened = this.#stage === "sent" && method !== "GET" && !UNSENT.test(why.replace(this.#url, ""));
-    return mayHaveHappened ? why + MAY_HAVE_HAPPENED : why;
+    return this.mayHaveHappened(cause) ? why + MAY_HAVE_HAPPENED : why;
+  }
+
+  /** Whether this is a write that may have been done, although it failed with `cause`. */
+  mayHaveHappened(cause: unknown): boolean {
+    if (this.#stage !== "sent" || this.#request.method === "GET") return false;
+    return this.#carried?.isInDoubt ?? !wasUnsent(cause, this.#url);
   }
 
   /** Repeats a refused request if its token has been replaced and deleted while the request waited. */
@@ -115,8 +123,8 @@ export class Exchange {
   }
 
   async #attempt(url: string, token: string | undefined, blocks: boolean): Promise<Received> {
-    const { method, options = {} } = this.#request;
-    const { reload, onProgress, background } = options;
+    const { method, carry, options = {} } = this.#request;
+    const { reload } = options;
     const silence = this.#silence;
     const signal = silence.signal();
     const init = {
@@ -129,16 +137,31 @@ export class Exchange {
       next: { internal: true },
       ...(reload ? { [RELOAD]: reload } : {}),
     };
-    const send: typeof callFetch = background?.fetch ?? sendOnce;
     this.#stage = "sent";
+    this.#carried = carry?.({ url, init, mayStream: !!this.#streams, send: this.#oneOfSeveral.bind(this) });
+    const reply = await (this.#carried?.reply ?? this.#fetch(url, init, silence, options.onProgress));
+    if (isFull(reply)) this.#stage = "unsent";
+    silence.restart(Infinity);
+    return reply;
+  }
+
+  /** The attempts of a call share its limit on silence. Only an answer that is arriving extends that. */
+  #oneOfSeveral(url: string, init: RequestInit, onProgress?: () => void): Promise<Received> {
+    return this.#fetch(url, init, new Silence(Infinity, undefined, undefined, false), () => {
+      if (!onProgress || init.signal?.aborted) return;
+      this.#silence.restart();
+      this.#request.options?.onProgress?.();
+      onProgress();
+    });
+  }
+
+  async #fetch(url: string, init: RequestInit, silence: Silence, onProgress?: () => void): Promise<Received> {
+    const send: typeof callFetch = this.#request.options?.background?.fetch ?? sendOnce;
     const response = await send(this.#sender.fetch, url, init);
     const text = this.#streams?.(response)
       ? undefined
       : await silence.text(response, response.ok ? onProgress : undefined);
-    const reply = { response, text };
-    if (isFull(reply)) this.#stage = "unsent";
-    silence.restart(Infinity);
-    return reply;
+    return { response, text };
   }
 
   /** Checks the headers as they are now, before the request waits. */

@@ -1,4 +1,5 @@
 // Tells an outage, which background work waits out, from a refusal, which it must not hide.
+import type { Received } from "./received.ts";
 import type { ClientError } from "./transport.ts";
 
 /** True if the agent was reached and turned the request down. Asking again at once would not help. */
@@ -30,6 +31,20 @@ export function isOutage(error: unknown): boolean {
   if (body?.includes("No path to datacenter")) return "wasReached" in (error as object);
   return status === 408 || status === 429 || status > 500 || (status === 500 && !BAD_INPUT.test(`${body}`));
 }
+
+/** The codes of errors that come before a write, or in its place. */
+const UNDONE = /^(refused|unsupported|not?-leader|not-primary|migrating|no-path-to|datacenter-unreachable)/;
+
+/** False if this reply proves that its request has changed nothing. */
+export function mayHaveWritten({ response: { status, headers }, text, isBorrowed }: Received): boolean {
+  if (isBorrowed || status < 500) return !isBorrowed && status < 400;
+  const code = headers?.get("X-Proconsul-Error");
+  // Consul and agents up to 0.4.0 send no code.
+  return code ? !UNDONE.test(code) : !lacksLeader(text) && isOutage({ status, body: text });
+}
+
+/** The message with which a stream ends when its client has gone on to another of its `addresses`. */
+export const MOVED = "the stream has ended: the client has moved to another address";
 
 /** The reason for a signal. It keeps the usual name, which callers of `fetch` test for. */
 export function abortedBecause(message: string): Error {

@@ -22,3 +22,21 @@ export interface Queued {
   /** Gives up its turns, even if `fetch` ignores an abort. */
   end(isAborted: boolean): void;
 }
+
+/** A request that has its token and its turn. */
+export interface Ready {
+  readonly url: string;
+  /** Its signal aborts at the limit on silence. */
+  readonly init: RequestInit & { signal: AbortSignal };
+  /** Sends one request, and reads its reply unless that is a stream for the caller. */
+  send(url: string, init: RequestInit, onProgress?: () => void): Promise<Received>;
+  /** Whether the reply may be such a stream. */
+  readonly mayStream: boolean;
+}
+
+/** Takes a request to one of several addresses. `failover/call.ts` implements it. */
+export interface Carried {
+  readonly reply: Promise<Received>;
+  /** Whether an attempt may have written, or still may. */
+  readonly isInDoubt: boolean;
+}

@@ -216,3 +216,28 @@ export const UPDATE_PAUSE_MAX_MS = 2_000;
 export const UPDATE_TURN_MS = 3_000;
 /** A gateway could not reach the service. In a Worker, the last four stand for a connection that failed. */
 export const GATEWAY_STATUSES: readonly number[] = [502, 503, 504, 521, 523, 525, 526];
+
+/** With `addresses`, this much silence starts another attempt. It doubles once every address has one. */
+export const HEDGE_MS = 1_000;
+/** An upload gets the time that it takes at this speed on top. */
+export const HEDGE_BYTES_PER_MS = 128;
+/** An address that has owed a reply for this long, and has sent none, gets no new calls. */
+export const OWED_MS = 2_000;
+/** After this long without a reply, an address's idle connections may be dead. */
+export const SWEEP_AFTER_MS = 3_000;
+/** A call pauses for at most this long before it tries an address again. */
+export const REPEAT_PAUSE_MAX_MS = 1_000;
+/** A call that does not wait out an outage makes this many more attempts than there are addresses. */
+export const SPARE_ATTEMPTS = 2;
+/** At most this many repeats accumulate. It covers all that a process has in flight when its server dies. */
+export const REPEATS_MAX = 200;
+/** Each call earns this share of a repeat. */
+export const REPEATS_PER_CALL = 0.1;
+/** So does time, for a program that makes few calls. */
+export const REPEATS_PER_MS = 0.002;
+/** An address that has refused an idempotency key gets plain writes for this long. */
+export const KEYLESS_MS = 10_000;
+/** A key that has been idle for this long is dropped, since the process may have been cloned meanwhile. */
+export const SLOT_IDLE_MS = 10_000;
+/** A write starts again this often if the store refuses its time. Then it goes without a key. */
+export const RESTARTS_MAX = 2;

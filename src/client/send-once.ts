@@ -24,7 +24,7 @@ const REDIRECTS_MAX = 20;
 /** A transaction that only gets a key and then deletes it. */
 const TAKE = /^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\1}}]$/;
 /** The routes that programs write to all the time. Every agent takes an empty body in chunks there. */
-const FREQUENT_ROUTES = /\/v1\/(kv|session|agent\/(check|service))\//;
+const FREQUENT_ROUTES = /\/v1\/(once\/)?(kv|session|agent\/(check|service))\//;
 /** Besides 411, proxies and firewalls refuse a chunked request with these statuses. None of them has passed it on. */
 const PROXY_REFUSALS = [400, 403, 406, 501];
 /** Servers keep an idle connection for at least this long. */
@@ -74,7 +74,7 @@ async function withGivenBody(write: Write, call: typeof callFetch = callFetch): 
 /** False for a mock or a wrapper, which may read the body as it was given. */
 const mayChangeBody = ({ fetch = globalThis.fetch, url, init: { body } }: Write): boolean =>
   (isRuntimeFetch(fetch) && !("mock" in fetch)) ||
-  (typeof body === "string" && url.includes("/v1/txn") && wasNeverText(body));
+  (typeof body === "string" && /\/v1\/(once\/)?txn/.test(url) && wasNeverText(body));
 
 /** True for an `increment`, a `cas` with a TTL and a `take`, which no release has given to a `fetch` as text. */
 function wasNeverText(transaction: string): boolean {

@@ -4,7 +4,7 @@ import { either, firstSetTimeout, startTimer, TimeoutError, timerSleep } from ".
 import { SILENCE_PARTS, UPLOAD_BYTES_PER_MS } from "./retries-and-timeouts.ts";
 
 /** Timers fire at once if they are set for longer. */
-const TIMER_MAX_MS = 2 ** 31 - 1;
+export const TIMER_MAX_MS: number = 2 ** 31 - 1;
 
 /** The limit on silence of one request. */
 export class Silence {

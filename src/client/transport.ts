@@ -7,7 +7,8 @@ import type { callFetch, ClientFetch } from "./call-fetch.ts";
 import type { Clock, Sleep } from "./clock.ts";
 import { Exchange, type Sender } from "./exchange.ts";
 import { parseJson, stringifyJson } from "./json.ts";
-import type { Queued, Received } from "./received.ts";
+import { mayHaveWritten } from "./outage.ts";
+import type { Carried, Queued, Ready, Received } from "./received.ts";
 import { SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { Silence, takesLong, timeoutSleep } from "./silence.ts";
 import { foreignReplyTest } from "./strangers.ts";
@@ -107,6 +108,8 @@ export class ClientError extends Error {
   declare code?: string | undefined;
   /** Tells apart errors of one code, such as `token-unknown`. */
   declare subcode?: string | undefined;
+  /** True if the outcome of a write is unknown: it may have been done, or still be. Otherwise it was not done. */
+  declare mayHaveHappened?: boolean | undefined;
   constructor(
     status: number,
     body: string,
@@ -159,6 +162,17 @@ export interface Reply {
 /** Makes a request wait for its turn, if it needs one. Commands and the web UI have no queue. */
 export type Queue = (base: string, request: ClientRequest, silenceMs: number, sleep?: Sleep) => Queued | undefined;
 
+/** Takes the requests of a client with `addresses` to one of them. */
+export interface Carrier {
+  /** Names all addresses, where other clients have the URL of their agent. */
+  readonly base: string;
+  carry(request: ClientRequest, ready: Ready, silenceMs: number, sleep?: Sleep): Carried;
+}
+
+/** Returns an address with its scheme, and without a slash at the end. */
+export const urlOf = (address: string): string =>
+  `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}`;
+
 /** Sends all of the client's API requests, one per method call. */
 export class Transport {
   readonly #base: string;
@@ -167,12 +181,14 @@ export class Transport {
   readonly #isStranger = foreignReplyTest();
   #hadHeaders = false;
   readonly #queue: Queue | undefined;
+  readonly #carrier: Carrier | undefined;
   readonly #sleep: Sleep | undefined;
   readonly #defaults: TransportOptions<TokenSource> & Sender & { clock?: Partial<Clock> };
 
-  constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue) {
-    const address = options.address || "http://127.0.0.1:8500";
-    this.#base = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}/v1/`;
+  constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue, carrier?: Carrier) {
+    if (Array.isArray(options.address)) throw new TypeError("address takes one address: pass a list as addresses");
+    this.#base = carrier?.base ?? `${urlOf(options.address || "127.0.0.1:8500")}/v1/`;
+    this.#carrier = carrier;
     this.#defaults = options;
     this.#queue = queue;
     this.#sleep = timeoutSleep({ ...this.#defaults.clock });
@@ -272,6 +288,7 @@ export class Transport {
       return { response, text };
     }
     [error.code, error.subcode] = response.headers?.get("X-Proconsul-Error")?.split("/") ?? [];
+    if (method !== "GET") error.mayHaveHappened = mayHaveWritten(reply);
     // `isOutage` looks for this mark. It is not enumerable, so it stays out of logs.
     if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
     if (reply.text === undefined) response.body?.cancel?.().catch(() => {});
@@ -307,10 +324,15 @@ export class Transport {
     const limitMs = !options.silenceMs && takesLong(method, path) ? Infinity : ms;
     const silence = new Silence(limitMs, sleep, options.signal, !!streams);
     const queued = this.#queue?.(this.#base, request, limitMs, sleep);
-    const exchange = new Exchange(this.#defaults, { method, body, token, options }, url, silence, queued, streams);
+    const carry = this.#carrier && ((ready: Ready) => this.#carrier!.carry(request, ready, limitMs, sleep));
+    const outgoing = { method, body, token, options, carry };
+    const exchange = new Exchange(this.#defaults, outgoing, url, silence, queued, streams);
     return exchange.run().catch((cause: unknown) => {
       const why = exchange.fail(cause);
-      throw options.signal?.aborted ? cause : new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
+      if (options.signal?.aborted) throw cause;
+      const error = new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
+      if (method !== "GET") error.mayHaveHappened = exchange.mayHaveHappened(cause);
+      throw error;
     });
   }
 }

@@ -45,6 +45,14 @@ export class FakeClock implements Clock {
     this.#epoch += ms;
   }
 
+  /** Jumps to the next deadline, and wakes its sleeper. Returns false if nobody sleeps. */
+  wakeNext(): boolean {
+    const [next] = [...this.sleeps].sort((one, other) => one.until - other.until);
+    this.#now = Math.max(this.#now, next?.until ?? 0);
+    next?.wake();
+    return !!next;
+  }
+
   /** Advances time, stopping at each sleeper's deadline. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;

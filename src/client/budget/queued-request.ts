@@ -174,8 +174,8 @@ function lookAfterMs(lane: RequestLane, { line }: Turn): number {
   return lane.isOnly(line) ? LEASE_MS / 2 : Math.min(LEASE_MS / 2, Math.max(STALL_MS / 4, line.waiting / LOOKS_PER_MS));
 }
 
-/** A wait of 0 would mean the agent's default. */
-const withWait = (url: string, ms: number): string =>
+/** Replaces the wait of a blocking query. A wait of 0 would mean the agent's default. */
+export const withWait = (url: string, ms: number): string =>
   `${url.replace(/([?&])wait=[^&]*&?/, "$1").replace(/&$/, "")}&wait=${Math.ceil(ms) || 1}ms`;
 
 function hasChanged(url: string, { response: { headers } }: Received): boolean {

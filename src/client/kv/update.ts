@@ -3,7 +3,7 @@
 import type { Clock } from "../clock.ts";
 import { isEdgeRuntime, systemClock, TimeoutError, within } from "../clock.ts";
 import { JOIN_MS, UPDATE_ATTEMPTS, UPDATE_PAUSE_MAX_MS, UPDATE_TURN_MS } from "../retries-and-timeouts.ts";
-import type { RequestOptions } from "../transport.ts";
+import type { ClientError, RequestOptions } from "../transport.ts";
 
 /** Waits for a request. @throws TimeoutError after `silenceMs` */
 type Timed = <T>(request: Promise<T>) => Promise<T>;
@@ -15,8 +15,10 @@ export type Updater = (
 ) => Promise<void>;
 
 /** Programs rely on `update` to report silence with a TimeoutError. */
-function asTimeout(error: Error): never {
-  throw error?.cause instanceof TimeoutError ? new TimeoutError(error.message, { cause: error.cause }) : error;
+function asTimeout(error: ClientError): never {
+  if (!(error?.cause instanceof TimeoutError)) throw error;
+  const { message, cause, mayHaveHappened } = error;
+  throw Object.assign(new TimeoutError(message, { cause }), { mayHaveHappened });
 }
 
 /** Returns the updater of one client. */

@@ -34,7 +34,7 @@ export interface KvVerbs {
   /** Gives a key a new TTL, and keeps its value. Returns false if it does not exist. */
   expire(key: string, ttlMs: number, options?: RequestOptions): Promise<boolean>;
   /**
-   * Adds to a decimal integer, atomically. A missing key counts as 0. The request is never repeated.
+   * Adds to a decimal integer, atomically. A missing key counts as 0. A call never counts twice.
    * @throws ClientError with status 409 if the key holds something else, or 501 from Consul
    */
   increment(key: string, options?: IncrementOptions): Promise<Count>;

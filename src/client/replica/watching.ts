@@ -12,7 +12,11 @@ import { sharedSource, type Watches } from "../watch/shared-source.ts";
 import type { Watching } from "./watch.ts";
 
 /** The options of a client that concern its watches. */
-export type WatchingOptions = TransportOptions<TokenSource> & { watchSource?: WatchSource; clock?: Partial<Clock> };
+export type WatchingOptions = TransportOptions<TokenSource> & {
+  addresses?: unknown;
+  watchSource?: WatchSource;
+  clock?: Partial<Clock>;
+};
 
 /** Returns what the watches of a new client share, and the `background` of their requests. */
 export function watchingOf(
@@ -31,7 +35,7 @@ export function watchingOf(
   // Clients share streams only if the agent cannot tell their requests apart.
   const sender = (): string => {
     const { token, fetch, headers } = given;
-    const parts = [token, fetch, watchSource].map((each) =>
+    const parts = [token, fetch, watchSource, !given.addresses].map((each) =>
       Object(each) === each ? identityOf(each as object) : each,
     );
     return JSON.stringify([parts, headers && Symbol.iterator in headers ? identityOf(headers) : headers]);

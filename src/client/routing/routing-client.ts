@@ -4,6 +4,7 @@ import type { Client, ClientOptions } from "../app-client.ts";
 import { clientWith } from "../app-client.ts";
 import { queueOf } from "../budget/queue.ts";
 import type { DiscoverOptions } from "../discovery/discovery.ts";
+import { failoverOf } from "../failover/failover.ts";
 import { ChainTransport } from "./chain-transport.ts";
 import type { RoutedDiscovery } from "./routed-discovery.ts";
 import { discoverRouted } from "./routed-discovery.ts";
@@ -17,7 +18,8 @@ export interface RoutingClient extends Client {
 
 /** Creates a client that obeys the rules. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions<TokenSource> = {}): RoutingClient {
-  return clientWith(discoverRouted, options, new ChainTransport(options, queueOf(options)), (feed) =>
+  const reader = new ChainTransport(options, queueOf(options), failoverOf(options));
+  return clientWith(discoverRouted, options, reader, (feed) =>
     feed.shared<Router | undefined>(Router, () => undefined)?.close(),
   );
 }

@@ -2,6 +2,7 @@
 // fixed by its URL, so a change means a new stream, in which each watch resumes from its last ID.
 import type { Sleep } from "../clock.ts";
 import { TimeoutError } from "../clock.ts";
+import { MOVED } from "../outage.ts";
 import {
   CONNECTIONS_MAX,
   MERGE_FACTOR,
@@ -145,7 +146,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
         resolve();
         if (!streams.has(stream)) return;
         dissolve(stream);
-        if (error) failed(error, stream);
+        if (error && (error as Error).message !== MOVED) failed(error, stream);
         void openPending();
       };
       runStream(stream, sleep, onMessage, resolve).then(onEnd, onEnd);

@@ -1,0 +1,132 @@
+// What a process knows about its addresses: which one it uses, which cluster they belong to, and how many repeats it
+// may send. At the edge this is only data, because one request must not touch the promises or signals of another.
+import { type Clock, isEdgeRuntime, type Sleep, startTimer } from "../clock.ts";
+import { HEDGE_MS, OWED_MS, REPEATS_MAX, REPEATS_PER_CALL, REPEATS_PER_MS } from "../retries-and-timeouts.ts";
+import { type ForeignReplyTest, foreignReplyTest } from "../strangers.ts";
+
+/** One entry of `addresses`. */
+export class Address {
+  /** With its scheme, and without a slash at the end. */
+  readonly url: string;
+  readonly isStranger: ForeignReplyTest = foreignReplyTest();
+  /** For each datacenter, until when writes go without a key. */
+  readonly keylessUntil: Map<string, number> = new Map();
+  /** The cluster that it named last. */
+  cluster = "";
+  /** When it got the first request since its last reply. */
+  owesSince: number | undefined;
+  /** By the wall clock, which also runs while the machine is suspended. */
+  repliedAt = 0;
+  inFlight = 0;
+  /** The most requests that it has had at once. The runtime may keep as many connections. */
+  peak = 0;
+
+  constructor(url: string) {
+    this.url = url;
+  }
+
+  /** Whether a write should try the strict form here. */
+  takesKeys(datacenter: string, nowMs: number): boolean {
+    // Consul and agents up to 0.6.0 fail its CORS preflight, and a page cannot tell that from a lost reply.
+    const { origin = "" } = globalThis as { origin?: string };
+    if (!this.cluster && origin.startsWith("http") && !`${this.url}/`.startsWith(`${origin}/`)) return false;
+    return nowMs >= (this.keylessUntil.get(datacenter) ?? nowMs);
+  }
+}
+
+/** Uses one address until that fails. */
+export class AddressList {
+  readonly all: readonly Address[];
+  /** The pinned cluster, or "" until an agent has named one. */
+  cluster = "";
+  readonly #clock: Clock;
+  /** Chosen at the first call, because a Worker has no random numbers before that. */
+  #current: Address | undefined;
+  /** The last current address that has answered. Streams and long polls follow this one. */
+  #proven: Address | undefined;
+  readonly #followers = new Set<() => void>();
+  #repeats = REPEATS_MAX;
+  #earnedAt = -Infinity;
+
+  constructor(urls: readonly string[], clock: Clock) {
+    this.all = urls.map((url) => new Address(url));
+    this.#clock = clock;
+  }
+
+  /** The address for a new call. */
+  current(): Address {
+    const { all } = this;
+    this.#current ??= all[Math.floor(this.#clock.random() * all.length)] ?? all[0]!;
+    // This notices the silence that no second attempt does: that of plain writes, and of calls that give up early.
+    if (this.#clock.now() - (this.#current.owesSince ?? Infinity) >= OWED_MS) this.failed(this.#current);
+    return this.#current;
+  }
+
+  /** All addresses, from `first` on. */
+  from(first: Address): Address[] {
+    const at = this.all.indexOf(first);
+    return [...this.all.slice(at), ...this.all.slice(0, at)];
+  }
+
+  /** Moves on, unless another call has done so. */
+  failed(address: Address): void {
+    if (address !== this.#current) return;
+    this.#current = this.from(address)[1] ?? address;
+    this.#current.owesSince = undefined;
+  }
+
+  /** @param tried where the same call was sent before */
+  answered(address: Address, tried: readonly Address[]): void {
+    // The first calls name no cluster, so another one may have answered.
+    if (address.cluster && address.cluster !== this.cluster) return;
+    if (tried.includes(this.#current!)) this.#current = address;
+    if (address !== this.#current || address === this.#proven) return;
+    this.#proven = address;
+    for (const look of Array.from(this.#followers)) look();
+  }
+
+  /** Notes any reply. The pin changes only when all addresses agree on another cluster. */
+  replied(address: Address, { ok, headers }: Response): void {
+    const cluster = headers?.get("X-Proconsul-Cluster");
+    address.owesSince = undefined;
+    address.repliedAt = this.#clock.wall();
+    if (cluster || ok) address.cluster = cluster ?? "";
+    if (cluster && (!this.cluster || this.all.every((each) => each.cluster === cluster))) this.cluster = cluster;
+  }
+
+  /** Calls `move` when calls have left `address` for one that answers, unless the result is called first. */
+  onLeft(address: Address, sleep: Sleep | undefined, move: () => void): () => void {
+    let seen = this.#proven;
+    let stopTimer: (() => void) | undefined;
+    const stop = (): void => {
+      stopTimer?.();
+      this.#followers.delete(look);
+    };
+    const look = (): void => {
+      if (this.#proven !== seen && this.#proven !== address) {
+        stop();
+        return move();
+      }
+      seen = this.#proven;
+      if (isEdgeRuntime()) stopTimer = startTimer(sleep, HEDGE_MS, look);
+      else this.#followers.add(look);
+    };
+    if (this.all.length > 1) look();
+    return stop;
+  }
+
+  /** Adds a new call's share to the retry budget. */
+  earn(): void {
+    this.#repeats += REPEATS_PER_CALL;
+  }
+
+  /** Takes one repeat from the budget. Returns false if it has none. */
+  spend(): boolean {
+    const nowMs = this.#clock.now();
+    this.#repeats = Math.min(REPEATS_MAX, this.#repeats + (nowMs - this.#earnedAt) * REPEATS_PER_MS);
+    this.#earnedAt = nowMs;
+    if (this.#repeats < 1) return false;
+    this.#repeats--;
+    return true;
+  }
+}

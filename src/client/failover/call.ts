@@ -1,0 +1,295 @@
+// The attempts of one call. One rule keeps a write from happening twice: while an attempt may have written, the call
+// sends only the same key, and believes only the store's answer for that key.
+import { withWait } from "../budget/queued-request.ts";
+import { isStream } from "../call-fetch.ts";
+import { type Clock, either, type Sleep, startTimer } from "../clock.ts";
+import type { Carried, Ready, Received } from "../received.ts";
+import {
+  HEDGE_BYTES_PER_MS,
+  HEDGE_MS,
+  KEYLESS_MS,
+  PAUSE_MS,
+  REPEAT_PAUSE_MAX_MS,
+  RESTARTS_MAX,
+  SPARE_ATTEMPTS,
+} from "../retries-and-timeouts.ts";
+import { takesLong, TIMER_MAX_MS, waitMsOf } from "../silence.ts";
+import type { ClientRequest } from "../transport.ts";
+import type { Address, AddressList } from "./address-list.ts";
+import { movable, sweep } from "./connections.ts";
+import type { Slot, Slots } from "./slots.ts";
+import { type Form, judgeError, judgeReply, type Verdict } from "./verdict.ts";
+
+/** What a call sends, and how. */
+export interface Plan {
+  readonly list: AddressList;
+  readonly slots: Slots;
+  readonly clock: Clock;
+  /** Undefined for real time. */
+  readonly sleep: Sleep | undefined;
+  readonly request: ClientRequest;
+  readonly ready: Ready;
+  /** The path and query below "/v1/". */
+  readonly target: string;
+  readonly datacenter: string;
+  readonly form: Form;
+  /** The address, if the call is about one agent. */
+  readonly only: Address | undefined;
+  /** How long it may go on through failures. */
+  readonly patienceMs: number;
+  /** True for the client's own work, which reports an outage and tries again by itself. */
+  readonly isUpkeep: boolean;
+}
+
+interface Attempt {
+  readonly address: Address;
+  readonly form: Form;
+  readonly cluster: string;
+  readonly sentAt: number;
+  readonly over: AbortController;
+  stopFollowing?: () => void;
+}
+
+/** In the choice of an address, an attempt that is still silent weighs this many failed ones more. */
+const SILENT_WEIGHT = 2;
+
+/** Starts at once. It has one timer, for its next attempt. The limit on silence ends it from outside. */
+export class Call implements Carried {
+  readonly reply: Promise<Received>;
+  readonly #plan: Plan;
+  readonly #running = new Set<Attempt>();
+  /** The address of each attempt so far. */
+  #tried: Address[] = [];
+  /** When a blocking query's wait ends. */
+  readonly #waitEndsAt: number | undefined;
+  #form: Form;
+  #slot: Slot | undefined;
+  #cluster = "";
+  #restarts = 0;
+  /** The last failure that may have written. */
+  #doubt: Verdict | undefined;
+  /** How many failures in a row waiting would not mend. */
+  #lasting = 0;
+  #failingSince: number | undefined;
+  #sweeps: AbortController | undefined;
+  #stopTimer: (() => void) | undefined;
+  #settle!: (result: Partial<Verdict>) => void;
+
+  constructor(plan: Plan) {
+    this.#plan = plan;
+    this.#form = plan.form;
+    const waitMs = plan.request.method === "GET" && waitMsOf(plan.target);
+    if (waitMs) this.#waitEndsAt = plan.clock.now() + waitMs;
+    else this.#failingSince = plan.clock.now();
+    this.reply = new Promise((resolve, reject) => {
+      this.#settle = ({ reply, error }) => (reply ? resolve(reply) : reject(error as Error));
+    });
+    plan.ready.init.signal.addEventListener("abort", this.#abort);
+    plan.list.earn();
+    this.#send(this.#next());
+  }
+
+  get isInDoubt(): boolean {
+    return this.#form !== "read" && (!!this.#doubt || this.#running.size > 0);
+  }
+
+  readonly #abort = (): void => {
+    const error: unknown = this.#plan.ready.init.signal.reason;
+    if (this.isInDoubt) this.#doubt = { kind: "down", mayHaveWritten: true, error };
+    this.#end({ error });
+  };
+
+  /** The address that this call has tried least, and among equals the first from the current one on. */
+  #next(): Address {
+    const { list, only } = this.#plan;
+    if (only || !this.#tried.length) return only ?? list.current();
+    const weight = (address: Address): number =>
+      this.#tried.filter((each) => each === address).length +
+      SILENT_WEIGHT * [...this.#running].filter((each) => each.address === address).length;
+    return list.from(list.current()).reduce((best, each) => (weight(each) < weight(best) ? each : best));
+  }
+
+  #send(address: Address): void {
+    const { list, clock, sleep, request, ready, datacenter, only } = this.#plan;
+    const sentAt = clock.now();
+    let form = this.#form;
+    if (!this.isInDoubt) {
+      // Another cluster would not know the key of a write that is in doubt.
+      this.#cluster = "";
+      if (form === "keyed" && !address.takesKeys(datacenter, sentAt)) form = "plain";
+    }
+    const cluster = (this.#cluster ||= list.cluster);
+    const attempt: Attempt = { address, form, cluster, sentAt, over: new AbortController() };
+    const waitMs = Math.max(0, (this.#waitEndsAt ?? sentAt) - sentAt);
+    const url = this.#urlOf(attempt, waitMs);
+    this.#running.add(attempt);
+    this.#tried.push(address);
+    address.peak = Math.max(address.peak, ++address.inFlight);
+
+    const isSlow = takesLong(request.method, request.path) || isStream(request.body);
+    if (!waitMs && !isSlow) address.owesSince ??= sentAt;
+    if (waitMs && !only) attempt.stopFollowing = list.onLeft(address, sleep, () => this.#move(attempt));
+    const expect = (extraMs: number): void => {
+      if (form !== "plain" && !isSlow && this.#running.has(attempt)) this.#hedgeAfter(extraMs);
+    };
+    this.#stopTimer?.();
+    expect((waitMs * 17) / 16 + (Object(request.body).length ?? 0) / HEDGE_BYTES_PER_MS);
+    const onProgress = (): void => {
+      address.owesSince = undefined;
+      // A second download would take half of a thin link, so one that has begun gets longer.
+      expect(2 * HEDGE_MS);
+    };
+
+    // The caller's signal must still end a stream after this call has returned it.
+    const signal = ready.mayStream ? either(attempt.over.signal, ready.init.signal) : attempt.over.signal;
+    void ready
+      .send(url, { ...ready.init, signal }, onProgress)
+      .then((reply) => this.#judge(attempt, reply))
+      .catch((error: unknown) => judgeError(error, url))
+      .then((verdict) => this.#forget(attempt) && this.#decide(attempt, verdict));
+  }
+
+  #urlOf({ address, form, cluster }: Attempt, waitMs: number): string {
+    let { target } = this.#plan;
+    if (this.#waitEndsAt && this.#failingSince !== undefined) target = withWait(target, waitMs);
+    target += `${target.includes("?") ? "&" : "?"}cluster-id=${encodeURIComponent(cluster)}`;
+    if (form !== "keyed") return `${address.url}/v1/${target}`;
+    const { key, startMs, sequence } = (this.#slot ??= this.#plan.slots.take());
+    return `${address.url}/v1/once/${target}&once-key=${key}&once-start=${startMs}&once-sequence=${sequence}`;
+  }
+
+  #judge({ address, form }: Attempt, reply: Received): Verdict {
+    const { method, path, outcomes } = this.#plan.request;
+    const { response, text } = reply;
+    this.#plan.list.replied(address, response);
+    return judgeReply(reply, form, address.isStranger(`${method} ${path}`, response, text?.trim()), outcomes);
+  }
+
+  #decide(attempt: Attempt, verdict: Verdict): void {
+    const { list, ready, only } = this.#plan;
+    const { address, form, cluster } = attempt;
+    const { kind, reply } = verdict;
+    const isClean = !this.isInDoubt;
+    if (kind === "final" || (kind === "answer" && isClean)) return this.#answer(address, reply!);
+    if (isClean && (kind === "keyless" || kind === "expired")) return this.#startAgain(address, verdict);
+
+    const isForeign = reply?.response.status === 421;
+    const isSpent = isStream(ready.init.body);
+    // With this reply, all addresses have agreed on another cluster.
+    if (isForeign && isClean && !isSpent && cluster !== list.cluster && this.#restarts++ < RESTARTS_MAX)
+      return this.#send(address);
+    if (!only && (kind === "down" || isForeign || !reply)) list.failed(address);
+    if (reply && reply.text === undefined) reply.response.body?.cancel?.().catch(() => {});
+    if (form !== "read" && verdict.mayHaveWritten) this.#doubt = kind === "answer" ? unconfirmed() : verdict;
+    if (isSpent || (form === "plain" && this.#doubt)) this.#end(verdict);
+    else this.#repeat(attempt, verdict);
+  }
+
+  /** Every attempt has provably done nothing, so the write may take another key, or none. */
+  #startAgain(address: Address, { kind, reply }: Verdict): void {
+    const { slots, clock, datacenter } = this.#plan;
+    const { headers } = reply!.response;
+    if (kind === "expired") {
+      slots.correct(Number(headers.get("X-Proconsul-Time")));
+      this.#slot = undefined;
+      if (this.#restarts++ >= RESTARTS_MAX) this.#form = "plain";
+    } else if (headers?.get("X-Proconsul-Idempotency") === "full") this.#form = "plain";
+    else address.keylessUntil.set(datacenter, clock.now() + KEYLESS_MS);
+    this.#tried.splice(this.#tried.lastIndexOf(address), 1);
+    this.#send(address);
+  }
+
+  /** Plans the attempt after a failed one, or gives up. */
+  #repeat({ sentAt }: Attempt, verdict: Verdict): void {
+    const { list, clock, only, patienceMs, isUpkeep } = this.#plan;
+    const { length } = list.all;
+    const nowMs = clock.now();
+    // The time for which a blocking query was held is no failure.
+    if (this.#waitEndsAt && nowMs - sentAt > patienceMs) this.#failingSince = nowMs;
+    const endsAt = (this.#failingSince ??= nowMs) + patienceMs;
+    this.#lasting = verdict.kind === "down" || verdict.reply?.response.status === 429 ? 0 : this.#lasting + 1;
+    const isHopeless = this.isInDoubt
+      ? this.#lasting >= length + SPARE_ATTEMPTS
+      : only || this.#lasting >= length || (isUpkeep && this.#tried.length >= length + SPARE_ATTEMPTS);
+    const giveUp = (): void => (this.#running.size ? this.#hedgeAfter(0) : this.#end(this.#doubt ?? verdict));
+    if (isHopeless) return giveUp();
+
+    const next = this.#next();
+    // A refused connection has cost the servers nothing.
+    const isFree = !verdict.reply && !verdict.mayHaveWritten;
+    if (!this.#tried.includes(next) && (isFree || list.spend())) return this.#send(next);
+    const pause = (): void => {
+      const fullMs = Math.min(PAUSE_MS * 2 ** Math.max(0, this.#tried.length - length), REPEAT_PAUSE_MAX_MS);
+      if (clock.now() + fullMs >= endsAt) return giveUp();
+      this.#after(fullMs * (0.5 + 0.5 * clock.random()), () => {
+        if (list.spend()) this.#send(this.#next());
+        // An unknown outcome is worse than a wait for the budget.
+        else if (this.#doubt) pause();
+        else giveUp();
+      });
+    };
+    pause();
+  }
+
+  /** Starts another attempt after a silence, and lets the others run on. */
+  #hedgeAfter(extraMs: number): void {
+    const { list, ready, clock } = this.#plan;
+    this.#after(extraMs + HEDGE_MS * 2 ** Math.max(0, this.#running.size - 2), () => {
+      if (!list.spend()) return this.#hedgeAfter(0);
+      const address = this.#next();
+      this.#failingSince ??= clock.now();
+      sweep(address, ready, clock, (this.#sweeps ??= new AbortController()).signal);
+      this.#send(address);
+    });
+  }
+
+  /** A blocking query is meant to be silent, so it relies on what other calls have found. */
+  #move(attempt: Attempt): void {
+    this.#forget(attempt);
+    attempt.over.abort();
+    this.#tried = [];
+    this.#failingSince = this.#plan.clock.now();
+    this.#send(this.#next());
+  }
+
+  #answer(address: Address, reply: Received): void {
+    const { list, sleep, request, only } = this.#plan;
+    const { response, text } = reply;
+    if (!only && text === undefined && request.path.startsWith("watch"))
+      reply.response = movable(response, (move) => list.onLeft(address, sleep, move));
+    this.#end({ reply });
+    if (!only) list.answered(address, this.#tried);
+  }
+
+  #after(ms: number, task: () => void): void {
+    this.#stopTimer?.();
+    this.#stopTimer = startTimer(this.#plan.sleep, Math.min(Math.ceil(ms), TIMER_MAX_MS), task);
+  }
+
+  /** Returns false if the attempt was given up already. */
+  #forget(attempt: Attempt): boolean {
+    if (!this.#running.delete(attempt)) return false;
+    attempt.address.inFlight--;
+    attempt.stopFollowing?.();
+    return true;
+  }
+
+  #end(result: Partial<Verdict>): void {
+    this.#stopTimer?.();
+    this.#plan.ready.init.signal.removeEventListener("abort", this.#abort);
+    for (const attempt of this.#running) {
+      this.#forget(attempt);
+      attempt.over.abort();
+    }
+    this.#sweeps?.abort();
+    if (this.#slot) this.#plan.slots.release(this.#slot);
+    this.#settle(result);
+  }
+}
+
+/** Stands for a reply that reads like the call's result, but speaks only of one attempt. */
+const unconfirmed = (): Verdict => ({
+  kind: "odd",
+  mayHaveWritten: true,
+  error: new Error("the reply to a repeat lacks X-Proconsul-Idempotency: check that no proxy removes it"),
+});

@@ -1,0 +1,71 @@
+// The layer of a client that has `addresses` (docs/failover.md).
+import type { InLane } from "../budget/budget.ts";
+import { type Clock, systemClock } from "../clock.ts";
+import { processWide, type Sharer } from "../process-wide.ts";
+import { SILENCE_MS } from "../retries-and-timeouts.ts";
+import { type Carrier, urlOf } from "../transport.ts";
+import { type Optional, withDefaults } from "../with-defaults.ts";
+import { AddressList } from "./address-list.ts";
+import { Call } from "./call.ts";
+import { Slots } from "./slots.ts";
+import { formOf } from "./verdict.ts";
+
+/** What the transport, locks and registrations use of the layer. */
+export interface Failover extends Carrier {
+  /** In the given order, each with its scheme. */
+  readonly addresses: readonly string[];
+  /** Where a new call would go. In a Worker, call it only within a request. */
+  current(): string;
+  /** Makes the client move on, if it still uses this address. */
+  failed(address: string): void;
+}
+
+/** Returns the options of a request that goes only to this one of `Failover.addresses`. It reports no failure. */
+export const atAddress = <const O extends object>(onlyAt: string, options: O): O => ({ ...options, onlyAt });
+
+type Options = Sharer & { addresses?: readonly string[] | undefined; datacenter?: string; clock?: Optional<Clock> };
+
+/** Returns the layer for these options, or undefined without `addresses`. @throws TypeError if they are invalid */
+export function failoverOf(options: Options): Failover | undefined {
+  const given = options.addresses;
+  if (!given) return;
+  if (options.address) throw new TypeError("give only one of the options address and addresses");
+  if (!Array.isArray(given) || !given.length || !given.every((each) => typeof each === "string" && each.trim()))
+    throw new TypeError('addresses must be a list of one or more addresses, such as ["https://a.example.com:8501"]');
+  const addresses = [...new Set(given.map((each: string) => urlOf(each.trim())))];
+  const base = `${addresses.join()}/v1/`;
+  const clock: Clock = withDefaults(systemClock, options.clock);
+  // A client that is made for each request need not find the dead server again.
+  const { list, slots } = processWide(options, `failover ${base}`, () => ({
+    list: new AddressList(addresses, clock),
+    slots: new Slots(clock),
+  }));
+  return {
+    base,
+    addresses,
+    current: () => list.current().url,
+    failed: (url) => list.all.forEach((each) => each.url === url && list.failed(each)),
+    carry(request, ready, silenceMs, sleep) {
+      const {
+        datacenter = options.datacenter ?? "",
+        lane,
+        // Every process must mean the same agent by these, and a `leave` must not go on to the next.
+        onlyAt = request.path.startsWith("agent/") ? addresses[0] : undefined,
+      }: InLane & { datacenter?: string; onlyAt?: string } = request.options ?? {};
+      return new Call({
+        list,
+        slots,
+        clock,
+        sleep,
+        request,
+        ready,
+        target: ready.url.slice(base.length),
+        datacenter,
+        form: formOf(request),
+        only: list.all.find(({ url }) => url === onlyAt),
+        patienceMs: Math.min(silenceMs, SILENCE_MS),
+        isUpkeep: !!lane,
+      });
+    },
+  };
+}

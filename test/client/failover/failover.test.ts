@@ -1,0 +1,224 @@
+// What docs/failover.md promises, on a virtual clock.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createClient, text } from "../../../src/client/index.ts";
+import { createClient as createRoutingClient } from "../../../src/client/routing/index.ts";
+import { FakeCluster, type Fate, FATES } from "./fake-cluster.ts";
+
+function setUp(fates: Record<string, Fate> = {}, options: Parameters<FakeCluster["client"]>[0] = {}) {
+  const cluster = Object.assign(new FakeCluster(), { fates });
+  const client = cluster.client(options);
+  const put = (key = "k") => cluster.run(client.kv.put(key, "v"));
+  return { cluster, client, clock: cluster.clock, put, get: () => cluster.run(client.kv.get("k")) };
+}
+const everywhere = (fate: Fate) => ({ a: fate, b: fate, c: fate });
+const times = <T>(length: number, make: (at: number) => T) => Array.from({ length }, (_, at) => make(at));
+
+test("bad addresses are refused, and good ones need no randomness yet", () => {
+  for (const options of [{ address: ["a"] }, { addresses: [] }, { addresses: "a" }, { addresses: [undefined] }])
+    assert.throws(() => createClient(options as never), /addresses/);
+  assert.throws(() => createClient({ address: "a", addresses: ["b"] }), /only one/);
+  createClient({ addresses: ["a", "b"], clock: { random: () => assert.fail() } });
+});
+
+test("processes start at different addresses, and stay there", async () => {
+  const cluster = new FakeCluster();
+  for (const random of [0, 0.4, 0.9]) {
+    const { kv } = cluster.client({ clock: { random: () => random } });
+    await kv.get("k");
+    await kv.get("k");
+  }
+  assert.equal(cluster.asked(), "aabbcc");
+});
+
+for (const name of [
+  "refused",
+  "silent",
+  "doneThenSilent",
+  "doneThenReset",
+  "doneThen502",
+  "doneThenUnknown",
+  "noLeader",
+] as const)
+  test(`a read and a write move on: ${name}`, async () => {
+    for (const method of ["get", "put"] as const) {
+      const { cluster, clock, ...calls } = setUp({ a: FATES[name] });
+      await calls[method]();
+      await calls.get();
+      assert.equal(cluster.asked(), "abb");
+      assert.equal(cluster.writes.length, method === "put" ? 1 : 0);
+      assert.ok(clock.now() <= (/silent/i.test(name) ? 1_001 : 0));
+      assert.equal(clock.sleeps.size, 0);
+    }
+  });
+
+test("with `address`, a write is sent once and as it is, and its error tells the outcome", async () => {
+  const outcomes = { refused: false, noLeader: false, denied: false, silent: true, doneThen502: true, reset: true };
+  for (const [name, mayHaveHappened] of Object.entries(outcomes)) {
+    const { cluster, put } = setUp({ a: FATES[name as "reset"] }, { addresses: undefined, address: "a" });
+    await assert.rejects(put(), { mayHaveHappened });
+    assert.equal(cluster.requests.map(({ url }) => url.href).join(), "http://a/v1/kv/k");
+  }
+});
+
+test("a slow link works, since the first attempt runs on", async () => {
+  const { cluster, clock, put } = setUp(everywhere(FATES.slow));
+  await put();
+  assert.equal(clock.now(), 6_000);
+  assert.ok(cluster.requests.slice(1).every(({ signal }) => signal.aborted));
+});
+
+test("a call ends by its timeout in all", async () => {
+  for (const fate of [FATES.silent, FATES.reset, FATES.refused]) {
+    const { clock, put } = setUp(everywhere(fate));
+    await assert.rejects(put(), { mayHaveHappened: fate !== FATES.refused });
+    assert.ok(clock.now() > 18_000 && clock.now() <= 20_000);
+    assert.equal(clock.sleeps.size, 0);
+  }
+});
+
+test("an outage does not multiply the load, and an overload gets no repeat", async () => {
+  for (const [fate, most] of [
+    [FATES.noLeader, 1_400],
+    [FATES.shed, 1_000],
+  ] as const) {
+    const { cluster, client } = setUp(everywhere(fate));
+    await cluster.run(Promise.allSettled(times(1_000, () => client.kv.get("k"))));
+    assert.ok(cluster.requests.length <= most, `${cluster.requests.length}`);
+  }
+});
+
+test("a burst gets past a silent address with a key for each connection", async () => {
+  const { cluster, client, clock } = setUp({ a: FATES.doneThenSilent });
+  await cluster.run(Promise.all(times(500, (at) => client.kv.put(`${at}`, "v"))));
+  assert.equal(cluster.writes.length, 500);
+  assert.ok(cluster.slots.size <= 16 && clock.now() < 2_000);
+});
+
+test("with a concurrency of 1, writes keep their order", async () => {
+  const { cluster, client } = setUp({ a: FATES.silent, b: FATES.reset }, { concurrency: 1 });
+  await cluster.run(Promise.all(times(3, (at) => client.kv.put(`${at}`, "v"))));
+  assert.deepEqual(cluster.writes, ["kv/0", "kv/1", "kv/2"]);
+});
+
+test("calls that give up early still make the client move", async () => {
+  const { get } = setUp({ a: FATES.silent }, { silenceMs: 700 });
+  for (let count = 0; count < 3; count++) await assert.rejects(get());
+  await get();
+});
+
+test("an agent without keys gets plain writes, which move on only if they did nothing", async () => {
+  const { cluster, put } = setUp(everywhere(FATES.old));
+  await put("1");
+  await put("2");
+  assert.equal(cluster.asked(), "aaa");
+  cluster.fates["a"] = FATES.refused;
+  await put("3");
+  cluster.fates["b"] = FATES.oldThenReset;
+  await assert.rejects(put("4"), { mayHaveHappened: true });
+  assert.deepEqual(cluster.writes, ["kv/1", "kv/2", "kv/3", "kv/4"]);
+});
+
+test("after an unknown attempt, only the store's answer counts", async () => {
+  for (const b of [FATES.old, FATES.denied, FATES.shed, () => new Response("false")]) {
+    const { cluster, put } = setUp({ a: FATES.doneThenReset, b });
+    assert.equal(await put(), true);
+    cluster.fates = { c: FATES.doneThenReset, a: b, b };
+    await assert.rejects(put(), { mayHaveHappened: true });
+    assert.equal(cluster.writes.length, 2);
+  }
+});
+
+test("a wrong clock costs one request", async () => {
+  for (const skewMs of [3_600_000, -3_600_000]) {
+    const { cluster, put } = setUp();
+    cluster.skewMs = skewMs;
+    await put();
+    await put();
+    assert.deepEqual([cluster.asked(), cluster.writes.length, cluster.slots.size], ["aaa", 2, 1]);
+  }
+});
+
+test("renewals and transactions that only read are repeated without a key", async () => {
+  const { cluster, client } = setUp({ a: FATES.reset });
+  await cluster.run(client.session.renew("s"));
+  cluster.fates = { b: FATES.reset };
+  await cluster.run(client.txn([{ KV: { Verb: "get", Key: "k" } }]));
+  assert.deepEqual([cluster.asked(), cluster.slots.size], ["abbc", 0]);
+});
+
+test("a stream is uploaded only once", async () => {
+  const { cluster, client } = setUp({ a: FATES.noLeader });
+  await assert.rejects(cluster.run(client.kv.put("k", new Blob(["v"]).stream())), { mayHaveHappened: false });
+  assert.equal(cluster.asked(), "a");
+});
+
+test("calls about one agent go to the first address only", async () => {
+  const { cluster, client, get } = setUp({ a: FATES.refused });
+  await get();
+  await assert.rejects(cluster.run(client.agent.deregisterService("web")));
+  assert.equal(cluster.asked(), "aba");
+});
+
+test("it stays with its cluster until all addresses agree on another", async () => {
+  const { cluster, get, put } = setUp();
+  await get();
+  cluster.ids = { a: "two", b: "two" };
+  await put();
+  assert.equal(cluster.asked(), "aabc");
+  cluster.fates = { c: FATES.refused };
+  await assert.rejects(put(), { mayHaveHappened: false });
+  cluster.fates = {};
+  cluster.ids["c"] = "two";
+  await put();
+  assert.equal(cluster.writes.length, 2);
+});
+
+test("a write in doubt does not go on to another cluster", async () => {
+  const { cluster, get, put } = setUp({}, { addresses: ["a"] });
+  await get();
+  cluster.fates["a"] = (serve) => {
+    serve();
+    Object.assign(cluster, { fates: {}, ids: { a: "two" } }).slots.clear();
+    return FATES.reset();
+  };
+  await assert.rejects(put(), { mayHaveHappened: true });
+  assert.equal(cluster.writes.length, 1);
+});
+
+test("a call gets past a pool of dead connections, and closes them", async () => {
+  const { cluster, client, clock, put } = setUp({}, { addresses: ["a"] });
+  await cluster.run(Promise.all(times(16, () => client.kv.get("k"))));
+  await cluster.run(clock.sleep(15_000));
+  cluster.asked();
+  cluster.fates["a"] = (serve) => (cluster.requests.length <= 16 ? FATES.silent() : serve());
+  await put();
+  assert.ok(clock.now() < 16_100);
+  assert.ok(cluster.requests.slice(0, 16).every(({ signal }) => signal.aborted));
+});
+
+test("a blocking query follows other calls, with the rest of its wait", async () => {
+  const { cluster, client, clock, get } = setUp({ a: FATES.silent });
+  const blocked = client.kv.get("k", { index: 1, wait: "60s" });
+  await cluster.run(clock.sleep(30_000));
+  assert.equal(cluster.asked(), "a");
+  await get();
+  await cluster.run(blocked);
+  assert.equal(cluster.requests.at(-1)!.url.searchParams.get("wait"), "29000ms");
+});
+
+test("a stream follows other calls, and resumes without an error", async () => {
+  for (const create of [createClient, createRoutingClient]) {
+    const cluster = new FakeCluster();
+    const client = cluster.client({}, create);
+    const errors: unknown[] = [];
+    const flag = client.kv.follow("k", text, { background: true, onError: (error) => errors.push(error) });
+    await cluster.run(flag.ready());
+    await cluster.run(cluster.clock.sleep(1_000));
+    cluster.fates["a"] = FATES.silent;
+    await cluster.run(client.kv.get("other"));
+    const { host, url } = cluster.requests.at(-1)!;
+    assert.deepEqual([host, url.searchParams.get("since"), errors], ["b", "1.x", []]);
+    await client.close();
+  }
+});
