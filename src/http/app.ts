@@ -6,6 +6,7 @@ import { turnsOf } from "../host/long-work-turns.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
 import { RequestBodies, HttpCaller } from "./body-budget.ts";
+import { withClusterPin } from "./cluster-pin.ts";
 import { Context } from "./handler-context.ts";
 import { Cors } from "./cors.ts";
 import { errorReply } from "./error-replies.ts";
@@ -52,12 +53,14 @@ export class HttpApp {
   readonly #parts: readonly FeaturePart[];
   readonly #answering: readonly FeaturePart[];
   readonly #dressed = new WeakMap<Reply, Reply>();
+  readonly #pinned: Serve;
 
   constructor(agent: Agent, parts: readonly FeaturePart[]) {
     this.#parts = parts;
     this.#agent = agent;
     this.#answering = parts.filter((part) => part.answer !== undefined);
     this.bodies = new RequestBodies(agent.timers, () => agent.shed.add("memory"));
+    this.#pinned = withClusterPin(agent, this.#handle.bind(this), this.#dress.bind(this));
     this.#cache = new HttpReplyCache(agent);
     this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
     this.#guard = new Guard(agent.config, (address) => isPublishedPort(agent, address));
@@ -91,7 +94,7 @@ export class HttpApp {
 
   /** Handles a request, synchronously if the reply is ready. Never throws or rejects. */
   handle(request: HttpRequest): Reply | Promise<Reply> {
-    return this.#audit === null ? this.#handle(request) : this.#audit.record(request, this.#handle.bind(this, request));
+    return this.#audit === null ? this.#pinned(request) : this.#audit.record(request, this.#pinned.bind(this, request));
   }
 
   #handle(request: HttpRequest): Reply | Promise<Reply> {

@@ -1,8 +1,10 @@
 // WebSockets that stay open while their object sleeps. Cloudflare answers pings itself and wakes the object for other
 // messages. A socket's tag selects its handler, and its attachment holds its state.
 // https://developers.cloudflare.com/durable-objects/best-practices/websockets/
+import { clusterIdOf } from "../../../src/http/cluster-pin.ts";
 import { Room } from "../../../src/http/watch/room.ts";
 import type { RunningAgent } from "../../../src/index.ts";
+import { CLUSTER_HEADER, CLUSTER_PARAM } from "../../../src/types/cluster-pin.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { givenToken } from "../acl-mismatch.ts";
 import { PING, PONG } from "../object-protocol.ts";
@@ -132,7 +134,9 @@ export class ObjectSockets {
     this.#state.acceptWebSocket(server, [purpose.name, ...(admission.tags ?? [])]);
     this.memory.set(server, share);
     await purpose.opened?.(server, context, admission);
-    return new Response(null, { status: 101, webSocket: client } as ResponseInit);
+    const isAsked = new URL(request.url).searchParams.has(CLUSTER_PARAM);
+    const headers = isAsked ? { [CLUSTER_HEADER]: clusterIdOf(running.agent) } : {};
+    return new Response(null, { status: 101, headers, webSocket: client } as ResponseInit);
   }
 
   /** Returns the open sockets with this tag: a purpose's name, or a tag returned by `admit`. */

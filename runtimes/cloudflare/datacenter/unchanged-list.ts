@@ -4,10 +4,11 @@ import { seesTree } from "../../../src/endpoint/acl-filter.ts";
 import { reachOf } from "../../../src/endpoint/reach.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { kvPrefixTopic } from "../../../src/state/topic.ts";
+import { CLUSTER_PARAM } from "../../../src/types/cluster-pin.ts";
 
 const KV_PATH = "/v1/kv/";
 /** A query with any other parameter may depend on more than its keys. */
-const PLAIN = new Set(["recurse", "keys", "separator", "index", "wait", "quiet", "stale", "dc"]);
+const PLAIN = new Set(["recurse", "keys", "separator", "index", "wait", "quiet", "stale", "dc", CLUSTER_PARAM]);
 
 /**
  * Resolves at the next change under the query's prefix, or when `signal` aborts.

@@ -13,6 +13,7 @@ import { type Environment, objectOf } from "../worker-variables.ts";
 import { addressOf } from "../datacenter/socket-request.ts";
 import { isStaleBatch, staleQuestionOf } from "../worker/stale-reads.ts";
 import { BATCH_READS_MAX, batchAnswers } from "../../../src/http/routes/batch-answers.ts";
+import { CLUSTER_HEADER, CLUSTER_PARAM } from "../../../src/types/cluster-pin.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
 import { givenToken, TOKEN_HEADER, unmarked, withAclMark } from "../acl-mismatch.ts";
@@ -53,14 +54,26 @@ export class ReplicaObject {
     const reads = isStaleBatch(url, config.datacenter) ? url.searchParams.getAll("read") : [];
     // The datacenter refuses a batch of the wrong size.
     if (reads.length === 0 || reads.length > BATCH_READS_MAX) return this.#read(config, request);
+    return this.#batch(config, request, url);
+  }
+
+  /** A replica knows the cluster ID only from its answers, so each read carries the batch's pin. */
+  async #batch(config: AgentConfig, request: Request, url: URL): Promise<Response> {
+    const named = url.searchParams.get(CLUSTER_PARAM);
+    const pin = named === null ? "" : `&${CLUSTER_PARAM}=${encodeURIComponent(named)}`;
+    let cluster = "";
     const answers = await batchAnswers(
       (name) => url.searchParams.getAll(name),
       async (target) => {
-        const { status, headers, body } = await this.#read(config, new Request(url.origin + target, request));
+        const { status, headers, body } = await this.#read(config, new Request(url.origin + target + pin, request));
+        cluster ||= headers.get(CLUSTER_HEADER) ?? "";
         return { status, headers: [...headers].flat(), body };
       },
     );
-    return Response.json(answers, { headers: { [REPLICA_HEADER]: this.#region } });
+    if (named && cluster && named !== cluster) return this.#object(config).fetch(request);
+    return Response.json(answers, {
+      headers: { [REPLICA_HEADER]: this.#region, ...(cluster && { [CLUSTER_HEADER]: cluster }) },
+    });
   }
 
   async #read(config: AgentConfig, request: Request): Promise<Response> {

@@ -2,6 +2,7 @@
 // WebSocket to the object that stays open during sleep (sockets.ts). Cloudflare answers its pings.
 import type { FeedEvent } from "../../../src/http/watch/feed.ts";
 import { EVENT_STREAM, eventText } from "../../../src/http/watch/sse.ts";
+import { CLUSTER_HEADER } from "../../../src/types/cluster-pin.ts";
 import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import {
@@ -48,12 +49,15 @@ export function heldWatch(request: Request, inner: Request, object: Reach): Prom
 
 /** A queue of the messages received on a socket. */
 class Messages {
+  /** The cluster ID, if the request has asked for it. */
+  readonly cluster: string | null;
   readonly #socket: WorkerSocket;
   readonly #come: (string | ArrayBuffer)[] = [];
   #tell: () => void = () => {};
   #isClosed = false;
 
-  constructor(socket: WorkerSocket) {
+  constructor(socket: WorkerSocket, cluster: string | null) {
+    this.cluster = cluster;
     this.#socket = socket;
     socket.binaryType = "arraybuffer";
     socket.addEventListener("message", (event) => {
@@ -103,7 +107,7 @@ async function opened(inner: Request, object: Reach): Promise<Messages | Respons
   asked.headers.set("Upgrade", "websocket");
   asked.headers.set(LINES_HEADER, "1");
   const response = (await object().fetch(asked)) as Response & { webSocket?: WorkerSocket | null };
-  return response.webSocket ? new Messages(response.webSocket) : response;
+  return response.webSocket ? new Messages(response.webSocket, response.headers.get(CLUSTER_HEADER)) : response;
 }
 
 async function eventsOf(request: Request, inner: Request, object: Reach, isCompact: boolean): Promise<Response> {
@@ -159,7 +163,11 @@ async function eventsOf(request: Request, inner: Request, object: Reach, isCompa
     { highWaterMark: 0 },
   );
   return new Response(body, {
-    headers: { "Content-Type": EVENT_STREAM, "Cache-Control": "no-cache, no-transform" },
+    headers: {
+      "Content-Type": EVENT_STREAM,
+      "Cache-Control": "no-cache, no-transform",
+      ...(messages.cluster && { [CLUSTER_HEADER]: messages.cluster }),
+    },
   });
 }
 

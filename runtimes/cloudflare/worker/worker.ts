@@ -1,5 +1,6 @@
 // The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
 // nearby replica for stale reads. It holds watches and blocking queries itself. Equal stale reads share an answer.
+import { CLUSTER_HEADER, CLUSTER_PARAM } from "../../../src/types/cluster-pin.ts";
 import { ERROR_HEADER } from "../../../src/types/error.ts";
 import { jurisdictionFault } from "../jurisdiction.ts";
 import { IS_SECRET_HEADER, isSecret } from "../replaced-secret.ts";
@@ -55,9 +56,11 @@ async function guarded(
   if (witnessed !== null) return witnessed;
   // The agent would redirect too, but to a URL without the secret.
   if (url.pathname.includes("//")) return moved(url.pathname.replace(/\/+/g, "/") + url.search);
-  const datacenter = datacenterOf(url, environment);
+  const datacenter = datacenterOf(url.searchParams.get("dc") ?? "", url, environment);
   const token = hasAcls ? aclTokenOf(request, url) : "";
-  const inner = new Request(withoutToken(url, request), request);
+  // A pin is about the datacenter at this address, whose object never sees a request for one of the others.
+  const isAside = url.searchParams.has(CLUSTER_PARAM) && datacenter !== datacenterOf("", url, environment);
+  const inner = new Request(without(isAside ? ["token", CLUSTER_PARAM] : ["token"], url, request), request);
   for (const name of NOT_FROM_OUTSIDE) inner.headers.delete(name);
   inner.headers.set(DATACENTER_HEADER, datacenter);
   if (hasAcls) {
@@ -99,6 +102,7 @@ function allowingOrigin(origin: string, response: Response): Response {
   const copy = new Response(response.body, response);
   copy.headers.set("Access-Control-Allow-Origin", origin);
   copy.headers.append("Access-Control-Expose-Headers", ERROR_HEADER);
+  if (copy.headers.has(CLUSTER_HEADER)) copy.headers.append("Access-Control-Expose-Headers", CLUSTER_HEADER);
   return copy;
 }
 
@@ -121,16 +125,16 @@ function asPrivate(response: Response, path: string): Response {
  * Picks the datacenter: from `?dc=`, else from the host's first label, else the default. Only names in DATACENTERS
  * create objects. Any other `?dc=` is left to the agent.
  */
-function datacenterOf({ hostname, searchParams }: URL, environment: Environment): string {
+function datacenterOf(dc: string, { hostname }: URL, environment: Environment): string {
   const known = datacentersOf(environment);
-  const asked = [searchParams.get("dc") ?? "", hostname.split(".")[0] ?? ""].find((name) => known.includes(name));
+  const asked = [dc, hostname.split(".")[0] ?? ""].find((name) => known.includes(name));
   return asked ?? known[0];
 }
 
-/** Removes `?token=`. A URL without it is returned exactly as written. */
-function withoutToken(url: URL, request: Request): string {
-  if (!url.searchParams.has("token")) return request.url;
-  url.searchParams.delete("token");
+/** Removes parameters. A URL without them is returned exactly as written. */
+function without(names: readonly string[], url: URL, request: Request): string {
+  if (!names.some((name) => url.searchParams.has(name))) return request.url;
+  for (const name of names) url.searchParams.delete(name);
   return url.href;
 }
 

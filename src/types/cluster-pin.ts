@@ -1,0 +1,10 @@
+// The names with which a client keeps to one cluster (docs/failover.md).
+
+/** The query parameter that names the cluster that a request is for. If it is empty, it only asks. */
+export const CLUSTER_PARAM = "cluster-id";
+
+/** The header in which the reply to such a request gives the agent's cluster ID. */
+export const CLUSTER_HEADER = "X-Proconsul-Cluster";
+
+/** The status with which an agent of another cluster refuses it: Misdirected Request (RFC 9110, 15.5.20). */
+export const MISDIRECTED = 421;
