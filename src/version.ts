@@ -36,6 +36,9 @@ export const EXPIRY_LEVEL = 4;
 /** From this level, a write with an idempotency key happens once. */
 export const IDEMPOTENCY_LEVEL = 5;
 
+/** From this level, a session can outlive its node. */
+export const OUTLIVING_LEVEL = 5;
+
 /** Builds that support this level know read replicas. The group itself need not be at that level. */
 export const READ_REPLICA_LEVEL = 3;
 

@@ -142,7 +142,9 @@ export function NodeView({ name }: { name: string }) {
         <Maintenance of={node} />
         {/* A live agent would register itself again at once. */}
         {isMachine && goneMs === undefined && serf?.Status !== "passing" && canWrite("node", name) && (
-          <Button run={() => askToRemove(node, sessions.length)}>Remove node…</Button>
+          <Button run={() => askToRemove(node, sessions.filter((each) => !each.OutlivesNode).length)}>
+            Remove node…
+          </Button>
         )}
       </Head>
       <Gone what={`${name} was removed`} ms={goneMs} />

@@ -247,6 +247,11 @@ export interface SessionRequest {
   Behavior?: "release" | "delete";
   NodeChecks?: string[];
   ServiceChecks?: { ID: string; Namespace?: string }[];
+  /**
+   * Keeps the session when its node is removed. It needs a `TTL`, `NodeChecks: []` and format version 5. Otherwise,
+   * and by Consul, it is ignored.
+   */
+  OutlivesNode?: boolean;
 }
 
 /** Takes any string, but an editor offers these. */

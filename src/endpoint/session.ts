@@ -2,9 +2,11 @@
 import { type Need, type Rights, toWrite } from "../acl/rights.ts";
 import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
+import { checkIds } from "../state/tables/sessions.ts";
 import { OperationalError } from "../types/error.ts";
-import type { Session } from "../types/records.ts";
+import type { Session, Unindexed } from "../types/records.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
+import { OUTLIVING_LEVEL } from "../version.ts";
 import { nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { itself } from "./gateway-checks.ts";
@@ -30,7 +32,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
     if (draft.Node === "") throw new OperationalError("permission-denied", "Permission denied");
     throw rights.refusal(creationNeeds(draft, state).find((need) => !rights.meets(need))!);
   },
-  prepare(context, draft): Prepared<string> {
+  prepare(context, { OutlivesNode, ...draft }): Prepared<string> {
     const { Behavior, TTL } = draft;
     const node = nodeOf(draft, context.state);
     if (node === "") throw new OperationalError("refused", "Must provide Node");
@@ -45,8 +47,9 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
       // The delay is shown as given. `releasedLocks` limits its effect to a minute.
       LockDelay: Math.min(Math.max(0, draft.LockDelay), Number.MAX_SAFE_INTEGER),
     };
+    const outlives = OutlivesNode === true && context.state.level >= OUTLIVING_LEVEL && endsOnlyByTtl(session);
     return {
-      command: { type: "session.create", session },
+      command: { type: "session.create", session: outlives ? { ...session, OutlivesNode } : session },
       reply: createdId,
     };
   },
@@ -62,6 +65,10 @@ function createdId(result: CommandResult): string {
 function nodeOf(draft: SessionDraft, state: StateStore): string {
   return draft.Node || (state.healthService("consul").value.find(isPassing)?.Node.Node ?? "");
 }
+
+/** Without a TTL, nothing would end a session whose node is gone. A check would go with the node, and end it. */
+const endsOnlyByTtl = (session: Unindexed<Session>): boolean =>
+  session.TTL !== "" && parseDuration(session.TTL) > 0 && checkIds(session).length === 0;
 
 function creationNeeds(draft: SessionDraft, state: StateStore): Need[] {
   return nodeSpellings(state, nodeOf(draft, state)).map((node) => toWrite("session", node));

@@ -103,6 +103,8 @@ export interface Session extends Indexed {
   Checks?: string[];
   NodeChecks: string[] | null;
   ServiceChecks: { ID: string; Namespace: string }[] | null;
+  /** Set if the session stays when its node is removed. It has a TTL and no checks. Not in Consul. */
+  OutlivesNode?: boolean;
 }
 
 /** https://developer.hashicorp.com/consul/api-docs/query */

@@ -14,6 +14,7 @@ import { SERF_HEALTH } from "../../server/leader/member-to-catalog.ts";
 import { LOCK_DELAY_DEFAULT_NS } from "../../state/lock-delay-rules.ts";
 import { OperationalError } from "../../types/error.ts";
 import {
+  bool,
   type Decoder,
   duration,
   list,
@@ -101,6 +102,7 @@ const sessionBody = object({
   Checks: checkIds,
   NodeChecks: checkIds,
   ServiceChecks: nullable(list(object({ ID: string, Namespace: string }))),
+  OutlivesNode: bool,
 });
 
 async function create(c: Context): Promise<Reply> {
@@ -118,6 +120,7 @@ async function create(c: Context): Promise<Reply> {
     ServiceChecks: body.ServiceChecks,
   };
   if (Checks !== null && !sameList(Checks, NodeChecks)) draft.Checks = Checks;
+  if (body.OutlivesNode) draft.OutlivesNode = true;
   return c.reply({ ID: await c.command(sessionCreate, draft) });
 }
 

@@ -92,7 +92,7 @@ function sameNode(existing: Node, input: Unindexed<Node>): boolean {
   );
 }
 
-/** Removes a node with its services, checks and coordinates, and queues its sessions for invalidation. */
+/** Removes a node with its services, checks and coordinates, and queues the sessions that end with it. */
 export function nodeDelete(tx: Transaction, name: string): void {
   const node = tx.tables.nodes.get(name);
   if (node === undefined) return;
@@ -107,7 +107,7 @@ export function nodeDelete(tx: Transaction, name: string): void {
   for (const check of tx.tables.checks.onNode(name).toReversed()) writeCheck(tx, check, null);
   coordinatesRemove(tx, name);
   tx.write({ table: "nodes", key: fold(node.Node), before: node, after: null, concerns: [] });
-  for (const session of tx.tables.sessions.onNode(name)) tx.doomed.push(session.ID);
+  for (const session of tx.tables.sessions.onNode(name)) if (session.OutlivesNode !== true) tx.doomed.push(session.ID);
 }
 
 // Services.

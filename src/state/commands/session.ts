@@ -4,6 +4,7 @@
 
 import type { HealthCheck, Session, Unindexed } from "../../types/records.ts";
 import { text } from "../../util/shape-check.ts";
+import { OUTLIVING_LEVEL } from "../../version.ts";
 import { writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./descriptor.ts";
 import { sameRecord } from "../deep-equal.ts";
@@ -43,7 +44,10 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
   if (!isKeyPart(input.ID) || !isKeyPart(input.Node) || !ids.every(isKeyPart)) {
     return { code: "invalid-request", message: "Invalid session: a name must not contain a NUL character" };
   }
-  if (nodes.get(input.Node) === undefined) return { code: "refused", message: "Missing node registration" };
+  // A leader up to 0.6.0 copies the field from a newer agent's request into the log, and then ignores it.
+  const outlivesNode = input.OutlivesNode === true && tx.tables.level >= OUTLIVING_LEVEL;
+  if (!outlivesNode && nodes.get(input.Node) === undefined)
+    return { code: "refused", message: "Missing node registration" };
   const existing = sessions.get(input.ID);
   if (existing !== undefined) {
     // IDs are random, so this is a retry of a proposal whose reply was lost.
@@ -67,6 +71,7 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
     ...(input.Checks === undefined ? {} : { Checks: input.Checks }),
     NodeChecks: input.NodeChecks,
     ServiceChecks: input.ServiceChecks,
+    ...(outlivesNode && { OutlivesNode: true }),
     CreateIndex: tx.index,
     ModifyIndex: tx.index,
   };

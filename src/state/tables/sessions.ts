@@ -1,7 +1,7 @@
 // The table of sessions, indexed by ID, node and check.
 
 import type { Session, Unindexed } from "../../types/records.ts";
-import { type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
+import { flag, type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
 import { fold, keyOf } from "../row-key.ts";
 import { RowTable } from "../storage/row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
@@ -30,6 +30,7 @@ export const sessionForm: Form<Unindexed<Session>> = record<Unindexed<Session>>(
   Checks: optional(list(text)),
   NodeChecks: nullable(list(text)),
   ServiceChecks: nullable(list(record({ ID: text, Namespace: text }))),
+  OutlivesNode: optional(flag),
 });
 
 /** Sessions, keyed by ID. */

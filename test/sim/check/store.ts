@@ -13,8 +13,8 @@ export function storeProblem(state: StateStore): string | null {
     if (CreateIndex > ModifyIndex || ModifyIndex > state.lastIndex)
       return `key ${Key} was created at ${CreateIndex} and changed at ${ModifyIndex}, in a store of ${state.lastIndex}`;
   }
-  for (const { ID, Node, NodeChecks } of sessions.values()) {
-    if (!nodes.has(Node.toLowerCase())) return `session ${ID} is on node ${Node}, which is gone`;
+  for (const { ID, Node, NodeChecks, OutlivesNode } of sessions.values()) {
+    if (!OutlivesNode && !nodes.has(Node.toLowerCase())) return `session ${ID} is on node ${Node}, which is gone`;
     const checks = state.nodeChecks(Node).value;
     for (const id of NodeChecks ?? []) {
       const check = checks.find(({ CheckID }) => CheckID === id);

@@ -10,6 +10,21 @@ import { parseMethodConfig } from "../../login/config-and-algorithms.ts";
 import type { Losses } from "./left-out.ts";
 import type { RowSet } from "./row-set.ts";
 
+/**
+ * Turns sessions that outlive their node into ordinary ones, for Consul. A node that is gone comes back empty, because
+ * dropping its sessions would free locks whose holders are at work.
+ */
+export function bindSessionsToNodes(rows: RowSet): void {
+  for (const [key, { OutlivesNode, ...session }] of rows.of("sessions")) {
+    if (OutlivesNode !== true) continue;
+    rows.of("sessions").set(key, session);
+    const { Node, CreateIndex, ModifyIndex } = session;
+    if (!rows.of("nodes").has(fold(Node))) rows.add("nodes", { ...EMPTY_NODE, Node, CreateIndex, ModifyIndex });
+  }
+}
+
+const EMPTY_NODE = { ID: "", Address: "", Datacenter: "", TaggedAddresses: null, Meta: null };
+
 /** Removes references to missing rows. Our store assumes that there are none, and Consul refuses to restore some. */
 export function dropOrphans(rows: RowSet, losses: Losses): void {
   const nodes = rows.of("nodes");

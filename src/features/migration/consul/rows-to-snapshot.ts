@@ -16,7 +16,7 @@ import { Packer } from "./msgpack.ts";
 import { BOOTSTRAP_INDEX, type ConsulState } from "./snapshot-to-rows.ts";
 import { SLICE_RECORDS, TYPE } from "./state-bin-layout.ts";
 import { makeRestorable } from "./values-that-crash-consul.ts";
-import { dropOrphans } from "./cross-check-rows.ts";
+import { bindSessionsToNodes, dropOrphans } from "./cross-check-rows.ts";
 import { RowSet } from "./row-set.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out, and reported as a loss" }>;
@@ -169,6 +169,7 @@ class ConsulWriter {
     const rows = this.#rows;
     const foreign = this.#base?.foreign ?? [];
     const isEarly = ([type]: Uint8Array): boolean => type === TYPE.ServiceVirtualIP || type === TYPE.FreeVirtualIP;
+    bindSessionsToNodes(rows);
     dropOrphans(rows, this.#losses);
     makeRestorable(rows, this.#minor, this.#base?.rows, this.#losses);
     yield* foreign.filter(isEarly);

@@ -164,3 +164,15 @@ test("a snapshot for Consul counts expiring keys without naming them, and an imp
   assert.deepEqual(leftOutLines(leftOut), ["expiring keys: 2"]);
   assert.deepEqual([...(await readConsulState(state)).rows.of("kv").keys()], ["setting"]);
 });
+
+test("a session that has outlived its node keeps its lock in a snapshot for Consul, as an ordinary one", async () => {
+  const source = await read();
+  const indexes = { CreateIndex: 2, ModifyIndex: 2 };
+  const session = { ID: "s", Name: "", Node: "gone", LockDelay: 0, TTL: "15s", NodeChecks: [], ServiceChecks: null };
+  source.rows.add("sessions", { ...session, Behavior: "release", OutlivesNode: true, ...indexes });
+  source.rows.add("kv", { Key: "lock", Session: "s", LockIndex: 1, Flags: 0, Value: Uint8Array.of(1), ...indexes });
+  const { state, leftOut } = await writeConsulState(sourceOf(source));
+  assert.deepEqual(leftOut, []);
+  assert.doesNotMatch(JSON.stringify(await valuesOf(state, TYPE.Session)), /OutlivesNode/);
+  assert.equal((await readConsulState(state)).rows.of("kv").get("lock")!.Session, "s");
+});
