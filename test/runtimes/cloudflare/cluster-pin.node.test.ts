@@ -42,7 +42,7 @@ test("a client that has pinned a Worker's cluster still reaches its other datace
 });
 
 test("a leaf has the cluster ID of its anchor", async (t) => {
-  const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "dc1", anchor: worker.url });
+  const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "dc1", anchor: worker.base });
   t.after(() => leaf.dispose());
   await leaf.start();
   await eventuallyWorks("the leaf accepts the ID", async () =>
