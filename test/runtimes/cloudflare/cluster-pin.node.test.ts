@@ -2,7 +2,6 @@
 // Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { eventuallyWorks } from "../../support/eventually.ts";
 import { Leaf } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
@@ -45,7 +44,5 @@ test("a leaf has the cluster ID of its anchor", async (t) => {
   const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "dc1", anchor: worker.base });
   t.after(() => leaf.dispose());
   await leaf.start();
-  await eventuallyWorks("the leaf accepts the ID", async () =>
-    assert.deepEqual(await leaf.json(`/v1/kv/a?keys&cluster-id=${id}`), ["a"]),
-  );
+  assert.deepEqual(await leaf.json(`/v1/kv/a?keys&cluster-id=${id}`), ["a"]);
 });
