@@ -7,7 +7,7 @@ import { startTestAgent, type TestBody } from "../support/agent.ts";
 import { releasedMaker } from "../system/upgrades/released.ts";
 import { Cluster, type Node } from "./cluster.ts";
 
-const released = await releasedMaker("0.6.0");
+const released = await releasedMaker("0.4.0");
 const OUTLIVING = { TTL: "600s", NodeChecks: [], OutlivesNode: true };
 
 const send = (node: Node, method: string, path: string, body?: TestBody) =>
@@ -17,10 +17,10 @@ const create = async (node: Node, more = {}): Promise<string> =>
 const info = async (node: Node, id: string) => (await send(node, "GET", `session/info/${id}`)).json()[0];
 
 async function raised(t: TestContext) {
-  const cluster = await Cluster.start(3);
+  const cluster = await Cluster.start(3, { reconnectTimeoutMs: 20_000 });
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
-  await cluster.advance(15_000);
+  await cluster.advance(3000);
   await cluster.run(leader.running!.agent.serverRole.forming.reachLevel(OUTLIVING_LEVEL, "the test"));
   return { cluster, leader, other: cluster.nodes.find((node) => node !== leader)! };
 }
@@ -32,7 +32,7 @@ const REMOVALS: Record<string, (node: Node, leader: Node) => Promise<unknown>> =
     await node.cluster.advance(15_000);
     await send(leader, "PUT", `agent/force-leave/${node.name}?prune`);
   },
-  "autopilot's clean-up": (node) => node.crash().then(() => node.cluster.join()),
+  "the clean-up of a dead server": (node) => node.crash().then(() => node.cluster.join()),
 };
 
 for (const [how, remove] of Object.entries(REMOVALS))
@@ -43,7 +43,7 @@ for (const [how, remove] of Object.entries(REMOVALS))
       assert.equal((await info(other, await create(other, more))).OutlivesNode, undefined);
     await send(other, "PUT", `kv/lock?acquire=${id}`);
     await remove(other, leader);
-    await cluster.until(() => leader.server.state.node(other.name).value === null, "the node is gone", 300_000);
+    await cluster.until(() => leader.server.state.node(other.name).value === null, "the node is gone", 90_000);
     const [left, ...rest] = (await send(leader, "GET", `session/node/${other.name}`)).json();
     assert.deepEqual([left.ID, left.OutlivesNode, rest], [id, true, []]);
     assert.equal((await send(leader, "PUT", `session/renew/${id}`)).status, 200);
@@ -73,10 +73,10 @@ test("the rules for its node's name still guard a session without a node", async
   assert.deepEqual((await fetch("GET", "/v1/session/list")).json(), []);
 });
 
-test("beside servers of 0.6.0, OutlivesNode makes the same ordinary session on all, whoever leads", async (t) => {
+test("beside a released server, OutlivesNode makes the same ordinary session on all, whoever leads", async (t) => {
   const cluster = await Cluster.start(3, { makerOf: ({ name }) => (name === "s1" ? released : createAgent) });
   t.after(() => cluster.stop());
-  await cluster.advance(15_000);
+  await cluster.advance(8000);
   for (const next of cluster.nodes.slice(0, 2)) {
     if (cluster.leader !== next) await send(next, "POST", `operator/raft/transfer-leader?id=${next.id}`);
     await cluster.untilLeader([next]);
