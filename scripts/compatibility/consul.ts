@@ -89,7 +89,8 @@ export const OTHER_KEYS: string[] = list(`
   addresses.dns_tls, alerts.*,
   audit.*, backup.*, connect.ca_secrets, feature_gates.*, gateway_token, http_config.allowed_hosts,
   journal.*, kv_replication,
-  limits.http_max_request_body_size, max_format_version, migration.*, non_voting_server, performance.election_timeout,
+  limits.http_max_request_body_size, max_format_version, migration.*, min_format_version,
+  non_voting_server, performance.election_timeout,
   ports.dns_tls, ports.gateway, read_replica,
   remote_datacenters, snapshot_agent, syslog_address, telemetry.otlp_*, tls.internal_rpc.verify_gossip, tls.managed,
   ui_config.read_only, witness.*`);

@@ -7,6 +7,7 @@ import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
+import { IDEMPOTENCY_LEVEL } from "../../version.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { ClusterId } from "../pool/cluster-id.ts";
@@ -57,7 +58,7 @@ export class GroupForming implements ServerPart {
     options.client.misdirected = (peer) => void (peer.address.includes("://") || strays.check(peer));
     this.#founders = new Founders(platform.raftFiles ?? platform.blobs);
     this.#level = new GroupLevel(server, wantedLevel(config), uuid(platform.random(16)), log.bind(null, "info"));
-    this.#level.limit = config.maxFormatVersion;
+    this.#level.configure(config);
     this.directory = new BootstrapDirectory({
       ...options,
       cluster,
@@ -87,19 +88,21 @@ export class GroupForming implements ServerPart {
     await this.#founders.load();
   }
 
-  /** Applies `max_format_version`. */
-  reload({ maxFormatVersion }: AgentConfig): void {
-    if (maxFormatVersion === this.#level.limit) return;
-    this.#level.limit = maxFormatVersion;
+  /** Applies `min_format_version` and `max_format_version`. */
+  reload(config: AgentConfig): void {
+    if (!this.#level.configure(config)) return;
     this.#warned.clear();
     this.#warnOfHolds();
     // After a failure, the leader's next pass over the members tries again.
     this.raiseLevelIfAlone().catch(() => {});
   }
 
-  /** The ID belongs to the log. A server that kept it could found another cluster under it. */
   foundEmpty(): void {
+    // The ID belongs to the log. A server that kept it could found another cluster under it.
     if (this.cluster.value !== "") this.cluster.take("");
+    // No server can join a Durable Object, so the level keeps no older one out.
+    if (this.#options.platform.tables !== undefined && (this.#level.limit || Infinity) >= IDEMPOTENCY_LEVEL)
+      this.#level.want({ level: IDEMPOTENCY_LEVEL, feature: "a new Worker" });
   }
 
   /** True from this server's pledge until it has a log. */

@@ -55,6 +55,7 @@ const highest = (needs: readonly LevelNeed[]): number => needs.reduce((most, { l
 export class GroupLevel {
   /** This server's `max_format_version`, or 0. */
   limit = 0;
+  #least = 0;
   readonly #server: Server;
   /** By feature. */
   readonly #wanted = new Map<string, LevelNeed>();
@@ -82,6 +83,17 @@ export class GroupLevel {
     this.want({ level: wanted, feature: "ACLs" });
     this.#bootId = bootId;
     this.#log = log;
+  }
+
+  /** Takes this server's settings. Returns false if they have not changed. */
+  configure({ minFormatVersion: level, maxFormatVersion: limit }: AgentConfig): boolean {
+    if (level === this.#least && limit === this.limit) return false;
+    this.limit = limit;
+    this.#least = level;
+    const need = { level, feature: "min_format_version" };
+    this.withdraw(need);
+    this.want(need);
+    return true;
   }
 
   /** Raises the target level. Called when a feature that needs this level is first used. */

@@ -22,6 +22,11 @@ export class ServerRows {
    * can still downgrade. 0 sets no limit.
    */
   maxFormatVersion: Row<number> = int("max_format_version", { default: 0, reload });
+  /**
+   * On the leader, raises the [format version](../operating/upgrading.md#can-i-downgrade) to this number once all
+   * servers support it. That cannot be undone.
+   */
+  minFormatVersion: Row<number> = int("min_format_version", { default: 0, reload });
   /** Accepted for compatibility. It must be 2 or 3. */
   protocolVersion: Row<number> = int("protocol", { default: 2, shown: "RPCProtocol" });
   performance: Block<PerformanceRows> = block(new PerformanceRows());

@@ -97,3 +97,19 @@ test("a hold that would keep ACLs off is refused, and so is a negative one", () 
   assert.throws(build(-1), /cannot be negative/);
   assert.equal(build(2)().maxFormatVersion, 2);
 });
+
+for (const size of [1, 3])
+  test(`min_format_version raises a group of ${size} at its start and on a reload`, async (t) => {
+    const { cluster, leader } = await start(t, size, { config: { minFormatVersion: 3 } });
+    assert.equal(leader.server.state.level, 3);
+    leader.running!.reload({ ...leader.running!.agent.config, minFormatVersion: 5 });
+    await cluster.until(() => leader.server.state.level === 5, "format 5", 10_000);
+  });
+
+test("min_format_version must be supported, and within max_format_version", () => {
+  assert.throws(() => testConfig({ settings: { min_format_version: 99 } }), /must be between 0 and/);
+  assert.throws(
+    () => testConfig({ settings: { min_format_version: 5, max_format_version: 4 } }),
+    /needs format version 5/,
+  );
+});

@@ -34,6 +34,15 @@ test("an increment or a take whose reply is lost is carried out once, and report
   assert.equal(await worker.text("/v1/kv/count?raw"), "1");
 });
 
+test("a new Worker honours an idempotency key, so an increment whose reply is lost can be repeated", async (t) => {
+  const worker = await start(t);
+  const request = { method: "PUT", body: JSON.stringify(INCREMENT), headers: { "Idempotency-Key": "k" } };
+  await worker.text("/test/lose-reply?path=/v1/txn");
+  assert.equal((await worker.fetch("/v1/txn", request)).status, 503);
+  assert.equal((await worker.fetch("/v1/txn", request)).headers.get("Idempotent-Replayed"), "true");
+  assert.equal(await worker.text("/v1/kv/count?raw"), "1");
+});
+
 test("nor does an object repeat them at another datacenter", async (t) => {
   const worker = await start(t, { bindings: { DATACENTERS: "dc1,dc2" } });
   // Unlike `?dc=`, this reaches dc2 through the object of dc1.

@@ -20,7 +20,8 @@ const SAFE = `datacenter primary_datacenter node_name node_meta node_id disable_
   ports.sidecar_min_port ports.sidecar_max_port ports.expose_min_port ports.expose_max_port addresses unix_sockets
   bind_addr client_addr advertise_addr advertise_addr_wan advertise_addr_ipv4 advertise_addr_ipv6 tagged_addresses
   advertise_addr_wan_ipv4 advertise_addr_wan_ipv6 serf_lan serf_wan translate_wan_addrs auto_reload_config
-  server bootstrap bootstrap_expect read_replica max_format_version protocol performance autopilot witness migration
+  server bootstrap bootstrap_expect read_replica max_format_version min_format_version
+  protocol performance autopilot witness migration
   raft_snapshot_threshold raft_snapshot_interval raft_trailing_logs raft_logstore raft_protocol server_rejoin_age_max
   session_ttl_min config_entries backup alerts journal audit kv_replication
   serf_lan_allowed_cidrs serf_wan_allowed_cidrs gossip_lan gossip_wan reconnect_timeout reconnect_timeout_wan
