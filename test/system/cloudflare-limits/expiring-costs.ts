@@ -54,6 +54,11 @@ export const EXPIRING_CASES: Record<string, Case> = {
   "a further increment": { before: () => increment("count", "87600h"), writes: () => [increment("count", "1h")] },
   "a take": { before: (at) => put(`kv/${at}?ttl=87600h`), writes: (at) => [take(String(at))] },
   "a counted request, with a window of 10 s": { writes: (at) => [increment(String(at), "10s")] },
+  "a put without an idempotency key": { writes: (at) => [put("kv/a", at)] },
+  "a put with a new idempotency key": { writes: (at) => [put(`once/kv/a?once-start=<now>&once-key=${at}`, at)] },
+  "a put with a reused idempotency key": {
+    writes: (at) => [put(`once/kv/a?once-start=<now>&once-key=k&once-sequence=${at}`, at)],
+  },
   "a login by magic link": {
     writes: (at) => [
       increment(`sign-in/${at}`, "1m"),

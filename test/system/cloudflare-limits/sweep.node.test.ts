@@ -183,3 +183,18 @@ test("with ever new names, the tables stop growing, and in the end hold none of 
   assert.ok(most(12) <= most(0) * 1.1 && most(0) > 1000, `${most(0)} rows, and then ${most(12)}`);
   assert.ok(total("after") <= total("before") + 5, JSON.stringify([seen.before!.rows, seen.after!.rows]));
 });
+
+test("the alarm drops the result of an idempotency key, and later writes cost what they did before", async () => {
+  const plain = (atMs: number, as: string): TimedStep[] => [
+    { atMs, as: `before ${as}` },
+    { ...put(atMs + 1, "kv/a", as), as },
+  ];
+  const seen = await play([
+    put(1000, "kv/a"),
+    ...plain(20_000, "first"),
+    { ...put(30_000, "once/kv/a?once-key=k&once-start=<now>"), as: "keyed" },
+    ...plain(2 * MINUTE, "last"),
+  ]);
+  assert.deepEqual([seen.keyed!.rows.idempotencyKeys, seen["before last"]!.rows.idempotencyKeys], [1, undefined]);
+  assert.equal(used(seen, "before last", "last", "rowsWritten"), used(seen, "before first", "first", "rowsWritten"));
+});

@@ -8,7 +8,7 @@ export interface TimedStep {
   readonly atMs: number;
   /** Names its result. */
   readonly as?: string;
-  /** What follows `/v1/`. `<name>` in it stands for the ID in that earlier result, or else its index. */
+  /** What follows `/v1/`. `<now>` is the time, and `<name>` the ID in that earlier result, or else its index. */
   readonly path?: string;
   readonly method?: string;
   readonly body?: unknown;
@@ -42,6 +42,7 @@ export async function playTimeline(
   const bodies = new Map<string, Uint8Array<ArrayBuffer>>();
   const ask = ({ path, method = "GET", body, bodyOf, token = TOKEN }: TimedStep): Promise<Response> => {
     const target = path!.replace(/<(.*)>/, (_, name) => {
+      if (name === "now") return String(Date.now());
       const { body: earlier, headers } = outcomes[name]!;
       return /^\{\s*"ID": ?"([^"]*)"/.exec(earlier)?.[1] ?? headers["x-consul-index"]!;
     });
