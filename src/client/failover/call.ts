@@ -71,6 +71,8 @@ export class Call implements Carried {
   /** How many failures in a row waiting would not mend. */
   #lasting = 0;
   #failingSince: number | undefined;
+  /** A later attempt would not end in time. */
+  #lastStartAt = Infinity;
   #sweeps: AbortController | undefined;
   #stopTimer: (() => void) | undefined;
   #settle!: (result: Partial<Verdict>) => void;
@@ -195,46 +197,65 @@ export class Call implements Carried {
       if (this.#restarts++ >= RESTARTS_MAX) this.#form = "plain";
     } else if (headers?.get("X-Proconsul-Idempotency") === "full") this.#form = "plain";
     else address.keylessUntil.set(datacenter, clock.now() + KEYLESS_MS);
+    this.#lasting = 0;
     this.#tried.splice(this.#tried.lastIndexOf(address), 1);
     this.#send(address);
   }
 
   /** Plans the attempt after a failed one, or gives up. */
   #repeat({ sentAt }: Attempt, verdict: Verdict): void {
-    const { list, clock, only, patienceMs, isUpkeep } = this.#plan;
-    const { length } = list.all;
+    const { list, clock, patienceMs } = this.#plan;
     const nowMs = clock.now();
+    const tookMs = nowMs - sentAt;
     // The time for which a blocking query was held is no failure.
-    if (this.#waitEndsAt && nowMs - sentAt > patienceMs) this.#failingSince = nowMs;
-    const endsAt = (this.#failingSince ??= nowMs) + patienceMs;
-    this.#lasting = verdict.kind === "down" || verdict.reply?.response.status === 429 ? 0 : this.#lasting + 1;
-    const isHopeless = this.isInDoubt
-      ? this.#lasting >= length + SPARE_ATTEMPTS
-      : only || this.#lasting >= length || (isUpkeep && this.#tried.length >= length + SPARE_ATTEMPTS);
-    const giveUp = (): void => (this.#running.size ? this.#hedgeAfter(0) : this.#end(this.#doubt ?? verdict));
-    if (isHopeless) return giveUp();
+    if (this.#waitEndsAt && tookMs > patienceMs) this.#failingSince = nowMs;
+    // Agents wait for a leader before they say that there is none. A timeout would hide that, and leave a write unknown.
+    const neededMs = verdict.reply && !this.#waitEndsAt ? tookMs + HEDGE_MS / 2 : 0;
+    this.#lastStartAt = (this.#failingSince ??= nowMs) + patienceMs - neededMs;
+    const mayPass = verdict.kind === "down" || (this.#doubt && verdict.reply?.response.status === 429);
+    this.#lasting = mayPass ? 0 : this.#lasting + 1;
 
     const next = this.#next();
+    const isNew = !this.#tried.includes(next);
+    if (this.#isHopeless(isNew) || (nowMs > this.#lastStartAt && this.#tried.length > 1)) return this.#giveUp(verdict);
     // A refused connection has cost the servers nothing.
     const isFree = !verdict.reply && !verdict.mayHaveWritten;
-    if (!this.#tried.includes(next) && (isFree || list.spend())) return this.#send(next);
-    const pause = (): void => {
-      const fullMs = Math.min(PAUSE_MS * 2 ** Math.max(0, this.#tried.length - length), REPEAT_PAUSE_MAX_MS);
-      if (clock.now() + fullMs >= endsAt) return giveUp();
-      this.#after(fullMs * (0.5 + 0.5 * clock.random()), () => {
-        if (list.spend()) this.#send(this.#next());
-        // An unknown outcome is worse than a wait for the budget.
-        else if (this.#doubt) pause();
-        else giveUp();
-      });
-    };
-    pause();
+    if (isNew && (isFree || list.spend())) this.#send(next);
+    else this.#pause(verdict);
+  }
+
+  #isHopeless(hasUntried: boolean): boolean {
+    const { list, only, isUpkeep } = this.#plan;
+    const { length } = list.all;
+    if (this.#doubt) return this.#lasting >= length + SPARE_ATTEMPTS;
+    // A refusal counts once no attempt runs. On a slow link, further ones would put that off for ever.
+    if (this.isInDoubt) return this.#lasting > 0 && !hasUntried;
+    return !!only || this.#lasting >= length || (isUpkeep && this.#tried.length >= length + SPARE_ATTEMPTS);
+  }
+
+  #pause(verdict: Verdict): void {
+    const { list, clock } = this.#plan;
+    const fullMs = Math.min(PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length), REPEAT_PAUSE_MAX_MS);
+    if (clock.now() + fullMs >= this.#lastStartAt) return this.#giveUp(verdict);
+    this.#after(fullMs * (0.5 + 0.5 * clock.random()), () => {
+      if (list.spend()) this.#send(this.#next());
+      // An unknown outcome is worse than a wait for the budget.
+      else if (this.isInDoubt) this.#pause(verdict);
+      else this.#giveUp(verdict);
+    });
+  }
+
+  /** Starts no further attempt, but waits for those that run. */
+  #giveUp(verdict: Verdict): void {
+    this.#stopTimer?.();
+    if (!this.#running.size) this.#end(this.#doubt ?? verdict);
   }
 
   /** Starts another attempt after a silence, and lets the others run on. */
   #hedgeAfter(extraMs: number): void {
     const { list, ready, clock } = this.#plan;
     this.#after(extraMs + HEDGE_MS * 2 ** Math.max(0, this.#running.size - 2), () => {
+      if (!this.#waitEndsAt && clock.now() > this.#lastStartAt) return;
       if (!list.spend()) return this.#hedgeAfter(0);
       const address = this.#next();
       this.#failingSince ??= clock.now();

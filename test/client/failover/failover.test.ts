@@ -1,6 +1,7 @@
 // What docs/failover.md promises, on a virtual clock.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { checkConnection, connect } from "../../../runtimes/adapters/driver-client.ts";
 import { createClient, text } from "../../../src/client/index.ts";
 import { createClient as createRoutingClient } from "../../../src/client/routing/index.ts";
 import { FakeCluster, type Fate, FATES } from "./fake-cluster.ts";
@@ -221,4 +222,46 @@ test("a stream follows other calls, and resumes without an error", async () => {
     assert.deepEqual([host, url.searchParams.get("since"), errors], ["b", "1.x", []]);
     await client.close();
   }
+});
+
+const late =
+  (ms: number, fate: Fate): Fate =>
+  (serve, cluster) =>
+    cluster.clock.sleep(ms).then(() => fate(serve, cluster));
+
+test("on a slow link, attempts that overlap do not hide a refusal", async () => {
+  for (const addresses of [["a"], ["a", "b", "c"]])
+    for (const ms of [1_500, 5_000]) {
+      assert.ok(await setUp(everywhere(late(ms, FATES.old)), { addresses }).put());
+      for (const fate of [FATES.denied, FATES.shed]) {
+        const { put } = setUp(everywhere(late(ms, fate)), { addresses });
+        await assert.rejects(put(), { status: fate().status, mayHaveHappened: false });
+      }
+    }
+});
+
+test("if all agents wait for a leader in vain, the error says so", async () => {
+  const { cluster, client, get, put } = setUp(everywhere(late(7_000, FATES.noLeader)));
+  await assert.rejects(get(), /No cluster leader/);
+  await assert.rejects(put(), { status: 500, mayHaveHappened: false });
+  await assert.rejects(cluster.run(client.transport.write("PUT", "config")), { status: 500, mayHaveHappened: false });
+});
+
+test("a page of another origin sends keys only to an agent that has named its cluster", async () => {
+  const { cluster, put } = setUp();
+  Object.assign(globalThis, { origin: "https://app.example.com" });
+  try {
+    await put();
+    await put();
+  } finally {
+    Reflect.deleteProperty(globalThis, "origin");
+  }
+  assert.equal(cluster.requests.map(({ url }) => url.pathname).join(), "/v1/kv/k,/v1/once/kv/k");
+});
+
+test("the unstorage driver takes addresses", async () => {
+  const cluster = new FakeCluster();
+  await connect({ addresses: ["b"], fetch: cluster.fetch }).kv.get("k");
+  assert.equal(cluster.asked(), "b");
+  assert.throws(() => checkConnection({ client: cluster.client(), addresses: ["b"] }), /only one/);
 });
