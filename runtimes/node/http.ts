@@ -106,7 +106,11 @@ async function listenWith(
   takesPlain: boolean,
   tls?: TlsAcceptor,
 ): Promise<HttpListener> {
-  const serving = { handle: intake.guard(handle), readMs: options.readTimeoutMs ?? READ_MS };
+  const serving = {
+    handle: intake.guard(handle),
+    readMs: options.readTimeoutMs ?? READ_MS,
+    lastLines: new LastLines(options.idleTimeoutMs ?? IDLE_MS),
+  };
   const server = httpServer(
     {
       maxHeaderSize: (options.headersMaxBytes ?? HEADERS_BYTES_MAX) + HEAD_SLACK_BYTES,
@@ -140,7 +144,6 @@ async function listenWith(
     headersMaxBytes: options.headersMaxBytes,
     firstMs: options.headersTimeoutMs ?? HEADERS_MS,
     idleMs: options.idleTimeoutMs ?? IDLE_MS,
-    lastLines: new LastLines(options.idleTimeoutMs ?? IDLE_MS),
     patience: (socket: Socket) => bodyPatience(socket, serving.readMs),
     open,
   };
