@@ -7,6 +7,7 @@ import { WebRequest } from "../src/http/web-request.ts";
 import { SERF_HEALTH } from "../src/server/leader/member-to-catalog.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { deferred } from "../src/util/deferred.ts";
+import { isBlocking } from "./waiting-queries.ts";
 
 /** An agent inside this program. */
 export interface InProcessAgent extends AsyncDisposable {
@@ -28,14 +29,16 @@ const READY_POLL_MS = 2;
 /**
  * @param stop stops the agent and frees what it holds
  * @param onRequest sees the options of each request, also those of `client`
+ * @param drain runs before `stop`. Meanwhile, requests that wait for no change may still get their replies.
  */
 export function inProcess(
   running: RunningAgent,
   stop: () => Promise<void>,
   onRequest?: (init?: RequestInit) => void,
+  drain?: (isBusy: () => boolean) => Promise<void>,
 ): InProcessAgent {
-  /** Ends each request in flight. */
-  const open = new Set<(reason: unknown) => void>();
+  /** Ends each request in flight. The value says whether a stop waits for it. */
+  const open = new Map<(reason: unknown) => void, boolean>();
   let isStopped = false;
   const closed = (): TypeError => new TypeError("the agent is closed");
 
@@ -60,7 +63,7 @@ export function inProcess(
       gone.abort(reason);
     };
     const aborted = (): void => end(signal.reason);
-    open.add(end);
+    open.set(end, drain !== undefined && !isBlocking({ method: given.method, target: given.url }));
     signal.addEventListener("abort", aborted);
     try {
       const request = new Request(given, { signal: gone.signal });
@@ -69,6 +72,8 @@ export function inProcess(
         forget();
         return toResponse(reply);
       }
+      // Nobody may ever read this body.
+      if (open.has(end)) open.set(end, false);
       // As over a socket, an abort also ends a body that is still being read.
       const through = new TransformStream({ start: (controller) => void (stream = controller) });
       reply.body.pipeTo(through.writable).then(forget, end);
@@ -92,8 +97,13 @@ export function inProcess(
       await client.close();
     } finally {
       isStopped = true;
-      for (const end of open) end(closed());
-      await stop();
+      for (const [end, isAwaited] of open) if (!isAwaited) end(closed());
+      try {
+        await drain?.(() => [...open.values()].includes(true));
+      } finally {
+        for (const end of open.keys()) end(closed());
+        await stop();
+      }
     }
   };
   const close = (): Promise<void> => (closing ??= closeOnce());

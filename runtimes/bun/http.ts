@@ -9,6 +9,7 @@ import { ifAvailable } from "../node/host/system-answers.ts";
 import { listenError } from "../node/sockets/open-port.ts";
 import { WebAnswers } from "../web-listener.ts";
 import { addCompressionStreams } from "./compression.ts";
+import { WebDrain } from "../web-drain.ts";
 
 interface BunServer {
   readonly port: number;
@@ -53,7 +54,8 @@ export function listenNative(handle: Handle, options: HttpListenerOptions): Prom
       if (request.method === "GET") server.timeout(request, held ? 0 : idleSeconds);
     },
   };
-  const answers = new WebAnswers<BunServer>(handle, options.connectionsPerClientMax, facts, options);
+  const drain = new WebDrain();
+  const answers = new WebAnswers<BunServer>(drain.guard(handle), options.connectionsPerClientMax, facts, options);
   allowHeaders(options.headersMaxBytes ?? HEADERS_BYTES_MAX);
   const serve = (hostname: string): BunServer =>
     Bun.serve({
@@ -66,7 +68,13 @@ export function listenNative(handle: Handle, options: HttpListenerOptions): Prom
     });
   try {
     const server = (options.address === "0.0.0.0" ? ifAvailable(() => serve("::")) : null) ?? serve(options.address);
-    return Promise.resolve({ port: server.port, close: () => server.stop(true), limit: (max) => answers.limit(max) });
+    return Promise.resolve({
+      port: server.port,
+      close: () => server.stop(true),
+      limit: (max) => answers.limit(max),
+      drain: async () => drain.begin(),
+      isDrained: () => drain.isDone(),
+    });
   } catch (error) {
     return Promise.reject(listenError(error as NodeJS.ErrnoException, options.address, options.port));
   }

@@ -25,6 +25,8 @@ import { DescriptorBudget, descriptorLimit } from "./sockets/descriptor-limit.ts
 import { listenDnsTcp } from "./dns/tcp.ts";
 import { listenGateway } from "./peers/gateway-listener.ts";
 import { listenGossip } from "./peers/gossip-listener.ts";
+import { WaitingQueries } from "../waiting-queries.ts";
+import { drainRequests } from "./graceful-stop.ts";
 import { GrpcPorts } from "./grpc/ports.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./telemetry/log-output.ts";
@@ -97,6 +99,8 @@ export interface InstanceOptions {
 /** An agent and its resources. Call `close` even if `start` fails. */
 export class AgentInstance {
   readonly sink: LogSink;
+  /** Set it to stop without waiting for requests. */
+  isHurried = false;
   readonly #options: InstanceOptions;
   #config: AgentConfig;
   /** The settings from auto_config, or the secret ones of `init`. */
@@ -118,6 +122,8 @@ export class AgentInstance {
   #running: RunningAgent | null = null;
   /** A server that has failed may have a wrong store, so it gives no last answers. */
   #hasFailed = false;
+  #queries: WaitingQueries | null = null;
+  #draining: Promise<void> | undefined;
   #log: LogStore | null = null;
   #platform: NodePlatform | null = null;
   #stopWatching: (() => void) | undefined;
@@ -247,10 +253,23 @@ export class AgentInstance {
     }
   }
 
-  /** Answers blocking queries, stops the agent and frees what it holds. */
+  get isDraining(): boolean {
+    return this.#draining !== undefined;
+  }
+
+  /** Closes the HTTP ports, and answers the requests that have begun. @param isBusy see `Stopping` */
+  async drain(isBusy: () => boolean = () => false): Promise<void> {
+    const agent = this.#running?.agent;
+    const queries = this.#queries;
+    if (this.#hasFailed || agent === undefined || queries === null) return;
+    const isHurried = (): boolean => this.isHurried || this.#hasFailed;
+    await (this.#draining ??= drainRequests({ agent, listeners: this.#http, queries, isBusy, isHurried }));
+  }
+
+  /** Drains, stops the agent and frees what it holds. */
   async close(): Promise<void> {
     this.#stopWatching?.();
-    if (!this.#hasFailed && this.#http.length > 0) await this.#running?.agent.answerWaiting();
+    await this.drain();
     await Promise.all([...this.#listeners, ...this.#http].map((listener) => listener.close()));
     // A running agent closes its own log.
     await (this.#running?.stop() ?? this.#log?.close());
@@ -313,7 +332,7 @@ export class AgentInstance {
       noteRequest?.(request);
       return running.handle(request);
     };
-    const handle = noteRequest === undefined ? running.handle : noted;
+    const { handle } = (this.#queries = new WaitingQueries(noteRequest === undefined ? running.handle : noted));
     const httpOptions = (at: ListenAddress, name: ListenerName): HttpListenerOptions => ({
       ...(at.type === "tcp"
         ? { address: at.host, port: at.port }

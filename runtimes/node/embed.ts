@@ -103,14 +103,12 @@ export async function embed(options: EmbedOptions, runtime: Runtime): Promise<Em
     throw error;
   }
   const { promise: closed, resolve } = deferred<number>();
-  agent = inProcess(running, async () => {
-    try {
-      // As on SIGTERM. A lone server has nothing to leave.
-      if (exitCode === null) await (config.leaveOnTerminate && !isAlone ? running.leave() : running.handOver());
-    } finally {
-      await free().finally(() => resolve(exitCode ?? 0));
-    }
-  });
+  const drain = async (isBusy: () => boolean): Promise<void> => {
+    // As on SIGTERM. A lone server has nothing to leave.
+    if (exitCode === null) await (config.leaveOnTerminate && !isAlone ? running.leave() : running.handOver());
+    await instance.drain(isBusy);
+  };
+  agent = inProcess(running, () => free().finally(() => resolve(exitCode ?? 0)), undefined, drain);
   return { ...agent, closed };
 }
 

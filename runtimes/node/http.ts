@@ -16,6 +16,7 @@ import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/conn
 import { connectionOf } from "./sockets/connection.ts";
 import { HTTP_LIMIT } from "./sockets/limit-report.ts";
 import { addressOf, listen, type TlsAcceptor, withoutHandshake } from "./sockets/open-port.ts";
+import { PortDrain } from "./sockets/port-drain.ts";
 import type { UnixSocket } from "./sockets/unix-socket.ts";
 
 export interface HttpListenerOptions extends LimitOptions {
@@ -40,6 +41,10 @@ export interface HttpListener {
   readonly port: number;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;
+  /** Stops listening, ends endless streams, and closes each connection after its next reply. `close` must follow. */
+  drain?(): Promise<void>;
+  /** After `drain`, true once `close` would cut no request. */
+  isDrained?(): boolean;
   /** Applies a changed limit to new connections. */
   limit(connectionsPerClientMax: number): void;
 }
@@ -133,6 +138,8 @@ async function listenWith(
   );
   // Otherwise `node:http` drops the requests of a client that has closed its sending side.
   Object.assign(server, { httpAllowHalfOpen: true });
+  // Closing the port would close these at once, across their next requests.
+  server.closeIdleConnections = () => {};
   const open = new Set<Socket>();
   const others = server.listeners("connection") as ((socket: Socket) => void)[];
   const plain = {
@@ -172,8 +179,10 @@ async function listenWith(
   // A close before the handshake already shows that no request has run.
   const fullReply = tls === undefined || tls === withoutHandshake ? FULL : undefined;
   const limit = new ConnectionLimit(options, { ...RULES, fullReply, perClientMax: () => max });
+  const drain = new PortDrain();
   const admit = (socket: Socket): void => {
     intake.accepts.noteAccepted();
+    drain.add(connectionOf(socket));
     limit.admit(socket);
   };
   const pace = tls === withoutHandshake ? intake.startInTurn : undefined;
@@ -183,6 +192,8 @@ async function listenWith(
     limit: (value) => {
       max = value;
     },
+    drain: () => drain.begin(listener),
+    isDrained: () => drain.isDone(),
     close: () => {
       const closing = listener.close();
       server.closeAllConnections();

@@ -98,6 +98,8 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     while ((await Promise.race([ended, late?.appears(running.agent)])) === true) {
       const release = holdSignals();
       stopHandling();
+      // This store is discarded, so it must take no more writes.
+      instance.isHurried = true;
       await instance.close();
       // The files may have been reloaded since the first start.
       const again = readConfig(flags);
@@ -106,7 +108,10 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
       stopHandling = handleSignals(instance, running, end);
       release();
     }
-    return await ended;
+    const exitCode = await ended;
+    // Signals are still handled, so a second one ends this wait.
+    await instance.drain();
+    return exitCode;
   } catch (error) {
     const why = error instanceof OperationalError ? error.message : (blameRuntime(error) ?? (error as Error).stack);
     console.error(`==> Error starting agent: ${why ?? error}`);
@@ -140,10 +145,13 @@ function handleSignals(instance: AgentInstance, running: RunningAgent, end: (cod
   const stop = (signal: string, leave: boolean): void => {
     log.info("Caught", { signal });
     if (ending) {
+      instance.isHurried = true;
       didNotLeave();
       return;
     }
     ending = true;
+    // It has left on request.
+    if (instance.isDraining) return;
     if (!leave) {
       running.handOver().then(didNotLeave, didNotLeave);
       return;

@@ -296,7 +296,8 @@ export class PlainConnection {
       at = end + END_OF_HEAD.length + (this.#headers as Headers).bodyBytes;
       const answer = this.#options.handle(request);
       const isPipelined = at < bytes.length;
-      if (answer instanceof Promise || !isPipelined || this.#isLast || answer.body instanceof ReadableStream) {
+      const isLast = this.#isLast || this.#connection.isDraining;
+      if (answer instanceof Promise || !isPipelined || isLast || answer.body instanceof ReadableStream) {
         this.#isBusy = true;
         this.#isAwaited = true;
         if (isPipelined) this.#waiting = bytes.subarray(at);
@@ -398,7 +399,13 @@ export class PlainConnection {
   }
 
   get #isLast(): boolean {
-    return this.#headers?.isLast === true;
+    return this.#headers?.isLast === true || this.#connection.hasLastReply;
+  }
+
+  /** A stop closes the connection only after a reply that has said so. */
+  #lastLines(): string {
+    this.#connection.hasLastReply = this.#connection.isDraining;
+    return this.#options.lastLines.text(this.#isLast);
   }
 
   /** Closes the connection once the reply is flushed to the kernel. The client need not close its side first. */
@@ -424,11 +431,11 @@ export class PlainConnection {
   /** Sends a streamed body with chunked encoding. */
   async #pump(reply: Reply, body: ReadableStream<Uint8Array>): Promise<void> {
     const socket = this.#socket;
-    const head = `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text(this.#isLast)}`;
+    const head = `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#lastLines()}`;
     socket.write(head.slice(this.#endProbes()), "latin1");
     this.#isEndless = isEndless(body);
     if (this.#isEndless && this.#isHalf) socket.destroySoon();
-    const isWhole = await pump(body, socket, (piece) => {
+    const isWhole = await pump(body, socket, this.#connection, (piece) => {
       // An empty chunk would end the body.
       if (piece.length === 0) return true;
       socket.cork();
@@ -445,6 +452,6 @@ export class PlainConnection {
   }
 
   #write(reply: Reply): void {
-    writeReply(this.#socket, reply, this.#options.lastLines.text(this.#isLast), this.#endProbes());
+    writeReply(this.#socket, reply, this.#lastLines(), this.#endProbes());
   }
 }

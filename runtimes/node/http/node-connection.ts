@@ -40,6 +40,7 @@ export function serve(options: ServeOptions, message: IncomingMessage, response:
     return;
   }
   const connection = connectionOf(socket);
+  if (connection.hasLastReply) return void message.resume();
   if (connection.isDismissed) {
     if (!isHeartbeat(message.method, message.url)) {
       connection.refuseRequest?.();

@@ -1,6 +1,7 @@
 // Writes a reply through `node:http`.
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isEndless, type Reply } from "../../../src/http/reply.ts";
+import { connectionOf } from "../sockets/connection.ts";
 import { DISCARDED_MS_MAX, isShed, SHED_LINGER_MS } from "./fast-body.ts";
 import { closeAtEnd } from "./node-request.ts";
 import { pump } from "./stream-reply.ts";
@@ -14,6 +15,9 @@ export function write(reply: Reply, message: IncomingMessage, response: ServerRe
     return;
   }
   const { body } = reply;
+  const connection = connectionOf(message.socket);
+  connection.hasLastReply = connection.isDraining;
+  if (connection.hasLastReply) response.shouldKeepAlive = false;
   const isUnread =
     !message.complete &&
     (message.headers["content-length"] !== undefined || message.headers["transfer-encoding"] !== undefined);
@@ -34,7 +38,7 @@ export function write(reply: Reply, message: IncomingMessage, response: ServerRe
   // Send the headers now. `flushHeaders` would encode them as UTF-8, turning each non-ASCII byte into two.
   response.write(NOTHING);
   if (isEndless(body as ReadableStream<Uint8Array>)) response.once("close", closeAtEnd(message.socket));
-  void pump(body as ReadableStream<Uint8Array>, response, (piece) => response.write(piece)).then(
+  void pump(body as ReadableStream<Uint8Array>, response, connection, (piece) => response.write(piece)).then(
     (isWhole) => isWhole && response.end(),
   );
 }

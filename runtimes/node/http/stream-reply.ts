@@ -2,6 +2,7 @@
 import type { Writable } from "node:stream";
 import { isEndless } from "../../../src/http/reply.ts";
 import { hasWriteTimeout } from "../sockets/connection-limits.ts";
+import type { Connection } from "../sockets/connection.ts";
 import { Patience } from "./patience.ts";
 
 /** How long a client may stall a snapshot or a long list, which holds a file or an old state until it has been read. */
@@ -9,18 +10,21 @@ const STALL_MS = 15 * 60_000;
 
 /**
  * Passes each chunk of `body` to `write`, which returns false when `to` needs to drain.
+ * @param connection ends an endless body between two chunks when the agent stops
  * @param abort destroys `to` if reading the body fails
  * @returns whether the whole body was written. If not, `to` is destroyed.
  */
 export async function pump(
   body: ReadableStream<Uint8Array>,
   to: Writable,
+  connection: Connection | undefined,
   write: (piece: Uint8Array) => boolean,
   abort: (to: Writable) => void = () => to.destroy(),
 ): Promise<boolean> {
   const reader = body.getReader();
   const gone = (): void => void reader.cancel().catch(() => {});
   to.once("close", gone);
+  const forget = isEndless(body) ? connection?.onDrain(gone) : undefined;
   const isExempt = isEndless(body) || hasWriteTimeout((to as { socket?: Writable }).socket ?? to);
   const patience = new Patience(isExempt ? 0 : STALL_MS, () => abort(to));
   try {
@@ -42,6 +46,7 @@ export async function pump(
     abort(to);
     return false;
   } finally {
+    forget?.();
     to.off("close", gone);
   }
 }

@@ -3,12 +3,16 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2Session } from "node:http2";
 import type { Socket } from "node:net";
+import { setImmediate } from "node:timers";
 import { STACK_TRACES_NEED_DESCRIPTORS } from "../workarounds.ts";
 
 /** A shorter pause is a busy client between two requests. It is no longer than the `Retry-After` of a refusal. */
 const IDLE_MS_MIN = 1000;
+/** A stopping agent expects another request for this long after a reply, and a first one after it has accepted. */
+const NEXT_REQUEST_MS = 200;
+const FIRST_REQUEST_MS = 1000;
 const BUSY = Number.POSITIVE_INFINITY;
-const connections = new WeakMap<Socket, Connection>();
+const connections = new WeakMap<Socket | Http2Session, Connection>();
 
 /** One connection. It is busy from the start, because its first request is on the way. */
 export class Connection {
@@ -16,6 +20,10 @@ export class Connection {
   idleSinceMs: number = BUSY;
   /** A limit has refused or evicted it. None of its requests may run, except a heartbeat. */
   isDismissed = false;
+  /** The agent is stopping, so the next reply is the last. */
+  isDraining = false;
+  /** That reply has begun, so a request that is pipelined behind it must not run. */
+  hasLastReply = false;
   /** It was refused for lack of descriptors. */
   lacksDescriptor = false;
   /** Answers the request that has just begun with a refusal, and ends. Only HTTP/1.1 sets it. */
@@ -28,6 +36,9 @@ export class Connection {
   #socket: Socket;
   readonly #onDismissed: (() => void)[] = [];
   readonly #onClosed: (() => void)[] = [];
+  #onDrain: Set<() => void> | null = null;
+  /** When it was accepted. Null once a request has begun. */
+  #unusedSinceMs: number | null = performance.now();
   #requests = 0;
   /** `node:http` reports a request only once its head is whole. Bytes beyond these show that one has begun. */
   #bytesServed = Number.POSITIVE_INFINITY;
@@ -41,8 +52,29 @@ export class Connection {
     return this.#socket.writableLength === 0 && this.#socket.bytesRead <= this.#bytesServed;
   }
 
+  /** True if a close now would cut no request, and is unlikely to cross one. */
+  isDrained(nowMs: number): boolean {
+    if (this.#socket.writableFinished) return true;
+    if (this.#unusedSinceMs !== null) return nowMs - this.#unusedSinceMs >= FIRST_REQUEST_MS;
+    return nowMs - this.idleSinceMs >= NEXT_REQUEST_MS && this.isQuiet;
+  }
+
+  drain(): void {
+    this.isDraining = true;
+    for (const tell of this.#onDrain ?? []) tell();
+    this.#onDrain = null;
+  }
+
+  /** Calls `listener` when the agent stops, or now if it is stopping. Returns a function that cancels this. */
+  onDrain(listener: () => void): () => void {
+    if (this.isDraining) listener();
+    else (this.#onDrain ??= new Set()).add(listener);
+    return () => this.#onDrain?.delete(listener);
+  }
+
   /** A request has begun. */
   busy(): void {
+    this.#unusedSinceMs = null;
     this.idleSinceMs = BUSY;
     const waiting = this.beforeNextRequest;
     if (waiting === null) return;
@@ -73,11 +105,14 @@ export class Connection {
   /** Is busy while the session has a stream. Its GOAWAY tells the client which streams have not run. */
   followSession(session: Http2Session): void {
     this.farewell = () => session.close();
+    connections.set(session, this);
     this.idle();
     session.on("stream", (stream) => {
       this.#begin();
       stream.on("close", () => this.#end());
     });
+    // A new connection gets its first request through. Not all clients repeat one that a GOAWAY has refused.
+    session.once("stream", () => this.onDrain(() => void setImmediate(this.farewell)));
   }
 
   onDismissed(listener: () => void): void {
@@ -171,6 +206,10 @@ export function connectionOf(socket: Socket): Connection {
   if (connection === undefined) connections.set(socket, (connection = new Connection(socket)));
   return connection;
 }
+
+/** The connection of a session from `serveHttp2`. */
+export const connectionOfSession = (session: Http2Session | undefined): Connection | undefined =>
+  session && connections.get(session);
 
 /** Hands a socket to a server of `node:http2`. Its session hides the socket, but is made during this call. */
 export function serveHttp2(server: NodeJS.EventEmitter, socket: Socket): void {

@@ -35,10 +35,28 @@ export interface Listener {
   close(): Promise<void>;
 }
 
+/** A port that can close before its connections. */
+export interface OpenPort extends Listener {
+  /** Refuses new connections. `close` must follow. */
+  stopAccepting(): void;
+}
+
+function openPort(listener: Listener, closeConnections?: () => void): OpenPort {
+  let closing: Promise<void> | undefined;
+  return {
+    port: listener.port,
+    stopAccepting: () => void (closing ??= listener.close()),
+    close() {
+      closeConnections?.();
+      return (closing ??= listener.close());
+    },
+  };
+}
+
 /** Serves a port with `server`. @throws OperationalError with the address if it cannot be bound. */
-export async function listen(server: Server, options: ListenOptions): Promise<Listener> {
+export async function listen(server: Server, options: ListenOptions): Promise<OpenPort> {
   const { tls, pace } = options;
-  if (tls === undefined) return bind(server, options);
+  if (tls === undefined) return openPort(await bind(server, options));
   const front = createServer({ noDelay: true, allowHalfOpen: true, pauseOnConnect: pace !== undefined });
   const open = new Set<Socket>();
   const track = (socket: Socket): void => {
@@ -63,14 +81,10 @@ export async function listen(server: Server, options: ListenOptions): Promise<Li
   const listener = await bind(front, options);
   // `node:http` starts to enforce its timeouts on this event.
   server.emit("listening");
-  return {
-    port: listener.port,
-    close: () => {
-      server.close(() => {});
-      for (const socket of [...open].reverse()) socket.destroy();
-      return listener.close();
-    },
-  };
+  return openPort(listener, () => {
+    server.close(() => {});
+    for (const socket of [...open].reverse()) socket.destroy();
+  });
 }
 
 /** The address of a socket's client, or "". An IPv4 client has its own spelling, whichever family the port has. */

@@ -17,7 +17,7 @@ import { ERROR_HEADER } from "../../../src/types/error.ts";
 import { Patience } from "../http/patience.ts";
 import { bodyChunks, endedEarly, limitFlowing } from "../http/stream-request.ts";
 import { WriteTimeout } from "../sockets/connection-limits.ts";
-import { connectionOf, serveHttp2 } from "../sockets/connection.ts";
+import { connectionOf, connectionOfSession, serveHttp2 } from "../sockets/connection.ts";
 import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { BUSY_TEXT, type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
@@ -157,7 +157,9 @@ class Http2Request implements HttpRequest {
     if (!isSent || endStream) {
       if (body instanceof ReadableStream) void body.cancel().catch(ignore);
     } else if (body instanceof ReadableStream)
-      void pump(body, stream, (piece) => stream.write(piece), abort).then((isWhole) => isWhole && stream.end());
+      void pump(body, stream, connectionOfSession(stream.session), (piece) => stream.write(piece), abort).then(
+        (isWhole) => isWhole && stream.end(),
+      );
     else stream.end(body);
   }
 

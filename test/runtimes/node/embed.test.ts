@@ -51,6 +51,15 @@ test("an embedded agent opens the given port, and unlocks the data directory aft
   await assert.rejects(fetch(url));
 });
 
+test("an embedded agent finishes a write that has begun before it closes", async () => {
+  const dataDir = join(dir.path, "drain");
+  const agent = await startAgent({ dataDir });
+  const write = agent.fetch("/v1/kv/a", { method: "PUT", body: "1" });
+  const query = assert.rejects(agent.fetch("/v1/kv/b?index=1000"), /the agent is closed/);
+  const [reply] = await Promise.all([write, query, agent.close()]);
+  assert.equal(await reply.json(), true);
+});
+
 test("a leave request stops an embedded agent, but not the host program", async () => {
   const config = { performance: { leave_drain_time: "0s" } };
   const agent = await startAgent({ dataDir: join(dir.path, "leave"), config });

@@ -14,7 +14,7 @@ test("a reply that nobody reads ends after 15 minutes, unless it is endless or h
     const body = new ReadableStream<Uint8Array<ArrayBuffer>>({ pull: (to) => to.enqueue(new Uint8Array(100_000)) });
     if (kind === "endless") endlessReply([], body);
     if (kind === "timed") new WriteTimeout(3_600_000).watch(client);
-    void pump(body, client, (piece) => client.write(piece));
+    void pump(body, client, undefined, (piece) => client.write(piece));
     t.after(() => client.destroy());
     return client;
   });

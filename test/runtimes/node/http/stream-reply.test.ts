@@ -16,6 +16,6 @@ test("a streamed response is cancelled if its client disconnects during a read",
       isCancelled = true;
     },
   });
-  assert.equal(await pump(body, client, () => true), false);
+  assert.equal(await pump(body, client, undefined, () => true), false);
   assert.equal(isCancelled, true);
 });
