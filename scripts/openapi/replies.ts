@@ -144,6 +144,7 @@ export interface Replies {
   "GET /v1/batch": BatchAnswer[];
   "GET /v1/status/leader": string;
   "GET /v1/status/peers": string[];
+  "GET /v1/status/ready": boolean;
   "GET /v1/snapshot": Media<"application/x-gzip">;
   "PUT /v1/snapshot": void | { LeftOut: LeftOut[] };
   "PUT /v1/snapshot/restore": Restored;

@@ -82,6 +82,8 @@ export class Agent implements Topology {
   readonly defaultQuery: QueryOptions;
   /** If a feature sets this before the start, a `-dev` agent serves it. It takes no writes, and nothing expires. */
   readOnlyStore: StateStore | null = null;
+  /** It has begun to hand over or leave, so it reports that it is not ready. */
+  isStopping = false;
   /** See `CoreOptions.stopped`. */
   readonly stopped: (exitCode: number) => void;
   readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
@@ -235,11 +237,13 @@ export class Agent implements Topology {
 
   /** Prepares to stop. Features go first, then the role gives up its lead, and then the network drains. */
   async handOver(): Promise<void> {
+    this.isStopping = true;
     for (const part of this.#parts.toReversed()) await part.handOver?.();
   }
 
   /** Leaves the datacenter: transfers leadership and waits until the pools have been told. */
   async leave(): Promise<void> {
+    this.isStopping = true;
     this.log.info("leaving the datacenter");
     await this.local.leave();
     await this.handOver();

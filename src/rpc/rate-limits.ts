@@ -15,7 +15,7 @@ const LOG_INTERVAL_MS = 1000;
  * that cannot resolve a token applies `acl.down_policy`, which a flood of requests must not be able to trigger.
  * A restore counts once, when its permission is checked, and not for each part.
  */
-const EXEMPT = /^(?:operator\.(?:raft|autopilot)-.*|datacenter\.status|acl\.resolve|snapshot\.upload)$/;
+const EXEMPT = /^(?:operator\.(?:raft|autopilot)-.*|datacenter\.status|ready\..*|acl\.resolve|snapshot\.upload)$/;
 
 const AT_CLIENT = "RPC rate limit exceeded";
 const AT_SERVER = "rate limit exceeded, try again later or against a different server";

@@ -69,6 +69,11 @@ export class Writes {
     this.#context = prepareContext(host);
   }
 
+  /** False while every write of a client would be refused. */
+  get isOpen(): boolean {
+    return !this.isReadOnly && !this.#watchdog.isStalled;
+  }
+
   /**
    * Like `run`, for an asker. A large result is checked in turns before the command, and built in turns after it.
    * @param again repeats the request, because the leader or the rights may have changed during the check.

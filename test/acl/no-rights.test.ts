@@ -19,6 +19,7 @@ import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 const PUBLIC_ROUTES = new Set([
   "GET status/leader",
   "GET status/peers",
+  "GET status/ready",
   "GET internal/ui/self",
   "GET agent/version",
   "GET openapi.json",
@@ -49,6 +50,8 @@ const PUBLIC_ENDPOINTS = new Set([
   "ca.introduce",
   "ca.roots",
   "datacenter.list",
+  "ready.write",
+  "ready.stale",
   "federation.get",
   "federation.identify",
   "mesh.settings",

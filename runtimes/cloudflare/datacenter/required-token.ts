@@ -6,8 +6,11 @@ import { hasExternalDatacenters } from "./agent-settings.ts";
 import { rightsOf } from "./asker-rights.ts";
 import { tunnelsOf } from "./tunnel-sockets.ts";
 
-/** These paths need no token: a client that logs in has none yet, and a replica sends a token with each query. */
-export const TOKENLESS_PATHS: readonly string[] = ["/v1/acl/login", REPLICA_PATH];
+/**
+ * These paths need no token: a client that logs in has none yet, and a replica sends a token with each query.
+ * A readiness probe never leaves this datacenter.
+ */
+export const TOKENLESS_PATHS: readonly string[] = ["/v1/acl/login", REPLICA_PATH, "/v1/status/ready"];
 
 /**
  * True if a request must be refused for lack of a valid token. A forwarded request is authorized by the datacenter that

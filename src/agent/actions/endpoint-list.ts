@@ -15,6 +15,7 @@ import { keyringInAllPools, keyringInLanPool } from "../keys/keyring-calls.ts";
 import { queryFailover } from "../serving/failover-call.ts";
 import { autopilotAllow } from "./autopilot-level.ts";
 import { datacenterList } from "./datacenters.ts";
+import { staleProbe, writeProbe } from "./readiness.ts";
 import { eventFire } from "./events.ts";
 import { primaryFollow, primaryFollowPreview } from "./primary.ts";
 import { nodeMaintenance } from "./remote-maintenance.ts";
@@ -25,6 +26,8 @@ import { snapshotMayRestore, snapshotRestore, snapshotRestoreAccess, snapshotSav
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   autopilotAllow,
   datacenterList,
+  writeProbe,
+  staleProbe,
   eventFire,
   keyringInAllPools,
   keyringInLanPool,

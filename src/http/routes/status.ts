@@ -1,6 +1,6 @@
-// /v1/status: https://developer.hashicorp.com/consul/api-docs/status. Answered from the local state of this agent's
-// server. No permission is required.
+// /v1/status: https://developer.hashicorp.com/consul/api-docs/status. No permission is required.
 import { groupStatus, type GroupStatus } from "../../agent/actions/datacenters.ts";
+import { readiness } from "../../agent/actions/readiness.ts";
 import { andThen } from "../../util/and-then.ts";
 import type { Context } from "../handler-context.ts";
 import type { Reply } from "../reply.ts";
@@ -20,6 +20,17 @@ export const statusRoutes: readonly RouteRow[] = [
     params: [],
     summary: "Lists the voters' addresses",
     handle: (c) => replyOf(c, ({ voters }) => voters),
+  },
+  {
+    method: "GET",
+    path: "/v1/status/ready",
+    params: ["stale"],
+    summary:
+      "Answers 200 if this agent can serve a write now, or with ?stale a stale read, and else 503; not in Consul",
+    handle: (c) =>
+      andThen(c.act(readiness, { isStale: c.query.has("stale") }), () =>
+        c.reply(true, 200, ["Cache-Control", "no-store"]),
+      ),
   },
 ];
 

@@ -37,9 +37,13 @@ export class CommitWatchdog {
     this.#host = host;
   }
 
+  get isStalled(): boolean {
+    return this.#checks >= STALLED_CHECKS;
+  }
+
   /** @throws OperationalError while the log is stalled. More writes would only hold connections and memory. */
   admit(): void {
-    if (this.#checks >= STALLED_CHECKS)
+    if (this.isStalled)
       throw new OperationalError("refused", `${STALLED}: ${ADVICE}. Nothing was done, so you can repeat the write`);
   }
 

@@ -1,0 +1,78 @@
+// Whether an agent can serve now. A probe goes the way of the request that it asks about, and changes nothing.
+import { noToken } from "../../endpoint/endpoint.ts";
+import { noLeader, notCaughtUp } from "../../rpc/errors.ts";
+import { askedBy, newRequest, READ_NOW } from "../../rpc/request.ts";
+import { unlessLost } from "../../rpc/retry-loop.ts";
+import { type ErrorCode, OperationalError } from "../../types/error.ts";
+import type { Agent } from "../agent.ts";
+import { type AgentAction, LOCAL_READ } from "./action.ts";
+import { groupStatus } from "./datacenters.ts";
+
+/** Covers a transfer of leadership, so that the other agents stay ready during it. */
+const HOLD_MS = 500;
+const PROBE_MS_MAX = 2000;
+const PROBE = {
+  kind: "action",
+  isWrite: false,
+  gateway: { route: "/v1/status/ready", values: null },
+  needs: noToken,
+} as const;
+
+/** Asks the leader whether it takes writes. */
+export const writeProbe: AgentAction<null, boolean> = {
+  ...PROBE,
+  name: "ready.write",
+  at: "leader",
+  run: ({ server }) => (server.sure ? server.writes.isOpen : server.reads.confirmed(() => server.writes.isOpen)),
+};
+
+/** Finds a server that answers stale reads. */
+export const staleProbe: AgentAction<null, boolean> = {
+  ...PROBE,
+  name: "ready.stale",
+  at: "server",
+  run({ server }) {
+    if (!server.reads.catchUp.isDone) throw notCaughtUp();
+    return true;
+  },
+};
+
+/** Anybody may ask, so the reasons are fixed, and name no address. */
+const notReady = (code: ErrorCode, why: string): OperationalError =>
+  new OperationalError(code, `Not ready: ${why}`, { status: 503 });
+
+/** Throws an error with status 503 unless the agent can serve a write, or a stale read. */
+export const readiness: AgentAction<{ readonly isStale: boolean }, void> = {
+  ...LOCAL_READ,
+  name: "agent.ready",
+  needs: noToken,
+  async run(agent, { isStale }) {
+    const { role, timers } = agent;
+    if (agent.isStopping) throw notReady("shutting-down", "this agent is shutting down");
+    if (role.server?.reads.catchUp.isDone === false)
+      throw notReady("no-leader", "this server has not caught up with a leader since its start");
+    if (isStale && role.server !== null) return;
+    const isOpen = await unlessLost(probe(agent, isStale), (giveUp) => {
+      const timer = timers.after(PROBE_MS_MAX, () => giveUp(noLeader()));
+      return () => timers.cancel(timer);
+    }).catch((error: unknown) => {
+      if (!(error instanceof OperationalError)) throw error;
+      throw notReady("no-leader", `this agent reaches no ${isStale ? "server that has caught up" : "leader"}`);
+    });
+    if (!isOpen) throw notReady("refused", "the leader's log is stalled or read-only");
+  },
+};
+
+async function probe({ route }: Agent, isStale: boolean): Promise<boolean> {
+  const anybody = askedBy("");
+  try {
+    return await route.act(
+      newRequest(isStale ? staleProbe : writeProbe, null, anybody, { ...READ_NOW, holdMs: HOLD_MS }),
+    );
+  } catch (error) {
+    if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
+    // Servers up to 0.6.0 know no probes. One has answered, and it can say whether it has a leader.
+    if (isStale || (await route.act(newRequest(groupStatus, null, anybody))).leader !== "") return true;
+    throw noLeader();
+  }
+}
