@@ -93,6 +93,7 @@ export const OTHER_KEYS: string[] = list(`
   non_voting_server, performance.election_timeout,
   ports.dns_tls, ports.gateway, read_replica,
   remote_datacenters, snapshot_agent, syslog_address, telemetry.otlp_*, tls.internal_rpc.verify_gossip, tls.managed,
+  tls.server_dns_names,
   ui_config.read_only, witness.*`);
 
 /** How many keys remain. It is fixed, so that a new key of our own cannot be counted as one of Consul's. */

@@ -1,5 +1,6 @@
 // Checks the TLS settings against each other, and says whether any is in use.
 import type { AgentConfig, TlsListener } from "./config-types.ts";
+import { serverNameRules } from "./server-names.ts";
 
 /** Why `mayBootstrap` is refused. The second group would have the real one's keys, and give anybody its first token. */
 export const NO_BOOTSTRAP: string =
@@ -55,6 +56,7 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
   if (tls.isManaged && mayBootstrap(config)) errors.push(NO_BOOTSTRAP);
   if (tls.isManaged && tls.enrols)
     errors.push("tls.managed cannot be used with auto_encrypt.tls or auto_config.enabled");
+  serverNameRules(config, errors, warnings);
   if (tls.verifyGossip) verifying("tls.internal_rpc.verify_gossip", rpc, true);
   // An HTTPS anchor is verified against the system's CAs.
   if (rpc.verifyOutgoing && !anchor.startsWith("https:")) {

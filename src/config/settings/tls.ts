@@ -89,6 +89,10 @@ class TlsBlockRows {
   verifyGossip: Row<boolean> = bool("tls.internal_rpc.verify_gossip", { reload });
   /** Uses the keys that [`init`](../operating/init.md) created, and renews the agent's certificate. */
   isManaged: Row<boolean> = bool("tls.managed");
+  /** [More DNS names](../operating/init.md#your-own-dns-names) for the certificate of a server from `init`. */
+  serverDnsNames: Row<string[]> = strings("tls.server_dns_names", {
+    map: (names) => names.map((name) => name.toLowerCase().replace(/\.$/, "")),
+  });
   // ---- Services, checks and watches
   /** Uses the agent's certificate and CA for checks. */
   forChecks: Row<boolean> = bool("enable_agent_tls_for_checks", { default: false, shown: "EnableAgentTLSForChecks" });

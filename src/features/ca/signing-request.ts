@@ -1,6 +1,7 @@
 // Requests for leaf certificates: how an agent makes one, and which names the CA accepts in it.
 // https://github.com/spiffe/spiffe/blob/main/standards/X509-SVID.md
 import type { AgentConfig } from "../../config/config-types.ts";
+import { DNS_NAME, isReservedName } from "../../config/server-names.ts";
 import { invalid } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import { loadPki, type Names, type Subject } from "./pki/index.ts";
@@ -32,7 +33,6 @@ export interface Issued {
 
 /** The characters that SPIFFE allows in a path segment. */
 const HOLDER_NAME = /^\w[\w.-]{0,255}$/;
-const DNS_NAME = /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*$/;
 const CSR_LENGTH_MAX = 16 * 1024;
 
 /** @throws OperationalError `invalid-request` if the holder cannot have a SPIFFE ID. */
@@ -84,14 +84,7 @@ export async function acceptedSubject(request: SigningRequest, config: AgentConf
     throw invalid("the CSR needs an EC key, or an RSA key with at least 2048 bits");
   for (const name of dnsNames) {
     if (!DNS_NAME.test(name)) throw invalid(`${quote(name)} is not a valid DNS name`);
-    if (isServerName(name, config.domain)) throw invalid(`the DNS name ${quote(name)} is reserved for servers`);
+    if (isReservedName(name, config)) throw invalid(`the DNS name ${quote(name)} is reserved for servers`);
   }
   return subject;
-}
-
-/** True if the name matches `server.<datacenter>.<domain>` or a name below it, for any datacenter. */
-function isServerName(name: string, domain: string): boolean {
-  const suffix = `.${domain.replace(/\.$/, "")}`.toLowerCase();
-  const lower = name.toLowerCase();
-  return lower.endsWith(suffix) && /(?:^|\.)(?:server|\*)\.[^.]+$/.test(lower.slice(0, -suffix.length));
 }

@@ -97,8 +97,8 @@ export class AgentAuthority {
   async forServer(config: AgentConfig): Promise<HeldCertificate> {
     const pki = await loadPki();
     const key = await pki.generateKey();
-    const name = serverName(config, config.datacenter);
-    return { ...(await this.#sign(await pki.publicKeyOf(key), name, [config.advertiseAddress])), key };
+    const names = [serverName(config, config.datacenter), ...config.tls.serverDnsNames] as const;
+    return { ...(await this.#sign(await pki.publicKeyOf(key), names, [config.advertiseAddress])), key };
   }
 
   /**
@@ -113,13 +113,13 @@ export class AgentAuthority {
     generation = 0,
   ): Promise<SignedCertificate> {
     const name = serverName(config, config.datacenter).replace("server", "client");
-    if (generation === 0) return this.#sign(publicKey, name, addresses);
-    return { ...(await this.#sign(publicKey, name, addresses, [GENERATION_URI + generation])), generation };
+    if (generation === 0) return this.#sign(publicKey, [name], addresses);
+    return { ...(await this.#sign(publicKey, [name], addresses, [GENERATION_URI + generation])), generation };
   }
 
   async #sign(
     publicKey: string,
-    name: string,
+    [name, ...moreNames]: readonly [string, ...string[]],
     addresses: readonly string[],
     uris: readonly string[] = [],
   ): Promise<SignedCertificate> {
@@ -128,7 +128,7 @@ export class AgentAuthority {
     const leaf = await this.#authority.issue(publicKey, {
       ...terms,
       commonName: name,
-      dnsNames: [name, "localhost"],
+      dnsNames: [...new Set([name, "localhost", ...moreNames])],
       ipAddresses,
       uris,
     });

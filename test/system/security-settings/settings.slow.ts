@@ -50,6 +50,7 @@ const TRIED_ELSEWHERE: [keys: string, file: string, word?: string][] = [
   ["disable_remote_exec limits.rpc_max_conns_per_client", "runtimes/node/process-settings.slow.ts"],
   ["tls.grpc.use_auto_cert", "runtimes/node/grpc/auto-cert.slow.ts"],
   ["tls.managed", "features/setup/renewal.slow.ts", "renew"],
+  ["tls.server_dns_names", "features/setup/server-names.test.ts"],
   ["witness.token", "runtimes/cloudflare/witness.node.test.ts"],
 ];
 
