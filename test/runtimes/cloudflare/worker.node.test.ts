@@ -64,6 +64,7 @@ describe("the Worker: the API of a datacenter", () => {
   test("a Worker reports itself as the leader and only server", async () => {
     assert.equal(await worker.json("/v1/status/leader"), "127.0.0.1:8300");
     assert.deepEqual(await worker.json("/v1/status/peers"), ["127.0.0.1:8300"]);
+    for (const query of ["", "?stale"]) assert.equal(await worker.json(`/v1/status/ready${query}`), true);
     const health = await worker.json<{ Healthy: boolean; FailureTolerance: number }>("/v1/operator/autopilot/health");
     assert.equal(health.Healthy, true);
     assert.equal(health.FailureTolerance, 0);
