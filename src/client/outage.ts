@@ -32,6 +32,10 @@ export function isOutage(error: unknown): boolean {
   return status === 408 || status === 429 || status > 500 || (status === 500 && !BAD_INPUT.test(`${body}`));
 }
 
+/** True if the agent passed the request to nobody. Consul also says when it could not connect to its leader. */
+export const reachedNoLeader = (body = ""): boolean =>
+  lacksLeader(body) || /^(rpc error making call: )*rpc error getting client/.test(body);
+
 /** The codes of errors that come before a write, or in its place. */
 const UNDONE = /^(refused|unsupported|not?-leader|not-primary|migrating|no-path-to|datacenter-unreachable)/;
 
@@ -40,7 +44,7 @@ export function mayHaveWritten({ response: { status, headers }, text, isBorrowed
   if (isBorrowed || status < 500) return !isBorrowed && status < 400;
   const code = headers?.get("X-Proconsul-Error");
   // Consul and agents up to 0.4.0 send no code.
-  return code ? !UNDONE.test(code) : !lacksLeader(text) && isOutage({ status, body: text });
+  return code ? !UNDONE.test(code) : !reachedNoLeader(text) && isOutage({ status, body: text });
 }
 
 /** The message with which a stream ends when its client has gone on to another of its `addresses`. */

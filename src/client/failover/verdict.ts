@@ -1,6 +1,6 @@
 // Which requests may be repeated, and what the end of one attempt means.
 import { isStream, wasUnsent } from "../call-fetch.ts";
-import { isOutage, lacksLeader, mayHaveWritten } from "../outage.ts";
+import { isOutage, mayHaveWritten, reachedNoLeader } from "../outage.ts";
 import type { Received } from "../received.ts";
 import type { ClientRequest } from "../transport.ts";
 
@@ -58,7 +58,7 @@ export function judgeReply(reply: Received, form: Form, isStranger: boolean, out
     }
     if (status === 421) return "odd";
     if (!isStranger && (status < 500 || status === 501 || outcomes?.includes(status))) return "answer";
-    if (status > 501 || DOWN.test(code ?? "") || lacksLeader(reply.text)) return "down";
+    if (status > 501 || DOWN.test(code ?? "") || reachedNoLeader(reply.text)) return "down";
     // Consul gives status 500 to outages and to bad input alike.
     return isStranger || (!code && isOutage({ status, body: reply.text })) ? "odd" : "answer";
   };

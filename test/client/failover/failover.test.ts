@@ -120,6 +120,14 @@ test("an agent without keys gets plain writes, which move on only if they did no
   assert.deepEqual(cluster.writes, ["kv/1", "kv/2", "kv/3", "kv/4"]);
 });
 
+test("a plain write waits while Consul cannot connect to its leader", async () => {
+  const body = "rpc error getting client: failed to get conn: rpc error: lead thread didn't get connection";
+  const fate: Fate = (serve, { clock }) => (clock.now() < 5_000 ? new Response(body, { status: 500 }) : serve(true));
+  const { cluster, put } = setUp(everywhere(fate));
+  assert.ok(await put());
+  assert.equal(cluster.writes.length, 1);
+});
+
 test("after an unknown attempt, only the store's answer counts", async () => {
   for (const b of [FATES.old, FATES.denied, FATES.shed, () => new Response("false")]) {
     const { cluster, put } = setUp({ a: FATES.doneThenReset, b });
