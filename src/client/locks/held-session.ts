@@ -1,4 +1,4 @@
-// Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
+// Keeps a session alive by renewing it at half its TTL, as Consul's own clients do, or sooner with `addresses`.
 import { inLane, patient, timeoutIn } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
 import { countingSuspends, onAbort, within } from "../clock.ts";
@@ -81,8 +81,10 @@ export async function holdSession(
   const over = new AbortController();
   /** Returns when the session is lost or ended, and says why. */
   const keep = async (): Promise<string> => {
-    // It renews when half of the TTL is left, however late the last reply was.
-    let dueAt = endsAt - ttlMs / 2;
+    // It renews when this much of the TTL is left, however late the last reply was. Failing over from a silent leader
+    // takes an election and several attempts.
+    const marginMs = ttlMs * (waitsOf(sessions).failsOver ? 2 / 3 : 1 / 2);
+    let dueAt = endsAt - marginMs;
     for (;;) {
       await sleep(Math.max(0, Math.min(dueAt, endsAt) - now()), over.signal);
       const sentAt = now();
@@ -96,7 +98,7 @@ export async function holdSession(
         )
           return "the session has ended";
         endsAt = sentAt + ttlMs;
-        dueAt = endsAt - ttlMs / 2;
+        dueAt = endsAt - marginMs;
       } catch (error) {
         // A 403 is final. Other errors may be transient.
         if (isRefusal(error) && (error as ClientError).status === 403) return String(error);

@@ -11,6 +11,8 @@ export interface Waits {
   budget?: ConnectionBudget;
   /** The client's option. */
   waitUntil?: ((promise: Promise<unknown>) => void) | undefined;
+  /** True in a client with `addresses`, whose sessions depend on no agent. */
+  failsOver?: boolean;
   /** True once the servers have granted a session, which shows that they know the agent's node. */
   hadSession?: boolean;
 }

@@ -49,7 +49,7 @@ export interface LockOptions extends Optional<Timing> {
   sessionName?: string;
   /** The session's TTL. During an outage, the lock is held until this long after the last renewal. Default: 15 s. */
   sessionTtlMs?: number;
-  /** The checks of the agent's node whose failure releases the lock. Default: `serfHealth`, as in Consul. */
+  /** The checks of the agent's node whose failure releases the lock. Default: `serfHealth`, or none with `addresses`. */
   nodeChecks?: string[];
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
@@ -196,6 +196,7 @@ async function waitFor<E>(
   // A server also ends a session whose node fails. A holder that is cut off must have given up before the next begins.
   const LockDelay = sessionTtlMs > LOCK_DELAY_MS ? `${Math.min(sessionTtlMs, LOCK_DELAY_MAX_MS)}ms` : undefined;
   const request = { Name: sessionName, LockDelay, NodeChecks: options.nodeChecks };
+  if (waits.failsOver && !options.nodeChecks?.length) Object.assign(request, { NodeChecks: [], OutlivesNode: true });
   const endsAt = now() + tryForMs;
   const left = (mostMs: number): number => Math.min(mostMs, Math.max(1, Math.ceil(endsAt - now())));
   // A short time means "do not wait for the holder". Its one attempt must also succeed over a slow link.
