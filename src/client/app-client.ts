@@ -184,7 +184,8 @@ export function clientWith<D extends Discovery>(
       leads.add(running);
       return done.finally(() => leads.delete(running));
     },
-    register: (service, given) => register(client, clock, registrations, service, given),
+    register: (service, given) =>
+      register({ ...client, addresses: failover?.addresses }, clock, registrations, service, given),
     registerUrl: (name, url, given) => registerUrl(client.agent, name, url, given),
     close,
     [asyncDispose]: close,
@@ -198,7 +199,7 @@ export function clientWith<D extends Discovery>(
     status: statusArea(transport),
     transport,
   };
-  Object.assign(waitsOf(client.session), { budget, waitUntil });
+  Object.assign(waitsOf(client.session), { budget, waitUntil, failsOver: !!failover });
   return client;
 }
 

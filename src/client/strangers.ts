@@ -115,8 +115,8 @@ const isPlaceholder = (route: string, text: string, hadPolicy: boolean): boolean
 
 /** Routes that answer with a list. */
 const LISTS = /^GET (kv|health|status\/peers|batch)|^PUT session\/renew/;
-/** Writes that answer with true or false. */
-const BOOLEANS = /^[PD]\w+ (kv|catalog)/;
+/** Routes that answer with true or false. */
+const BOOLEANS = /^[PD]\w+ (kv|catalog)|^GET status\/ready/;
 /** Writes whose outcome is in one of a few fields. */
 const OUTCOMES = /^PUT (txn|session\/create)/;
 /** Reads whose fields have names that users choose. */

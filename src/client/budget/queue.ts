@@ -23,13 +23,13 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
   let budget: ConnectionBudget | undefined;
   return (base, request, silenceMs, sleep) => {
     const { method, path, options = {}, body, outcomes } = request;
-    const { lane = RENEWS.test(path) ? "upkeep" : "calls" } = options as InLane;
+    const { lane = RENEWS.test(path) ? "upkeep" : "calls", onlyAt = "" } = options as InLane & { onlyAt?: string };
     if (size !== undefined && !(size >= 1)) throw new ClientError(0, "", "concurrency must be at least 1");
     if (size === Infinity || lane === "reserved") return;
     const isRepeatable = !isStream(body);
-    // A silent datacenter or a slow upload must not hold up other calls.
+    // A silent datacenter or agent, or a slow upload, must not hold up other calls.
     const isSlow = !isRepeatable || takesLong(method, path);
-    const apart = `${fetchKind} ${isSlow} ${options.datacenter ?? client.datacenter ?? ""}`;
+    const apart = `${fetchKind} ${isSlow} ${options.datacenter ?? client.datacenter ?? ""}${onlyAt}`;
     budget ??= budgetOf(base, client);
     // A program that makes one call at a time may rely on the order of its writes, so they all stay in one line.
     const keepsOrder = size === 1 && lane === "calls" && method !== "GET";

@@ -23,7 +23,7 @@ interface Holder {
  * @param check the check's times, in Consul's fields
  */
 export function atAgent(
-  transport: Transport,
+  transport: Pick<Transport, "ask">,
   service: RegisteredService,
   mark: string,
   check: object,

@@ -12,7 +12,10 @@ export interface RegisteredService extends Pick<
    * or leave it out.
    */
   ID?: string;
-  /** Where callers reach the service. Defaults to the agent's or node's address, and on a Worker to the sender's. */
+  /**
+   * Where callers reach the service. Defaults to the agent's or node's address, and on a Worker to the sender's. A
+   * client with several `addresses` requires it.
+   */
   Address?: string;
   Port?: number;
 }
@@ -23,6 +26,8 @@ export interface RegistrationTarget {
   readonly id: string;
   /** Registers the instance if necessary, and gives its status. */
   report(status: CheckStatus, output: string, signal: AbortSignal): Promise<unknown>;
+  /** Sleeps between heartbeats. It ends early if one is needed at once. */
+  pause?(ms: number, signal: AbortSignal): Promise<void>;
   /** Deregisters it, unless another instance has its ID by now. */
   leave(signal: AbortSignal): Promise<unknown>;
 }

@@ -6,7 +6,8 @@ import { asyncDispose, isEdgeRuntime, onAbort, within } from "../clock.ts";
 import { isOutage, report } from "../outage.ts";
 import { atAgent } from "./at-agent.ts";
 import { inCatalog } from "./in-catalog.ts";
-import type { RegisteredService } from "./place.ts";
+import { MovingTarget } from "./moving.ts";
+import type { RegisteredService, RegistrationTarget } from "./place.ts";
 import { addressOf } from "./place.ts";
 import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "../retries-and-timeouts.ts";
 import type { Transport } from "../transport.ts";
@@ -17,6 +18,7 @@ export type { RegisteredService };
 interface RegisteringClient {
   readonly transport: Transport;
   readonly catalog: CatalogArea;
+  readonly addresses?: readonly string[] | undefined;
 }
 
 /** Options for keeping the service registered. */
@@ -66,7 +68,7 @@ export interface Registration extends AsyncDisposable {
  * @throws ClientError when the first heartbeat fails, unless that is an outage and `startAnyway` is set
  */
 export async function register(
-  { transport, catalog }: RegisteringClient,
+  { transport, catalog, addresses = [] }: RegisteringClient,
   { now, sleep, random }: Clock,
   open: Map<Registration, string>,
   service: RegisteredService,
@@ -77,9 +79,13 @@ export async function register(
     throw new Error("register() needs background work: use registerUrl(), or set background");
   // Without background work, each isolate or event registers again, and they all share one instance.
   const mark = background === false ? "" : Math.floor(random() * 2 ** 32).toString(36);
-  const place = node
+  const copyAt = (agent: Pick<Transport, "ask">): RegistrationTarget =>
+    atAgent(agent, service, mark, { TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` });
+  const place: RegistrationTarget = node
     ? inCatalog(catalog, service, node)
-    : atAgent(transport, service, mark, { TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` });
+    : addresses.length > 1
+      ? new MovingTarget({ transport, addresses, service, ttlMs, sleep, background: background !== false, copyAt })
+      : copyAt(transport);
   const over = new AbortController();
   let error: unknown = null;
   let sentAt = now();
@@ -116,7 +122,8 @@ export async function register(
     while (!over.signal.aborted) {
       // The TTL has run since the last heartbeat arrived, however late its reply was.
       const dueAt = sentAt + Math.min(error ? RENEW_RETRY_MS : Infinity, ttlMs / 3);
-      await sleep(Math.max(0, dueAt - now()), over.signal);
+      const pauseMs = Math.max(0, dueAt - now());
+      await (place.pause?.(pauseMs, over.signal) ?? sleep(pauseMs, over.signal));
       await beat(limitMs).catch(failed);
     }
   };
@@ -125,7 +132,9 @@ export async function register(
   const close = (): Promise<void> => {
     over.abort();
     open.delete(registration);
-    return (closing ??= running.then(() => within(sleep, ttlMs, null, place.leave)).then(nothing, nothing));
+    return (closing ??= running
+      .then(() => within(sleep, ttlMs, null, (inner) => place.leave(inner)))
+      .then(nothing, nothing));
   };
   const registration: Registration = {
     get id() {

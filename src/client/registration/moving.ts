@@ -1,0 +1,176 @@
+// A registration that moves between the agents of a client with several `addresses`.
+//
+// Heartbeats cannot tell when to move. An agent that is leaving or cut off still takes them, while the catalog drops
+// its services. So the agent is asked whether it is ready, more often than gossip can declare it dead.
+import { inLane } from "../budget/budget.ts";
+import { type Sleep, within } from "../clock.ts";
+import { atAddress } from "../failover/failover.ts";
+import { isOutage } from "../outage.ts";
+import { ANSWER_MS, HEDGE_MS } from "../retries-and-timeouts.ts";
+import type { ClientError, Transport } from "../transport.ts";
+import type { CheckStatus } from "../types.ts";
+import { addressOf, type RegisteredService, type RegistrationTarget } from "./place.ts";
+
+type Asker = Pick<Transport, "ask">;
+
+/** One address, and the instance's copy there. */
+interface Place {
+  readonly agent: Asker;
+  readonly copy: RegistrationTarget;
+  mayHaveCopy?: boolean;
+}
+
+/** What a `MovingTarget` needs. */
+export interface MovingOptions {
+  readonly transport: Transport;
+  readonly addresses: readonly string[];
+  readonly service: RegisteredService;
+  readonly ttlMs: number;
+  readonly sleep: Sleep;
+  /** If false, nothing may run on after a heartbeat. */
+  readonly background: boolean;
+  readonly copyAt: (agent: Asker) => RegistrationTarget;
+}
+
+/** Keeps the instance at one agent, its home, until another one is ready and that one is not. */
+export class MovingTarget implements RegistrationTarget {
+  readonly #options: MovingOptions;
+  readonly #places: readonly Place[];
+  /** The pause between questions, and how long an agent may be silent before the next is asked too. */
+  readonly #silenceMs: number;
+  #home: Place;
+  /** Who took the last heartbeat. */
+  #reportedTo: Place | undefined;
+  /** Ends the removals that run in the background. */
+  #removals = new AbortController();
+
+  /** @throws TypeError without `Address` */
+  constructor(options: MovingOptions) {
+    const { transport, addresses, service, ttlMs, copyAt } = options;
+    if (!service.Address)
+      throw new TypeError(
+        "register() with several addresses needs the service's Address, because its agent may change",
+      );
+    this.#options = options;
+    this.#silenceMs = Math.min(HEDGE_MS, ttlMs / 6);
+    this.#places = addresses.map((address) => {
+      const agent: Asker = {
+        ask: (sent) => transport.ask({ ...sent, options: atAddress(address, { ...sent.options }) }),
+      };
+      return { agent, copy: copyAt(agent) };
+    });
+    // A process that restarts must come to the same agent, to replace its predecessor.
+    this.#home = this.#places[hashOf(service.ID ?? addressOf(service)) % addresses.length]!;
+  }
+
+  get id(): string {
+    return this.#home.copy.id;
+  }
+
+  async report(status: CheckStatus, output: string, signal: AbortSignal): Promise<void> {
+    const failed = new Set<Place>();
+    for (;;) {
+      // In the background, `pause` has just asked.
+      if (this.#home !== this.#reportedTo || !this.#options.background) await this.#choose(signal, failed);
+      const home = this.#home;
+      if (home !== this.#reportedTo) this.#removals.abort();
+      home.mayHaveCopy = true;
+      try {
+        await this.#untilMoved(signal, (inner) => home.copy.report(status, output, inner), failed);
+      } catch (error) {
+        if (signal.aborted || !isOutage(error) || (error as ClientError).status === 429) throw error;
+        const next = this.#fromHome(failed.add(home))[0];
+        if (!next) throw error;
+        this.#home = next;
+      }
+      if (home !== this.#home) continue;
+      // An old copy stays for one more heartbeat, in which the new one reaches the catalog.
+      if (home !== this.#reportedTo) return void (this.#reportedTo = home);
+      if (this.#options.background) void this.#removeOldCopies(ANSWER_MS);
+      else await this.#removeOldCopies(this.#silenceMs);
+      return;
+    }
+  }
+
+  async pause(ms: number, signal: AbortSignal): Promise<void> {
+    await this.#untilMoved(signal, (inner) => this.#options.sleep(ms, inner)).catch(() => {});
+  }
+
+  async leave(signal: AbortSignal): Promise<unknown> {
+    // A process that shuts down must not wait long for an agent that it has given up.
+    return Promise.allSettled([this.#home.copy.leave(signal), this.#removeOldCopies(this.#silenceMs)]);
+  }
+
+  /** Runs a task until it ends or the home changes. */
+  #untilMoved(
+    signal: AbortSignal,
+    task: (signal: AbortSignal) => Promise<unknown>,
+    except?: Set<Place>,
+  ): Promise<unknown> {
+    const home = this.#home;
+    const watch = async (inner: AbortSignal): Promise<void> => {
+      while (home === this.#home) {
+        await this.#options.sleep(this.#silenceMs, inner);
+        await this.#choose(inner, except);
+      }
+    };
+    return this.#scoped(signal, (inner) => Promise.race([task(inner), watch(inner)]));
+  }
+
+  /** Makes the first agent that is ready the home. The present one has a head start, and stays if none is ready. */
+  #choose(signal: AbortSignal, except?: Set<Place>): Promise<void> {
+    return this.#scoped(signal, async (inner) => {
+      let found!: (place: Place) => void;
+      const first = new Promise<Place>((resolve) => (found = resolve));
+      for (const place of this.#fromHome(except)) {
+        const asking = isReady(place.agent, inner).then((ready) => void (ready && found(place)));
+        const ready = await Promise.race([first, asking, this.#options.sleep(this.#silenceMs, inner)]);
+        inner.throwIfAborted();
+        if (ready) return void (this.#home = ready);
+      }
+    });
+  }
+
+  #fromHome(except?: Set<Place>): Place[] {
+    const at = this.#places.indexOf(this.#home);
+    return [...this.#places.slice(at), ...this.#places.slice(0, at)].filter((place) => !except?.has(place));
+  }
+
+  /** Aborts whatever a task leaves running. */
+  #scoped<T>(signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const over = new AbortController();
+    return within(this.#options.sleep, Infinity, signal, () => task(over.signal)).finally(() => over.abort());
+  }
+
+  /** An agent that restarts brings its copy back, so this is tried until the agent answers. It never rejects. */
+  #removeOldCopies(limitMs: number): Promise<unknown> {
+    this.#removals.abort();
+    const { signal } = (this.#removals = new AbortController());
+    const remove = async (place: Place): Promise<void> => {
+      const isLeft = await within(this.#options.sleep, limitMs, signal, place.copy.leave).then(() => false, isOutage);
+      if (!signal.aborted) place.mayHaveCopy = isLeft;
+    };
+    const isOld = (place: Place): unknown => place !== this.#home && place.mayHaveCopy;
+    return Promise.all(this.#places.filter(isOld).map(remove));
+  }
+}
+
+/** Whether what is registered at an agent reaches the catalog, and stays there. */
+async function isReady(agent: Asker, signal: AbortSignal): Promise<boolean> {
+  const options = inLane("renewals", { signal, datacenter: "" });
+  try {
+    const { text } = await agent
+      .ask({ method: "GET", path: "status/ready", query: { notice: true }, options })
+      .catch((error: ClientError) => {
+        // Consul and agents up to 0.6.0 lack the route, and a proxy may forbid it.
+        if (error.status !== 404 && error.status !== 403) throw error;
+        return agent.ask({ method: "GET", path: "status/leader", options });
+      });
+    return text.trim() !== '""';
+  } catch (error) {
+    // A move would only add to an overload.
+    return (error as ClientError).status === 429;
+  }
+}
+
+const hashOf = (text: string): number => text.split("").reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) >>> 0, 0);

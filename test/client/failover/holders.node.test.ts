@@ -1,0 +1,140 @@
+// Locks and registrations of a client with `addresses`, against three whole servers on a virtual clock.
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { createClient } from "../../../src/client/index.ts";
+import { acquireSemaphore } from "../../../src/client/locks/semaphore.ts";
+import { isPassing } from "../../../src/endpoint/health.ts";
+import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
+import { releasedMaker } from "../../system/upgrades/released.ts";
+
+const released = await releasedMaker("0.4.0");
+/** Its address makes it start at the first agent. */
+const WEB = { Name: "web", Address: "10.9.0.1", Port: 8082 };
+
+/** Every app starts at `own`. */
+async function start(t: TestContext, isLeader: boolean, options?: ClusterOptions) {
+  const cluster = await Cluster.start(3, options);
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  await cluster.until(() => leader.server.state.nodes().value.length === 3, "all nodes are registered");
+  const own = cluster.nodes.find((node) => (node === leader) === isLeader)!;
+  const others = cluster.nodes.filter((node) => node !== own);
+  const link = { isSilent: false, connections: new Set<() => void>() };
+  const sleep = (ms: number, signal?: AbortSignal) =>
+    new Promise<void>((resolve) => {
+      if (signal?.aborted) resolve();
+      signal?.addEventListener("abort", () => resolve());
+      cluster.at(cluster.nowMs + ms, resolve, () => !signal?.aborted);
+    });
+  const fetch = (url: string, init: RequestInit) =>
+    new Promise<Response>((resolve, reject) => {
+      const node = cluster.nodes.find(({ host }) => host === new URL(url).host)!;
+      const { running } = node;
+      const isHeard = () => node.running === running && !(node === own && link.isSilent);
+      if (node === own) link.connections.add(() => reject(new TypeError("read ECONNRESET")));
+      if (running === null) reject(new TypeError("connect ECONNREFUSED"));
+      else if (isHeard()) void running.fetch(new Request(url, init)).then((reply) => isHeard() && resolve(reply));
+    });
+  const epochMs = own.running!.agent.platform.wall() - cluster.nowMs;
+  const app = () => {
+    const now = () => cluster.nowMs;
+    const clock = { now, wall: () => epochMs + now(), sleep, random: () => cluster.random.float() / 3 };
+    return createClient({
+      addresses: [own, ...others].map(({ host }) => host),
+      clock,
+      fetch: (...sent) => fetch(...sent),
+    });
+  };
+  const kill = () => own.crash().then(() => link.connections.forEach((reset) => reset()));
+  const copies = () => others[0]!.server.state.healthService("web").value;
+  const passingAt = () =>
+    copies()
+      .filter(isPassing)
+      .map((copy) => copy.Node.Node);
+  return { cluster, own, others, link, app, kill, sleep, copies, passingAt };
+}
+
+type World = Awaited<ReturnType<typeof start>>;
+
+const FAULTS = {
+  restarts: ({ own, kill, sleep }) =>
+    own
+      .running!.handOver()
+      .then(kill)
+      .then(() => sleep(2000))
+      .then(() => own.restart()),
+  leaves: ({ own, kill }) => own.running!.leave().then(kill),
+  dies: ({ kill }) => kill(),
+  "is cut off from the others": ({ cluster, own }) => cluster.cut([own]),
+  "goes silent": ({ cluster, own, link }) => {
+    cluster.cut([own]);
+    link.isSilent = true;
+  },
+} satisfies Record<string, (world: World) => unknown>;
+
+for (const [what, fault] of Object.entries(FAULTS))
+  for (const isLeader of [false, true])
+    test(`an app keeps its locks and stays discoverable when its ${isLeader ? "leader" : "follower"} ${what}`, async (t) => {
+      const world = await start(t, isLeader);
+      const { cluster, own, others, app, sleep, copies, passingAt } = world;
+      const errors: unknown[] = [];
+      const options = { sessionTtlMs: 10_000, onError: (error: unknown) => void errors.push(error) };
+      const client = app();
+      const lock = await cluster.run(client.lock("lock", options));
+      const slot = await cluster.run(
+        acquireSemaphore(client, "slots", 1, { ...options, sleep, now: () => cluster.nowMs }),
+      );
+      const terms: AbortSignal[] = [];
+      void client.lead("lead", ({ signal }) => sleep(1e9 * terms.push(signal), signal), options);
+      const waiting = app().lock("lock", options);
+      await cluster.run(client.register(WEB, options));
+      await cluster.advance(3000);
+      assert.deepEqual(passingAt(), [own.name]);
+
+      void fault(world);
+      const endMs = cluster.nowMs + 22_000;
+      await cluster.until(() => cluster.nowMs >= endMs || passingAt().length === 0, "the TTLs have passed twice");
+      assert.equal(passingAt().length, 1);
+      if (what === "restarts") assert.equal(copies().length, 1);
+      assert.deepEqual(
+        [lock.lost, slot.lost, ...terms].map(({ reason }) => reason),
+        [undefined, undefined, undefined],
+      );
+      assert.deepEqual(errors, []);
+
+      // The waiter and the holder's watch have moved too.
+      await cluster.run(Promise.all([lock.release(), waiting]), 500);
+      void others[0]!.fetch("DELETE", "/v1/kv/slots/.lock");
+      await cluster.until(() => slot.lost.aborted, "the holder learns of its loss", 500);
+      await cluster.run(client.close(), 2000);
+      await cluster.until(() => passingAt().length === 0, "the instance is gone", 2000);
+    });
+
+test("with released servers, a registration moves, and a holder learns that its lock has left with the node", async (t) => {
+  const world = await start(t, false, { makerOf: () => released });
+  const { cluster, others, app, passingAt } = world;
+  const lock = await cluster.run(app().lock("lock"));
+  await cluster.run(app().register(WEB));
+  await cluster.run(FAULTS.leaves(world));
+  await cluster.until(() => lock.lost.aborted && passingAt().join() === others[0]!.name, "both have noticed", 6000);
+});
+
+test("a registration needs an Address, replaces its predecessor, and expires without heartbeats after a move", async (t) => {
+  const { cluster, own, others, app, kill, passingAt } = await start(t, false);
+  await assert.rejects(app().register({ Name: "web" }), /needs the service's Address/);
+  const register = () => cluster.run(app().register(WEB, { background: false, ttlMs: 3000 }));
+  await register();
+  const registration = await register();
+  await cluster.until(() => passingAt().join() === own.name, "there is one copy", 2000);
+  await kill();
+  await cluster.run(registration.beat());
+  await cluster.until(() => passingAt().includes(others[0]!.name), "it has moved", 2000);
+  await cluster.until(() => !passingAt().includes(others[0]!.name), "it has expired", 5000);
+});
+
+test("a lock with nodeChecks is still bound to its agent", async (t) => {
+  const { cluster, app, kill } = await start(t, false);
+  const lock = await cluster.run(app().lock("lock", { nodeChecks: ["serfHealth"] }));
+  await kill();
+  await cluster.until(() => lock.lost.aborted, "the lock is lost");
+});
