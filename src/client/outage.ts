@@ -4,8 +4,8 @@ import type { ClientError } from "./transport.ts";
 
 /** True if the agent was reached and turned the request down. Asking again at once would not help. */
 export function isRefusal(error: unknown): boolean {
-  const { status = 0, isStranger } = Object(error) as Partial<ClientError>;
-  return !isStranger && status >= 400 && status < 500;
+  const { status = 0, isStranger, subcode } = Object(error) as Partial<ClientError>;
+  return !isStranger && subcode !== "wrong-server" && status >= 400 && status < 500;
 }
 
 /** The bad input to locks and registrations that Consul reports with a 500. A node gets `serfHealth` by itself. */
@@ -20,8 +20,9 @@ export const lacksLeader = (body = ""): boolean => /No cluster leader|No known C
 
 /** True if the same request may succeed later. */
 export function isOutage(error: unknown): boolean {
-  const { name, status, cause, body, isStranger } = Object(error) as Partial<ClientError>;
-  if (isStranger) return true;
+  const { name, status, cause, body, isStranger, subcode } = Object(error) as Partial<ClientError>;
+  // An agent of another cluster says nothing about ours.
+  if (isStranger || subcode === "wrong-server") return true;
   if (!status && UNSENDABLE.test(String(error))) return false;
   // A reply that breaks off gives the runtime's own error, so only the known lasting ones are ruled out.
   if (status === undefined) return name !== "LockConflict" && name !== "SyntaxError" && name !== "URIError";

@@ -4,6 +4,7 @@ import { test, type TestContext } from "node:test";
 import { createClient } from "../../../src/client/index.ts";
 import { acquireSemaphore } from "../../../src/client/locks/semaphore.ts";
 import { isPassing } from "../../../src/endpoint/health.ts";
+import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
@@ -137,4 +138,24 @@ test("a lock with nodeChecks is still bound to its agent", async (t) => {
   const lock = await cluster.run(app().lock("lock", { nodeChecks: ["serfHealth"] }));
   await kill();
   await cluster.until(() => lock.lost.aborted, "the lock is lost");
+});
+
+test("a holder waits out a moment in which only a server of another cluster answers", async (t) => {
+  const { cluster, own, others, app, kill } = await start(t, false, { config: { dev: false, dataDir: "data" } });
+  const lock = await cluster.run(app().lock("lock", { sessionTtlMs: 30_000 }));
+  const waiting = app().lock("lock", { onError() {} });
+  await cluster.advance(1000);
+  const [stray, third] = others as [Node, Node];
+  cluster.cut([stray]);
+  await stray.crash();
+  stray.wipe();
+  await stray.start(makeConfiguration([{ id: stray.id, address: stray.address, voter: true }]));
+  await third.crash();
+  await kill();
+  await cluster.advance(8000);
+  for (const node of [own, third]) await node.restart();
+  await cluster.until(() => own.server.leading || third.server.leading, "a leader");
+  assert.equal(lock.lost.reason, undefined);
+  await cluster.run(Promise.all([lock.release(), waiting]));
+  assert.deepEqual(stray.server.state.sessions().value, []);
 });
