@@ -51,6 +51,7 @@ const QUERY: Record<string, Parameter> = {
   near: [STRING, "Sorts by distance from this node. `_agent` is the agent's own node."],
   "node-meta": [STRINGS, "Only nodes with all of these metadata, each written as key:value."],
   note: [STRING, "The check's new output."],
+  notice: [FLAG, "Keeps a ready agent from leaving for 2.5 s, in which an app can register elsewhere."],
   of: [STRINGS, "The watches, each as its path below /v1/watch/.", "required"],
   gzip: [FLAG, "Sends large messages as compressed frames, which `EventSource` cannot read."],
   once: [FLAG, "Ends the reply when every watch is up to date."],

@@ -84,6 +84,8 @@ export class Agent implements Topology {
   readOnlyStore: StateStore | null = null;
   /** It has begun to hand over or leave, so it reports that it is not ready. */
   isStopping = false;
+  /** It has promised apps not to leave before this time, so that they can move their registrations. */
+  staysUntilMs: number = -Infinity;
   /** See `CoreOptions.stopped`. */
   readonly stopped: (exitCode: number) => void;
   readonly sleeps = (datacenter: string): boolean => this.wan?.sleeps(datacenter) ?? this.lan.gossip === null;
@@ -245,6 +247,7 @@ export class Agent implements Topology {
   async leave(): Promise<void> {
     this.isStopping = true;
     this.log.info("leaving the datacenter");
+    if (this.timers.now < this.staysUntilMs) await this.timers.sleep(this.staysUntilMs - this.timers.now);
     await this.local.leave();
     await this.handOver();
     await this.role.leave?.();

@@ -11,6 +11,8 @@ import { groupStatus } from "./datacenters.ts";
 /** Covers a transfer of leadership, so that the other agents stay ready during it. */
 const HOLD_MS = 500;
 const PROBE_MS_MAX = 2000;
+/** The typed client asks each second, and then needs a moment to register elsewhere. */
+const NOTICE_MS = 2500;
 const PROBE = {
   kind: "action",
   isWrite: false,
@@ -42,13 +44,14 @@ const notReady = (code: ErrorCode, why: string): OperationalError =>
   new OperationalError(code, `Not ready: ${why}`, { status: 503 });
 
 /** Throws an error with status 503 unless the agent can serve a write, or a stale read. */
-export const readiness: AgentAction<{ readonly isStale: boolean }, void> = {
+export const readiness: AgentAction<{ readonly isStale: boolean; readonly wantsNotice: boolean }, void> = {
   ...LOCAL_READ,
   name: "agent.ready",
   needs: noToken,
-  async run(agent, { isStale }) {
+  async run(agent, { isStale, wantsNotice }) {
     const { role, timers } = agent;
     if (agent.isStopping) throw notReady("shutting-down", "this agent is shutting down");
+    if (wantsNotice) agent.staysUntilMs = timers.now + NOTICE_MS;
     if (role.server?.reads.catchUp.isDone === false)
       throw notReady("no-leader", "this server has not caught up with a leader since its start");
     if (isStale && role.server !== null) return;
