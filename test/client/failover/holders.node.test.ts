@@ -6,15 +6,25 @@ import { acquireSemaphore } from "../../../src/client/locks/semaphore.ts";
 import { isPassing } from "../../../src/endpoint/health.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
+import { testConfig } from "../../support/agent.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
 const released = await releasedMaker("0.4.0");
+/** The usual timing. That of `-dev` declares a member dead within a second. */
+const { gossipLan, raft, performance } = testConfig({ flags: ["-server", "-data-dir=data", "-bind=10.0.0.1"] });
+const configOf = ({ host }: Node) => ({
+  dev: false,
+  dataDir: "data",
+  raft,
+  performance,
+  gossipLan: { ...gossipLan, advertiseAddress: host },
+});
 /** Its address makes it start at the first agent. */
 const WEB = { Name: "web", Address: "10.9.0.1", Port: 8082 };
 
 /** Every app starts at `own`. */
 async function start(t: TestContext, isLeader: boolean, options?: ClusterOptions) {
-  const cluster = await Cluster.start(3, options);
+  const cluster = await Cluster.start(3, { configOf, ...options });
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
   await cluster.until(() => leader.server.state.nodes().value.length === 3, "all nodes are registered");
@@ -141,7 +151,7 @@ test("a lock with nodeChecks is still bound to its agent", async (t) => {
 });
 
 test("a holder waits out a moment in which only a server of another cluster answers", async (t) => {
-  const { cluster, own, others, app, kill } = await start(t, false, { config: { dev: false, dataDir: "data" } });
+  const { cluster, own, others, app, kill } = await start(t, false);
   const lock = await cluster.run(app().lock("lock", { sessionTtlMs: 30_000 }));
   const waiting = app().lock("lock", { onError() {} });
   await cluster.advance(1000);
