@@ -49,7 +49,7 @@ export interface LockOptions extends Optional<Timing> {
   sessionName?: string;
   /** The session's TTL. During an outage, the lock is held until this long after the last renewal. Default: 15 s. */
   sessionTtlMs?: number;
-  /** The checks of the agent's node whose failure releases the lock. Default: `serfHealth`, or none with `addresses`. */
+  /** The node checks whose failure releases the lock. Default: `serfHealth`, or none with `addresses`. */
   nodeChecks?: string[];
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
