@@ -61,6 +61,8 @@ export const WAIT_GRACE_MS = 10_000;
 export const WAIT_MAX_MS = 80_125;
 /** Keys whose values have this many characters in all block on their names. A change then takes one more request. */
 export const LARGE_KEYS_CHARS = 32_768;
+/** A server that has not heard from the leader for this long may be cut off. */
+export const CUT_OFF_MS = 1_000;
 /** Minimum time between those queries, for values that change constantly. */
 export const INTERVAL_MS = 100;
 /** How often an unchanged answer is rewritten to storage, to keep its timestamp current. */

@@ -29,20 +29,21 @@ import { deadlines } from "./expiry.ts";
 import { loadingFrom } from "./loading.ts";
 import { LEFT_OUT } from "./refresh-together.ts";
 import { sharedRead } from "./shared-read.ts";
-import type { Read, ReplicaReadOptions, Via } from "../transport.ts";
+import type { Read, ReadOptions, ReplicaReadOptions, Via } from "../transport.ts";
 import { ClientError } from "../transport.ts";
 import { wakeup } from "../wakeup.ts";
+import { isOutdated, rereads } from "../watch/monotonic-reads.ts";
 import type { Target } from "../watch/target.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "a key is dropped at its deadline, by the client's clock" }>;
 
-/** An answer. If ACLs have withheld all of it, `value` is the one before. */
-type Vetted<W> = Read<W> & { isWithheld?: boolean };
+/** An answer. If ACLs have withheld all of it, or its server is behind, `value` is the one before. */
+type Vetted<W> = Read<W> & { isWithheld?: boolean; isBehind?: boolean };
 
 /** Starts a feed. */
 export function openFeed<W>(
   target: Target<W>,
-  { freshMs = 5_000, youngMs = 60_000, timeoutMs: givenMs }: ReplicaOptions,
+  { freshMs = 5_000, youngMs = 60_000, timeoutMs: givenMs, consistency = "stale" }: ReplicaOptions & ReadOptions,
   { clock, watch, kept, hiding, initial, budget, onClose, together }: FeedContext<W>,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;
@@ -151,6 +152,8 @@ export function openFeed<W>(
     catchUpBy = undefined;
     error = null;
     retryAt = -Infinity;
+    lagMs = age();
+    if (answer.isBehind) return;
     // A follower's answer is only as recent as its last contact with the leader.
     lagMs = answer.lastContactMs;
     answeredAt = endedAt - lagMs;
@@ -189,10 +192,18 @@ export function openFeed<W>(
     return answers.latest;
   };
 
-  const vet = async (answer: Read<W>, signal?: AbortSignal): Promise<Vetted<W>> =>
-    (await hiding?.hidesAll?.(answer, recall, now(), (path) => target.ask(path, { signal })))
+  const vet = async (answer: Read<W>, signal?: AbortSignal): Promise<Vetted<W>> => {
+    const { latest } = answers;
+    if (latest && answer.index < index && consistency === "stale") {
+      if (isOutdated(answer, index, age())) return { ...answer, value: latest, isBehind: true };
+      // Only the leader can tell a restore from a follower that is still catching up.
+      if (!isSameJson(latest, answer.value))
+        rereads.add((answer = await target.read({ signal, consistency: "default", lane: "upkeep" })));
+    }
+    return (await hiding?.hidesAll?.(answer, recall, now(), (path) => target.ask(path, { signal })))
       ? { ...answer, value: answers.latest ?? answer.value, isWithheld: true }
       : answer;
+  };
   const read = async (options: ReplicaReadOptions): Promise<Vetted<W>> =>
     vet(await target.read(timeoutMs > SILENCE_MS ? { ...options, silenceMs: timeoutMs } : options), options.signal);
 

@@ -7,6 +7,7 @@ import { systemClock } from "../clock.ts";
 import { stringifyJson } from "../json.ts";
 import { HELD_MS, WATCH_RETRY_MAX_MS, WATCH_RETRY_MS } from "../retries-and-timeouts.ts";
 import type { Read, ReadOptions } from "../transport.ts";
+import { isOutdated, rereads } from "./monotonic-reads.ts";
 
 /** Timing and callbacks for a watch. */
 export interface WatchOptions {
@@ -40,6 +41,7 @@ export async function* watch<T>(
   let index: Uint64 | undefined;
   let hash: string | undefined;
   let shown: string | undefined;
+  let newest: { index: Uint64; confirmedAt: number } | undefined;
   let failures = 0;
   for (;;) {
     if (signal?.aborted) return;
@@ -61,10 +63,13 @@ export async function* watch<T>(
     options.onAnswer?.(answer);
     hash = answer.contentHash ?? undefined;
     // Start over if the index went backwards.
-    index = hash || answer.index < (asked ?? 0) ? undefined : answer.index || 1;
-    const text = stringifyJson(answer.value);
-    if (text !== shown) yield answer;
-    shown = text;
+    index = hash || (answer.index < (asked ?? 0) && !rereads.has(answer)) ? undefined : answer.index || 1;
+    if (!newest || !isOutdated(answer, newest.index, now() - newest.confirmedAt)) {
+      newest = { index: answer.index, confirmedAt: now() - answer.lastContactMs };
+      const text = stringifyJson(answer.value);
+      if (text !== shown) yield answer;
+      shown = text;
+    }
     const tookMs = now() - start;
     // If the endpoint does not block, poll it at intervals.
     const isHeld = hash || (answer.index && (answer.index !== asked || tookMs >= HELD_MS));

@@ -1,6 +1,6 @@
 // Runs the queries of a watch, and checks that the store was not restored or rebuilt between their answers.
 import { noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
-import { federationIdentify } from "../../endpoint/federation.ts";
+import { federationGet, federationIdentify } from "../../endpoint/federation.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import { onAbort } from "../../rpc/request.ts";
@@ -23,6 +23,8 @@ export class Querier {
   #isFiltered = false;
   /** Identifies the rights that the most recent answer was filtered for. */
   #fingerprint: string | undefined;
+  /** See `catchUp`. */
+  #needsLeader = false;
 
   /** @throws OperationalError */
   constructor(c: Context) {
@@ -41,8 +43,9 @@ export class Querier {
   ): Promise<Answer<R>> {
     // A state may take many queries, and nobody reads the next one.
     signal.throwIfAborted();
+    if (index > 0) this.#needsLeader = false;
     const read = {
-      ...this.#options,
+      ...(this.#needsLeader ? { consistency: "default" as const } : this.#options),
       index,
       waitMs: PROGRESS_MS,
       fingerprint: this.#fingerprint,
@@ -58,6 +61,17 @@ export class Querier {
     this.lastContactMs = answer.lastContactMs;
     if (endpoint.needs !== noToken) this.#fingerprint = answer.shared.fingerprint;
     return answer;
+  }
+
+  /**
+   * Call it before a reader who may know more than this server gets a new state. Until the watch next waits, its reads
+   * are not stale, so it goes back only if the leader has.
+   * @throws OperationalError without a leader. The reader then still has its position.
+   */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    if (this.#options.consistency !== "stale") return;
+    this.#needsLeader = true;
+    await this.ask(federationGet, null, 0, signal);
   }
 
   /**

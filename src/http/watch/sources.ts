@@ -36,6 +36,7 @@ export function keysOf(c: Context): Followed {
     const answer = await querier.ask(kvSince, args, wait ? place.index : 0, signal);
     const { Identity, Index, Known, Changes } = answer.shared.read.value;
     const isKnown = Known && Identity === place.identity && continues(answer, place);
+    if (!isKnown && Index < place.index) await querier.catchUp(signal);
     return {
       place: { ...place, index: Math.max(Index, place.index) },
       rows: isKnown ? await worked(c, textsOf(Changes.values(), changeRow), signal) : null,
@@ -154,6 +155,11 @@ export function followList<A, R>(
     return value === null ? "" : identityOf(value);
   };
   const unknown = (place: FeedPosition): FeedStep => ({ place, rows: null });
+  /** The same, where this server may be behind the reader. */
+  const startOver = async (place: FeedPosition, signal: AbortSignal, index = 0): Promise<FeedStep> => {
+    if (index < place.index) await querier.catchUp(signal);
+    return unknown(place);
+  };
   return {
     get lastContactMs() {
       return querier.lastContactMs;
@@ -170,11 +176,12 @@ export function followList<A, R>(
       };
     },
     async resume(place, signal) {
-      if ((await identity(signal)) !== place.identity) return unknown(place);
+      if ((await identity(signal)) !== place.identity) return startOver(place, signal);
       // Wait for a lagging server to catch up.
       const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal, IN_PAGES);
       try {
-        if (answer.index !== place.index || !continues(answer, place)) return unknown(place);
+        if (answer.index !== place.index || !continues(answer, place))
+          return await startOver(place, signal, answer.index);
         return { place, rows: await changes(UNSEEN, answer, signal), fields: querier.filteredField(answer, "list") };
       } finally {
         answer.shared.read.rest?.close();
@@ -183,8 +190,9 @@ export function followList<A, R>(
     async next(place, signal) {
       const answer = await querier.ask(endpoint, args, place.index, signal, { ...IN_PAGES, onlyNews: true });
       try {
-        if (!continues(answer, place)) return unknown(place);
-        if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);
+        if (!continues(answer, place)) return await startOver(place, signal, answer.index);
+        if (answer.index < place.index && (await identity(signal)) !== place.identity)
+          return await startOver(place, signal);
         if (answer.index <= place.index) return { place, rows: [] };
         const rows = await changes(sent, answer, signal);
         if (rows === null) return unknown(place);

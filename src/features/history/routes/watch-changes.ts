@@ -73,7 +73,10 @@ export class FollowedJournal implements Followed {
   async #since(place: FeedPosition, waitIndex: number, signal: AbortSignal): Promise<FeedStep> {
     const answer = await this.#page(place.index, NEWEST, waitIndex, signal);
     const { start, until } = answer.shared.read.value;
-    if (!isSameHistory(answer, place) || start.index > place.index) return { place, rows: null };
+    if (!isSameHistory(answer, place) || start.index > place.index) {
+      if (until < place.index) await this.#querier.catchUp(signal);
+      return { place, rows: null };
+    }
     const { rows, from } = await this.#readBack(answer, place.index, Infinity, signal);
     if (from > place.index) return { place, rows: null };
     const texts = await worked(this.#context, textsOf(rows.values(), rowText), signal);
