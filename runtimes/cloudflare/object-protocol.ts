@@ -33,6 +33,11 @@ export const NEXT = "next";
 export const LINES_HEADER = "x-proconsul-lines";
 /** Such a frame ends with this line if the object's silence from now on means that no watch has news. */
 export const SETTLED = "settled";
+/**
+ * With this header, large messages of a watch with `?gzip` come as binary: a byte that is 1 for `SETTLED`, and then a
+ * compressed frame for the client.
+ */
+export const PACKED_HEADER = "x-proconsul-packed";
 /** A frame that makes the Worker write to a stream's client. It may learn only then that the client has left. */
 export const PROBE = "probe";
 

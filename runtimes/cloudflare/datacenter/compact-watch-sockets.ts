@@ -7,6 +7,7 @@ import { PART_CHARS } from "../../../src/http/watch/feed.ts";
 import { LINES_HEADER, NEXT, PROBE, SETTLED, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { STATE_COPIES, streamBytes } from "./client-memory.ts";
+import { socketData, wantsFrames } from "./framed-streams.ts";
 import { packedCharsMax, packMarks, unpackMarks } from "./packed-marks.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import {
@@ -32,6 +33,8 @@ interface KeptStream extends SocketClient {
   readonly marks: string;
   /** The client is waiting for a frame. */
   readonly isAsked: boolean;
+  /** See `PACKED_HEADER`. */
+  readonly takesFrames?: boolean;
   /** The client has sent `LINES_HEADER`. */
   readonly takesLines: boolean;
   /** The watches read this object's own store, which cannot change while it sleeps. */
@@ -56,6 +59,7 @@ export const compactWatchSockets: SocketPurpose = {
       ...clientOf(request),
       marks: "",
       isAsked: true,
+      takesFrames: wantsFrames(request),
       takesLines: request.headers.has(LINES_HEADER),
       isLocal: !datacenter || datacenter === running.agent.datacenter,
     };
@@ -157,7 +161,7 @@ async function resume(socket: ObjectSocket, context: SocketContext): Promise<voi
 async function send(socket: ObjectSocket, { running: { agent }, sockets }: SocketContext): Promise<void> {
   const stream = streams.get(socket)!;
   try {
-    const { takesLines, isLocal } = attachmentOf<KeptStream>(socket);
+    const { takesLines, takesFrames, isLocal } = attachmentOf<KeptStream>(socket);
     const lines: string[] = [];
     if (!isInState(stream)) sockets.resize(socket, 0);
     while (lines.length === 0 && (await stream.ready())) {
@@ -168,9 +172,9 @@ async function send(socket: ObjectSocket, { running: { agent }, sockets }: Socke
     }
     if (lines.length > 0) {
       if (takesLines && isLocal && !isInState(stream)) lines.push(SETTLED);
-      const frame = lines.join("\n");
-      socket.send(frame);
-      sockets.resize(socket, frame.length * (isInState(stream) ? STATE_COPIES : 1));
+      socket.send(await socketData(sockets, lines, takesFrames));
+      const chars = lines.reduce((sum, line) => sum + line.length, 0);
+      sockets.resize(socket, chars * (isInState(stream) ? STATE_COPIES : 1));
       keep(socket, { marks: packMarks(stream.marks), isAsked: false });
     }
     if (stream.isClosed) end(socket, 1012, "the watch has ended");

@@ -34,6 +34,7 @@ import { ManagementToken } from "./management-token.ts";
 import { serveCall } from "./datacenter-calls.ts";
 import { withinMemory } from "./plain-requests.ts";
 import { replicaSockets, resetReplicas } from "./replica-sockets.ts";
+import { framed } from "./framed-streams.ts";
 import { lacksRequiredToken, TOKENLESS_PATHS } from "./required-token.ts";
 import { PURPOSES } from "./socket-kinds.ts";
 import { addressOf } from "./socket-request.ts";
@@ -98,7 +99,7 @@ export class DatacenterObject {
       if (answer instanceof Response) return answer;
       if (!(answer.body instanceof ReadableStream)) return toResponse(answer);
       isStreamed = true;
-      return toResponse({ ...answer, body: this.#untilRead(answer.body, request.signal) });
+      return framed(request, toResponse({ ...answer, body: this.#untilRead(answer.body, request.signal) }));
     } finally {
       if (!isStreamed) this.#exit();
     }

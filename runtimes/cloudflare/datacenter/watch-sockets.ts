@@ -8,6 +8,7 @@ import type { RunningAgent } from "../../../src/http/running-agent.ts";
 import { NEXT, WATCH_PATH } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
 import { STATE_COPIES, streamBytes } from "./client-memory.ts";
+import { socketData, wantsFrames } from "./framed-streams.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { type Admission, attach, attachmentOf, hangUp, type SocketContext, type SocketPurpose } from "./sockets.ts";
 
@@ -24,6 +25,8 @@ interface KeptWatch extends SocketClient {
   readonly id: string;
   /** The client is waiting for a message. */
   readonly isAsked: boolean;
+  /** See `PACKED_HEADER`. */
+  readonly takesFrames?: boolean;
   /** When the last message was sent, in epoch milliseconds. */
   readonly toldMs: number;
 }
@@ -51,7 +54,14 @@ export const watchSockets: SocketPurpose = {
     url.searchParams.delete("since");
     const target = url.pathname + url.search;
     if (target.length > TARGET_CHARS_MAX) return new Response("The URL is too long for a watch\n", { status: 414 });
-    const kept: KeptWatch = { target, ...clientOf(request), id, isAsked: true, toldMs: 0 };
+    const kept: KeptWatch = {
+      target,
+      ...clientOf(request),
+      id,
+      isAsked: true,
+      toldMs: 0,
+      takesFrames: wantsFrames(request),
+    };
     const session = await begun(running, kept, request.headers);
     if (session instanceof Response) return session;
     const admission = { attachment: kept };
@@ -124,7 +134,8 @@ async function pull(socket: ObjectSocket, { sockets }: SocketContext, isResumed 
       }
     }
     if (session.over.signal.aborted) return;
-    if (next.done !== true && say(socket, next.value.text)) {
+    const { takesFrames } = attachmentOf<KeptWatch>(socket);
+    if (next.done !== true && say(socket, await socketData(sockets, [next.value.text], takesFrames))) {
       const { event, id, text } = next.value;
       // Until the last part of a state, the watch also holds a page of rows.
       session.isInState = event === "state" && id === "";
@@ -142,9 +153,9 @@ async function pull(socket: ObjectSocket, { sockets }: SocketContext, isResumed 
   session.over.abort();
 }
 
-function say(socket: ObjectSocket, text: string): boolean {
+function say(socket: ObjectSocket, data: string | Uint8Array<ArrayBuffer>): boolean {
   try {
-    socket.send(text);
+    socket.send(data);
     return true;
   } catch {
     return false;

@@ -1,7 +1,6 @@
 // Holds event streams and blocking queries in the Worker, so that the datacenter object can sleep. Each has one
 // WebSocket to the object that stays open during sleep (sockets.ts). Cloudflare answers its pings.
-import type { FeedEvent } from "../../../src/http/watch/feed.ts";
-import { EVENT_STREAM, eventText } from "../../../src/http/watch/sse.ts";
+import { EVENT_STREAM, eventOf } from "../../../src/http/watch/sse.ts";
 import { CLUSTER_HEADER } from "../../../src/types/cluster-pin.ts";
 import type { KeyFields } from "../../../src/types/key-fields.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
@@ -136,6 +135,12 @@ async function eventsOf(request: Request, inner: Request, object: Reach, isCompa
             }
             // A comment without an empty line after it is no event, so it confirms nothing.
             if (message === PROBE) return controller.enqueue(utf8(":\n") as Uint8Array<ArrayBuffer>);
+            if (message instanceof ArrayBuffer) {
+              isAsked = false;
+              const bytes = new Uint8Array(message);
+              if (bytes[0]) alive = eventOf(PROGRESS);
+              return controller.enqueue(bytes.subarray(1));
+            }
             if (typeof message === "string") {
               isAsked = false;
               const lines = message.split("\n");
@@ -169,12 +174,6 @@ async function eventsOf(request: Request, inner: Request, object: Reach, isCompa
       ...(messages.cluster && { [CLUSTER_HEADER]: messages.cluster }),
     },
   });
-}
-
-/** Converts a frame to a server-sent event. The event name and ID are the frame's first two fields. */
-function eventOf(message: string): string {
-  const [, event = "", id = ""] = /^\{"Event":"(\w*)","ID":"([^"]*)"/.exec(message) ?? [];
-  return eventText({ event: event as FeedEvent, id, text: message });
 }
 
 async function answerOf(inner: Request, object: Reach): Promise<Response> {

@@ -6,7 +6,7 @@ import { jurisdictionFault } from "../jurisdiction.ts";
 import { IS_SECRET_HEADER, isSecret } from "../replaced-secret.ts";
 import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRefusal } from "./secret-guard.ts";
 import { heldWatch } from "./held-watches.ts";
-import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
+import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, PACKED_HEADER } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
 import type { AskerPlace } from "../regions.ts";
 import { type Bindings, datacentersOf, type Environment, environmentOf, objectOf } from "../worker-variables.ts";
@@ -63,6 +63,7 @@ async function guarded(
   const inner = new Request(without(isAside ? ["token", CLUSTER_PARAM] : ["token"], url, request), request);
   for (const name of NOT_FROM_OUTSIDE) inner.headers.delete(name);
   inner.headers.set(DATACENTER_HEADER, datacenter);
+  if (url.searchParams.has("gzip") && !request.headers.has("upgrade")) inner.headers.set(PACKED_HEADER, "1");
   if (hasAcls) {
     inner.headers.set(TOKEN_HEADER, encodeURIComponent(token));
     inner.headers.set(IS_SECRET_HEADER, String(isSecret(token, environment)));
@@ -76,8 +77,7 @@ async function guarded(
     (await replicas?.askReplica(inner, datacenter, environment, placeOf(request), hasAcls)) ??
     (isElsewhere ? null : heldWatch(request, inner, object)) ??
     object().fetch(inner);
-  const response = await sharingStaleReads(inner, url, environment, ask);
-  return url.searchParams.has("gzip") ? (await import("./framed-streams.ts")).framed(request, response) : response;
+  return sharingStaleReads(inner, url, environment, ask);
 }
 
 /** Loaded with the first stale read. Until then, a write has nothing to drop. */

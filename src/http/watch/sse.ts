@@ -1,5 +1,5 @@
 // A watch as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
-import type { Feed, FeedMessage } from "./feed.ts";
+import type { Feed, FeedEvent, FeedMessage } from "./feed.ts";
 import type { Encode } from "./packed.ts";
 import { endlessReply, type Reply } from "../reply.ts";
 
@@ -23,6 +23,12 @@ const feeds = new WeakMap<object, Feed>();
 /** One message in wire format. */
 export const eventText = ({ event, id, text }: Omit<FeedMessage, "body">): string =>
   `event: ${event}\n${id === "" ? "" : `id: ${id}\n`}data: ${text}\n\n`;
+
+/** The same from the message's JSON. The event name and ID are its first two fields. */
+export function eventOf(message: string): string {
+  const [, event = "", id = ""] = /^\{"Event":"(\w*)","ID":"([^"]*)"/.exec(message) ?? [];
+  return eventText({ event: event as FeedEvent, id, text: message });
+}
 
 /** Streams a feed as a reply. A message is pulled only after the client has read the previous one. */
 export function eventStream(feed: Feed, encode: Encode, gone: () => void): Reply {

@@ -226,7 +226,7 @@ test("the client gets a large state and a large change compressed", async (t) =>
   });
   t.after(() => client.close());
   const put = async (key: string, body: string) =>
-    (await worker.fetch(`/v1/kv/${key}`, { method: "PUT", body })).text();
+    assert.equal(await (await worker.fetch(`/v1/kv/${key}`, { method: "PUT", body })).json(), true);
   for (const key of ["a", "b", "c"]) await put(key, large);
   // The first has a stream of its own, and the others make it a compact one.
   await client.kv.follow("a", asText).ready();
