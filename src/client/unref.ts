@@ -2,7 +2,7 @@
 // through the runtime. Where it cannot, the request is an ordinary one, and `lifetimes.ts` lets the process exit.
 import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep } from "./clock.ts";
-import { callFetch, OLD_BUN, UNREF } from "./call-fetch.ts";
+import { callFetch, LOOPBACK, OLD_BUN, UNREF } from "./call-fetch.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
 
 interface Socket {
@@ -42,6 +42,9 @@ export const unrefFetch =
       return callFetch(fetch, url, init);
     };
     if (!process?.getBuiltinModule || isEdgeRuntime()) return process ? plainly() : callFetch(fetch, url, init);
+    const headers = init.headers as Headers;
+    // On one machine, compression saves nothing, and `fetch` needs the thread pool to undo it.
+    if (!fetch && LOOPBACK.test(url) && !headers.has("accept-encoding")) headers.set("accept-encoding", "identity");
     if (!fetch && needsNodeHttp(url, !!holds)) {
       holds?.(false);
       // After a failure, `fetch` follows redirects, may trust other CAs, and gives the errors that callers know.

@@ -112,3 +112,14 @@ test("behind such a proxy, the client's stream of changes asks for plain events"
   }
   assert.deepEqual(asked, [true, false, false]);
 });
+
+test("a frame is refused if it is too large, packed or unpacked, with and without zlib", async () => {
+  const frames = [await frameOf(new Uint8Array(2 ** 26 + 1).fill(32)), bytesOf("\0ffffffff")];
+  const check = async () => {
+    for (const frame of frames) await assert.rejects(parsed(frame, 10_000), { status: 200 });
+    assert.deepEqual(await parsed(await frameOf(event(LARGE)), 100), [LARGE]);
+  };
+  await check();
+  Reflect.set(globalThis, "EdgeRuntime", "test");
+  await check().finally(() => Reflect.deleteProperty(globalThis, "EdgeRuntime"));
+});
