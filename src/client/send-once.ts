@@ -23,9 +23,15 @@ const OLD_DENO = /^(1\.|2\.([0-8]\.|9\.[0-5]\b))/;
 const REDIRECTS_MAX = 20;
 /** A transaction that only gets a key and then deletes it. */
 const TAKE = /^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\1}}]$/;
-/** The routes that programs write to all the time. Every agent takes an empty body in chunks there. */
-const FREQUENT_ROUTES = /\/v1\/(once\/)?(kv|session|agent\/(check|service))\//;
-/** Besides 411, proxies and firewalls refuse a chunked request with these statuses. None of them has passed it on. */
+const KEY_ROUTE = /\/v1\/(once\/)?kv\//;
+/** The other routes that programs write to all the time, and on which every agent ignores the body. */
+const BODILESS_ROUTES =
+  /\/v1\/(once\/)?(session|agent\/(check|service))\/(renew|destroy|pass|warn|fail|deregister|maintenance)\//;
+/** Stands in for an empty body there, which would be chunked. Many proxies fail on that. */
+const FILLER = "{}";
+/** The flags of locks and semaphores. */
+const LOCK_FLAGS = /[?&]flags=(3304740253564472344|16210313421097356768)(&|$)/;
+/** Proxies and firewalls refuse chunks, or a DELETE with a body, with 411 or these. None has passed the request on. */
 const PROXY_REFUSALS = [400, 403, 406, 501];
 /** Servers keep an idle connection for at least this long. */
 const IDLE_MS = 1000;
@@ -55,7 +61,7 @@ export const sendOnceToService: typeof callFetch = (fetch, url, init) =>
 
 function send(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
-  if (/^(GET|HEAD)$/i.test(init.method ?? "GET")) return callFetch(fetch, url, init);
+  if (/^(GET|HEAD)$/i.test(init.method ?? "GET") || isEmptyLockWrite(write)) return callFetch(fetch, url, init);
   if (runtime.Bun) return onBun(write);
   if (runtime.Deno) return onDeno(write);
   return runtime.navigator?.userAgent?.startsWith("Node.js") ? withGivenBody(write) : callFetch(fetch, url, init);
@@ -82,10 +88,15 @@ function wasNeverText(transaction: string): boolean {
   return has("increment") || has("cas-expiring") || TAKE.test(transaction);
 }
 
-const takesChunks = ({ url, isToAgent }: Write): boolean => isToAgent && FREQUENT_ROUTES.test(url);
+const takesFiller = ({ url, init, isToAgent }: Write): boolean =>
+  isToAgent && !init.body && (KEY_ROUTE.test(url) ? init.method === "DELETE" : BODILESS_ROUTES.test(url));
+
+/** A lock repeats these by itself after a lost reply, so they are not worth a new connection. */
+const isEmptyLockWrite = ({ url, init, isToAgent }: Write): boolean =>
+  isToAgent && !init.body && LOCK_FLAGS.test(url) && /[?&](acquire|release)=/.test(url);
 
 /** A proxy's refusal lacks an agent's header. An agent refuses chunks only for an event, which an old Deno sends. */
-function refusesChunks({ url, isToAgent }: Write, { status, headers }: Response): boolean {
+function refusesBody({ url, isToAgent }: Write, { status, headers }: Response): boolean {
   if (status === 411) return true;
   if (!isToAgent) return false;
   if (status === 400 && url.includes("/v1/event/fire/")) return true;
@@ -100,7 +111,8 @@ async function onBun(write: Write): Promise<Response> {
   const { version, semver } = runtime.Bun!;
   // Newer versions repeat only the methods that HTTP calls idempotent.
   if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return withGivenBody(write);
-  const given = init.body ?? "";
+  const isFilled = takesFiller(write);
+  const given = isFilled ? FILLER : (init.body ?? "");
   if (
     // These versions repeat the head of a stream, and then hang.
     OLD_BUN.test(version) ||
@@ -120,16 +132,15 @@ async function onBun(write: Write): Promise<Response> {
     },
   } as never);
   const headers = new Headers(init.headers);
-  // Consul ignores some chunked bodies. But a length of 0 lets the reply come before the stream's end.
-  const isChunked = !bytes.length && takesChunks(write);
-  if (!isChunked) headers.set("content-length", `${bytes.length}`);
+  // With a length of 0, the reply often comes before the stream's end.
+  headers.set("content-length", `${bytes.length}`);
   const response = await callFetch(fetch, url, { ...init, headers, body, redirect: "manual" });
-  if (isChunked && refusesChunks(write, response)) {
+  if (isFilled && refusesBody(write, response)) {
     discard(response);
     return onNewBunConnection(fetch, url, init);
   }
   // `fetch` cannot redirect a stream.
-  return follow({ ...write, init: { ...init, body: bytes } }, response);
+  return follow(isFilled ? write : { ...write, init: { ...init, body: bytes } }, response);
 }
 
 const onNewBunConnection: typeof callFetch = (fetch, url, init) => callFetch(fetch, url, { ...init, keepalive: false });
@@ -137,7 +148,8 @@ const onNewBunConnection: typeof callFetch = (fetch, url, init) => callFetch(fet
 /** Deno repeats no Blob, but sends its length. */
 async function onDeno(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
-  const given = init.body;
+  const isFilled = takesFiller(write);
+  const given = isFilled ? FILLER : init.body;
   const isText = typeof given === "string";
   if (isStream(given)) return callFetch(fetch, url, init);
   if (!mayChangeBody(write)) return onNewDenoConnection(fetch, url, init);
@@ -145,15 +157,14 @@ async function onDeno(write: Write): Promise<Response> {
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
   // An empty Blob is chunked, which some servers and routes refuse. But a new connection uses up a port.
-  if (!body.size && !takesChunks(write) && !OLD_DENO.test(runtime.Deno!.version.deno))
-    return withGivenBody(write, onNewDenoConnection);
+  if (!body.size && !OLD_DENO.test(runtime.Deno!.version.deno)) return withGivenBody(write, onNewDenoConnection);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
   // If Deno followed a redirect, "not begun" might speak of the GET after a write that has happened.
   const follows = (init.redirect ?? "follow") === "follow";
   const response = await untilBegun(fetch, url, { ...init, body, ...(follows && { redirect: "manual" }) });
-  if (!body.size && refusesChunks(write, response)) {
+  if ((isFilled || !body.size) && refusesBody(write, response)) {
     discard(response);
     return withGivenBody(write, onNewDenoConnection);
   }

@@ -17,8 +17,8 @@ export interface Plan {
 
 /**
  * `GET /plan?JSON` sets the plan, and returns the writes that have arrived under the last one. `GET /hang-up` closes
- * its connection soon after the reply. `/307/PATH` and the like redirect to `/PATH`, and higher statuses refuse chunks.
- * `/see-other` takes a write, and redirects to a closed port.
+ * its connection soon after the reply. `/307/PATH` and the like redirect to `/PATH`, and higher statuses refuse chunks
+ * and a DELETE with a body. `/see-other` takes a write, and redirects to a closed port.
  */
 export async function breakingProxy(agent: TestAgent): Promise<{ address: string; close(): void }> {
   const [closedPort] = await freePorts(1);
@@ -37,8 +37,9 @@ export async function breakingProxy(agent: TestAgent): Promise<{ address: string
       return response.writeHead(303, { location: `http://127.0.0.1:${closedPort}/` }).end();
     }
     const [, status, path = url] = /^\/(\d+)(.*)/.exec(url) ?? [];
-    if (status && (+status < 400 || request.headers["transfer-encoding"]))
-      return response.writeHead(+status, { location: path }).end();
+    const { "transfer-encoding": chunks, "content-length": length } = request.headers;
+    const hasOddBody = chunks || (method === "DELETE" && Number(length) > 0);
+    if (status && (+status < 400 || hasOddBody)) return response.writeHead(+status, { location: path }).end();
 
     const moment = method !== "GET" && writes.push(`${method} ${path}`) - 1 === plan?.nth && plan.moment;
     if (moment === "before the body") return socket.resetAndDestroy();

@@ -1,0 +1,35 @@
+// Runs one scenario of `connections.node.test.ts`. Its arguments are the address and the scenario's name.
+import assert from "node:assert/strict";
+import { acquireSemaphore, createClient } from "../../src/client/admin.ts";
+import { eventually } from "../support/eventually.ts";
+
+const [address, scenario] = process.argv.slice(2);
+const client = createClient({ address });
+const { kv, session, transport } = client;
+
+const connectionOf = async (method: "GET" | "DELETE") =>
+  (await transport.ask({ method, path: "kv/a", outcomes: [404] })).response.headers.get("X-Connection");
+const untilReused = (method: "GET" | "DELETE") =>
+  eventually("connections are reused", async () => {
+    const used = new Set();
+    for (let left = 12; left; left--) used.add(await connectionOf(method));
+    return used.size < 12;
+  });
+
+if (scenario === "empty writes") {
+  for (const key of ["a", "v1/session/renew/a"]) {
+    await kv.put(key, "");
+    assert.equal((await kv.get(key)).value?.Value.length, 0);
+    assert.equal(await kv.delete(key), true);
+  }
+  const id = await session.create({ TTL: "60s" });
+  assert.ok(await session.renew(id));
+  await session.destroy(id);
+  const options = { onError: assert.ifError };
+  await (await client.lock("lock", options)).release();
+  await (await acquireSemaphore(client, "slots", 1, options)).release();
+  await client.agent.registerService({ Name: "web", Check: { TTL: "60s" } });
+  await transport.write("PUT", "agent/check/pass/service:web");
+  await client.agent.deregisterService("web");
+  await untilReused("DELETE");
+}
