@@ -15,6 +15,14 @@ export const SILENCE_PARTS = 4;
 export const ROTATIONS_MAX = 8;
 /** An upload gets the time that it takes at this speed on top. */
 export const UPLOAD_BYTES_PER_MS = 4;
+/** After this long without a request, a NAT may have forgotten the connections in the runtime's pool. */
+export const POOL_IDLE_MS = 10_000;
+/** On Bun, that pool is emptied once this many requests have avoided it. */
+export const POOL_AVOIDED_MAX = 4;
+/** A connection that is silent for this long during that counts as dead. */
+export const POOL_PROBE_MS = 2_000;
+/** It takes at most this many rounds, so that a slow agent gets its pool back. */
+export const POOL_ROUNDS_MAX = 3;
 
 /** How many requests of each kind a process sends to one agent at a time. */
 export const LANE_SIZES = { calls: 16, upkeep: 16, renewals: 8, blocking: 32, polls: 6 } as const;

@@ -3,6 +3,7 @@
 // Where that body is not possible, the write gets a new connection. Only Deno before 2.9.6 repeats it there.
 import { callFetch, isRuntimeFetch, isStream, OLD_BUN, reason } from "./call-fetch.ts";
 import { firstSetTimeout } from "./clock.ts";
+import { avoidingIdle } from "./idle-connections.ts";
 import { isBytes } from "./json.ts";
 
 const runtime = globalThis as {
@@ -59,9 +60,12 @@ export const sendOnce: typeof callFetch = (fetch, url, init) =>
 export const sendOnceToService: typeof callFetch = (fetch, url, init) =>
   send({ fetch, url, init, isToAgent: false, redirects: 0 });
 
+/** How to send on a connection that may be reused. */
+const pooled = ({ isToAgent }: Write): typeof callFetch => (isToAgent ? avoidingIdle : callFetch);
+
 function send(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
-  if (/^(GET|HEAD)$/i.test(init.method ?? "GET") || isEmptyLockWrite(write)) return callFetch(fetch, url, init);
+  if (/^(GET|HEAD)$/i.test(init.method ?? "GET") || isEmptyLockWrite(write)) return pooled(write)(fetch, url, init);
   if (runtime.Bun) return onBun(write);
   if (runtime.Deno) return onDeno(write);
   return runtime.navigator?.userAgent?.startsWith("Node.js") ? withGivenBody(write) : callFetch(fetch, url, init);
@@ -71,7 +75,7 @@ function send(write: Write): Promise<Response> {
  * Sends the body as it was given. Redirects of an app's service are followed here, because the runtime's error would
  * not tell whether the write failed or only the GET after it.
  */
-async function withGivenBody(write: Write, call: typeof callFetch = callFetch): Promise<Response> {
+async function withGivenBody(write: Write, call: typeof callFetch = pooled(write)): Promise<Response> {
   const { fetch, url, init, isToAgent } = write;
   if (isToAgent || init.redirect || isStream(init.body) || !mayChangeBody(write)) return call(fetch, url, init);
   return follow(write, await call(fetch, url, { ...init, redirect: "manual" }));
@@ -134,7 +138,7 @@ async function onBun(write: Write): Promise<Response> {
   const headers = new Headers(init.headers);
   // With a length of 0, the reply often comes before the stream's end.
   headers.set("content-length", `${bytes.length}`);
-  const response = await callFetch(fetch, url, { ...init, headers, body, redirect: "manual" });
+  const response = await pooled(write)(fetch, url, { ...init, headers, body, redirect: "manual" });
   if (isFilled && refusesBody(write, response)) {
     discard(response);
     return onNewBunConnection(fetch, url, init);
@@ -151,7 +155,7 @@ async function onDeno(write: Write): Promise<Response> {
   const isFilled = takesFiller(write);
   const given = isFilled ? FILLER : init.body;
   const isText = typeof given === "string";
-  if (isStream(given)) return callFetch(fetch, url, init);
+  if (isStream(given)) return pooled(write)(fetch, url, init);
   if (!mayChangeBody(write)) return onNewDenoConnection(fetch, url, init);
   const isForm = given instanceof FormData || given instanceof URLSearchParams;
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
@@ -163,7 +167,7 @@ async function onDeno(write: Write): Promise<Response> {
   wroteAt = performance.now();
   // If Deno followed a redirect, "not begun" might speak of the GET after a write that has happened.
   const follows = (init.redirect ?? "follow") === "follow";
-  const response = await untilBegun(fetch, url, { ...init, body, ...(follows && { redirect: "manual" }) });
+  const response = await untilBegun(write, { ...init, body, ...(follows && { redirect: "manual" }) });
   if ((isFilled || !body.size) && refusesBody(write, response)) {
     discard(response);
     return withGivenBody(write, onNewDenoConnection);
@@ -171,10 +175,10 @@ async function onDeno(write: Write): Promise<Response> {
   return follows ? follow(write, response) : response;
 }
 
-const untilBegun: typeof callFetch = async (fetch, url, init) => {
+const untilBegun = async (write: Write, init: RequestInit): Promise<Response> => {
   for (let left = NOT_BEGUN_MAX; ; left--) {
     try {
-      return await callFetch(fetch, url, init);
+      return await pooled(write)(write.fetch, write.url, init);
     } catch (error) {
       if (!left || !NOT_BEGUN.test(reason(error))) throw error;
     }

@@ -3,6 +3,7 @@
 import type { Sleep } from "./clock.ts";
 import { isEdgeRuntime, timerSleep } from "./clock.ts";
 import { callFetch, LOOPBACK, OLD_BUN, UNREF } from "./call-fetch.ts";
+import { avoidingIdle } from "./idle-connections.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
 
 interface Socket {
@@ -39,7 +40,7 @@ export const unrefFetch =
     const holds = /\/v1\/watch|[?&]index=/.test(url) ? note : undefined;
     const plainly = (): Promise<Response> => {
       holds?.(true);
-      return callFetch(fetch, url, init);
+      return avoidingIdle(fetch, url, init);
     };
     if (!process?.getBuiltinModule || isEdgeRuntime()) return process ? plainly() : callFetch(fetch, url, init);
     const headers = init.headers as Headers;

@@ -1,6 +1,7 @@
 // Runs one scenario of `connections.node.test.ts`. Its arguments are the address and the scenario's name.
 import assert from "node:assert/strict";
 import { acquireSemaphore, createClient } from "../../src/client/admin.ts";
+import { systemClock } from "../../src/client/clock.ts";
 import { eventually } from "../support/eventually.ts";
 
 const [address, scenario] = process.argv.slice(2);
@@ -32,4 +33,19 @@ if (scenario === "empty writes") {
   await transport.write("PUT", "agent/check/pass/service:web");
   await client.agent.deregisterService("web");
   await untilReused("DELETE");
+}
+
+if (scenario === "freezes") {
+  let frozenMs = 0;
+  systemClock.wall = () => Date.now() + frozenMs;
+  const burst = () => Promise.all(Array.from({ length: 8 }, () => kv.get("a")));
+  await burst();
+  for (const value of ["1", "2"]) {
+    await kv.get("forget");
+    frozenMs += 15_000;
+    await kv.get("a");
+    assert.equal(await kv.put("a", value), true);
+    await untilReused("GET");
+    await burst();
+  }
 }
