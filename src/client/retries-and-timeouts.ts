@@ -133,6 +133,8 @@ export const SILENT_MS = 60_000;
 export const FIRST_MS = 4_000;
 /** A compressed frame may unpack to this size. An agent splits what has more than about 11 MiB. */
 export const FRAME_BYTES_MAX = 67_108_864;
+/** A stream that ends cleanly is resumed at once. If it ends again within this time, that is a failure. */
+export const RESUMED_MS = 1_000;
 /** A stream gives way to long polling after this many consecutive 5xx or 429 replies. */
 export const REFUSALS_MAX = 3;
 /** Watches that poll try a stream again after this time, which doubles with each refusal. */

@@ -2,8 +2,9 @@
 import type { FailingCheck, JournalKind, JournalRow } from "../../types/journal.ts";
 import { systemClock, within } from "../clock.ts";
 import { serializable } from "../json.ts";
+import { MOVED } from "../outage.ts";
 import { canUnpack, isDamagedFrame } from "../watch/frames.ts";
-import { messagesOf } from "../watch/watch-stream.ts";
+import { ENDED, messagesOf, quietResumes } from "../watch/watch-stream.ts";
 import { ClientError, type Query, type ReadOptions, foreignReplyError, type Transport } from "../transport.ts";
 
 /** One message of a watch. */
@@ -34,7 +35,10 @@ export interface JournalOptions extends ReadOptions {
   limit?: number;
 }
 
-/** A stream ends without an error when its signal aborts. A broken stream throws; resume it with `since`. */
+/**
+ * A stream ends without an error when its signal aborts. It resumes by itself if its agent stops and another answers.
+ * A broken stream throws; resume it with `since`.
+ */
 export interface ChangesArea {
   /** The most recent rows of the journal, oldest first. */
   recent(options?: JournalOptions): Promise<JournalRow[]>;
@@ -52,18 +56,42 @@ export function changesArea(transport: Transport): ChangesArea {
     { kinds, prefix, limit, since, ...options }: JournalOptions & { since?: string } = {},
     isBrief = false,
   ): ReturnType<ChangesArea["follow"]> =>
-    stream(transport, "watch/changes", { kind: kinds, prefix, limit, since }, options, isBrief);
+    (isBrief ? stream : resuming)(transport, "watch/changes", { kind: kinds, prefix, limit, since }, options, isBrief);
   return {
     follow: (options) => journal(options),
     recent: (options) => stateOf(journal(options, true), options),
     failing: (options = {}) =>
       stateOf(stream<FailingCheck>(transport, "watch/health/since", {}, options, true), options),
-    watch: (of, { since, ...options } = {}) => stream(transport, "watch", { of, since }, options),
+    watch: (of, { since, ...options } = {}) => resuming(transport, "watch", { of, since }, options),
   };
 }
 
 /** The transports that ask for no compression, because a proxy that treats streams as text has damaged a frame. */
 const needsText = /* @__PURE__ */ new WeakSet<Transport>();
+
+/** Goes on from the last ID when the agent ends the stream cleanly, or the client has left its address. */
+async function* resuming<T>(
+  transport: Transport,
+  path: string,
+  query: Query,
+  options: ReadOptions,
+): AsyncGenerator<WatchMessage<T>, void> {
+  const mayResume = quietResumes(systemClock.now);
+  for (let { since } = query; ;) {
+    let lastId = "";
+    try {
+      for await (const message of stream<T>(transport, path, { ...query, since }, options)) {
+        lastId = message.ID;
+        yield message;
+      }
+      return;
+    } catch (error) {
+      const { message } = Object(error) as Error;
+      if (!lastId || !(message === MOVED || (message === ENDED && mayResume()))) throw error;
+      since = lastId;
+    }
+  }
+}
 
 /** @param isBrief whether only the state is wanted, which an agent sends without a pause */
 async function* stream<T>(
@@ -99,7 +127,7 @@ async function* stream<T>(
       hasBegun = true;
       yield serializable(message) as WatchMessage<T>;
     }
-    throw isWatch ? new ClientError(0, "", "the stream has ended") : foreignReplyError(`/v1/${path}`, status, "");
+    throw isWatch ? new ClientError(0, "", ENDED) : foreignReplyError(`/v1/${path}`, status, "");
   } catch (error) {
     if (options.signal?.aborted) return;
     if (!gzip || !isDamagedFrame(error)) throw error;

@@ -1,7 +1,7 @@
 // The client's own source of changes. A watch uses a shared stream, and polls while it cannot have one.
 import type { WatchOptions } from "./blocking-watch.ts";
 import type { Sleep } from "../clock.ts";
-import { backoffMs, isEdgeRuntime, onAbort, within } from "../clock.ts";
+import { backoffMs, isEdgeRuntime, onAbort, systemClock, within } from "../clock.ts";
 import { isSameJson } from "../json.ts";
 import { BACKLOG_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
 import type { Read } from "../transport.ts";
@@ -13,6 +13,7 @@ import { emptyRows } from "./rows.ts";
 import type { Member } from "./stream.ts";
 import { type StreamPool, streamPool } from "./stream-pool.ts";
 import type { Target } from "./target.ts";
+import { quietResumes } from "./watch-stream.ts";
 
 type Options = WatchOptions & { sleep: Sleep; random?: () => number };
 
@@ -138,6 +139,7 @@ function join(
       tell({ answer });
     },
     onError,
+    mayResume: quietResumes(options.now ?? systemClock.now),
     isPolling: () => !!polling,
     onRefused() {
       if (polling) return;

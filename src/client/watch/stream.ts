@@ -4,7 +4,7 @@ import { within } from "../clock.ts";
 import { FIRST_MS, PLAIN_WATCHES_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
 import { ClientError, type Read, readMeta } from "../transport.ts";
 import { canUnpack, type ReadPiece } from "./frames.ts";
-import { type Message, messagesOf } from "./watch-stream.ts";
+import { ENDED, type Message, messagesOf } from "./watch-stream.ts";
 import type { Rows } from "./rows.ts";
 import type { Target } from "./target.ts";
 
@@ -17,6 +17,8 @@ export interface Member {
   /** It gets no stream for now, and must poll until its next `onAnswer`. */
   onRefused(): void;
   isPolling(): boolean;
+  /** See `quietResumes`. The watches of clients up to 0.6.0, which may share a stream with ours, lack it. */
+  readonly mayResume?: () => boolean;
 }
 
 /** One connection. */
@@ -95,7 +97,7 @@ export async function runStream(
         tell(member, { ...message, ID: own === "-" ? "" : own });
       }
     }
-    throw new Error("the stream has ended");
+    if (loading.size || ![...members].every((each) => each.mayResume?.())) throw new Error(ENDED);
   } finally {
     // An error means that the connection is already closed.
     reader?.cancel().catch(() => {});

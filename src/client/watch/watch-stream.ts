@@ -1,5 +1,6 @@
 // Parses Proconsul's change stream (docs/watching.md), which uses server-sent events.
 import { parseJson } from "../json.ts";
+import { RESUMED_MS } from "../retries-and-timeouts.ts";
 import { type ReadPiece, unpacked } from "./frames.ts";
 
 /** One message of a stream. */
@@ -18,6 +19,19 @@ export interface Message {
   Filtered?: boolean;
   Status?: number;
   Reason?: string;
+}
+
+/** The message for a stream whose body is complete, as when its agent stops. */
+export const ENDED = "the stream has ended";
+
+/** Returns a function to call at each such end. It says whether to resume without a pause or an error. */
+export function quietResumes(now: () => number): () => boolean {
+  let endedAt = -Infinity;
+  return () => {
+    const lastAt = endedAt;
+    endedAt = now();
+    return endedAt - lastAt >= RESUMED_MS;
+  };
 }
 
 /** Parses the stream into messages. A keep-alive comment yields an empty message. */
