@@ -166,3 +166,16 @@ test("no request fails at any agent while servers restart or leave, or a client 
     assert.match(await reply, /^HTTP.1.1 200 .*current$/s);
   });
 });
+
+test("a blocking query that no server can answer gets a 503, and does not hold up the stop", async (t) => {
+  const { agent } = await start(t, "node");
+  const args = [`-retry-join=${HOST}:${agent.ports.serfLan}`];
+  const config = { leave_on_terminate: false, performance: { rpc_hold_timeout: "5m" } };
+  const client = await startAgentProcess(toolCommand("node"), { role: "client", node: "c1", args, config });
+  t.after(() => client.stop());
+  const socket = connect(Number(new URL(client.base).port), HOST);
+  const { reply } = await begin(socket, requestBytes("GET", "/v1/kv/a?index=1000"));
+  await agent.kill9();
+  process.kill(client.pid!, "SIGTERM");
+  assert.match(await reply, /^HTTP.1.1 503 .*shutting down$/s);
+});
