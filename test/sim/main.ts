@@ -32,6 +32,8 @@ const USAGE = `npm run sim -- [options]
   --apps              copies of an application register, lead and count, with the real client
   --forming           servers with mixed values of bootstrap_expect form the cluster under faults
   --small-clusters    each fault of each member of each small cluster; takes --only REGEX, --seed and --trace
+  --failover          applications with several addresses increment, take and lock with the real client
+  --old-agent         like --failover, and one agent runs 0.6.0
   --expiring          clients use expiring keys, counters and one-time codes
   --slow-links        large values, lists and snapshots cross thin and far links
   --wide              long lists are read during writes, in tiny turns and pages
@@ -79,6 +81,8 @@ const { values: flags } = parseArgs({
     alerts: { type: "boolean" },
     apps: { type: "boolean" },
     forming: { type: "boolean" },
+    failover: { type: "boolean" },
+    "old-agent": { type: "boolean" },
     expiring: { type: "boolean" },
     "slow-links": { type: "boolean" },
     wide: { type: "boolean" },
@@ -224,6 +228,8 @@ function wishesOf(): ScenarioWishes {
   if (flags.alerts === true) wishes.alerts = true;
   if (flags.apps === true) wishes.apps = true;
   if (flags.forming === true) wishes.forming = true;
+  if ((flags.failover ?? flags["old-agent"]) === true) wishes.failover = true;
+  if (flags["old-agent"] === true) wishes.oldAgent = true;
   if (flags.expiring === true) wishes.expiring = true;
   if (flags["slow-links"] === true) wishes.slowLinks = true;
   if (flags.wide === true) wishes.wide = true;

@@ -4,6 +4,7 @@ import { createAlertsSuite } from "./alerts/suite.ts";
 import { createAppsSuite } from "./apps/suite.ts";
 import { Disasters } from "./backup/disasters.ts";
 import { createExpiringSuite } from "./expiring/suite.ts";
+import { createFailoverSuite } from "./failover/suite.ts";
 import { createFederationSuite } from "./federation/suite.ts";
 import { createFormingSuite } from "./forming/suite.ts";
 import type { Scenario } from "./scenario.ts";
@@ -37,6 +38,7 @@ function usualParties(
   if (first.setup !== null) return createSetupSuite(first, first.setup, options);
   if (alerts !== undefined) return createAlertsSuite(first, alerts, options);
   if (apps === true) return createAppsSuite(first, options);
+  if (first.scenario.failover === true) return createFailoverSuite(first, options);
   if (expiring === true) return createExpiringSuite(first, options);
   if (expects !== undefined) return createFormingSuite(first, options);
   const suite = createSuite(options);

@@ -1,14 +1,20 @@
-// The two versions in a simulated upgrade: the released 0.1.0 and the current code. The released module has its own
+// The two versions in a simulated upgrade: a release and the current code. The released module has its own
 // classes, so its platform must throw that module's error class.
+import { existsSync } from "node:fs";
 import { createAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { loadRelease, type Release } from "../system/upgrades/released.ts";
+import { loadRelease, type Release, releasedFile, type Version } from "../system/upgrades/released.ts";
+
+/** 0.6.0, the last release without idempotency keys. */
+export const BEFORE_KEYS: Version = "7fd8b34f";
 
 let released: Release | null = null;
 
 /** Call this before a run that uses the released version, because a run cannot wait for real I/O. */
-export async function prepareReleased(): Promise<void> {
-  released ??= await loadRelease();
+export async function prepareReleased(version: Version = "0.1.0"): Promise<void> {
+  if (!existsSync(releasedFile(version, "mjs")))
+    await (await import("../system/upgrades/build-release.ts")).buildRelease(version);
+  released = await loadRelease(version);
 }
 
 /** Starts an agent of either version. */

@@ -74,6 +74,10 @@ export interface Scenario {
   apps?: true;
   /** Clients use expiring keys and counters. */
   expiring?: true;
+  /** Applications give the real client several addresses. */
+  failover?: true;
+  /** With `failover`: one agent of this kind runs 0.6.0. */
+  oldAgent?: "client" | "server";
   /** Each server's `bootstrap_expect`. The servers then start at different times, under faults. */
   expects?: readonly number[];
   /** Absent: the links have no rate. */
@@ -112,6 +116,10 @@ export interface ScenarioWishes {
   apps?: true;
   /** Clients use expiring keys and counters. */
   expiring?: true;
+  /** Applications give the real client several addresses. */
+  failover?: true;
+  /** With `failover`: one agent runs 0.6.0. */
+  oldAgent?: true;
   /** Servers with mixed values of `bootstrap_expect` form the cluster under faults. */
   forming?: true;
   /** Large data crosses thin and far links. */
@@ -151,6 +159,8 @@ export interface Rhythm {
   readonly isAlerts?: boolean;
   /** It affects the copies of an application. */
   readonly isApps?: boolean;
+  /** It affects applications with several addresses. */
+  readonly isFailover?: boolean;
   /** It needs machines that `init` set up. */
   readonly isSetup?: boolean;
 }
@@ -211,6 +221,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     settings.gossipStretch = SETUP.gossipStretch;
     settings.electionTimeoutMs = pick(streams.of("setup"), SETUP.electionTimeouts);
   }
+  if (wishes.failover === true) settings.gossipStretch = Math.max(...GOSSIP_STRETCHES);
   const near = { share: between(random, ...ON_SHARE), pace: pick(random, PACES) };
   const { datacenters = 1 } = wishes;
   if (wishes.acl === true && (datacenters > 1 || wishes.upgrade === true))
@@ -233,6 +244,11 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     (datacenters > 1 || (wishes.alerts ?? wishes.apps ?? upgrade ?? acl ?? backup ?? wide ?? setup))
   )
     throw new Error("--expiring can be combined only with --witness and --read-replicas");
+  if (
+    wishes.failover &&
+    (datacenters > 1 || (wishes.alerts ?? wishes.apps ?? wishes.expiring ?? upgrade ?? acl ?? backup ?? wide ?? setup))
+  )
+    throw new Error("--failover can be combined only with --witness and --read-replicas");
   const clients = (acl ?? wide ?? setup ?? readReplicas) === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
@@ -243,6 +259,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     if (rhythm.isBackup === true && wishes.backup !== true) return [];
     if (rhythm.isAlerts === true && wishes.alerts !== true) return [];
     if (rhythm.isApps === true && wishes.apps !== true) return [];
+    if (rhythm.isFailover === true && wishes.failover !== true) return [];
     if (rhythm.isSetup === true && setup !== true) return [];
     if (rhythm.isReadReplica === true && readReplicas !== true) return [];
     const isUpgrade = wishes.upgrade === true && rhythm.name === UPGRADE.name;
@@ -251,7 +268,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
         own,
         (rhythm.isBackup ?? rhythm.isReadReplica) === true
           ? 0.5
-          : (rhythm.isSetup ?? rhythm.isAlerts ?? rhythm.isApps) === true
+          : (rhythm.isSetup ?? rhythm.isAlerts ?? rhythm.isApps ?? rhythm.isFailover) === true
             ? 0.7
             : share,
       ) || isUpgrade;
@@ -273,6 +290,8 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.alerts === true ? { alerts: makeAlertTimes(streams.of("alerts")) } : {}),
     ...(wishes.apps === true ? { apps: true } : {}),
     ...(wishes.expiring === true ? { expiring: true } : {}),
+    ...(wishes.failover === true ? { failover: true } : {}),
+    ...(wishes.oldAgent === true ? { oldAgent: pick(streams.of("old agent"), ["client", "server"] as const) } : {}),
     ...(setup === true ? { setup } : {}),
     ...(setup === true && wishes.restores === true ? { restores: true } : {}),
     ...(readReplicas === true ? { readReplicas: pick(streams.of("read replicas"), READ_REPLICAS) } : {}),

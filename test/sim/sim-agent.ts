@@ -96,7 +96,7 @@ export class SimAgent implements SeamNode {
   started = false;
   /** Marked for removal from the cluster, and never restarted automatically. */
   retired = false;
-  /** Runs version 0.1.0 from its next start. */
+  /** Runs the released version from its next start. */
   isReleased = false;
   /** Has `read_replica` from its next start. */
   isReadReplica = false;

@@ -16,7 +16,7 @@ import type { FaultInstance, Scenario } from "./scenario.ts";
 import { useModelPki } from "./setup/cryptography.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { siteOf } from "./network.ts";
-import { prepareReleased } from "./releases.ts";
+import { BEFORE_KEYS, prepareReleased } from "./releases.ts";
 import { chance, pick } from "./streams.ts";
 import type { Checker, Workload } from "./types.ts";
 import { Violation, World } from "./world.ts";
@@ -107,6 +107,7 @@ const EVENTS_PER_BREATH = 50_000;
 export async function simulate(scenario: Scenario, options: SimulateOptions): Promise<Outcome> {
   const startedAt = performance.now();
   if (scenario.upgradeTo !== undefined) await prepareReleased();
+  if (scenario.oldAgent !== undefined) await prepareReleased(BEFORE_KEYS);
   LEVELS.usual = scenario.upgradeTo ?? 1;
   const restorePki = scenario.setup === true ? await useModelPki() : undefined;
   const run = new Run(scenario, options);

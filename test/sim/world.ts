@@ -350,7 +350,7 @@ export class World implements Sim {
   populate(): void {
     for (let i = 0; i < this.scenario.servers; i += 1) {
       const founder = this.add("server");
-      founder.isReleased = this.scenario.upgradeTo !== undefined;
+      founder.isReleased = this.scenario.upgradeTo !== undefined || (i === 0 && this.scenario.oldAgent === "server");
       this.#founders.add(founder);
     }
     if (this.scenario.witness === true) this.witness = this.make("witness");
@@ -390,7 +390,7 @@ export class World implements Sim {
     if (agent.started || agent.retired || !this.nodes.includes(agent)) return;
     const machine = this.setup?.machineOf(agent);
     if (machine?.isSetUp === false) return void this.setup?.enrol(machine);
-    this.trace(`${agent.name} starts${agent.isReleased ? " with version 0.1.0" : ""}`);
+    this.trace(`${agent.name} starts${agent.isReleased ? " with the released version" : ""}`);
     agent.start(null);
   }
 

@@ -2,7 +2,7 @@
 import { ClientError, type Leadership, text, TimeoutError } from "../../../src/client/index.ts";
 import type { Random } from "../../../src/util/random.ts";
 import { between, chance, pick } from "../streams.ts";
-import type { Sim, Workload } from "../types.ts";
+import type { Sim, SimNode, Workload } from "../types.ts";
 import { AppProcess } from "./process.ts";
 import { COUNTER, LEADER, type Rules, SERVICE, STATE } from "./rules.ts";
 
@@ -19,6 +19,7 @@ const quiet = { onError: (): void => {} };
 export interface Copy {
   readonly name: string;
   readonly address: string;
+  readonly node: SimNode;
   readonly process: AppProcess;
 }
 
@@ -49,10 +50,10 @@ export class Copies implements Workload {
   /** Starts a copy, in the place of `old` or at a new address. */
   launch(old?: Copy): void {
     const name = `app${++this.#made}`;
-    const isBack = old !== undefined && this.#sim.nodes.includes(old.process.node);
-    const node = isBack ? old.process.node : pick(this.#random, this.#sim.nodes.slice(0, AGENTS));
+    const isBack = old !== undefined && this.#sim.nodes.includes(old.node);
+    const node = isBack ? old.node : pick(this.#random, this.#sim.nodes.slice(0, AGENTS));
     const address = isBack ? old.address : `10.9.${this.#made >> 8}.${this.#made & 0xff}`;
-    const copy = { name, address, process: new AppProcess(this.#sim, node, name) };
+    const copy = { name, address, node, process: new AppProcess(this.#sim, node, name) };
     this.#sim.trace(`${name} starts at ${address}, with ${node.name}`);
     this.running.push(copy);
     this.#guard(copy, this.#live(copy));
@@ -97,7 +98,7 @@ export class Copies implements Workload {
 
   /** A copy goes with its machine, and another takes its place. */
   #followMachines(): void {
-    for (const copy of this.running.filter(({ process }) => !this.#sim.nodes.includes(process.node))) {
+    for (const copy of this.running.filter(({ node }) => !this.#sim.nodes.includes(node))) {
       this.crash(copy);
       this.launch();
     }

@@ -1,32 +1,41 @@
 // A process of an application, as the real client sees it: a `fetch` and a clock. It can crash, pause and be cut off.
 import { type Client, type Clock, createClient } from "../../../src/client/index.ts";
-import type { Sim, SimNode, SimReply } from "../types.ts";
+import type { Sim, SimReply } from "../types.ts";
 
 // Node loads this class on its first use, with globals that a simulation forbids.
 void new Headers();
 
+/** How a process reaches its agents. */
+export interface Uplink {
+  /** Absent if it has one agent. */
+  readonly addresses?: string[];
+  request(method: string, target: string, body: string | undefined, address: string): Promise<SimReply>;
+}
+
 export class AppProcess {
   readonly client: Client;
   readonly clock: Clock;
-  readonly node: SimNode;
   /** When the last request was sent that created or renewed each session, of those that succeeded. */
   readonly renewedMs: Map<string, number> = new Map();
   isDead = false;
   /** When it last continued after a pause. */
   resumedMs = -1;
+  /** What its wall clock shows at the start of the run. */
+  epochMs = 0;
   readonly #sim: Sim;
+  readonly #uplink: Uplink;
   readonly #cuts: ("refuse" | "silent")[] = [];
   readonly #inFlight = new Set<() => void>();
   #pauses = 0;
   readonly #held: (() => void)[] = [];
 
-  constructor(sim: Sim, node: SimNode, name: string) {
+  constructor(sim: Sim, uplink: Uplink, name: string) {
     this.#sim = sim;
-    this.node = node;
+    this.#uplink = uplink;
     const random = sim.random(`process ${name}`);
     this.clock = {
       now: () => sim.now,
-      wall: () => sim.now,
+      wall: () => this.epochMs + sim.now,
       random: () => random.float(),
       sleep: (ms, signal) =>
         new Promise((resolve) => {
@@ -40,7 +49,8 @@ export class AppProcess {
           signal?.addEventListener("abort", done);
         }),
     };
-    this.client = createClient({ fetch: (url, init) => this.#fetch(url, init), clock: this.clock });
+    const { addresses } = uplink;
+    this.client = createClient({ addresses, fetch: (url, init) => this.#fetch(url, init), clock: this.clock });
   }
 
   get isPaused(): boolean {
@@ -83,7 +93,7 @@ export class AppProcess {
       this.#inFlight.add(broken);
       if (this.#cuts.length > 0 || this.isDead) return broken();
       const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : ((body ?? undefined) as string);
-      this.node.request(method, target, text).then(
+      this.#uplink.request(method, target, text, url.slice(0, -target.length)).then(
         (reply) =>
           end(() => {
             if (!signal?.aborted) this.#note(target, reply, sentMs);
@@ -95,7 +105,7 @@ export class AppProcess {
   }
 
   #note(target: string, { status, body }: SimReply, sentMs: number): void {
-    if (status !== 200 || !/^\/v1\/session\/(create|renew)/.test(target)) return;
+    if (status !== 200 || !/^\/v1\/(once\/)?session\/(create|renew)/.test(target)) return;
     const [{ ID }] = [JSON.parse(body)].flat();
     this.renewedMs.set(ID, sentMs);
   }

@@ -27,6 +27,10 @@ export interface Bug {
   readonly alerts?: true;
   /** It shows only in the copies of an application. */
   readonly apps?: true;
+  /** It shows only in applications with several addresses. */
+  readonly failover?: true;
+  /** With `failover`: it shows only beside an agent of 0.6.0. */
+  readonly oldAgent?: true;
   /** It shows only with expiring keys and counters. */
   readonly expiring?: true;
   /** It shows only while servers form a cluster under faults. */

@@ -27,6 +27,8 @@ const QUICK: readonly [string, RegExp][] = [
   ["id-for-each-attempt", /a repeat has the same id/],
   ["update-without-cas", /the counter is exact/],
   ["failed-read-ends-lock", /a lock holds until its TTL is over/],
+  ["key-forgotten", /a call writes at most once/],
+  ["old-agent-drops-key", /a call writes at most once/],
   ["cache-outlives-deadline", /an overdue key is absent/],
   ["read-replica-promoted", /a read replica never votes or leads/],
   ["renewal-without-token", /a deleted token renews nothing/],

@@ -75,6 +75,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
     flags.scripts !== "none" &&
     (bug?.alerts ??
       bug?.apps ??
+      bug?.failover ??
       bug?.expiring ??
       bug?.forming ??
       bug?.backup ??
@@ -92,6 +93,8 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.acl === true ? { acl: true } : {}),
       ...(bug?.alerts === true ? { alerts: true, opsPerSecond: 10 } : {}),
       ...(bug?.apps === true ? { apps: true, opsPerSecond: 10 } : {}),
+      ...(bug?.failover === true ? { failover: true, opsPerSecond: 10 } : {}),
+      ...(bug?.oldAgent === true ? { oldAgent: true } : {}),
       ...(bug?.expiring === true ? { expiring: true } : {}),
       ...(bug?.forming === true ? { forming: true, opsPerSecond: 10 } : {}),
       ...(bug?.restores === true ? { restores: true } : {}),

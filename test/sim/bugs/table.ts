@@ -6,6 +6,7 @@ import { BACKUP_BUGS } from "./backup-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { CLIENT_BUGS } from "./client-bugs.ts";
 import { EXPIRY_BUGS } from "./expiry-bugs.ts";
+import { FAILOVER_BUGS } from "./failover-bugs.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { FORMING_BUGS } from "./forming-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
@@ -29,6 +30,7 @@ export const BUGS: readonly Bug[] = [
   ...READ_REPLICA_BUGS,
   ...ALERT_BUGS,
   ...CLIENT_BUGS,
+  ...FAILOVER_BUGS,
   ...EXPIRY_BUGS,
   ...FORMING_BUGS,
   ...LINK_BUGS,

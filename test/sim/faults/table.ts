@@ -2,6 +2,7 @@
 import { receiverFaults } from "../alerts/receivers.ts";
 import { appFaults } from "../apps/faults.ts";
 import { storageFaults } from "../backup/bucket.ts";
+import { failoverFaults } from "../failover/faults.ts";
 import { setupFaults } from "../setup/faults.ts";
 import { diskFaults } from "./disk-faults.ts";
 import type { FaultKind } from "./fault-kind.ts";
@@ -22,6 +23,7 @@ export const faultKinds: readonly FaultKind[] = [
   ...setupFaults,
   ...receiverFaults,
   ...appFaults,
+  ...failoverFaults,
 ];
 
 /** The names under which they are counted. */
