@@ -106,7 +106,7 @@ export function patient(sleep: Sleep, budget: ConnectionBudget | undefined): Sle
   };
 }
 
-/** Makes the error for such a time limit. Requests wait for a full agent, which would otherwise look like a silent one. */
+/** Makes the error for such a time limit. Requests wait for a full agent, which would otherwise seem silent. */
 export const timeoutIn =
   (budget: ConnectionBudget | undefined) =>
   (message: string): TimeoutError =>
