@@ -1,7 +1,7 @@
 // While a process is frozen, a NAT may forget its connections, and a request on one of them gets no answer. Node drops
 // an idle connection after seconds, but Bun and Deno keep it for minutes. So after a pause, requests avoid their pools.
 import { callFetch, isRuntimeFetch, LOOPBACK } from "./call-fetch.ts";
-import { systemClock } from "./clock.ts";
+import { firstSetTimeout, systemClock } from "./clock.ts";
 import { processWide } from "./process-wide.ts";
 import {
   DISTANT_CALLS_MAX,
@@ -12,6 +12,8 @@ import {
 } from "./retries-and-timeouts.ts";
 
 const runtime = globalThis as { Bun?: object; Deno?: { createHttpClient?(options: object): { close(): void } } };
+
+const isNode = (): boolean => !!globalThis.navigator?.userAgent?.startsWith("Node.js");
 
 type Send = (init: RequestInit) => Promise<Response>;
 
@@ -26,7 +28,7 @@ interface Pool {
 
 /** Like `callFetch` for a request to an agent, but it uses no connection from before a pause. */
 export function avoidingIdle(...[fetch, url, init]: Parameters<typeof callFetch>): Promise<Response> {
-  const make = runtime.Bun ? bunPool : runtime.Deno && denoPool;
+  const make = runtime.Bun ? bunPool : runtime.Deno ? denoPool : isNode() && nodePool;
   if (!make || !isRuntimeFetch(fetch) || LOOPBACK.test(url)) return callFetch(fetch, url, init);
   const [address] = url.split("/v1/", 1);
   const pool = processWide({}, `pool ${address}`, () => make(address!));
@@ -34,6 +36,17 @@ export function avoidingIdle(...[fetch, url, init]: Parameters<typeof callFetch>
   if (nowMs - (pool.usedAt ?? nowMs) > POOL_IDLE_MS) pool.distrust();
   pool.usedAt = nowMs;
   return pool.send(init, (own) => callFetch(fetch, url, own));
+}
+
+/** Node's timers close its idle connections, but after a freeze the program may run before them. */
+function nodePool(): Pool {
+  let timersDue: Promise<void> | undefined;
+  return {
+    distrust() {
+      timersDue = new Promise((resolve) => firstSetTimeout(resolve, 1)).then(() => (timersDue = undefined));
+    },
+    send: (init, send) => timersDue?.then(() => send(init)) ?? send(init),
+  };
 }
 
 /** Deno has a pool for each HTTP client. Requests that are running survive its `close`. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { acquireSemaphore, createClient } from "../../src/client/admin.ts";
 import { systemClock } from "../../src/client/clock.ts";
 import { eventually } from "../support/eventually.ts";
+import { settle } from "./fake-clock.ts";
 
 const [address, scenario] = process.argv.slice(2);
 const client = createClient({ address });
@@ -42,7 +43,10 @@ if (scenario === "freezes") {
   await burst();
   for (const value of ["1", "2"]) {
     await kv.get("forget");
+    await settle();
     frozenMs += 15_000;
+    // Node's own timers must become due, without running.
+    if (navigator.userAgent.startsWith("Node")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5_000);
     await kv.get("a");
     assert.equal(await kv.put("a", value), true);
     await untilReused("GET");

@@ -46,7 +46,6 @@ async function run(t: TestContext, runtime: (typeof RUNTIMES)[number], scenario:
 for (const runtime of RUNTIMES)
   test(`on ${runtime}, writes without a body pass such a proxy`, (t) => run(t, runtime, "empty writes"));
 
-// Node drops its idle connections by itself.
-for (const runtime of RUNTIMES.filter((each) => each !== "node"))
+for (const runtime of RUNTIMES)
   test(`on ${runtime}, calls after a freeze use no connection that a NAT has forgotten`, (t) =>
     run(t, runtime, "freezes"));
