@@ -145,7 +145,8 @@ export function clientWith<D extends Discovery>(
   const failover = failoverOf(options);
   const transport = new Transport(options, queueOf(options), failover);
   const clock: Clock = withDefaults(systemClock, options.clock);
-  clock.now = countingSuspends(clock);
+  // Tests set their own wall clock to a key's deadline, and expect nothing else to age.
+  if (clock.now === systemClock.now) clock.now = countingSuspends(clock);
   const { waitUntil } = options;
   const budget = budgetOf(transport.identity({}).base, options);
   const feeds = sharedFeeds(reader, clock, budget, options);

@@ -41,8 +41,8 @@ export interface Watcher<W> {
   onError(error: unknown, pauseMs?: number): void;
   /** The first value of a watch may be the one that the feed has. */
   onValue(value: W, isFirst: boolean): void;
-  /** The feed may have missed changes. */
-  onGap(): void;
+  /** The feed may have missed changes. @param lostMs time that the monotonic clock has not counted */
+  onGap(lostMs: number): void;
   /** The pause after the next failure. */
   retryMs(): number;
   /** The limit on silence for a read that does not block. */

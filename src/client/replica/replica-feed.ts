@@ -252,7 +252,9 @@ export function openFeed<W>(
       confirmed(answer);
     },
     onValue: take,
-    onGap() {
+    onGap(lostMs) {
+      confirmedAt -= lostMs;
+      answeredAt -= lostMs;
       retryAt = -Infinity;
       if (answers.latest) catchUpBy = now() + (isInherited() ? timeoutMs : Math.min(timeoutMs, CATCH_UP_MS));
       else void recall();

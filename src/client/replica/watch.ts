@@ -105,8 +105,8 @@ export function feedWatch(watching: Watching, target: Target, ref: FeedRef): Fee
     holdsProcess: watching.holdsProcess,
     isIdle: () => !isPinned && now() - usedAt >= IDLE_MS,
     disconnect: () => over?.abort(),
-    resume() {
-      feed()?.onGap();
+    resume(lostMs) {
+      feed()?.onGap(lostMs);
       void follow();
     },
   };

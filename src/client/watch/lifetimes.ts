@@ -12,7 +12,7 @@ export interface Running {
   holdsProcess(): boolean;
   isIdle(): boolean;
   disconnect(): void;
-  /** Connects again. @param lostMs what the monotonic clock has missed, for the watches of clients up to 0.6.0 */
+  /** Connects again. @param lostMs how much of a freeze the monotonic clock has missed */
   resume(lostMs: number): void;
 }
 

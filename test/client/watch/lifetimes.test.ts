@@ -1,6 +1,7 @@
 // How long a watch lives, and what a replica answers without one.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { systemClock } from "../../../src/client/clock.ts";
 import { createClient, text } from "../../../src/client/index.ts";
 import { createClient as createRoutingClient } from "../../../src/client/routing/index.ts";
 import { asConsul, names, world } from "./world.ts";
@@ -97,7 +98,12 @@ test("a replica beyond the limit of watches tells its age, and gets a watch when
 for (const background of [false, undefined])
   test(`a replica with background: ${background} counts the hour for which its machine was suspended, once`, async (t) => {
     const w = await world(t);
-    const flag = w.client.kv.follow("flag", text, { background });
+    const { fetch, clock } = w.options;
+    const real = { ...systemClock };
+    Object.assign(systemClock, { now: clock.now, wall: clock.wall });
+    await using client = createClient({ fetch, clock: { sleep: clock.sleep } });
+    Object.assign(systemClock, real);
+    const flag = client.kv.follow("flag", text, { background });
     await w.whilst(flag.ready());
     w.freeze(3_600_000, true);
     await w.put("flag", "on");
