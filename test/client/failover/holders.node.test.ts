@@ -99,7 +99,8 @@ for (const [what, fault] of Object.entries(FAULTS))
       void client.lead("lead", ({ signal }) => sleep(1e9 * terms.push(signal), signal), options);
       const waiting = app().lock("lock", options);
       await cluster.run(client.register(WEB, options));
-      await cluster.advance(3000);
+      // The worst moment: the registration has just asked whether its agent is ready.
+      await cluster.advance(3050);
       assert.deepEqual(passingAt(), [own.name]);
 
       void fault(world);
