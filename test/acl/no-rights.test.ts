@@ -138,6 +138,8 @@ function recordArguments({ agent }: FilledDatacenter): Map<string, unknown> {
     Object.assign(route, {
       [verb](request: AnyRequest) {
         if (!Object.hasOwn(ARGS, request.endpoint.name)) seen.set(request.endpoint.name, request.args);
+        const key = { id: "a", request: "a", sequence: 0, startMs: agent.platform.wall() };
+        seen.set(`${request.endpoint.name}.once`, { key, args: request.args });
         return run(request);
       },
     });

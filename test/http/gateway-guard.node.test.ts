@@ -89,6 +89,7 @@ test("a gateway call cannot bypass block_endpoints by naming an allowed key in a
   for (const [name, args] of [
     ["kv.keys", { key: "a", prefix: "secret" }],
     ["kv.put", { key: "secret", prefix: "a" }],
+    ["kv.put.once", { key: "a", args: { key: "secret" } }],
     ["kv.get", ["secret"]],
     ["kv.get", { prefix: "a" }],
     ["kv.keys", "a"],
@@ -138,9 +139,19 @@ test("every write of keys refuses too large a value, or is listed here", () => {
   const unchecked = [...callableEndpoints.values()]
     .filter((endpoint) => endpoint.kind !== "query")
     .filter((endpoint) => /\b(?:kv|txn)\b/.test(`${endpoint.name} ${routeOf(endpoint, {})}`))
-    .filter((endpoint) => [write, [write]].every((args) => refusal(settings, endpoint, args) !== "payload-too-large"));
+    .filter((endpoint) =>
+      [write, [write]].every(
+        (args) =>
+          refusal(settings, endpoint, endpoint.name.endsWith(".once") ? { args } : args) !== "payload-too-large",
+      ),
+    );
   // An undo has its own limits, as on the HTTP port. The others carry no value.
-  assert.deepEqual(unchecked.map(({ name }) => name).sort(), ["history.forget", "history.undo", "kv.delete"]);
+  assert.deepEqual(unchecked.map(({ name }) => name).sort(), [
+    "history.forget",
+    "history.undo",
+    "kv.delete",
+    "kv.delete.once",
+  ]);
 });
 
 const MIB = 1024 * 1024;
