@@ -209,7 +209,7 @@ export class Call implements Carried {
     const tookMs = nowMs - sentAt;
     // The time for which a blocking query was held is no failure.
     if (this.#waitEndsAt && tookMs > patienceMs) this.#failingSince = nowMs;
-    // Agents wait for a leader before they say that there is none. A timeout would hide that, and leave a write unknown.
+    // Agents wait for a leader before they report none. A timeout would hide that, and leave a write unknown.
     const neededMs = verdict.reply && !this.#waitEndsAt ? tookMs + HEDGE_MS / 2 : 0;
     this.#lastStartAt = (this.#failingSince ??= nowMs) + patienceMs - neededMs;
     const mayPass = verdict.kind === "down" || (this.#doubt && verdict.reply?.response.status === 429);
