@@ -6,7 +6,7 @@
 // refresh, and gets the old value only if the refresh fails. `shared-read.ts` says how requests share a refresh.
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { Uint64 } from "../../types/records.ts";
-import { patient } from "../budget/budget.ts";
+import { inLane, patient } from "../budget/budget.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, type Sleep, within } from "../clock.ts";
 import type { ChangesOptions, Feed, FeedContext, ReadyOptions, Watcher } from "./feed.ts";
 import { isSameJson } from "../json.ts";
@@ -198,7 +198,7 @@ export function openFeed<W>(
       if (isOutdated(answer, index, age())) return { ...answer, value: latest, isBehind: true };
       // Only the leader can tell a restore from a follower that is still catching up.
       if (!isSameJson(latest, answer.value))
-        rereads.add((answer = await target.read({ signal, consistency: "default", lane: "upkeep" })));
+        rereads.add((answer = await target.read(inLane("upkeep", { signal, consistency: "default" }))));
     }
     return (await hiding?.hidesAll?.(answer, recall, now(), (path) => target.ask(path, { signal })))
       ? { ...answer, value: answers.latest ?? answer.value, isWithheld: true }
