@@ -166,7 +166,8 @@ test("a slot keeps only its last write, and refuses earlier ones", async (t) => 
 test("a lock that was refused during its delay is not taken by a late repeat", async (t) => {
   const { agent, ask } = await single(t);
   const session = async () => (await ask("PUT", "/v1/session/create", { NodeChecks: [] })).json().ID;
-  const [first, second] = [await session(), await session()];
+  const first = await session();
+  const second = await session();
   await ask("PUT", `/v1/kv/lock?acquire=${first}`);
   await ask("PUT", `/v1/session/destroy/${first}`);
   const acquire = async (headers: object) => (await ask("PUT", `/v1/kv/lock?acquire=${second}`, "", headers)).json();

@@ -5,6 +5,7 @@ import { decode } from "../../../src/codec/value.ts";
 import { encode } from "../../../src/codec/value-encoder.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { type IdempotencyKey, KEYS_MAX } from "../../../src/state/commands/idempotency.ts";
+import type { TxnOperation } from "../../../src/state/commands/txn.ts";
 import type { SnapshotRecord } from "../../../src/state/snapshot.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { kv, random } from "../fixtures.ts";
@@ -12,8 +13,12 @@ import { kv, random } from "../fixtures.ts";
 const NOW_MS = 1.8e12;
 const YEAR_MS = 3e10;
 
-const apply = (store: StateStore, command: Command): any =>
-  (store.apply(Math.max(2, store.lastIndex + 1), command).result as any).value;
+const apply = (store: StateStore, command: Command) =>
+  (
+    store.apply(Math.max(2, store.lastIndex + 1), command).result as unknown as {
+      value: { verdict: string; timeMs: number };
+    }
+  ).value;
 
 function newStore(): StateStore {
   const store = new StateStore();
@@ -30,7 +35,7 @@ const keyOf = (id: string, startMs: number | null = NOW_MS, sequence = 0): Idemp
 
 function txn(store: StateStore, idempotency: IdempotencyKey, atMs: number, ...verbs: [string, string][]) {
   const rest = { kind: "kv", value: new Uint8Array(0), flags: 0, index: 0, session: "", by: 1 };
-  const operations: any = verbs.map(([verb, key]) => ({ ...rest, verb, key }));
+  const operations = verbs.map(([verb, key]) => ({ ...rest, verb, key }) as TxnOperation);
   return apply(store, { type: "txn", operations, idempotency, atMs });
 }
 
@@ -95,7 +100,13 @@ test("large results have limits of their own, and a refused write leaves nothing
   const store = newStore();
   apply(store, kv.set("large", "x".repeat(500_000)));
   const write = (id: string, verb: string, reads = 1) =>
-    txn(store, keyOf(id), NOW_MS, ["increment", "n"], ...Array(reads).fill([verb, "large"])).verdict;
+    txn(
+      store,
+      keyOf(id),
+      NOW_MS,
+      ["increment", "n"],
+      ...Array.from({ length: reads }, (): [string, string] => [verb, "large"]),
+    ).verdict;
   assert.deepEqual([write("tree", "get-tree"), write("thrice", "get", 3)], ["full", "full"]);
   for (let n = 0; n < 40; n++) assert.equal(write(`k${n}`, "get"), n < 33 ? "honoured" : "full");
   assert.equal(count(store, "n"), 33);
