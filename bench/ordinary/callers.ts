@@ -1,4 +1,5 @@
 // The callers that make the load. `fetch` or `node:http` would take more of the machine than the agents do.
+import { randomUUID } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
@@ -48,13 +49,13 @@ export class HttpCaller implements KvCaller {
   }
 
   /** Go's client, Python's and `fetch` all accept gzip. */
-  ask(method: "GET" | "PUT", path: string, body: string | Buffer = ""): Promise<HttpReply> {
+  ask(method: "GET" | "PUT", path: string, body: string | Buffer = "", headerLines = ""): Promise<HttpReply> {
     const socket = this.#socket;
     const header = method === "PUT" ? `Content-Length: ${body.length}` : "Accept-Encoding: gzip";
     this.#reply = Promise.withResolvers();
     this.#text = "";
     socket.cork();
-    socket.write(`${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\n${header}\r\n\r\n`);
+    socket.write(`${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\n${header}\r\n${headerLines}\r\n`);
     if (body.length > 0) socket.write(body);
     socket.uncork();
     return this.#reply.promise;
@@ -87,6 +88,27 @@ export class HttpCaller implements KvCaller {
     if (head.startsWith("HTTP/1.1 200")) this.#reply.resolve({ head, body: text.slice(bodyAt) });
     else this.#reply.reject(new Error(text.slice(0, bodyAt + 200)));
   }
+}
+
+/** Gives each put an idempotency key. One that is not honoured is an error. */
+export class KeyedCaller extends HttpCaller {
+  readonly #slot = randomUUID();
+  #sequence = 0;
+
+  putWithHeader(key: string, value: Buffer): Promise<void> {
+    return honoured(this.ask("PUT", `/v1/kv/${key}`, value, `Idempotency-Key: ${this.#slot}-${++this.#sequence}\r\n`));
+  }
+
+  /** The strict form, as the typed client sends it. */
+  putInSlot(key: string, value: Buffer): Promise<void> {
+    const query = `once-key=${this.#slot}&once-start=${Date.now()}&once-sequence=${++this.#sequence}`;
+    return honoured(this.ask("PUT", `/v1/once/kv/${key}?${query}`, value));
+  }
+}
+
+async function honoured(reply: Promise<HttpReply>): Promise<void> {
+  if (!/x-proconsul-idempotency: honoured/i.test((await reply).head))
+    throw new Error("An idempotency key was ignored. The table may be full: use fewer rounds.");
 }
 
 const sessions = new WeakMap<Program, ClientHttp2Session>();

@@ -3,19 +3,21 @@
 //
 //   npm run build && node bench/ordinary/main.ts --side consul=consul --side etcd=etcd --runtimes node,bun,deno
 //   [--rounds 5] [--only put-40k,watch-client,start] [--secured]
+//
+// `--only put-keyed` compares puts with an idempotency key to plain ones. Every side must take such keys.
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { root, RUN } from "../agent/servers.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
-import { cpuMsOf, type Datacenter, devStartMs, folder, isEtcd, secure, startDatacenter } from "./datacenter.ts";
-import { GROUPS, type Workload } from "./workloads.ts";
+import { cpuMsOf, type Datacenter, devStartMs, folder, isEtcd, secure, startDatacenter, until } from "./datacenter.ts";
+import { GROUPS, KEY_FORMS, type Workload } from "./workloads.ts";
 
 const { values: flags } = parseArgs({ options: { ...TURN_FLAGS, secured: { type: "boolean" } } });
 const rounds = Number(flags.rounds);
-const names = ["start", ...Object.values(GROUPS).flatMap(Object.keys)];
-const chosen = flags.only === "" ? names : flags.only.split(",");
+const names = ["start", "put-keyed", ...Object.values(GROUPS).flatMap(Object.keys)];
+const chosen = flags.only === "" ? names.filter((name) => name !== "put-keyed") : flags.only.split(",");
 for (const name of chosen) if (!names.includes(name)) throw new Error(`No row is named ${name}. Use ${names.join()}.`);
 const commands = [...sidesOf(flags)].map(
   ([side, command]) => [side, command?.split(" ") ?? [...RUN[side]!, join(root, "dist/cli.js")]] as const,
@@ -68,11 +70,27 @@ async function compareGroup(group: string, rows: readonly [string, Workload][]):
   await Promise.all([...sides.values()].flatMap(({ all }) => all.map((each) => each.kill())));
 }
 
+/** The forms take the place of the sides, each in a datacenter of its own. */
+async function compareKeyForms(side: string, command: readonly string[]): Promise<void> {
+  const forms = new Map<string, readonly [Workload, Datacenter]>();
+  for (const [form, workload] of Object.entries(KEY_FORMS)) {
+    const datacenter = await startDatacenter(command);
+    // This raises the format version, which the header does not.
+    await until("strict write", () =>
+      datacenter.leader.ask("PUT", `/v1/once/kv/first?once-key=k&once-start=${Date.now()}`, 1),
+    );
+    forms.set(form, [workload, datacenter]);
+  }
+  await new Turns(forms, rounds).compare((form) => measure(`put-keyed on ${side}`, ...form));
+  await Promise.all([...forms.values()].flatMap(([, { all }]) => all.map((each) => each.kill())));
+}
+
 if (flags.secured) secure([...RUN["node"]!, join(root, "dist/cli.js")]);
 if (chosen.includes("start"))
   await new Turns(new Map(commands), rounds).compare(async (command): Promise<Record<string, number>> =>
     isEtcd(command) ? {} : { "start of agent -dev, ms": await devStartMs(command) },
   );
+if (chosen.includes("put-keyed")) for (const [side, command] of commands) await compareKeyForms(side, command);
 for (const [group, workloads] of Object.entries(GROUPS)) {
   const rows = Object.entries(workloads).filter(([name]) => chosen.includes(name));
   if (rows.length > 0) await compareGroup(group, rows);

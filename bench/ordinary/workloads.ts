@@ -1,6 +1,6 @@
 // Ordinary work on changing data. Each workload makes a fixed number of operations, so all sides store the same.
 import { randomBytes } from "node:crypto";
-import { type Caller, dnsCaller, etcdCaller, HttpCaller, type KvCaller } from "./callers.ts";
+import { type Caller, dnsCaller, etcdCaller, HttpCaller, KeyedCaller, type KvCaller } from "./callers.ts";
 import type { Datacenter, Program } from "./datacenter.ts";
 
 export interface Workload {
@@ -137,6 +137,18 @@ const watch: Operation<HttpCaller> = {
     if (!indexes.has(caller)) await nextHealth(caller);
     await Promise.all([nextHealth(caller), changeCheck(datacenter)]);
   },
+};
+
+const keyedPut = (method: "put" | "putWithHeader" | "putInSlot"): Operation<KeyedCaller> => ({
+  connect: (at) => new KeyedCaller(at),
+  run: (caller, n) => caller[method](`put/200/${n % 5000}`, value(200)),
+});
+
+/** The load of `put-200`, with each form of idempotency key. */
+export const KEY_FORMS: Readonly<Record<string, Workload>> = {
+  plain: load("leader", 32, 5000, keyedPut("put")),
+  header: load("leader", 32, 5000, keyedPut("putWithHeader")),
+  strict: load("leader", 32, 5000, keyedPut("putInSlot")),
 };
 
 /** Each group runs in new datacenters. */

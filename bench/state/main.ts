@@ -1,13 +1,17 @@
 // Benchmarks the store: the ordered map alone, KV with 200-byte values, reading a snapshot during writes, restore, the
-// catalog and watches. It uses one thread and no I/O.
+// catalog, watches and idempotency keys. It uses one thread and no I/O.
 //   node --expose-gc bench/state/main.ts [keys, default 1000000]      (bun and deno run it too)
 
+import { randomBytes } from "node:crypto";
 import process from "node:process";
+import type { Command } from "../../src/state/command.ts";
+import { KEYS_MAX } from "../../src/state/commands/idempotency.ts";
 import { createOrderedMap } from "../../src/state/storage/ordered-map.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck, Node, NodeService, Session, Unindexed } from "../../src/types/records.ts";
 import { allocate } from "../../src/util/byte-pool.ts";
+import { IDEMPOTENCY_LEVEL } from "../../src/version.ts";
 
 const keyCount = Number(process.argv[2] ?? 1_000_000);
 const VALUE_BYTES = 200;
@@ -256,12 +260,34 @@ function benchWatches(): void {
   });
 }
 
+/** Fills the table of idempotency keys with the results of one kind of write, to one key. */
+function benchIdempotencyKeys(kind: string, command: () => Command): void {
+  const store = new StateStore();
+  let index = 1;
+  store.apply(++index, { type: "level.set", level: IDEMPOTENCY_LEVEL });
+  const hash = (): string => randomBytes(18).toString("base64");
+  const before = usedBytes();
+  for (let i = 0; i < KEYS_MAX; i++) {
+    const idempotency = { id: hash(), request: hash(), sequence: 0, startMs: null };
+    store.apply(++index, { ...command(), atMs: Date.now(), idempotency });
+  }
+  const bytes = usedBytes() - before;
+  const kept = [...store.snapshot().records()].filter(({ table }) => table === "idempotencyKeys").length;
+  note(`idempotency keys: a full table of ${kind}`, bytes / 2 ** 20, `MiB for ${kept.toLocaleString("en")} keys`);
+}
+
 const keys = makeKeys(keyCount);
 benchMap(keys);
 benchKeys(keys);
 benchCatalog();
 benchSessions();
 benchWatches();
+benchIdempotencyKeys("puts", () => ({ type: "kv.set", key: "key", value: allocate(VALUE_BYTES), flags: 0 }));
+const INCREMENT = { kind: "kv", verb: "increment", by: 1, flags: 0, index: 0, session: "" } as const;
+benchIdempotencyKeys("increments", () => ({
+  type: "txn",
+  operations: [{ ...INCREMENT, key: "key", value: allocate(0) }],
+}));
 const width = Math.max(...rows.map(([what]) => what.length));
 const report = rows.map(([what, result, unit]) => `${what.padEnd(width)}  ${result.padStart(12)}  ${unit}`);
 process.stdout.write(`${keyCount.toLocaleString("en")} keys\n${report.join("\n")}\n`);
