@@ -253,5 +253,7 @@ export const REPEATS_PER_MS = 0.002;
 export const KEYLESS_MS = 10_000;
 /** A key that has been idle for this long is dropped, since the process may have been cloned meanwhile. */
 export const SLOT_IDLE_MS = 10_000;
+/** A clock that differs from the servers' by more than this is wrong. They refuse a write from 15 s ahead. */
+export const SKEW_MS = 10_000;
 /** A write starts again this often if the store refuses its time. Then it goes without a key. */
 export const RESTARTS_MAX = 2;

@@ -5,6 +5,7 @@ import { isStream } from "../call-fetch.ts";
 import { type Clock, either, type Sleep, startTimer } from "../clock.ts";
 import type { Carried, Ready, Received } from "../received.ts";
 import {
+  ANSWER_MS,
   HEDGE_BYTES_PER_MS,
   HEDGE_MS,
   KEYLESS_MS,
@@ -160,10 +161,11 @@ export class Call implements Carried {
     return `${address.url}/v1/once/${target}&once-key=${key}&once-start=${startMs}&once-sequence=${sequence}`;
   }
 
-  #judge({ address, form }: Attempt, reply: Received): Verdict {
+  #judge({ address, form, sentAt }: Attempt, reply: Received): Verdict {
     const { method, path, outcomes } = this.#plan.request;
     const { response, text } = reply;
     this.#plan.list.replied(address, response);
+    this.#plan.slots.learn(response, this.#plan.clock.now() - sentAt);
     return judgeReply(reply, form, address.isStranger(`${method} ${path}`, response, text?.trim()), outcomes);
   }
 
@@ -174,6 +176,7 @@ export class Call implements Carried {
     const isClean = !this.isInDoubt;
     if (kind === "final" || (kind === "answer" && isClean)) return this.#answer(address, reply!);
     if (isClean && (kind === "keyless" || kind === "expired")) return this.#startAgain(address, verdict);
+    if (kind === "expired") return this.#expire(attempt);
 
     const isForeign = reply?.response.status === 421;
     const isSpent = isStream(ready.init.body);
@@ -189,10 +192,9 @@ export class Call implements Carried {
 
   /** Every attempt has provably done nothing, so the write may take another key, or none. */
   #startAgain(address: Address, { kind, reply }: Verdict): void {
-    const { slots, clock, datacenter } = this.#plan;
+    const { clock, datacenter } = this.#plan;
     const { headers } = reply!.response;
     if (kind === "expired") {
-      slots.correct(Number(headers.get("X-Proconsul-Time")));
       this.#slot = undefined;
       if (this.#restarts++ >= RESTARTS_MAX) this.#form = "plain";
     } else if (headers?.get("X-Proconsul-Idempotency") === "full") this.#form = "plain";
@@ -200,6 +202,18 @@ export class Call implements Carried {
     this.#lasting = 0;
     this.#tried.splice(this.#tried.lastIndexOf(address), 1);
     this.#send(address);
+  }
+
+  /** A write in doubt must keep its start, which every address would refuse. */
+  #expire(attempt: Attempt): void {
+    const { slots, clock } = this.#plan;
+    const fail = (): void => {
+      this.#doubt = { kind: "expired", mayHaveWritten: true, error: slots.expiredError() };
+      this.#end(this.#doubt);
+    };
+    if (this.#doubt) fail();
+    // On a slow link the attempts that still run are refused too, and then the write can start again.
+    else this.#after(clock.now() - attempt.sentAt + ANSWER_MS, fail);
   }
 
   /** Plans the attempt after a failed one, or gives up. */

@@ -1,7 +1,7 @@
 // Idempotency keys in the strict form. A key is a slot, as in NFSv4.1 (RFC 8881, 2.10.6): the next write in it releases
 // the last result, so the store keeps one for each call in flight, however many calls there are.
 import type { Clock } from "../clock.ts";
-import { SLOT_IDLE_MS } from "../retries-and-timeouts.ts";
+import { SKEW_MS, SLOT_IDLE_MS } from "../retries-and-timeouts.ts";
 
 /** What all attempts of one write carry. */
 export interface Slot {
@@ -17,6 +17,8 @@ export class Slots {
   readonly #free: Slot[] = [];
   #made = 0;
   #offsetMs = 0;
+  /** Whether the store has accepted or refused a start. */
+  #isTested = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -37,9 +39,30 @@ export class Slots {
     this.#free.push(slot);
   }
 
-  /** Learns a start that the store accepts now. The free slots go, because a clone may be using them too. */
-  correct(storeMs: number): void {
-    if (storeMs) this.#offsetMs = storeMs - this.#clock.wall();
-    this.#free.length = 0;
+  /** Learns the store's time from a reply that took `tookMs`. Slots that are in use keep their start. */
+  learn({ headers }: Response, tookMs: number): void {
+    const said = headers?.get("X-Proconsul-Idempotency");
+    const wallMs = this.#clock.wall();
+    if (said === "expired") {
+      const storeMs = Number(headers.get("X-Proconsul-Time"));
+      if (storeMs) this.#offsetMs = storeMs - wallMs;
+      // A clone may be using them too.
+      this.#free.length = 0;
+    }
+    this.#isTested ||= said === "expired" || said === "honoured";
+    // `Date` is only a first guess, since it may be a cache's, a proxy's or a follower's.
+    if (this.#isTested || !headers?.get("X-Proconsul-Cluster") || headers.get("Age")) return;
+    const errorMs = Date.parse(headers.get("Date") ?? "") - wallMs - this.#offsetMs;
+    if (errorMs > SKEW_MS || errorMs < -SKEW_MS - tookMs) this.#offsetMs += errorMs;
+  }
+
+  /** The error of a write in doubt whose start the store has refused. */
+  expiredError(): Error {
+    const ms = Math.abs(this.#offsetMs);
+    const why =
+      ms > SKEW_MS
+        ? `this machine's clock is ${Math.round(ms / 1000)} s ${this.#offsetMs < 0 ? "ahead of" : "behind"} theirs`
+        : "a clock has jumped, the process was paused, or they were restored";
+    return new Error(`a reply was lost, and the servers refused the repeat: ${why}`);
   }
 }

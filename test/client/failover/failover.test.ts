@@ -272,3 +272,46 @@ test("the unstorage driver takes addresses", async () => {
   assert.equal(cluster.asked(), "b");
   assert.throws(() => checkConnection({ client: cluster.client(), addresses: ["b"] }), /only one/);
 });
+
+test("a write in doubt with a wrong clock ends soon and names the clock, and the next one works", async () => {
+  for (const skewMs of [120_000, -120_000])
+    for (const a of [FATES.doneThenReset, FATES.doneThenSilent]) {
+      const { cluster, clock, put } = setUp({ a });
+      cluster.skewMs = skewMs;
+      const message = skewMs > 0 ? /clock is 120 s behind/ : /clock is 120 s ahead/;
+      await assert.rejects(put("1"), { message, mayHaveHappened: true });
+      assert.equal(cluster.asked(), "ab");
+      assert.ok(clock.now() < 6_100);
+      cluster.fates["b"] = a;
+      await put("2");
+      assert.deepEqual(cluster.writes, ["kv/2"]);
+    }
+});
+
+test("a wrong clock on a slow link fails no write", async () => {
+  const { cluster, put } = setUp(everywhere(FATES.slow));
+  cluster.skewMs = 120_000;
+  assert.ok(await put());
+});
+
+test("a read's Date corrects the clock, unless it is cached or the store has accepted a write", async () => {
+  for (const { skewMs = 0, dateMs = skewMs, age, hasWritten } of [
+    { skewMs: 120_000 },
+    { skewMs: -120_000 },
+    { dateMs: -120_000, age: "120" },
+    { dateMs: -120_000, hasWritten: true },
+  ]) {
+    const { cluster, clock, get, put } = setUp();
+    cluster.skewMs = skewMs;
+    if (hasWritten) await put();
+    cluster.fates["a"] = (serve) => {
+      const response = serve();
+      response.headers.set("Date", new Date(clock.wall() + dateMs).toUTCString());
+      if (age) response.headers.set("Age", age);
+      return response;
+    };
+    await get();
+    cluster.fates["a"] = FATES.doneThenReset;
+    assert.ok(await put());
+  }
+});
