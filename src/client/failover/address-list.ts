@@ -115,6 +115,11 @@ export class AddressList {
     return stop;
   }
 
+  /** Whether calls have left this address for one that answers. */
+  hasLeft(address: Address): boolean {
+    return address !== this.#current && this.#current === this.#proven;
+  }
+
   /** Adds a new call's share to the retry budget. */
   earn(): void {
     this.#repeats += REPEATS_PER_CALL;

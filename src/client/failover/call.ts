@@ -218,7 +218,7 @@ export class Call implements Carried {
 
   /** Plans the attempt after a failed one, or gives up. */
   #repeat({ sentAt }: Attempt, verdict: Verdict): void {
-    const { list, clock, patienceMs } = this.#plan;
+    const { clock, patienceMs } = this.#plan;
     const nowMs = clock.now();
     const tookMs = nowMs - sentAt;
     // The time for which a blocking query was held is no failure.
@@ -234,8 +234,16 @@ export class Call implements Carried {
     if (this.#isHopeless(isNew) || (nowMs > this.#lastStartAt && this.#tried.length > 1)) return this.#giveUp(verdict);
     // A refused connection has cost the servers nothing.
     const isFree = !verdict.reply && !verdict.mayHaveWritten;
-    if (isNew && (isFree || list.spend())) this.#send(next);
+    if (isNew && (isFree || this.#spend())) this.#send(next);
     else this.#pause(verdict);
+  }
+
+  /** Pays for a repeat. Following other calls away from a dead address is free: it only moves the load. */
+  #spend(): boolean {
+    const { list, only } = this.#plan;
+    const first = this.#tried[0]!;
+    const isOnlySlow = this.#running.size > 0 && first.owesSince === undefined;
+    return (!only && this.#tried.length === 1 && !isOnlySlow && list.hasLeft(first)) || list.spend();
   }
 
   #isHopeless(hasUntried: boolean): boolean {
@@ -252,7 +260,7 @@ export class Call implements Carried {
     const fullMs = Math.min(PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length), REPEAT_PAUSE_MAX_MS);
     if (clock.now() + fullMs >= this.#lastStartAt) return this.#giveUp(verdict);
     this.#after(fullMs * (0.5 + 0.5 * clock.random()), () => {
-      if (list.spend()) this.#send(this.#next());
+      if (this.#spend()) this.#send(this.#next());
       // An unknown outcome is worse than a wait for the budget.
       else if (this.isInDoubt) this.#pause(verdict);
       else this.#giveUp(verdict);
@@ -267,10 +275,10 @@ export class Call implements Carried {
 
   /** Starts another attempt after a silence, and lets the others run on. */
   #hedgeAfter(extraMs: number): void {
-    const { list, ready, clock } = this.#plan;
+    const { ready, clock } = this.#plan;
     this.#after(extraMs + HEDGE_MS * 2 ** Math.max(0, this.#running.size - 2), () => {
       if (!this.#waitEndsAt && clock.now() > this.#lastStartAt) return;
-      if (!list.spend()) return this.#hedgeAfter(0);
+      if (!this.#spend()) return this.#hedgeAfter(0);
       const address = this.#next();
       this.#failingSince ??= clock.now();
       sweep(address, ready, clock, (this.#sweeps ??= new AbortController()).signal);

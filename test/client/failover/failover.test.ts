@@ -315,3 +315,21 @@ test("a read's Date corrects the clock, unless it is cached or the store has acc
     assert.ok(await put());
   }
 });
+
+test("more calls than the budget has repeats get away from a dead address", async () => {
+  for (const a of [FATES.doneThenSilent, late(100, FATES.doneThenReset)]) {
+    const { cluster, client, clock } = setUp({ a, b: late(10, FATES.well) }, { concurrency: Infinity });
+    await cluster.run(Promise.all(times(400, (at) => client.kv.put(`${at}`, "v"))));
+    assert.deepEqual([cluster.writes.length, cluster.requests.length], [400, 800]);
+    assert.ok(clock.now() < 2_100);
+  }
+});
+
+test("the budget bounds the repeats to a cluster that is slow everywhere", async () => {
+  for (const ms of [1_300, 2_500]) {
+    const { cluster, client, clock } = setUp(everywhere(late(ms, FATES.well)), { concurrency: 100 });
+    await cluster.run(Promise.all(times(700, (at) => client.kv.put(`${at}`, "v"))));
+    assert.equal(cluster.writes.length, 700);
+    assert.ok(cluster.requests.length <= 700 * 1.1 + 200 + clock.now() / 500, `${cluster.requests.length}`);
+  }
+});
