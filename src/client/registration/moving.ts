@@ -97,8 +97,9 @@ export class MovingTarget implements RegistrationTarget {
   }
 
   async leave(signal: AbortSignal): Promise<unknown> {
-    // A process that shuts down must not wait long for an agent that it has given up.
-    return Promise.allSettled([this.#home.copy.leave(signal), this.#removeOldCopies(this.#silenceMs)]);
+    // A process that shuts down must not wait long for a silent agent, least of all one that it has given up.
+    const leaving = within(this.#options.sleep, ANSWER_MS, signal, this.#home.copy.leave);
+    return Promise.allSettled([leaving, this.#removeOldCopies(this.#silenceMs)]);
   }
 
   /** Runs a task until it ends or the home changes. */

@@ -170,3 +170,12 @@ test("a holder waits out a moment in which only a server of another cluster answ
   await cluster.run(Promise.all([lock.release(), waiting]));
   assert.deepEqual(stray.server.state.sessions().value, []);
 });
+
+test("closing a registration does not wait a whole TTL for a silent agent", async (t) => {
+  const { cluster, link, app, passingAt } = await start(t, false);
+  const registration = await cluster.run(app().register(WEB));
+  await cluster.until(() => passingAt().length === 1, "it is listed");
+  link.isSilent = true;
+  await cluster.run(registration.close(), 5100);
+  await cluster.until(() => passingAt().length === 0, "it has expired", 15_000);
+});
