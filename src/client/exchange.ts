@@ -77,6 +77,11 @@ export class Exchange {
     return this.#silence.run(() => (typeof token === "function" ? this.#rotate(token) : this.#send(token)));
   }
 
+  /** Which of several addresses has failed. */
+  get address(): string | undefined {
+    return this.#carried?.address;
+  }
+
   /** Leaves the queue, and says what went wrong. */
   fail(cause: unknown): string {
     const { options } = this.#request;

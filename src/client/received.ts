@@ -6,6 +6,8 @@ export interface Received {
   text: string | undefined;
   /** True if this is the reply to an earlier request, which showed that this one would fail too. */
   isBorrowed?: boolean;
+  /** Which of several addresses sent it. */
+  address?: string;
 }
 
 /** Whether Proconsul or Consul has refused the connection, before it read the request. */
@@ -39,4 +41,6 @@ export interface Carried {
   readonly reply: Promise<Received>;
   /** Whether an attempt may have written, or still may. */
   readonly isInDoubt: boolean;
+  /** The address to name if it has failed. */
+  readonly address: string | undefined;
 }

@@ -166,6 +166,8 @@ export type Queue = (base: string, request: ClientRequest, silenceMs: number, sl
 export interface Carrier {
   /** Names all addresses, where other clients have the URL of their agent. */
   readonly base: string;
+  /** Returns the URL of a request at one address, by default the current one. */
+  locate(url: string, address?: string): string;
   carry(request: ClientRequest, ready: Ready, silenceMs: number, sleep?: Sleep): Carried;
 }
 
@@ -278,7 +280,7 @@ export class Transport {
     // Under an address with a wrong path, an agent would seem to have no keys.
     else if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
       error = new ClientError(status, text.trim());
-    else if (isStranger) error = foreignReplyError(nameOf(method, base + target), status, text);
+    else if (isStranger) error = foreignReplyError(this.#nameOf(method, base + target, reply), status, text);
     // Consul and version 0.1.0 ignore `at`, and answer for the present.
     else if (at !== undefined && !response.headers.has("X-Proconsul-At"))
       error = new ClientError(501, "the agent does not support point-in-time reads");
@@ -314,6 +316,10 @@ export class Transport {
     return !!answer && !this.#hadHeaders;
   }
 
+  #nameOf(method: Method, url: string, { address }: Received | Exchange): string {
+    return nameOf(method, this.#carrier?.locate(url, address) ?? url);
+  }
+
   /** Sends a request, and reads the reply's body unless it `streams`. */
   #fetch(request: ClientRequest, url: string, streams?: (response: Response) => boolean): Promise<Received> {
     const { method, path, body, options = {} } = request;
@@ -330,7 +336,7 @@ export class Transport {
     return exchange.run().catch((cause: unknown) => {
       const why = exchange.fail(cause);
       if (options.signal?.aborted) throw cause;
-      const error = new ClientError(0, "", `${nameOf(method, url)}: ${why}`, { cause });
+      const error = new ClientError(0, "", `${this.#nameOf(method, url, exchange)}: ${why}`, { cause });
       if (method !== "GET") error.mayHaveHappened = exchange.mayHaveHappened(cause);
       throw error;
     });

@@ -54,9 +54,12 @@ interface Attempt {
 /** In the choice of an address, an attempt that is still silent weighs this many failed ones more. */
 const SILENT_WEIGHT = 2;
 
+const UNPIN = 'restart the app if that address is right, or else remove it from addresses and run "proconsul doctor"';
+
 /** Starts at once. It has one timer, for its next attempt. The limit on silence ends it from outside. */
 export class Call implements Carried {
   readonly reply: Promise<Received>;
+  address: string | undefined;
   readonly #plan: Plan;
   readonly #running = new Set<Attempt>();
   /** The address of each attempt so far. */
@@ -69,6 +72,8 @@ export class Call implements Carried {
   #restarts = 0;
   /** The last failure that may have written. */
   #doubt: Verdict | undefined;
+  /** The last refusal by another cluster. It tells more than a dead address does. */
+  #foreign: Verdict | undefined;
   /** How many failures in a row waiting would not mend. */
   #lasting = 0;
   #failingSince: number | undefined;
@@ -149,7 +154,7 @@ export class Call implements Carried {
       .send(url, { ...ready.init, signal }, onProgress)
       .then((reply) => this.#judge(attempt, reply))
       .catch((error: unknown) => judgeError(error, url))
-      .then((verdict) => this.#forget(attempt) && this.#decide(attempt, verdict));
+      .then((verdict) => this.#forget(attempt) && this.#decide(attempt, { ...verdict, address: address.url }));
   }
 
   #urlOf({ address, form, cluster }: Attempt, waitMs: number): string {
@@ -164,6 +169,7 @@ export class Call implements Carried {
   #judge({ address, form, sentAt }: Attempt, reply: Received): Verdict {
     const { method, path, outcomes } = this.#plan.request;
     const { response, text } = reply;
+    reply.address = address.url;
     this.#plan.list.replied(address, response);
     this.#plan.slots.learn(response, this.#plan.clock.now() - sentAt);
     return judgeReply(reply, form, address.isStranger(`${method} ${path}`, response, text?.trim()), outcomes);
@@ -183,6 +189,10 @@ export class Call implements Carried {
     // With this reply, all addresses have agreed on another cluster.
     if (isForeign && isClean && !isSpent && cluster !== list.cluster && this.#restarts++ < RESTARTS_MAX)
       return this.#send(address);
+    if (isForeign && reply.response.headers.has("X-Proconsul-Cluster")) {
+      reply.text = `${address.url} belongs to another cluster than the one that this process reached first: ${UNPIN}`;
+      this.#foreign = verdict;
+    }
     if (!only && (kind === "down" || isForeign || !reply)) list.failed(address);
     if (reply && reply.text === undefined) reply.response.body?.cancel?.().catch(() => {});
     if (form !== "read" && verdict.mayHaveWritten) this.#doubt = kind === "answer" ? unconfirmed() : verdict;
@@ -270,7 +280,7 @@ export class Call implements Carried {
   /** Starts no further attempt, but waits for those that run. */
   #giveUp(verdict: Verdict): void {
     this.#stopTimer?.();
-    if (!this.#running.size) this.#end(this.#doubt ?? verdict);
+    if (!this.#running.size) this.#end(this.#doubt ?? (verdict.reply ? verdict : (this.#foreign ?? verdict)));
   }
 
   /** Starts another attempt after a silence, and lets the others run on. */
@@ -318,6 +328,8 @@ export class Call implements Carried {
   }
 
   #end(result: Partial<Verdict>): void {
+    const [silent] = this.#running;
+    this.address = result.address ?? (silent?.address ?? this.#tried.at(-1))?.url;
     this.#stopTimer?.();
     this.#plan.ready.init.signal.removeEventListener("abort", this.#abort);
     for (const attempt of this.#running) {

@@ -45,6 +45,7 @@ export function failoverOf(options: Options): Failover | undefined {
     addresses,
     current: () => list.current().url,
     failed: (url) => list.all.forEach((each) => each.url === url && list.failed(each)),
+    locate: (url, address = list.current().url) => `${address}/v1/${url.slice(base.length)}`,
     carry(request, ready, silenceMs, sleep) {
       const {
         datacenter = options.datacenter ?? "",

@@ -39,6 +39,7 @@ export interface Verdict {
   readonly mayHaveWritten: boolean;
   readonly reply?: Received;
   readonly error?: unknown;
+  readonly address?: string;
 }
 
 /** The codes of an agent that has lost its leader or its disk. */

@@ -333,3 +333,19 @@ test("the budget bounds the repeats to a cluster that is slow everywhere", async
     assert.ok(cluster.requests.length <= 700 * 1.1 + 200 + clock.now() / 500, `${cluster.requests.length}`);
   }
 });
+
+test("an error names the address that failed", async () => {
+  const { refused } = FATES;
+  for (const b of [FATES.reset, FATES.silent])
+    await assert.rejects(setUp({ a: refused, b, c: refused }).put(), /Put "http:\/\/b\/v1\/kv\/k"/);
+  await assert.rejects(setUp(everywhere(() => new Response("<html>"))).get(), /Get "http:\/\/c\/v1\/kv\/k"/);
+});
+
+test("a process that has pinned a stray cluster is told the way out", async () => {
+  const { cluster, get, put } = setUp();
+  cluster.ids["a"] = "stray";
+  await get();
+  cluster.fates["a"] = FATES.refused;
+  for (const call of [get, put, get, put])
+    await assert.rejects(call(), { status: 421, message: /http:\/\/[bc] belongs .* restart the app .* remove it/ });
+});
