@@ -82,7 +82,10 @@ export interface Lock extends AsyncDisposable {
   readonly guard: TxnOperation;
   /** Aborted when the lock is no longer ours, with a `reason`. Its session is then destroyed. */
   readonly lost: AbortSignal;
-  /** Releases the lock and destroys the session. @throws ClientError after 3 s of outage. You may call it again. */
+  /**
+   * Releases the lock and destroys the session.
+   * @throws ClientError after 3 s of outage, or TimeoutError if the agent is silent. You may call it again.
+   */
   release(): Promise<void>;
   /** Deletes the key after release, unless another client holds or changes it. Returns true if the key is gone. */
   cleanUp(): Promise<boolean>;
