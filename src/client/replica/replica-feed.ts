@@ -194,7 +194,8 @@ export function openFeed<W>(
 
   const vet = async (answer: Read<W>, signal?: AbortSignal): Promise<Vetted<W>> => {
     const { latest } = answers;
-    if (latest && answer.index < index && consistency === "stale") {
+    // An index of 0 means that a proxy has dropped the header.
+    if (latest && answer.index > 0 && answer.index < index && consistency === "stale") {
       if (isOutdated(answer, index, age())) return { ...answer, value: latest, isBehind: true };
       // Only the leader can tell a restore from a follower that is still catching up.
       if (!isSameJson(latest, answer.value))
