@@ -7,6 +7,7 @@ import { encodeBase64 } from "../util/base64.ts";
 import { bulkSha256 } from "../util/bulk-sha256.ts";
 import { utf8 } from "../util/bytes.ts";
 import { pathOf, Retargeted } from "./canonical-path.ts";
+import { statusOf } from "./error-replies.ts";
 import type { QueryString } from "./query-string.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
@@ -26,7 +27,7 @@ const KEY_BYTES_MAX = 255;
 const INCIDENTAL = /^(?:token|cluster-id|once-(?:key|start|sequence))$/;
 
 const REFUSALS = {
-  full: "The servers have no room for this idempotency key or its result. Try again later, or send the write without /v1/once",
+  full: "The servers have no room for this idempotency key or its result. Try again later, read less in it, or send the write without /v1/once",
   expired: `The servers cannot tell whether this write came before, because once-start is too old or too far ahead, or its key has been used again. If no earlier attempt can have arrived, start again with a new key and the time in ${TIME_HEADER}`,
 };
 
@@ -89,7 +90,8 @@ export class IdempotentWrite {
     try {
       answer = await send(keyed(endpoint), { key, args });
     } catch (error) {
-      if (error instanceof OperationalError && error.code === "outcome-unknown") this.#headers = [];
+      // After a server's error the write may have happened, with its key.
+      if (!isUnsupported(error) && (!(error instanceof OperationalError) || statusOf(error) >= 500)) this.#headers = [];
       if (!isUnsupported(error)) throw error;
       if (key.startMs === null) return await send(endpoint, args);
       throw this.#refusal("unsupported", `The servers cannot honour idempotency keys yet (${error.message})`);
