@@ -161,7 +161,9 @@ export class RequestBodies {
     upload.forget = caller.onHangUp(() => this.#hungUp(upload));
     this.#update(upload, 0, Math.min(bytes, Math.max(SOCKET_BYTES, caller.request.bufferedBytes ?? READ_AHEAD_BYTES)));
     if (upload.ticket.isWaiting) this.#delayed.add(upload);
-    return upload.body.promise;
+    // A body that is here already takes no more steps than a small one, which could otherwise pass it.
+    const isHere = upload.started !== undefined && caller.request.bufferedBytes === bytes;
+    return isHere ? read() : upload.body.promise;
   }
 
   async #read(upload: Upload): Promise<Uint8Array> {

@@ -31,6 +31,6 @@ export interface HttpRequest {
    * Without it, a request that waits under overload is never dropped.
    */
   onHangUp?(listener: () => void): (() => void) | undefined;
-  /** An overloaded listener sets this while it reads later connections first. */
+  /** An overloaded listener sets this if it has read later requests first, which may have replaced this one. */
   isOutOfOrder?: boolean | undefined;
 }

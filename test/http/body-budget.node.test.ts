@@ -48,6 +48,13 @@ test("a body that has no memory to wait in is refused unread, and the memory com
   for (const { reply } of many(client, 30)) assert.equal((await cluster.run(reply)).status, 200);
 });
 
+test("a large body that has arrived whole is not passed by a small one of the same turn", async (t) => {
+  const { cluster, server } = await slowServer(t, 0);
+  const large = Object.assign(new TestRequest("PUT", "/v1/kv/key", LARGE, {}), { bufferedBytes: LARGE.length });
+  await cluster.run(Promise.all([readReply(server.running!, large), server.fetch("PUT", "/v1/kv/key", "last")]));
+  assert.equal((await cluster.run(server.fetch("GET", "/v1/kv/key?raw"))).bytes.length, 4);
+});
+
 test("with room, no body waits", async (t) => {
   const { cluster, client } = await slowServer(t, 0);
   const uploads = many(client, 100);

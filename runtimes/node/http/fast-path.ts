@@ -13,7 +13,7 @@ import type { Patience } from "./patience.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { beginsHeartbeat } from "./heartbeats.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
-import { type Connection, connectionOf } from "../sockets/connection.ts";
+import { type Arrival, type Connection, connectionOf } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { inBurst } from "./reply-bursts.ts";
 import { onEndOfInput } from "./stream-request.ts";
@@ -116,8 +116,12 @@ class PlainRequest implements HttpRequest {
     return this.#connection.remoteAddress;
   }
 
-  get bufferedBytes(): number | undefined {
-    return this.#body instanceof ArrivingBody ? this.#body.bufferedBytes : undefined;
+  get arrival(): Arrival | undefined {
+    return this.#connection.arrival;
+  }
+
+  get bufferedBytes(): number {
+    return this.#body instanceof ArrivingBody ? this.#body.bufferedBytes : this.#body.length;
   }
 
   header(name: string): string | null {
@@ -184,6 +188,10 @@ export class PlainConnection {
 
   get remoteAddress(): string {
     return addressOf(this.#socket);
+  }
+
+  get arrival(): Arrival | undefined {
+    return this.#connection.arrival;
   }
 
   /** Calls `gone` if the client goes away before it has its answer. */

@@ -1,8 +1,10 @@
 // Shares the event loop between new connections, HTTP requests and the agent's own work. Otherwise hundreds of ready
 // sockets would keep gossip and heartbeats waiting for seconds.
+import { nextTick } from "node:process";
 import { setImmediate } from "node:timers";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { WaitQueue } from "../../../src/rpc/admission/wait-queue.ts";
+import type { Arrival } from "../sockets/connection.ts";
 import { AcceptRounds } from "./accept-first.ts";
 import { isHeartbeat } from "./heartbeats.ts";
 import { UnreadConnections } from "./unread-connections.ts";
@@ -12,7 +14,7 @@ const SLICE_MS = 150;
 /** The runtime reads ahead in a body before its memory is counted, so only this many connections start at once. */
 const GROUP_SIZE = 32;
 
-type Asked = Pick<HttpRequest, "method" | "target" | "isOutOfOrder">;
+type Asked = Pick<HttpRequest, "method" | "target" | "isOutOfOrder"> & { readonly arrival?: Arrival | undefined };
 
 /** Calls `then` once the sockets have been read again. */
 const afterNextPoll = (then: () => void): void => void setImmediate(() => setImmediate(then));
@@ -33,18 +35,20 @@ export class Intake {
     handle: (request: R) => Answer | Promise<Answer>,
   ): (request: R) => Answer | Promise<Answer> {
     return (request) => {
-      if (this.#unread.isOverloaded) request.isOutOfOrder = true;
-      if (this.#isFree() || isHeartbeat(request.method, request.target)) return handle(request);
+      const { method, target, arrival } = request;
+      // A script that does not wait looks like a client that gave up, so its write is in doubt only if it is outdated.
+      if (method === "GET" ? arrival?.isPassed : this.#unread.noteWrite(target, arrival)) request.isOutOfOrder = true;
+      if (this.#isFree() || isHeartbeat(method, target)) return handle(request);
       return new Promise<void>((start) => this.#waiting.add(start, 0)).then(() => handle(request));
     };
   }
 
   /** Lets a paused connection start in its turn. */
-  readonly startInTurn = (start: () => void): void => {
+  readonly startInTurn = (start: (arrival: Arrival) => void): void => {
     if (this.#inGroup >= GROUP_SIZE) return this.#unread.add(start, performance.now());
     if (this.#inGroup === 0) this.#planGroup();
     this.#inGroup += 1;
-    start();
+    start({ atMs: performance.now(), isPassed: false });
   };
 
   /** The first requests of a group come in the next turn, and the next group waits behind them. */
@@ -82,8 +86,8 @@ export class Intake {
     while (this.#waiting.size > 0 && this.#mayStart()) {
       this.#released = Math.max(0, this.#released - 1);
       this.#waiting.take(0)();
-      // The request runs now, so that its time counts.
-      await Promise.resolve();
+      // It runs until it waits for I/O. Its time then counts, and a later write with fewer steps cannot pass it.
+      await new Promise((resolve) => queueMicrotask(() => nextTick(resolve)));
     }
   }
 }

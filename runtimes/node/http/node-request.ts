@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
+import { type Arrival, connectionOf } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { lastWords } from "./last-words.ts";
 import { Patience } from "./patience.ts";
@@ -28,6 +29,10 @@ export class NodeRequest implements HttpRequest {
     this.#response = response;
     this.method = message.method as string;
     this.target = message.url as string;
+  }
+
+  get arrival(): Arrival | undefined {
+    return connectionOf(this.#message.socket).arrival;
   }
 
   get remoteAddress(): string {

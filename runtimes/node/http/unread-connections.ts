@@ -1,37 +1,69 @@
 // Connections that are accepted, but not read yet. A client that times out connects again, and that costs more than a
 // request. Served in their order, such clients would all be gone by their turn, and the queue would never end.
+import { pathOf } from "../../../src/http/canonical-path.ts";
+import type { Arrival } from "../sockets/connection.ts";
 
 /** A connection that cannot be read for this long shows overload. A shorter wait is a burst. */
 const OVERDUE_MS = 3000;
 /** Under overload, one connection of this many is still the oldest, so that a patient client does not starve. */
 const OLDEST_EVERY = 8;
+/** Beyond this many written paths, every path counts as written. */
+const PATHS_MAX = 16_384;
+/** A connection that has been started is surely read within this time. */
+const READ_MS_MAX = 30_000;
 
 /** First in, first out, but mostly the newest first from the moment that one is overdue until none is left. */
 export class UnreadConnections {
-  readonly #waiting: { readonly start: () => void; readonly sinceMs: number }[] = [];
+  readonly #waiting: { readonly start: (arrival: Arrival) => void; readonly atMs: number }[] = [];
+  /** When the latest write to each path arrived, by the path's hash. It is kept while connections may be unread. */
+  readonly #writtenAtMs = new Map<number, number>();
+  #passedAtMs = -Infinity;
   #isOverloaded = false;
 
-  get size(): number {
-    return this.#waiting.length;
-  }
-
-  /** True if the last group was started out of order. */
-  get isOverloaded(): boolean {
-    return this.#isOverloaded;
-  }
-
-  add(start: () => void, nowMs: number): void {
-    this.#waiting.push({ start, sinceMs: nowMs });
+  add(start: (arrival: Arrival) => void, nowMs: number): void {
+    this.#waiting.push({ start, atMs: nowMs });
   }
 
   /** Starts up to `max` connections, and returns how many. */
   startGroup(max: number, nowMs: number): number {
     const waiting = this.#waiting;
     const count = Math.min(max, waiting.length);
-    this.#isOverloaded = count > 0 && (this.#isOverloaded || nowMs - waiting[0]!.sinceMs >= OVERDUE_MS);
-    const oldest = waiting.splice(0, this.#isOverloaded ? Math.ceil(count / OLDEST_EVERY) : count);
+    const isPassed = count > 0 && (this.#isOverloaded || nowMs - waiting[0]!.atMs >= OVERDUE_MS);
+    this.#isOverloaded = isPassed;
+    if (isPassed) this.#passedAtMs = nowMs;
+    const oldest = waiting.splice(0, isPassed ? Math.ceil(count / OLDEST_EVERY) : count);
     const newest = waiting.splice(waiting.length - (count - oldest.length));
-    for (const { start } of [...oldest, ...newest]) start();
+    for (const { start, atMs } of [...oldest, ...newest]) start({ atMs, isPassed });
     return count;
   }
+
+  /**
+   * Notes a write, and returns true if a later one to its path has gone ahead.
+   * @param arrival that of its connection, if it is the first request there
+   */
+  noteWrite(target: string, arrival: Arrival | undefined): boolean {
+    const written = this.#writtenAtMs;
+    if (this.#waiting.length === 0 && written.size === 0 && arrival?.isPassed !== true) return false;
+    const nowMs = performance.now();
+    if (this.#waiting.length === 0 && nowMs - this.#passedAtMs > READ_MS_MAX) {
+      written.clear();
+      return false;
+    }
+    const atMs = arrival?.atMs ?? nowMs;
+    const path = hashOf(pathOf(target));
+    const lastMs = written.get(path) ?? (written.size < PATHS_MAX ? -Infinity : Infinity);
+    if (atMs > lastMs) written.set(path, atMs);
+    return arrival?.isPassed === true && lastMs > atMs;
+  }
+}
+
+/** Two lanes of FNV-1a, in 53 bits. The path itself would keep the whole head of its request in memory. */
+function hashOf(path: string): number {
+  let low = 0x811c9dc5;
+  let high = low;
+  for (let at = 0; at < path.length; at++) {
+    low = Math.imul(low ^ path.charCodeAt(at), 0x01000193);
+    high = Math.imul(high ^ path.charCodeAt(at), 0x5bd1e995);
+  }
+  return (high >>> 11) * 2 ** 32 + (low >>> 0);
 }

@@ -14,6 +14,12 @@ const FIRST_REQUEST_MS = 1000;
 const BUSY = Number.POSITIVE_INFINITY;
 const connections = new WeakMap<Socket | Http2Session, Connection>();
 
+/** When a connection was accepted, by `performance.now()`, and whether later ones may have been read before it. */
+export interface Arrival {
+  readonly atMs: number;
+  readonly isPassed: boolean;
+}
+
 /** One connection. It is busy from the start, because its first request is on the way. */
 export class Connection {
   /** By `performance.now()`. Infinite while it is busy. */
@@ -24,6 +30,8 @@ export class Connection {
   isDraining = false;
   /** That reply has begun, so a request that is pipelined behind it must not run. */
   hasLastReply = false;
+  /** Set until its first request is answered, on a port that paces its connections. */
+  arrival: Arrival | undefined;
   /** It was refused for lack of descriptors. */
   lacksDescriptor = false;
   /** Answers the request that has just begun with a refusal, and ends. Only HTTP/1.1 sets it. */
@@ -84,6 +92,7 @@ export class Connection {
 
   /** All requests are answered. */
   idle(): void {
+    this.arrival = undefined;
     this.idleSinceMs = performance.now();
   }
 

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { OperationalError } from "../../../src/types/error.ts";
 import { plainAddress, joinHostPort } from "../../../src/util/ip-address.ts";
 import { bindUnix, type UnixSocket } from "./unix-socket.ts";
-import { connectionOf } from "./connection.ts";
+import { type Arrival, connectionOf } from "./connection.ts";
 import { keepAlive } from "./keep-alive.ts";
 import { REPORTS_MISSING_ADDRESS_AS_EINVAL } from "../workarounds.ts";
 
@@ -14,7 +14,7 @@ export type TlsAcceptor = (socket: Socket, ready: (socket: Socket) => void) => v
 /** Options for `listen`. */
 export interface ListenOptions {
   /** With `tls`, nothing is read from a new connection until this calls `start`. */
-  pace?: ((start: () => void) => void) | undefined;
+  pace?: ((start: (arrival: Arrival) => void) => void) | undefined;
   address: string;
   port: number;
   /** Listen here instead of on the address and port. */
@@ -76,7 +76,11 @@ export async function listen(server: Server, options: ListenOptions): Promise<Op
     track(raw);
     // One that is to be refused must get its reply before the limits close it.
     if (pace === undefined || connectionOf(raw).isDismissed) start(raw);
-    else pace(() => start(raw));
+    else
+      pace((arrival) => {
+        connectionOf(raw).arrival = arrival;
+        start(raw);
+      });
   });
   const listener = await bind(front, options);
   // `node:http` starts to enforce its timeouts on this event.

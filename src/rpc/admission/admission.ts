@@ -12,6 +12,8 @@ export const SMALL_BODY_BYTES: number = 16 * 1024;
 const QUEUES_MAX = 256;
 /** A generous estimate of what a waiting DNS lookup holds. */
 const LOOKUP_BYTES = 8 * 1024;
+/** A hang-up shows within this many turns of the event loop after its request. Bun has needed three. */
+const HANG_UP_TURNS = 5;
 
 /** How many requests one with this body counts as. */
 export const weightOf = (bodyBytes: number): number => Math.ceil(bodyBytes / SMALL_BODY_BYTES) || 1;
@@ -43,7 +45,7 @@ export class Admission {
     if (caller.isDns === true) kind = "dns";
     else if (weight > 1) kind += " large";
     else if (read.consistency === "stale") kind += " stale";
-    const queue = this.#queueOf(this.#keyOf(kind, datacenter));
+    const queue = this.#queueOf(this.#keyOf(kind, datacenter), endpoint.kind === "command" && !caller.isDns);
     if (caller.isOutOfOrder !== true) return queue.run(caller, weight, work);
     return this.#requireClient(caller).then(() => queue.run(caller, weight, work));
   }
@@ -51,7 +53,7 @@ export class Admission {
   /** The end of a connection comes after its request, so it shows only once the socket has been read again. */
   async #requireClient(caller: Caller): Promise<void> {
     const forget = caller.onHangUp?.(() => (caller.hasGivenUp = true));
-    for (let turns = 0; turns < 2 && caller.hasGivenUp !== true; turns++) await this.#timers.sleep(0);
+    for (let turns = 0; turns < HANG_UP_TURNS && caller.hasGivenUp !== true; turns++) await this.#timers.sleep(0);
     forget?.();
     if (caller.hasGivenUp !== true) return;
     this.onShed("abandoned");
@@ -79,12 +81,12 @@ export class Admission {
     return datacenter === "" || datacenter === this.#datacenter() ? kind : `${kind}@${datacenter}`;
   }
 
-  #queueOf(key: string): RequestQueue {
+  #queueOf(key: string, holdsWrites: boolean): RequestQueue {
     const queues = this.#queues;
     let queue = queues.get(key);
     if (queue !== undefined) return queue;
     if (queues.size >= QUEUES_MAX) for (const [other, { size }] of queues) if (size === 0) queues.delete(other);
-    queues.set(key, (queue = new RequestQueue(this.#timers, (reason) => this.onShed(reason))));
+    queues.set(key, (queue = new RequestQueue(this.#timers, (reason) => this.onShed(reason), holdsWrites)));
     return queue;
   }
 }

@@ -16,6 +16,7 @@ const SLICE_MS = 25;
 export class RequestQueue {
   readonly #timers: Timers;
   readonly #onShed: (reason: ShedReason) => void;
+  readonly #holdsWrites: boolean;
   readonly #limit = new ConcurrencyLimit();
   /** Each value starts its request. */
   readonly #waiting = new WaitQueue<() => void>();
@@ -28,7 +29,8 @@ export class RequestQueue {
   #answers = 0;
   #answersPerTick = Infinity;
 
-  constructor(timers: Timers, onShed: (reason: ShedReason) => void) {
+  constructor(timers: Timers, onShed: (reason: ShedReason) => void, holdsWrites = false) {
+    this.#holdsWrites = holdsWrites;
     this.#timers = timers;
     this.#onShed = onShed;
   }
@@ -113,6 +115,8 @@ export class RequestQueue {
   #hasRoom(nowMs: number): boolean {
     if (this.size === 0 && this.#limit.isNearlyIdle) return true;
     if (!this.#limit.hasRoom(nowMs)) return false;
+    // A delete, or a write of another size, could pass one that waits. So a long turn alone starts no queue of writes.
+    if (this.size === 0 && this.#holdsWrites && !this.#limit.isShedding(nowMs)) return true;
     if (this.#sliceFromMs === null) {
       this.#sliceFromMs = nowMs;
       this.#timers.after(0, () => {

@@ -5,6 +5,7 @@ import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { listenHttp } from "../../../../runtimes/node/http.ts";
 import { Intake } from "../../../../runtimes/node/http/intake.ts";
+import type { Arrival } from "../../../../runtimes/node/sockets/connection.ts";
 import { acceptedCount } from "../../../../runtimes/node/sockets/open-port.ts";
 import { reply } from "../../../../src/http/reply.ts";
 import { eventually } from "../../../support/eventually.ts";
@@ -80,20 +81,40 @@ test("a crowd of paused connections starts in groups, in its order", async () =>
   assert.deepEqual(started, all);
 });
 
-test("once a connection is overdue, new ones pass it, and requests say so until none is left", async (t) => {
+test("once a connection is overdue, new ones pass it, and only reads and outdated writes are in doubt", async (t) => {
   let nowMs = performance.now();
-  const clock = t.mock.method(performance, "now", () => nowMs);
+  t.mock.method(performance, "now", () => nowMs);
   const intake = new Intake();
-  const isOutOfOrder = () => intake.guard((request) => request.isOutOfOrder === true)({ method: "PUT", target: "/" });
-  const started = new Map<number, unknown>();
-  for (let n = 0; n < 1000; n++) intake.startInTurn(() => started.set(n, isOutOfOrder()));
-  nowMs += 3000;
+  const started = new Map<number, Arrival>();
+  for (let n = 0; n < 1000; n++, nowMs += 4) intake.startInTurn((arrival) => started.set(n, arrival));
   while (started.size === 32) await new Promise(setImmediate);
   assert.deepEqual(
-    [31, 32, 40, 999].map((n) => started.get(n)),
+    [31, 32, 40, 999].map((n) => started.get(n)?.isPassed),
     [false, true, undefined, true],
   );
-  clock.mock.restore();
-  await eventually("the overload has ended", async () => !(await isOutOfOrder()));
-  assert.equal(started.size, 1000);
+  // A runtime may read the last connections some turns after the queue has ended.
+  for (let turn = 0; turn < 200; turn++) await new Promise(setImmediate);
+  const isInDoubt = intake.guard((request) => request.isOutOfOrder === true);
+  for (const [n, method, target, expected] of [
+    [900, "PUT", "/a", false],
+    [500, "PUT", "/a?flags=1", true],
+    [901, "PUT", "/a", false],
+    [501, "PUT", "/b", false],
+    [502, "GET", "/c", true],
+    [1, "GET", "/c", false],
+  ] as const)
+    assert.equal(isInDoubt({ method, target, arrival: started.get(n) }), expected, `connection ${n}`);
+});
+
+test("a request that has waited is not passed by a later one with fewer steps", async (t) => {
+  let nowMs = performance.now();
+  t.mock.method(performance, "now", () => nowMs);
+  const ran: string[] = [];
+  const handle = new Intake().guard(async ({ method }) => {
+    if (method === "GET") nowMs += 200;
+    if (method === "PUT") for (let step = 0; step < 10; step++) await Promise.resolve();
+    ran.push(method);
+  });
+  await Promise.all(["GET", "PUT", "DELETE"].map((method) => handle({ method, target: "/a" })));
+  assert.deepEqual(ran, ["GET", "PUT", "DELETE"]);
 });
