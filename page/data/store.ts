@@ -109,6 +109,7 @@ export interface Session {
   Node: string;
   TTL: string;
   Behavior: string;
+  OutlivesNode?: boolean;
 }
 export const sessionFeed = new Feed<Session>({
   of: "session/list",

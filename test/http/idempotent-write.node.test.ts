@@ -80,7 +80,7 @@ test("attempts that are in flight together, also from another datacenter, write 
   assert.equal((await ask(cluster.nodes[0]!, "GET", "/v1/kv/n?raw")).text, "1");
 });
 
-for (const release of ["0.1.0", "7fd8b34f"] as const)
+for (const release of ["0.1.0", "0.4.0"] as const)
   for (const old of ["all servers", "one server"])
     test(`with ${old} of ${release}, the strict form is refused everywhere, and the header is ignored`, async (t) => {
       const released = await releasedMaker(release);

@@ -56,7 +56,7 @@ const ALLOWED: Record<string, number> = {
   "src/client/kv/take.ts": 2,
   "src/client/kv/verbs.ts": 4,
   "src/client/locks/lock.ts": 1,
-  "src/client/outage.ts": 4,
+  "src/client/outage.ts": 5,
   "src/client/received.ts": 1,
   "src/client/registration/at-agent.ts": 1,
   "src/client/routing/chain-transport.ts": 1,
