@@ -1,7 +1,7 @@
 // The per-client limit on Bun and Deno. It counts requests that wait for their reply, such as blocking queries, slow
 // uploads and log streams, and not connections. Requests that are answered synchronously are not counted.
 import { RETRY_AFTER } from "../src/http/error-replies.ts";
-import { endlessReply, isEndless, type Reply, textReply } from "../src/http/reply.ts";
+import { endlessReply, isEndless, type Reply, stopTextOf, textReply } from "../src/http/reply.ts";
 import type { HttpRequest } from "../src/http/request.ts";
 import { ERROR_HEADER } from "../src/types/error.ts";
 import {
@@ -65,7 +65,7 @@ export class HeldRequests {
       const { headers, body } = reply;
       if (body instanceof ReadableStream)
         return isEndless(body)
-          ? endlessReply(headers, watched(body, release))
+          ? endlessReply(headers, watched(body, release), stopTextOf(body))
           : { ...reply, body: watched(body, release) };
       release();
       return reply;

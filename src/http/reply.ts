@@ -14,16 +14,23 @@ export interface Reply {
 /** Milliseconds since the answering server last heard from the leader. */
 export const LAST_CONTACT = "X-Consul-Lastcontact";
 
-const endlessBodies = new WeakSet<object>();
+const endlessBodies = new WeakMap<object, string>();
 
-/** A stream that runs until its client leaves, such as a watch. */
-export function endlessReply(headers: readonly string[], body: ReadableStream<Uint8Array<ArrayBuffer>>): Reply {
-  endlessBodies.add(body);
+/** A stream that runs until its client leaves, such as a watch. @param stopText ends it if the agent stops */
+export function endlessReply(
+  headers: readonly string[],
+  body: ReadableStream<Uint8Array<ArrayBuffer>>,
+  stopText: string = "",
+): Reply {
+  endlessBodies.set(body, stopText);
   return { status: 200, headers, body };
 }
 
 /** Whether this is the body of an `endlessReply`. */
 export const isEndless = (body: ReadableStream): boolean => endlessBodies.has(body);
+
+/** What to send after the last chunk of such a body when the agent stops. */
+export const stopTextOf = (body: ReadableStream): string => endlessBodies.get(body) ?? "";
 
 /** Bodies at least this long are encoded once and shared. Shorter ones are faster to write along with the headers. */
 const SHARED_BYTES_MIN = 64 * 1024;

@@ -1,6 +1,6 @@
 // Streams a body to a client, with backpressure.
 import type { Writable } from "node:stream";
-import { isEndless } from "../../../src/http/reply.ts";
+import { isEndless, stopTextOf } from "../../../src/http/reply.ts";
 import { hasWriteTimeout } from "../sockets/connection-limits.ts";
 import type { Connection } from "../sockets/connection.ts";
 import { Patience } from "./patience.ts";
@@ -35,6 +35,7 @@ export async function pump(
         gone();
         return false;
       }
+      if (done && connection?.isDraining && stopTextOf(body) !== "") write(Buffer.from(stopTextOf(body)));
       if (done) return true;
       if (!write(value)) {
         patience.wait();

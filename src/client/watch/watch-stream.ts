@@ -50,7 +50,10 @@ export async function* messagesOf(read: ReadPiece): AsyncGenerator<Partial<Messa
     text = blocks.pop() as string;
     for (const block of blocks) {
       const data = /^data: (.*)$/m.exec(block)?.[1];
-      yield data ? (parseJson(data) as Message) : {};
+      const message: Partial<Message & { Code: string }> = data ? (parseJson(data) as Message) : {};
+      // An agent that stops is no error, so this counts as the end of the body.
+      if (message.Event === "end" && message.Code === "shutting-down") return;
+      yield message;
     }
   }
 }

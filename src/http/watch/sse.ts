@@ -17,6 +17,8 @@ const HEADERS: readonly string[] = [
   "no",
 ];
 
+const STOPPING = '{"Event":"end","ID":"","Reason":"the agent is stopping","Code":"shutting-down"}';
+
 /** The feed behind each stream body, for `feedOf`. */
 const feeds = new WeakMap<object, Feed>();
 
@@ -48,7 +50,7 @@ export function eventStream(feed: Feed, encode: Encode, gone: () => void): Reply
     { highWaterMark: 0 },
   );
   feeds.set(body, feed);
-  return endlessReply(HEADERS, body);
+  return endlessReply(HEADERS, body, eventOf(STOPPING));
 }
 
 /** The feed behind a watch reply, for use over another transport. The caller must not also read the body. */
