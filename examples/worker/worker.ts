@@ -2,7 +2,8 @@
 import { env, waitUntil } from "cloudflare:workers";
 import { createClient, json, NoInstanceError } from "proconsul/client";
 
-// All requests share this client and its cache. `waitUntil` lets it refresh the cache after a reply.
+// All requests share this client and its cache. `waitUntil` lets it refresh the cache after a reply,
+// and release a lock after a visitor has disconnected.
 const consul = createClient({ fetch: env.CONSUL, token: env.CONSUL_TOKEN, waitUntil });
 
 export default {
