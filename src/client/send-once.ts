@@ -95,6 +95,20 @@ function wasNeverText(transaction: string): boolean {
 const takesFiller = ({ url, init, isToAgent }: Write): boolean =>
   isToAgent && !init.body && (KEY_ROUTE.test(url) ? init.method === "DELETE" : BODILESS_ROUTES.test(url));
 
+/** A closed connection holds its port for this long. */
+const PORT_HELD_MS = 60_000;
+const UNCHUNKED_PUTS_MAX = 60;
+const emptyPuts = { count: 0, sinceMs: -Infinity };
+
+/** An empty value has no filler. Chunks fail at some proxies, but new connections for many would use up the ports. */
+function takesChunks({ url, isToAgent }: Write): boolean {
+  if (!isToAgent || !KEY_ROUTE.test(url)) return false;
+  const nowMs = performance.now();
+  if (nowMs - emptyPuts.sinceMs > PORT_HELD_MS) Object.assign(emptyPuts, { count: 0, sinceMs: nowMs });
+  emptyPuts.count += 1;
+  return emptyPuts.count > UNCHUNKED_PUTS_MAX;
+}
+
 /** A lock repeats these by itself after a lost reply, so they are not worth a new connection. */
 const isEmptyLockWrite = ({ url, init, isToAgent }: Write): boolean =>
   isToAgent && !init.body && LOCK_FLAGS.test(url) && /[?&](acquire|release)=/.test(url);
@@ -137,9 +151,10 @@ async function onBun(write: Write): Promise<Response> {
   } as never);
   const headers = new Headers(init.headers);
   // With a length of 0, the reply often comes before the stream's end.
-  headers.set("content-length", `${bytes.length}`);
+  const isChunked = !bytes.length && takesChunks(write);
+  if (!isChunked) headers.set("content-length", `${bytes.length}`);
   const response = await pooled(write)(fetch, url, { ...init, headers, body, redirect: "manual" });
-  if (isFilled && refusesBody(write, response)) {
+  if ((isFilled || isChunked) && refusesBody(write, response)) {
     discard(response);
     return onNewBunConnection(fetch, url, init);
   }
@@ -161,7 +176,8 @@ async function onDeno(write: Write): Promise<Response> {
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
   // An empty Blob is chunked, which some servers and routes refuse. But a new connection uses up a port.
-  if (!body.size && !OLD_DENO.test(runtime.Deno!.version.deno)) return withGivenBody(write, onNewDenoConnection);
+  if (!body.size && !takesChunks(write) && !OLD_DENO.test(runtime.Deno!.version.deno))
+    return withGivenBody(write, onNewDenoConnection);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
