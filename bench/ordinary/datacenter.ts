@@ -104,7 +104,7 @@ export class Program {
 
 export interface Datacenter {
   readonly all: readonly Program[];
-  readonly leader: Program;
+  leader: Program;
   /** Null for etcd. */
   readonly client: Program | null;
 }
@@ -146,8 +146,28 @@ async function startAgents(command: readonly string[], home: string, ports: read
   );
   const client = all[SERVERS]!;
   await until("four nodes", async () => (await client.ask<unknown[]>("GET", "/v1/catalog/nodes")).length > SERVERS);
-  const address = await client.ask<string>("GET", "/v1/status/leader");
-  return { all, client, leader: all.find((each) => address.endsWith(`:${each.ports.server}`))! };
+  return { all, client, leader: await until("leader", () => leaderOf(all)) };
+}
+
+async function leaderOf(all: readonly Program[]): Promise<Program | undefined> {
+  const address = await all[SERVERS]!.ask<string>("GET", "/v1/status/leader");
+  return all.find((each) => address.endsWith(`:${each.ports.server}`));
+}
+
+/**
+ * Makes the client agent's server a follower, as it is for most. An agent picks its server at random every few minutes,
+ * and the leader would save it a hop. That changes a rate by a quarter.
+ */
+export async function routeThroughFollower(datacenter: Datacenter): Promise<void> {
+  const { all, client, leader } = datacenter;
+  if (client === null) return;
+  for (let tries = 0; tries < 20; tries++, await sleep(10)) {
+    const reply = await fetch(`http://127.0.0.1:${client.ports.http}/v1/kv/${randomUUID()}?stale`);
+    await reply.arrayBuffer();
+    if (reply.headers.get("x-consul-lastcontact") !== "0") return;
+  }
+  await until("transfer", () => leader.ask("POST", "/v1/operator/raft/transfer-leader"), 500);
+  datacenter.leader = await until("new leader", () => leaderOf(all).then((found) => (found === leader ? null : found)));
 }
 
 export function startAgent(command: readonly string[], ports: Ports, flags: readonly string[]): Program {

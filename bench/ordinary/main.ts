@@ -11,7 +11,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { root, RUN } from "../agent/servers.ts";
 import { sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
-import { cpuMsOf, type Datacenter, devStartMs, folder, isEtcd, secure, startDatacenter, until } from "./datacenter.ts";
+import {
+  cpuMsOf,
+  type Datacenter,
+  devStartMs,
+  folder,
+  isEtcd,
+  routeThroughFollower,
+  secure,
+  startDatacenter,
+  until,
+} from "./datacenter.ts";
 import { GROUPS, KEY_FORMS, type Workload } from "./workloads.ts";
 
 const { values: flags } = parseArgs({ options: { ...TURN_FLAGS, secured: { type: "boolean" } } });
@@ -39,7 +49,12 @@ async function quiet(datacenter: Datacenter): Promise<void> {
   }
 }
 
-async function measure(name: string, { count, round }: Workload, at: Datacenter): Promise<Record<string, number>> {
+async function measure(
+  name: string,
+  { count, round, isAtClient }: Workload,
+  at: Datacenter,
+): Promise<Record<string, number>> {
+  if (isAtClient) await routeThroughFollower(at);
   const before = { cpuMs: cpuMsOf(at), bytes: deviceBytes(), ms: performance.now() };
   await round(at);
   const tookMs = performance.now() - before.ms;

@@ -7,6 +7,7 @@ export interface Workload {
   /** The operations of one round. */
   readonly count: number;
   readonly runsOnEtcd: boolean;
+  readonly isAtClient: boolean;
   /** Stores what the operations read. It runs once for each datacenter. */
   readonly prepare?: ((datacenter: Datacenter) => Promise<void>) | undefined;
   round(datacenter: Datacenter): Promise<void>;
@@ -29,6 +30,7 @@ function load<C extends Caller>(at: "leader" | "client", callers: number, count:
   return {
     count,
     runsOnEtcd: at === "leader" && (of.connect as unknown) === kv,
+    isAtClient: at === "client",
     prepare: of.prepare,
     async round(datacenter) {
       let n = made.get(datacenter) ?? 0;
