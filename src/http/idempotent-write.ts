@@ -24,7 +24,7 @@ export const IDEMPOTENCY_HEADERS: readonly string[] = [VERDICT_HEADER, REPLAYED_
 
 const KEY_BYTES_MAX = 255;
 /** These parameters do not say what is written. */
-const INCIDENTAL = /^(?:token|cluster-id|once-(?:key|start|sequence))$/;
+const INCIDENTAL = /^(?:token|once-(?:key|start|sequence))$/;
 
 const REFUSALS = {
   full: "The servers have no room for this idempotency key or its result. Try again later, read less in it, or send the write without /v1/once",
@@ -85,7 +85,8 @@ export class IdempotentWrite {
   async run<A, R>(send: Send, endpoint: CommandEndpoint<A, R>, args: A, body: Promise<Uint8Array> | null): Promise<R> {
     if (this.#key === "") return await send(endpoint, args);
     const key = this.#hashed(await body);
-    this.#headers = [VERDICT_HEADER, "ignored"];
+    // In the strict form, "ignored" says that nothing was written.
+    this.#headers = [VERDICT_HEADER, this.isStrict && this.#steps > 0 ? "honoured" : "ignored"];
     let answer: KeyedAnswer<R>;
     try {
       answer = await send(keyed(endpoint), { key, args });
@@ -102,10 +103,8 @@ export class IdempotentWrite {
       throw this.#refusal(answer.verdict, REFUSALS[answer.verdict], time);
     }
     this.#steps += 1;
-    this.#headers =
-      answer.verdict === "replayed"
-        ? [VERDICT_HEADER, "honoured", REPLAYED_HEADER, "true"]
-        : [VERDICT_HEADER, answer.verdict];
+    if (answer.verdict === "honoured") this.#headers = [VERDICT_HEADER, "honoured"];
+    if (answer.verdict === "replayed") this.#headers = [VERDICT_HEADER, "honoured", REPLAYED_HEADER, "true"];
     if ("error" in answer) throw new OperationalError(answer.error.code, answer.error.message);
     return answer.value;
   }

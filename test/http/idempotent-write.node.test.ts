@@ -1,7 +1,10 @@
 // Writes with an idempotency key, in the header and in the strict form, on the virtual clock.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { IdempotentWrite, StrictRequest } from "../../src/http/idempotent-write.ts";
+import { QueryString } from "../../src/http/query-string.ts";
 import { createAgent } from "../../src/index.ts";
+import { OperationalError } from "../../src/types/error.ts";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
 import { startTestAgent, type TestBody, type TestReply } from "../support/agent.ts";
 import { releasedMaker } from "../system/upgrades/released.ts";
@@ -189,6 +192,24 @@ test("the repeat of a delete that took several steps spares newer keys", async (
   await ask("PUT", "/v1/kv/t/newer");
   assert.equal(verdict(await ask("DELETE", path)), "200 honoured again");
   assert.deepEqual((await ask("GET", "/v1/kv/t/?keys")).json(), ["t/newer"]);
+});
+
+test("a strict delete that has written one step never says that it wrote nothing", async () => {
+  const laterSteps = [
+    () => ({ verdict: "full" }),
+    () => ({ verdict: "ignored", value: true }),
+    () => Promise.reject(new OperationalError("permission-denied", "Permission denied")),
+  ];
+  for (const later of laterSteps) {
+    const target = strict("kv/t/?recurse", 1);
+    const request = new StrictRequest({ method: "DELETE", target, header: () => null } as never);
+    const write = IdempotentWrite.of(request, new QueryString(target.split("?")[1]!))!;
+    write.begin(true);
+    for (const send of [() => ({ verdict: "honoured", value: true }), later])
+      await write.run(send as never, { gateway: {} } as never, {}, null).catch(() => {});
+    const { headers } = write.mark({ status: 200, headers: [], body: "" });
+    assert.deepEqual(headers, ["X-Proconsul-Idempotency", "honoured"]);
+  }
 });
 
 test("after a restore, a repeat is neither replayed nor carried out", async (t) => {
