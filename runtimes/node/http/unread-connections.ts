@@ -1,6 +1,8 @@
 // Connections that are accepted, but not read yet. A client that times out connects again, and that costs more than a
 // request. Served in their order, such clients would all be gone by their turn, and the queue would never end.
 import { pathOf } from "../../../src/http/canonical-path.ts";
+import { utf8 } from "../../../src/util/bytes.ts";
+import { fnv1a64 } from "../../../src/util/fnv.ts";
 import type { Arrival } from "../sockets/connection.ts";
 
 /** A connection that cannot be read for this long shows overload. A shorter wait is a burst. */
@@ -16,7 +18,7 @@ const READ_MS_MAX = 30_000;
 export class UnreadConnections {
   readonly #waiting: { readonly start: (arrival: Arrival) => void; readonly atMs: number }[] = [];
   /** When the latest write to each path arrived, by the path's hash. It is kept while connections may be unread. */
-  readonly #writtenAtMs = new Map<number, number>();
+  readonly #writtenAtMs = new Map<bigint, number>();
   #passedAtMs = -Infinity;
   #isOverloaded = false;
 
@@ -50,20 +52,10 @@ export class UnreadConnections {
       return false;
     }
     const atMs = arrival?.atMs ?? nowMs;
-    const path = hashOf(pathOf(target));
+    // The path itself would keep the whole head of its request in memory.
+    const path = fnv1a64(utf8(pathOf(target)));
     const lastMs = written.get(path) ?? (written.size < PATHS_MAX ? -Infinity : Infinity);
     if (atMs > lastMs) written.set(path, atMs);
     return arrival?.isPassed === true && lastMs > atMs;
   }
-}
-
-/** Two lanes of FNV-1a, in 53 bits. The path itself would keep the whole head of its request in memory. */
-function hashOf(path: string): number {
-  let low = 0x811c9dc5;
-  let high = low;
-  for (let at = 0; at < path.length; at++) {
-    low = Math.imul(low ^ path.charCodeAt(at), 0x01000193);
-    high = Math.imul(high ^ path.charCodeAt(at), 0x5bd1e995);
-  }
-  return (high >>> 11) * 2 ** 32 + (low >>> 0);
 }
