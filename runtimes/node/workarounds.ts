@@ -113,6 +113,12 @@ export const LACKS_TLS_CLIENT_OPTIONS: boolean = isDeno || isOldBun;
  */
 export const OMITS_CURVE_P521: boolean = isBun;
 
+/**
+ * There is no `exportKeyingMaterial`, but `getFinished` returns keying material that is exported under a fixed label.
+ * tls/channel-binding.ts uses that. Present in Deno 2.9.6. Try tls/channel-binding.node.test.ts.
+ */
+export const EXPORTS_KEYS_ONLY_AS_FINISHED: boolean = isDeno;
+
 // HTTP
 
 /**

@@ -8,7 +8,7 @@ import { type LinkSink, PeerLink } from "../../peer-link.ts";
 import { PACED_HEADER, serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
 import type { OpenPeerStream, OpenStream, StreamOptions } from "../../peer-stream-client.ts";
 import type { PeerHandle } from "../../peer-call-limits.ts";
-import { channelBinding } from "../tls/channel-binding.ts";
+import { BINDING_LINE, channelBinding } from "../tls/channel-binding.ts";
 import { callBodies } from "./call-body.ts";
 import type { CallSecurity } from "./listener.ts";
 import { type Dial, dial } from "./dialler.ts";
@@ -28,7 +28,7 @@ const END_OF_HEAD = "\r\n\r\n";
 const STREAM_START: Buffer = Buffer.from(`POST ${STREAM_PATH} HTTP/1.1\r\n`);
 const PACED_LINE = `${PACED_HEADER}: 1\r\n`;
 const PACED = new RegExp(`\r\n${PACED_HEADER}:`, "i");
-const STREAM_HEADERS = `Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store, no-transform\r\nTransfer-Encoding: chunked\r\n`;
+const STREAM_HEADERS = `${BINDING_LINE}Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store, no-transform\r\nTransfer-Encoding: chunked\r\n`;
 const REFUSED: Buffer = Buffer.from("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
 /** Decodes a chunked body. */
@@ -192,7 +192,7 @@ const startStream = (socket: Socket, address: string, options: StreamOptions): P
       connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
       resolve({
         link,
-        binding: channelBinding(socket),
+        binding: channelBinding(socket, "caller", said),
         hold: (isHeld) => void (isHeld ? socket.ref() : socket.unref()),
       });
     };
@@ -246,7 +246,7 @@ export function takeStreams(
     socket.on("close", closed);
     const isPaced = PACED.test(said);
     socket.write(`HTTP/1.1 200 OK\r\n${isPaced ? PACED_LINE : ""}${STREAM_HEADERS}\r\n`, "latin1");
-    const serve = security === undefined ? handle : guarded(handle, socket, security);
+    const serve = security === undefined ? handle : guarded(handle, socket, security, said);
     const caller = { from: socket.remoteAddress ?? "", isPaced, budget: callBodies.budget };
     const link = serveStream(serve, caller, new ChunkSink(socket));
     connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
@@ -257,8 +257,8 @@ export function takeStreams(
 const HEAD_MS = 10_000;
 
 /** Checks every call on a stream, since each has its own path and a reload can change the rules. */
-function guarded(handle: PeerHandle, socket: Socket, security: CallSecurity): PeerHandle {
-  const binding = channelBinding(socket);
+function guarded(handle: PeerHandle, socket: Socket, security: CallSecurity, head: string): PeerHandle {
+  const binding = channelBinding(socket, "listener", head);
   const connection = binding === null ? undefined : { binding };
   return (path, body, from) => {
     const why = security.refusal(socket, path);

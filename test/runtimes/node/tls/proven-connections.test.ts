@@ -22,8 +22,6 @@ const { server, portOf } = await fixture();
 const PATH = "/rpc/1/forward";
 const BODY = Uint8Array.of(1, 2, 3);
 const TIMEOUT_MS = 20_000;
-/** Deno has no channel bindings. The same must hold there, with calls that stay sealed. */
-const canBind = !("Deno" in globalThis);
 
 const secured = () => holder({ ...server.files, verify_incoming: true, verify_outgoing: true });
 
@@ -66,16 +64,15 @@ function caller(keys = [KEY]) {
 type Caller = ReturnType<typeof caller>;
 
 const untilProven = (from: Caller, to: Listener) =>
-  eventually("the proof", () => from.call(to.address).then(() => to.seen.wasSealed !== canBind));
+  eventually("the proof", () => from.call(to.address).then(() => !to.seen.wasSealed));
 
 /** Opens a stream with a valid certificate, and without a key. */
 async function keylessConnection(address: string) {
   const peers = secured().peers!;
   const planned = { address, path: PATH, body: BODY, datacenter: undefined, tracker: undefined };
   await peers.call(address, PATH, BODY, TIMEOUT_MS);
-  if (canBind) await eventually("the stream", () => peers.connectionFor!(planned) !== null);
-  const call = (path: string, body: Uint8Array, timeoutMs: number) => peers.call(address, path, body, timeoutMs);
-  return peers.connectionFor!(planned) ?? { binding: new Uint8Array(32), call };
+  await eventually("the stream", () => peers.connectionFor!(planned) !== null);
+  return peers.connectionFor!(planned)!;
 }
 
 test("once a TLS connection has proved the key, small and large calls need no seal", async () => {
@@ -84,12 +81,12 @@ test("once a TLS connection has proved the key, small and large calls need no se
   await untilProven(from, to);
   const { ran } = to.seen;
   await from.call(to.address, new Uint8Array(3_000_000).fill(7));
-  assert.deepEqual(to.seen, { ran: ran + 1, wasSealed: !canBind });
+  assert.deepEqual(to.seen, { ran: ran + 1, wasSealed: false });
 });
 
 test("calls stay sealed if an end cannot read the channel binding", async () => {
   const from = caller();
-  const to = await listener([KEY], { readsBinding: !canBind });
+  const to = await listener([KEY], { readsBinding: false });
   for (let calls = 1; calls <= 100; calls++) {
     await from.call(to.address);
     assert.deepEqual(to.seen, { ran: calls, wasSealed: true });
@@ -122,7 +119,7 @@ test("a relay with a valid certificate and no key can neither read calls nor mak
   });
   const from = caller();
   for (let i = 0; i < 50; i++) await from.call(relay);
-  assert.equal(relayed.length, canBind ? 52 : 51, "the first probe, the proof and the calls");
+  assert.equal(relayed.length, 52, "the first probe, the proof and the calls");
   assert.ok(relayed.every(isSealed));
   const reply = await onward.call(PATH, BODY, TIMEOUT_MS);
   assert.throws(() => decodeReply(reply), { anySubcode: "gossip-key" });
@@ -142,7 +139,7 @@ test("a listener that echoes a proof does not get calls without a seal", async (
   });
   const from = caller();
   for (let i = 0; i < 50; i++) await from.call(mirror);
-  assert.equal(echoed > 0, canBind);
+  assert.ok(echoed > 0);
 });
 
 test("no call fails or runs twice while the key is rotated, and the new key is proved again", async () => {
@@ -186,7 +183,7 @@ test("a proven connection is refused from the moment at which its certificate is
   await untilProven(from, to);
   const { ran } = to.seen;
   to.tls.setTrust({ authorities: [], retired: [readFileSync(server.files.ca_file, "utf8")], generation: 1 });
-  await assert.rejects(from.call(to.address), canBind ? /has been replaced/ : { code: "refused" });
+  await assert.rejects(from.call(to.address), /has been replaced/);
   assert.equal(to.seen.ran, ran);
 });
 
@@ -198,11 +195,11 @@ test("only TLS 1.3 has a channel binding", async (t) => {
   const { port } = plainServer.address() as AddressInfo;
   for (const [maxVersion, bytes] of [
     ["TLSv1.2", undefined],
-    ["TLSv1.3", canBind ? 32 : undefined],
+    ["TLSv1.3", 32],
   ] as const) {
     const socket = connect({ host: "127.0.0.1", port, maxVersion, rejectUnauthorized: false });
     await once(socket, "secureConnect");
-    assert.equal(channelBinding(socket)?.length, bytes);
+    assert.equal(channelBinding(socket, "caller", "")?.length, bytes);
     socket.destroy();
   }
 });
