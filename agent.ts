@@ -6,6 +6,7 @@ import module from "node:module";
 import { fileURLToPath } from "node:url";
 import { cloneCommit } from "./runtimes/clone-commit.ts";
 import { askDenoOnce, explainingFailure } from "./runtimes/unsupported-runtime.ts";
+import { untilSettled } from "./runtimes/until-settled.ts";
 import { setUp } from "./scripts/setup.mjs";
 
 const given = process.argv.slice(2);
@@ -20,7 +21,7 @@ await explainingFailure(async () => {
   module.enableCompileCache?.(fileURLToPath(new URL("node_modules/.cache/proconsul", import.meta.url)));
   // Deno would resolve a literal path, and all packages behind it, before they are installed.
   const { main } = (await import(new URL("runtimes/main.ts", import.meta.url).href)) as { main: Main };
-  await main(args);
+  await untilSettled(main(args));
 });
 
 type Main = (args: readonly string[]) => Promise<void>;
