@@ -39,12 +39,18 @@ export const PART_BYTES: number = 256 * 1024;
 const HEAD_BYTES = 5;
 const LENGTH_BYTES = 4;
 const FRAME_BYTES_MAX = CALL_BYTES_MAX + 1024;
+/** A frame's chunks stay apart if the first has the head and any path, and they have this size on average. */
+const FIRST_CHUNK_BYTES_MIN = LENGTH_BYTES + HEAD_BYTES + 256;
+const CHUNK_BYTES_MIN = 4096;
+const NO_REST: readonly Uint8Array[] = [];
 
 /** One frame. `payload` is a view of the received bytes. */
 export interface Frame {
   kind: number;
   id: number;
   payload: Uint8Array;
+  /** The rest of a large payload that arrived in several chunks. `payload` then has at least a call's path. */
+  rest: readonly Uint8Array[];
 }
 
 /** A payload that can be kept. It is copied if it would pin a much larger buffer. */
@@ -73,6 +79,13 @@ const u32 = (bytes: Uint8Array, at: number): number =>
   ((bytes[at + 2] as number) << 8) |
   (bytes[at + 3] as number);
 
+const frameIn = (bytes: Uint8Array, from: number, to: number, rest: readonly Uint8Array[]): Frame => ({
+  kind: bytes[from + LENGTH_BYTES] as number,
+  id: u32(bytes, from + LENGTH_BYTES + 1) >>> 0,
+  payload: bytes.subarray(from + LENGTH_BYTES + HEAD_BYTES, to),
+  rest,
+});
+
 /** Cuts a stream of bytes into frames. */
 export class PeerFrameReader {
   readonly #take: (frame: Frame) => void;
@@ -93,17 +106,26 @@ export class PeerFrameReader {
 
   /** @throws Error on a malformed frame, after which the stream is unusable. */
   push(chunk: Uint8Array): void {
-    if (this.#heldBytes === 0) {
-      this.#cut(chunk);
-      return;
+    let at = 0;
+    while (this.#heldBytes > 0 && at < chunk.length) {
+      const piece = chunk.subarray(at, at + this.#wanted - this.#heldBytes);
+      at += piece.length;
+      this.#held.push(piece);
+      this.#heldBytes += piece.length;
+      if (this.#heldBytes === this.#wanted) this.#release();
     }
-    this.#held.push(chunk);
-    this.#heldBytes += chunk.length;
-    if (this.#heldBytes < this.#wanted) return;
-    const whole = concat(this.#held);
+    if (at < chunk.length) this.#cut(at === 0 ? chunk : chunk.subarray(at));
+  }
+
+  /** Passes on what is held: a whole frame, or only its length. */
+  #release(): void {
+    const held = this.#held;
+    const first = held[0]!;
+    const isJoined = first.length < FIRST_CHUNK_BYTES_MIN || this.#heldBytes < held.length * CHUNK_BYTES_MIN;
     this.#held = [];
     this.#heldBytes = 0;
-    this.#cut(whole);
+    if (isJoined) this.#cut(concat(held));
+    else this.#take(frameIn(first, 0, first.length, held.slice(1)));
   }
 
   #cut(bytes: Uint8Array): void {
@@ -114,12 +136,10 @@ export class PeerFrameReader {
       if (length < HEAD_BYTES || length > FRAME_BYTES_MAX) throw new Error(`a frame of ${length} bytes`);
       wanted = LENGTH_BYTES + length;
       if (bytes.length - at < wanted) break;
-      const kind = bytes[at + LENGTH_BYTES] as number;
-      const id = u32(bytes, at + LENGTH_BYTES + 1) >>> 0;
-      const payload = bytes.subarray(at + LENGTH_BYTES + HEAD_BYTES, at + wanted);
+      const frame = frameIn(bytes, at, at + wanted, NO_REST);
       at += wanted;
       wanted = LENGTH_BYTES;
-      this.#take({ kind, id, payload });
+      this.#take(frame);
     }
     this.#wanted = wanted;
     if (at === bytes.length) return;

@@ -4,7 +4,7 @@ import type { CallCarrier, CallKind, CallTracker, LinkMeter, OutgoingConnection 
 import { overlaps, WriteOrder } from "../src/rpc/link/write-order.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { backoffMs } from "../src/util/backoff.ts";
-import { concat } from "../src/util/bytes.ts";
+import { concat, lengthOf } from "../src/util/bytes.ts";
 import { InFlight } from "../src/util/in-flight.ts";
 import { PEER_BODY_BYTES_MAX } from "./peer-call-limits.ts";
 import type { Cancel, StreamClock } from "./peer-clock.ts";
@@ -252,7 +252,7 @@ export class Stream {
     if (pending.isConfirmed || this.#kind === "control") pending.tracker?.sent();
   }
 
-  #take({ kind, id, payload }: Frame): void {
+  #take({ kind, id, payload, rest }: Frame): void {
     if (kind === BEAT) {
       // Versions up to 0.5.0 echo no number, and a report of progress has none.
       if (id !== 0 && id === this.#beat) this.#meter?.measured(this.#clock.now() - this.#beatMs);
@@ -262,16 +262,18 @@ export class Stream {
     const pending = this.#pending.get(id);
     // The call has timed out.
     if (pending === undefined) return;
-    if (pending.parts !== null) this.#meter?.carried("received", payload.length, this.#clock.now() - pending.partMs);
+    const bytes = payload.length + lengthOf(rest);
+    if (pending.parts !== null) this.#meter?.carried("received", bytes, this.#clock.now() - pending.partMs);
     if (kind === PART) {
       pending.partMs = this.#clock.now();
-      (pending.parts ??= []).push(kept(payload));
-      pending.replyBytes += payload.length;
+      (pending.parts ??= []).push(kept(payload), ...rest.map(kept));
+      pending.replyBytes += bytes;
       if (pending.replyBytes > PEER_BODY_BYTES_MAX) throw new Error("the reply is too large");
       return;
     }
     this.#end(id, pending);
-    if (kind === ANSWER) pending.resolve(pending.parts === null ? payload : concat([...pending.parts, payload]));
+    const isWhole = pending.parts === null && rest.length === 0;
+    if (kind === ANSWER) pending.resolve(isWhole ? payload : concat([...(pending.parts ?? []), payload, ...rest]));
     else pending.reject(this.#error("outcome-unknown", "the call was not answered"));
   }
 

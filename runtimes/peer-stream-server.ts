@@ -1,5 +1,7 @@
 // The listener's end of a stream. Passes each call to the agent and sends the replies in the order they finish.
-import { concat } from "../src/util/bytes.ts";
+import { MESSAGE_PATH } from "../src/rpc/raft-message-sender.ts";
+import { concat, lengthOf } from "../src/util/bytes.ts";
+import { borrow, giveBack } from "../src/util/spare-buffers.ts";
 import type { BodyBudget } from "./peer-body-budget.ts";
 import { callBytesMax, isPeerPath, type PeerHandle } from "./peer-call-limits.ts";
 import { realClock, type StreamClock } from "./peer-clock.ts";
@@ -40,6 +42,10 @@ interface Arriving {
   destroy(error: Error): void;
 }
 
+/** Raft copies what it keeps of a call. Other handlers may keep views. */
+const joinCall = (path: string, pieces: readonly Uint8Array[]): Uint8Array =>
+  path === MESSAGE_PATH ? concat(pieces, borrow(lengthOf(pieces))) : concat(pieces);
+
 /** Serves one stream. Report received bytes, drains and closure to the returned link. */
 export function serveStream(
   handle: PeerHandle,
@@ -52,13 +58,13 @@ export function serveStream(
   const wanted = new Set<number>();
   let underWay = 0;
   let toldMs = clock.now();
-  const addPiece = ({ id, payload }: Frame): void => {
+  const addPiece = ({ id, payload, rest }: Frame): void => {
     let call = arriving.get(id);
     if (call === undefined)
       arriving.set(id, (call = { pieces: [], bytes: 0, destroy: ({ message }) => link.close(message) }));
-    const bytes = Math.max(PIECE_BYTES_MIN, payload.length);
+    const bytes = Math.max(PIECE_BYTES_MIN, payload.length + lengthOf(rest));
     if ((call.bytes += bytes) > PACED_CALL_BYTES_MAX) throw new Error("the call is too large");
-    call.pieces.push(kept(payload));
+    call.pieces.push(kept(payload), ...rest.map(kept));
     budget.grow(call, bytes);
   };
   const takePieces = (id: number): Uint8Array[] | undefined => {
@@ -67,18 +73,20 @@ export function serveStream(
     arriving.delete(id);
     return call?.pieces;
   };
-  const answer = ({ id, payload }: Frame): void => {
+  const answer = ({ id, payload, rest }: Frame): void => {
     const pathEnd = 1 + (payload[0] ?? 0);
     if (pathEnd > payload.length || underWay >= CALLS_MAX)
       throw new Error("malformed call, or too many calls in flight");
     const path = decoder.decode(payload.subarray(1, pathEnd));
     const pieces = arriving.size === 0 ? undefined : takePieces(id);
-    const body = pieces === undefined ? payload.subarray(pathEnd) : concat([...pieces, payload.subarray(pathEnd)]);
+    const last = payload.subarray(pathEnd);
+    const body = pieces === undefined && rest.length === 0 ? last : joinCall(path, [...(pieces ?? []), last, ...rest]);
     if (!isPeerPath(path) || body.length > callBytesMax(path)) return link.say(FAILED, id);
     underWay += 1;
     wanted.add(id);
     handle(path, body, from).then(
       (reply) => {
+        if (reply.buffer !== body.buffer) giveBack(body);
         underWay -= 1;
         if (wanted.delete(id) && !link.isClosed) link.answer(id, reply);
       },

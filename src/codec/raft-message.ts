@@ -3,7 +3,8 @@
 // is a sequence of length-prefixed messages. Decoding checks the structure; raft/message-check.ts checks the values.
 import type { AppendEntries, Entry, EntryKind, Message } from "../raft/types.ts";
 import { allocate, allocateForLog } from "../util/byte-pool.ts";
-import { join, LARGE_BYTES } from "../util/pieces.ts";
+import { lengthOf } from "../util/bytes.ts";
+import { join, joined, LARGE_BYTES, listOf, type Pieces } from "../util/pieces.ts";
 
 const TYPES: readonly Message["type"][] = [
   "request-vote",
@@ -31,13 +32,13 @@ const SIZES: Record<Exclude<Message["type"], "append-entries">, number> = {
 };
 
 /** Followers at the same log position share one message, so it is encoded only once. */
-const made = new WeakMap<AppendEntries, Uint8Array>();
+const made = new WeakMap<AppendEntries, Pieces>();
 
 /**
- * Encodes a message. Never modify the result: if the message has entries, its bytes are cached for as long as the
- * message object exists.
+ * Encodes a message without copying its large entries. Never modify the result: if the message has entries, it is
+ * cached for as long as the message object exists.
  */
-export function encodeMessage(message: Message): Uint8Array {
+export function messagePieces(message: Message): Pieces {
   if (message.type !== "append-entries" || message.entries.length === 0) return encodeNew(message);
   let bytes = made.get(message);
   if (bytes === undefined) {
@@ -47,18 +48,21 @@ export function encodeMessage(message: Message): Uint8Array {
   return bytes;
 }
 
+/** The same in one piece. */
+export const encodeMessage = (message: Message): Uint8Array => joined(messagePieces(message));
+
 /** Decodes a message, or returns null if it is malformed. Entry data is copied, so the input can be reused. */
 export function decodeMessage(bytes: Uint8Array): Message | null {
   return readWhole(new RaftReader(bytes, 0, bytes.length));
 }
 
 /** The pieces of a batch of encoded messages, for a caller that has more to join them with. */
-export function batchPieces(messages: readonly Uint8Array[]): Uint8Array[] {
+export function batchPieces(messages: readonly Pieces[]): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   for (const message of messages) {
     const prefix = new Writer(LENGTH_BYTES);
-    prefix.length(message.length);
-    pieces.push(prefix.written(), message);
+    prefix.length(lengthOf(listOf(message)));
+    pieces.push(...listOf(prefix.written()), ...listOf(message));
   }
   return pieces;
 }
@@ -81,7 +85,7 @@ export function decodeBatch(bytes: Uint8Array): Message[] | null {
   return messages;
 }
 
-function encodeNew(message: Message): Uint8Array<ArrayBuffer> {
+function encodeNew(message: Message): Pieces {
   const writer = new Writer(message.type === "append-entries" ? sizeOf(message) : SIZES[message.type]);
   writer.byte(TYPES.indexOf(message.type));
   writer.number(message.term);
@@ -111,9 +115,10 @@ function encodeNew(message: Message): Uint8Array<ArrayBuffer> {
   return writer.written();
 }
 
+/** Without the data of large entries. */
 function sizeOf({ entries }: AppendEntries): number {
   let size = APPEND_HEADER_BYTES;
-  for (const { data } of entries) size += ENTRY_HEADER_BYTES + data.length;
+  for (const { data } of entries) size += ENTRY_HEADER_BYTES + (data.length < LARGE_BYTES ? data.length : 0);
   return size;
 }
 
@@ -208,10 +213,13 @@ function copied(entries: Entry[]): Entry[] {
   });
 }
 
-/** Writes into a buffer of exactly the required size. */
+/** Writes into a buffer of exactly the required size. Large values stay outside it, as pieces of their own. */
 class Writer {
   readonly #bytes: Uint8Array<ArrayBuffer>;
   #at = 0;
+  /** The pieces up to the last large value, and where the buffer goes on after them. */
+  #pieces: Uint8Array[] | null = null;
+  #restAt = 0;
 
   constructor(size: number) {
     this.#bytes = allocate(size);
@@ -237,12 +245,17 @@ class Writer {
   }
 
   bytes(value: Uint8Array): void {
+    if (value.length >= LARGE_BYTES) {
+      (this.#pieces ??= []).push(this.#bytes.subarray(this.#restAt, this.#at), value);
+      this.#restAt = this.#at;
+      return;
+    }
     this.#bytes.set(value, this.#at);
     this.#at += value.length;
   }
 
-  written(): Uint8Array<ArrayBuffer> {
-    return this.#bytes;
+  written(): Pieces {
+    return this.#pieces === null ? this.#bytes : [...this.#pieces, this.#bytes.subarray(this.#restAt)];
   }
 }
 

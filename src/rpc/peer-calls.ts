@@ -2,7 +2,9 @@
 import type { Timers } from "../host/timers.ts";
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
+import { concat, lengthOf } from "../util/bytes.ts";
 import { join, listOf, type Pieces } from "../util/pieces.ts";
+import { borrow, giveBack } from "../util/spare-buffers.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { decodeReply, decodeRequest, encodeAnswer, encodeError, encodeRequestHead, type Envelope } from "./envelope.ts";
 import type { RequestIds } from "./deduplicate-commands.ts";
@@ -134,14 +136,18 @@ export class PeerClient {
    * `outcome-unknown` if it may have.
    */
   async call(peer: Peer, path: string, body: Pieces, terms: CallTerms | number): Promise<Uint8Array> {
-    const request = join([this.#head(peer, path), ...listOf(body)]);
     const named: CallTerms = typeof terms === "number" ? { kind: "request", workMs: terms } : terms;
+    const pieces = [this.#head(peer, path), ...listOf(body)];
+    const request = named.isCopied === true ? concat(pieces, borrow(lengthOf(pieces))) : join(pieces);
     const call = new TrackedCall(this.linkTo(peer), this.#timers, named, request.length);
     try {
       const { address, datacenter } = peer;
       const reply = await this.#peers.call(address, path, request, call.timeoutMs, undefined, datacenter, call);
       call.answered(reply.length);
-      return decodeReply(reply);
+      const answer = decodeReply(reply);
+      // Only an answer proves that the whole request has left.
+      giveBack(request);
+      return answer;
     } catch (error) {
       const isWrong = error instanceof OperationalError && error.anySubcode === "wrong-server";
       if (isWrong && peer.datacenter === undefined) this.misdirected(peer);

@@ -2,8 +2,10 @@
 // carries heartbeats, votes and responses, so they never wait behind entries. The peer's immediate responses come back
 // in the reply. A lane makes its next call as soon as the last one has left. If the transport cannot tell when that is,
 // the lane waits for the reply. Lost entries are reported to the Raft machine, which resends what it still needs.
-import { batchPieces, decodeBatch, encodeMessage } from "../codec/raft-message.ts";
+import { batchPieces, decodeBatch, messagePieces } from "../codec/raft-message.ts";
 import type { AppendEntries, Message } from "../raft/types.ts";
+import { lengthOf } from "../util/bytes.ts";
+import { listOf, type Pieces } from "../util/pieces.ts";
 import type { PeerClient } from "./peer-calls.ts";
 
 /** The path for Raft messages. The request and the reply each hold one batch. */
@@ -178,13 +180,14 @@ class Lane {
   }
 
   #take(): Batch {
-    const parts: Uint8Array[] = [];
+    const parts: Pieces[] = [];
     let bytes = 0;
     for (const message of this.#queue) {
-      const encoded = encodeMessage(message);
-      if (parts.length > 0 && bytes + encoded.length > CALL_BYTES_MAX) break;
+      const encoded = messagePieces(message);
+      const length = lengthOf(listOf(encoded));
+      if (parts.length > 0 && bytes + length > CALL_BYTES_MAX) break;
       parts.push(encoded);
-      bytes += encoded.length;
+      bytes += length;
     }
     let entries: number | null = null;
     for (const message of this.#queue.splice(0, parts.length))
@@ -208,7 +211,7 @@ class Lane {
     let messages: readonly Message[] | null = null;
     this.#calls += 1;
     try {
-      const terms = { kind, workMs, sent: release };
+      const terms = { kind, workMs, sent: release, isCopied: true };
       if (at !== null) messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, terms));
     } catch (error) {
       if (!this.#stopped) this.#options.failed?.(id, error);

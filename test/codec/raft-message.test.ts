@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeBatch, decodeMessage, encodeBatch, encodeMessage } from "../../src/codec/raft-message.ts";
+import { decodeBatch, decodeMessage, encodeBatch, encodeMessage, messagePieces } from "../../src/codec/raft-message.ts";
 import type { AppendEntries, Message } from "../../src/raft/types.ts";
+import { listOf } from "../../src/util/pieces.ts";
 import { Random } from "../../src/util/random.ts";
 
 const big = Number.MAX_SAFE_INTEGER;
@@ -110,4 +111,14 @@ test("raft message: hostile bytes are rejected without large allocations", () =>
     if (message !== null) assert.deepEqual(decodeMessage(encodeMessage(message)), message);
     decodeBatch(noise);
   }
+});
+
+test("raft message: a large entry is encoded without a copy, and decoded with one", () => {
+  const large = new Uint8Array(40_000).fill(7);
+  const message = { ...append, entries: [{ ...append.entries[0]!, data: large }, append.entries[1]!] };
+  assert.ok(listOf(messagePieces(message)).includes(large));
+  const batch = encodeBatch([encodeMessage(message)]);
+  const decoded = decodeBatch(batch);
+  batch.fill(0);
+  assert.deepEqual(decoded, [message]);
 });

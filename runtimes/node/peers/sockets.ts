@@ -4,6 +4,7 @@
 import type { Socket } from "node:net";
 import { encodeError } from "../../../src/rpc/envelope.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { borrow, giveBack } from "../../../src/util/spare-buffers.ts";
 import { type LinkSink, PeerLink } from "../../peer-link.ts";
 import { PACED_HEADER, serveStream, STREAM_PATH, STREAM_TYPE } from "../../peer-stream-server.ts";
 import type { OpenPeerStream, OpenStream, StreamOptions } from "../../peer-stream-client.ts";
@@ -101,9 +102,14 @@ class ChunkSink implements LinkSink {
 
   write(parts: readonly Uint8Array[], bytes: number): boolean {
     const length = bytes.toString(16);
-    if (bytes > JOINED_BYTES_MAX && parts.length <= GATHERED_PARTS_MAX) return this.#gather(length, parts);
-    const chunk = Buffer.allocUnsafe(length.length + bytes + 4);
-    let at = chunk.write(length, "latin1");
+    const isLarge = bytes > JOINED_BYTES_MAX;
+    // TLS would join the parts itself, in new memory.
+    if (isLarge && parts.length <= GATHERED_PARTS_MAX && !("encrypted" in this.#socket))
+      return this.#gather(length, parts);
+    const size = length.length + bytes + 4;
+    const chunk = isLarge ? borrow(size) : Buffer.allocUnsafe(size);
+    let at = 0;
+    for (; at < length.length; at++) chunk[at] = length.charCodeAt(at);
     chunk[at++] = CR;
     chunk[at++] = LF;
     for (const part of parts) {
@@ -112,7 +118,10 @@ class ChunkSink implements LinkSink {
     }
     chunk[at++] = CR;
     chunk[at] = LF;
-    return this.#socket.write(chunk);
+    if (!isLarge) return this.#socket.write(chunk);
+    return this.#socket.write(chunk, (error) => {
+      if (!error) giveBack(chunk);
+    });
   }
 
   #gather(length: string, parts: readonly Uint8Array[]): boolean {

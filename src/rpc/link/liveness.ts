@@ -21,6 +21,8 @@ export interface CallTerms {
   readonly signal?: AbortSignal | undefined;
   /** Called when the call has left, if the next one of its kind cannot overtake it. Not every transport can tell. */
   readonly sent?: () => void;
+  /** The handler copies what it keeps of the request, whose memory can therefore be reused after the answer. */
+  readonly isCopied?: boolean;
 }
 
 /** The further time of an open-ended call. It lets a page cross another link at the lowest rate. */
