@@ -26,7 +26,7 @@ import { beginReadRound, onRead } from "./read-index.ts";
 import { onRecover } from "./forced-recovery.ts";
 import { onAppendResponse, onPropose, onUnreachable } from "./replication.ts";
 import { becomeFollower } from "./role.ts";
-import { beginRound, noticeCommit, sendNotices } from "./sending.ts";
+import { beginRound, heartbeatIntervalMs, noticeCommit, sendNotices } from "./sending.ts";
 import { onSnapshotReceived, onSnapshotSent, onSnapshotTaken } from "./snapshot.ts";
 import { handOver, promptTransferTarget, onTransfer, settleTransfer } from "./leadership-transfer.ts";
 import type {
@@ -167,7 +167,7 @@ export class Raft {
     if (core.now >= lead.notifyDeadlineMs) sendNotices(core, lead);
     if (core.now < lead.heartbeatDeadlineMs || lead.progress.size === 0) return;
     const lateMs = core.now - lead.heartbeatDeadlineMs;
-    lead.heartbeatDeadlineMs = core.now + core.timings.heartbeatMs;
+    lead.heartbeatDeadlineMs = core.now + heartbeatIntervalMs(core, lead);
     // After a stall, replies may be queued behind this timeout. Process them before deciding to step down.
     const isStalled = lateMs > core.timings.heartbeatMs && !lead.wasStalled;
     lead.wasStalled = isStalled;

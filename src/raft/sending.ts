@@ -169,6 +169,13 @@ export function beginRound(core: RaftCore, lead: Leadership, isBeat: boolean = f
   return round;
 }
 
+/** The time until the timer's next round. Only distance and loss need frequent ones, to keep the lease. */
+export function heartbeatIntervalMs({ timings }: RaftCore, lead: Leadership): number {
+  for (const { isWitness, ackedRound } of lead.progress.values())
+    if (!isWitness && ackedRound < lead.rounds.current) return timings.heartbeatMs;
+  return timings.relaxedHeartbeatMs ?? timings.heartbeatMs;
+}
+
 /** True if a commit notice would advance the follower's commit index. Witnesses apply nothing and need no notice. */
 function needsNotice(core: RaftCore, { isWitness, state, match, sentCommit }: Progress): boolean {
   return state === "replicate" && !isWitness && Math.min(core.commitIndex, match) > sentCommit;

@@ -54,6 +54,8 @@ export interface SnapshotPoint {
 export interface RaftTimings {
   /** The heartbeat interval. Shorter means more messages; longer means slower failover and a shorter usable lease. */
   heartbeatMs: number;
+  /** A longer interval, while every follower answers each heartbeat before the next. Absent: `heartbeatMs`. */
+  relaxedHeartbeatMs?: number;
   /**
    * T. A follower campaigns after a random time in [T, 2T) without leader contact, and grants no vote for T after
    * contact. A leader steps down after T without a quorum. Shorter fails over faster; longer tolerates stalls.

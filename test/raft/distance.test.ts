@@ -41,6 +41,19 @@ test("a far follower campaigns two round trips later, with the same random part"
   }
 });
 
+test("heartbeats are relaxed only while every follower answers each before the next", () => {
+  const machine = new Machine({ timings: { relaxedHeartbeatMs: 20 } });
+  machine.lead("b");
+  for (const id of ["b", "c"]) machine.from(id, ok(2));
+  const intervals = ["bc", "b", "b", "bc", "bc"].map((answering) => {
+    const { round } = sent(machine.after(machine.raft.deadline! - machine.now), "b")[0] as AppendEntries;
+    for (const id of answering) machine.from(id, ok(2, { round }));
+    assert.equal(machine.raft.canReadLocally(machine.raft.deadline!), true);
+    return machine.raft.deadline! - machine.now;
+  });
+  assert.deepEqual(intervals, [20, 20, 10, 10, 20]);
+});
+
 test("the leader's own lease does not grow with the distance", () => {
   const machine = leader(ROUND_TRIP);
   assert.equal(machine.raft.canReadLocally(machine.now), true);

@@ -11,8 +11,11 @@ const ELECTION_TIMEOUT_MS = 100;
 const MULTIPLIER_MIN = 5;
 /** The random wait before a campaign takes the rest, so a stalled leader is replaced at about Consul's timeout. */
 const PATIENCE_SHARE = 0.9;
-/** How many heartbeats a leader sends within an election timeout. */
+/** How many heartbeats a leader sends within an election timeout, and how many while all are answered in time. */
 const HEARTBEATS_PER_TIMEOUT = 10;
+const RELAXED_HEARTBEATS_PER_TIMEOUT = 5;
+/** Half of the default `last_contact_threshold`, so that relaxing makes no server look unhealthy. */
+const RELAXED_MS_MAX = 100;
 /** How long the notice of a commit waits for the next write, which would carry it. */
 const COMMIT_NOTIFY_MS = 5;
 
@@ -22,10 +25,12 @@ export function raftTimings({ multiplier, silenceMs, heartbeatTimeoutMs }: RaftC
   const electionTimeoutMs = silenceMs > 0 ? silenceMs : usualMs;
   // The lease does not grow with `election_timeout`, because a restarted server promises only its own timeout.
   const baseMs = Math.min(usualMs, electionTimeoutMs);
+  const heartbeatMs = baseMs / HEARTBEATS_PER_TIMEOUT;
   return {
     electionTimeoutMs,
     patienceMs: heartbeatTimeoutMs * PATIENCE_SHARE,
-    heartbeatMs: baseMs / HEARTBEATS_PER_TIMEOUT,
+    heartbeatMs,
+    relaxedHeartbeatMs: Math.max(heartbeatMs, Math.min(RELAXED_MS_MAX, baseMs / RELAXED_HEARTBEATS_PER_TIMEOUT)),
     // The longest lease that the margin for clock drift allows: see raft/DESIGN.md.
     leaseMs: baseMs * LEASE_SHARE,
     commitNotifyMs: COMMIT_NOTIFY_MS,

@@ -46,7 +46,12 @@ export class RaftMembers implements ServerGroup, ServerPart {
       },
       now: () => host.platform.now(),
       wall: () => host.platform.wall(),
-      thresholds: () => healthThresholds(host.server.state, host.healthThresholds, host.timings.heartbeatMs),
+      thresholds: () =>
+        healthThresholds(
+          host.server.state,
+          host.healthThresholds,
+          host.timings.relaxedHeartbeatMs ?? host.timings.heartbeatMs,
+        ),
       member: (id) => host.member(id),
       diverged: (id) => this.stateCheck.diverged.has(id),
       diskFull: () => this.isDiskFull,
