@@ -142,7 +142,9 @@ export function whileUpstream<T>(
       if (!isWrite && !isBlocking) doubt = timers.after(DOUBT_AGAIN_MS, check);
       else if (isWrite && peer.address.includes("://")) doubt = timers.after(UPLOAD_DOUBT_MS, check);
     };
-    let doubt = timers.after(DOUBT_MS, check);
+    const doubtAtMs = timers.now + DOUBT_MS;
+    // Blocking queries are meant to wait, so all that begin within a second share one ping.
+    let doubt = timers.at(isBlocking && !isWrite ? Math.round(doubtAtMs / DOUBT_MS) * DOUBT_MS : doubtAtMs, check);
     return () => {
       forget();
       timers.cancel(timer);

@@ -194,6 +194,12 @@ function searching(hasLeader: (peer: Peer) => boolean | null, roundTripMs: (peer
   return { list, timers, pinged, each100Ms, first };
 }
 
+test("ten blocking queries a second share one ping", async () => {
+  const { list, timers, pinged, each100Ms } = searching(() => true);
+  await each100Ms(10_100, (used) => void whileUpstream({ timers, upstream: list }, used, false, new Promise(() => {})));
+  assert.equal(pinged.length, 10);
+});
+
 test("a client agent leaves a server without a leader for one that has a leader, and takes its reads along", async () => {
   const { list, timers, first } = searching((peer): boolean => peer.id !== first.id);
   const outcomes: string[] = [];
