@@ -362,6 +362,8 @@ export interface HttpProbeAnswer {
   status: number;
   reason: string;
   body: ReadableStream<Uint8Array> | null;
+  /** Reads the body without the cost of a stream. Use either this or `body`. */
+  reader?: Pick<ReadableStreamDefaultReader<Uint8Array>, "read" | "cancel">;
   /** The Location header, for a caller that follows redirects itself. */
   location?: string | null;
   /** The Retry-After header. */

@@ -56,9 +56,10 @@ export function exchange(
 ): Promise<Exchange> {
   return new Promise((resolve, reject) => {
     inPatientTime(timers, timeoutMs, signal, async (inner) => {
-      const { status, reason, body, retryAfter } = await send({ ...asked, signal: inner }, platform);
+      const reply = await send({ ...asked, signal: inner }, platform);
+      const { status, reason, retryAfter } = reply;
       const answer = (kept: Uint8Array): void => resolve({ status, reason, retryAfter, body: kept });
-      const reader = new BodyReader(body, timers, inner);
+      const reader = new BodyReader(reply, timers, inner);
       if (keeps === "start") answer(await reader.start(bodyBytesMax));
       answer(await reader.end(keeps === "end" ? bodyBytesMax : 0));
     }).catch(reject);
@@ -97,12 +98,12 @@ function beyondFetch({ url, method, headers, body, tlsSkipVerify, tlsServerName 
 
 /** Reads a body until it ends, fails or is aborted. */
 class BodyReader {
-  readonly #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  readonly #reader: HttpProbeAnswer["reader"];
   readonly #timers: Timers;
   readonly #signal: AbortSignal;
 
-  constructor(body: ReadableStream<Uint8Array> | null, timers: Timers, signal: AbortSignal) {
-    this.#reader = body?.getReader();
+  constructor(reply: HttpProbeAnswer, timers: Timers, signal: AbortSignal) {
+    this.#reader = reply.reader ?? reply.body?.getReader();
     this.#timers = timers;
     this.#signal = signal;
   }

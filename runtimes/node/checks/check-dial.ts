@@ -1,7 +1,7 @@
 // Opens the connection of a check. A name's addresses race each other (RFC 8305), as in Go. The runtimes'
 // `autoSelectFamily` abandons an attempt after 250 ms, so a distant server or a busy agent would fail a healthy check.
 import type { LookupAddress } from "node:dns";
-import { connect, isIP, type Socket } from "node:net";
+import { connect, isIP, isIPv4, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { ConnectionOptions } from "node:tls";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
@@ -26,6 +26,7 @@ export async function dialCheck(
   const open = (address: string, until: AbortSignal): Promise<Socket> =>
     tls === undefined ? connectPlain(address, port, until) : connectTrusted({ ...tls, host: address, port }, until);
   signal.throwIfAborted();
+  if (isIPv4(host)) return await open(host, signal);
   const addresses = await unlessAborted(addressesOf(host), signal);
   return addresses.length === 1 ? open(addresses[0] as string, signal) : firstToOpen(addresses, open, signal);
 }

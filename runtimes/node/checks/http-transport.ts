@@ -1,16 +1,15 @@
 // HTTP checks on Node, Bun and Deno. What Go's client takes, they take. Unlike `fetch`, they allow a custom Host
 // header, a body with any method, any port, a dedicated connection and TLS options.
-import { pipeline, Readable } from "node:stream";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
-import { createGunzip } from "node:zlib";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeAnswer, HttpProbeRequest } from "../../../src/platform.ts";
 import { type CheckTlsOptions, checkTlsOptions, withGoCompatibility } from "./check-tls.ts";
 import { connectFor, type Incoming, type Outgoing, outgoing, sendHttp1 } from "./http1-request.ts";
 import { sendHttp2 } from "./http2-request.ts";
 import { sendOnOldBun } from "./old-bun-requests.ts";
+import { ProbeReply } from "./probe-reply.ts";
 import { type Environment, proxyFor } from "./proxy-environment.ts";
-import { escaped, originOf, type RequestTarget, tidiedTarget, writtenTarget } from "./request-target.ts";
+import { originOf, type RequestTarget, spellingsOf, tidiedTarget, writtenTarget } from "./request-target.ts";
 import { RAW_TLS_SOCKETS_STALL } from "../workarounds.ts";
 
 /** The statuses with which servers of HTTP/2 turn down HTTP/1.1. */
@@ -26,10 +25,10 @@ export function httpProbeBy(environment: Environment, tlsOptions: CheckTlsOption
     const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
     const optionsOf = asked.withoutAgentTls ? checkTlsOptions : tlsOptions;
     const tls = target.isSecure ? { ...optionsOf(asked, target.host), ...trusted } : {};
-    if (RAW_TLS_SOCKETS_STALL) return answerOf(await sendOnOldBun(request, tls), request);
+    if (RAW_TLS_SOCKETS_STALL) return new ProbeReply(await sendOnOldBun(request, tls), request);
     if (target.isSecure && asked.isCheck)
-      return answerOf(await inEitherProtocol(request, withGoCompatibility(tls)), request);
-    return answerOf(await sendHttp1(await connectFor(request, tls), request), request);
+      return new ProbeReply(await inEitherProtocol(request, withGoCompatibility(tls)), request);
+    return new ProbeReply(await sendHttp1(await connectFor(request, tls), request), request);
   };
   return {
     takesCaCert: true,
@@ -46,10 +45,9 @@ function inEitherSpelling(asked: HttpProbeRequest, send: Send): Promise<HttpProb
   const first = followRedirects(
     asked,
     async (next) => {
-      const written = writtenTarget(next.url);
-      const tidied = tidiedTarget(next.url);
-      if (written !== null && tidied !== null) differs ||= JSON.stringify(written) !== JSON.stringify(tidied);
-      return send(next, written ?? tidied);
+      const { first: target, hasOther } = spellingsOf(next.url);
+      differs ||= hasOther;
+      return send(next, target);
     },
     true,
   );
@@ -103,43 +101,4 @@ async function better<T extends { status: number }>(
   const isBetter = other.status < 400 || other.status === 429;
   drop(isBetter ? reply : other);
   return isBetter ? other : reply;
-}
-
-function answerOf(reply: Incoming, { method, signal }: Outgoing): Redirectable {
-  const { status, headers } = reply;
-  const location = headers.get("location")?.[0];
-  const isEmpty = method === "HEAD" || status < 200 || status === 204 || status === 304;
-  if (isEmpty) reply.close();
-  return {
-    status,
-    reason: Buffer.from(reply.reason, "latin1").toString(),
-    body: isEmpty ? new Blob([]).stream() : bodyOf(reply, signal),
-    location: location === undefined ? null : escaped(location, /[\u0080-\u00ff]/g),
-    retryAfter: headers.get("retry-after")?.[0],
-  };
-}
-
-/** Reads and unpacks only as much as is asked for, and then closes the connection. */
-function bodyOf({ body, headers, close }: Incoming, signal: AbortSignal): ReadableStream<Uint8Array> {
-  const isPacked = headers.get("content-encoding")?.[0]?.toLowerCase() === "gzip";
-  const unpacked = isPacked ? pipeline(Readable.from(body, { objectMode: false }), createGunzip(), () => {}) : null;
-  const chunks = ((unpacked ?? body) as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]();
-  const end = (): void => {
-    close();
-    unpacked?.destroy();
-  };
-  return new ReadableStream({
-    async pull(controller) {
-      try {
-        const next = await chunks.next();
-        signal.throwIfAborted();
-        if (next.done !== true) return controller.enqueue(next.value);
-        controller.close();
-      } catch (error) {
-        controller.error(error);
-      }
-      end();
-    },
-    cancel: end,
-  });
 }

@@ -1,6 +1,8 @@
 // Reads one HTTP/1 reply (RFC 9112). It takes what Go's client takes, and what the runtimes' lenient parser does.
 // Leniency is safe here, because the connection carries no second reply.
+import type { Readable } from "node:stream";
 import { quote } from "../../../src/util/quote.ts";
+import { chunksOf } from "./socket-chunks.ts";
 
 /** Go's limit for all heads of a reply. Only the lines that matter are kept, so this costs time and no memory. */
 const HEAD_BYTES_MAX = 10 << 20;
@@ -26,13 +28,13 @@ export interface ReplyHead {
 
 /** Reads from a connection only as fast as it is asked to. */
 export class ReplyReader {
-  readonly #chunks: AsyncIterator<Buffer>;
+  readonly #read: () => Promise<Buffer | null>;
   #rest: Buffer = Buffer.alloc(0);
   /** How many more bytes may be read as lines. */
   #allowance = HEAD_BYTES_MAX;
 
-  constructor(connection: AsyncIterable<Buffer>) {
-    this.#chunks = connection[Symbol.asyncIterator]();
+  constructor(connection: Readable) {
+    this.#read = chunksOf(connection);
   }
 
   /** Reads up to the body, past any interim replies. @throws Error if that is not HTTP, or is cut short. */
@@ -133,9 +135,9 @@ export class ReplyReader {
   }
 
   async #fill(): Promise<boolean> {
-    const next = await this.#chunks.next();
-    if (next.done !== true) this.#rest = next.value;
-    return next.done !== true;
+    const chunk = await this.#read();
+    if (chunk !== null) this.#rest = chunk;
+    return chunk !== null;
   }
 }
 

@@ -1,6 +1,7 @@
 // Reads the URL of a check. Go's `net/url` (RFC 3986) and the runtimes' `URL` (WHATWG) disagree: Go takes a URL without
 // a host or with a zone, and sends the path and the query as written, while `URL` tidies them and forgives typing
 // slips.
+import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
 import { basicAuthorization, unescaped } from "../../../src/util/url-escapes.ts";
 
 /** Where a request goes, and how it is spelled. */
@@ -55,6 +56,28 @@ export function tidiedTarget(url: string): RequestTarget | null {
     path: pathname + search,
     authorization: username + password === "" ? "" : basicAuthorization(`${username}:${password}`),
   };
+}
+
+/** The target that a check tries first, and whether `URL` spells it differently. */
+interface Spellings {
+  readonly first: RequestTarget | null;
+  readonly hasOther: boolean;
+}
+
+/** A redirect chooses its URL, so long ones are not kept. */
+const KEPT_URL_LENGTH_MAX = 512;
+const spellings = new TwoGenerationCache<string, Spellings>(1024);
+
+/** Reads the URL of a check, once for all its runs. @throws as `tidiedTarget` */
+export function spellingsOf(url: string): Spellings {
+  let known = spellings.get(url);
+  if (known !== undefined) return known;
+  const written = writtenTarget(url);
+  const tidied = tidiedTarget(url);
+  const hasOther = written !== null && tidied !== null && JSON.stringify(written) !== JSON.stringify(tidied);
+  known = { first: written ?? tidied, hasOther };
+  if (url.length <= KEPT_URL_LENGTH_MAX) spellings.set(url, known);
+  return known;
 }
 
 /** The scheme, host and port of a target. A host that no URL can hold becomes localhost. */

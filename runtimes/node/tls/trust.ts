@@ -23,7 +23,9 @@ const contexts = new Map<string, SecureContext>();
  * machine's store is. A connection to any other server ends before data is sent.
  */
 export function withTrust(options: ConnectionOptions): ConnectionOptions {
-  if (options.rejectUnauthorized === false) return options;
+  // The runtime would build a context for each connection.
+  if (options.rejectUnauthorized === false)
+    return { ...options, secureContext: trustingContext({ ...options, ca: [] }) };
   const { ca: _inContext, ...rest } = options;
   const trusting = { ...rest, secureContext: trustingContext(options) };
   if (!ACCEPTS_WEAK_CHAINS) return trusting;
@@ -40,8 +42,8 @@ export function withTrust(options: ConnectionOptions): ConnectionOptions {
 
 /** The context of `withTrust`. */
 function trustingContext(options: ConnectionOptions): SecureContext {
-  const { ca, cert, key, ciphers, minVersion, ecdhCurve, secureOptions } = options;
-  const name = JSON.stringify([ca, cert, key, ciphers, minVersion, ecdhCurve, secureOptions]);
+  const { ca, cert, key, ciphers, minVersion, ecdhCurve, secureOptions, rejectUnauthorized } = options;
+  const name = JSON.stringify([ca, cert, key, ciphers, minVersion, ecdhCurve, secureOptions, rejectUnauthorized]);
   let context = contexts.get(name);
   if (context !== undefined) return context;
   context = createSecureContext({ ...options, ca: ca ?? machineRoots().map(String), allowPartialTrustChain: true });
