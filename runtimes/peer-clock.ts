@@ -1,4 +1,5 @@
 // The clock of the streams between agents. The simulator passes its own, and so runs the same streams in virtual time.
+import { every } from "./shared-tick.ts";
 
 /** Stops a timer. */
 export type Cancel = () => void;
@@ -9,7 +10,7 @@ export interface StreamClock {
   /** Calls `fire` at the end of this turn of the event loop. */
   soon(fire: () => void): void;
   after(ms: number, fire: () => void): Cancel;
-  /** This timer does not keep the process alive. */
+  /** This timer does not keep the process alive, and its first call may come early. */
   every(ms: number, fire: () => void): Cancel;
 }
 
@@ -21,9 +22,5 @@ export const realClock: StreamClock = {
     const timer = setTimeout(fire, ms);
     return () => clearTimeout(timer);
   },
-  every(ms, fire) {
-    const timer = setInterval(fire, ms);
-    timer.unref();
-    return () => clearInterval(timer);
-  },
+  every,
 };

@@ -12,10 +12,11 @@ import { blameRuntime } from "../unsupported-runtime.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config/files.ts";
-import { collectEarly } from "./host/collect-early.ts";
+import { earlyCollector } from "./host/collect-early.ts";
 import { collectWhenShort } from "./host/collect-when-short.ts";
 import { heapWatch, residentUse, residentWatch } from "./host/heap-watch.ts";
 import { tuneCollector } from "./host/tune-collector.ts";
+import { whileWorking } from "./host/while-working.ts";
 import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
@@ -24,8 +25,8 @@ import { isTerminal, print } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
 import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "./workarounds.ts";
 
-/** Interval between heap usage checks. */
-const HEAP_CHECK_MS = 1000;
+/** The garbage collector is tuned this long after the start. */
+const TUNE_AFTER_MS = 1000;
 
 /** Runs the `agent` command until it ends, and returns the exit code. */
 export async function runAgent(args: readonly string[], runtime: Runtime, backupStore?: StateStore): Promise<number> {
@@ -78,14 +79,15 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     const options = { ...read, runtime, flags, isAlone, tool, backupStore, starting, noteRequest, stopped: end };
     instance = new AgentInstance(options);
     // Watch the memory during startup too. Bun's heap has no limit of its own.
-    if (!LACKS_V8_HEAP) setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
-    if (!collectWhenShort() && LACKS_V8_HEAP) collectEarly(read.config.server);
-    setInterval(residentWatch(warn, residentUse, read.config.server), HEAP_CHECK_MS).unref();
+    const checks = [residentWatch(warn, residentUse, read.config.server)];
+    if (!LACKS_V8_HEAP) checks.push(heapWatch(warn));
+    if (!collectWhenShort() && LACKS_V8_HEAP) checks.push(earlyCollector(read.config.server));
+    whileWorking(() => checks.forEach((check) => check()));
     const kept = isAlone ? undefined : await devRegistrations(read.config, process.env, warn);
     const registrations = kept ?? (late === null ? undefined : new MemoryBlobs());
     let running = await instance.start(registrations);
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
-    if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, HEAP_CHECK_MS, read.config.server).unref();
+    if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, TUNE_AFTER_MS, read.config.server).unref();
     stopHandling = handleSignals(instance, running, end);
     // ../package/load-agent.ts saves the compiled code now. V8 would reject code saved after a change of its flags.
     (process as NodeJS.EventEmitter).emit("proconsul:started");

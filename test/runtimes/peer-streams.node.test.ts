@@ -41,6 +41,7 @@ async function openStream(t: TestContext, kind: CallKind) {
       { from: "10.0.0.2", isPaced: true, budget: new BodyBudget(1024) },
       sinkTo(() => link),
     );
+    t.after(() => [link, served].forEach((end) => end.close("the test is over")));
     return { link, hold() {} };
   });
   await tracked(peers, "10.0.0.1:8300", kind).call(new Uint8Array(0));

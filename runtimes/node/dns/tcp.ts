@@ -7,6 +7,7 @@ import type { Awaitable, Transport } from "../../../src/dns/source.ts";
 import { ConnectionLimit, type LimitOptions } from "../sockets/connection-limits.ts";
 import { connectionOf } from "../sockets/connection.ts";
 import { addressOf, listen, type TlsAcceptor } from "../sockets/open-port.ts";
+import { every } from "../../shared-tick.ts";
 
 /** A client must complete a message or read its answers at least this often. */
 const IDLE_MS = 10_000;
@@ -50,18 +51,14 @@ export async function listenDnsTcp(
   const { address, port } = options;
   const listener = await listen(server, { address, port, bothFamilies: true, backlog: 1024, tls, admit });
   const idleMs = options.idleMs ?? IDLE_MS;
-  const sweep = setInterval(
-    () => {
-      const now = performance.now();
-      for (const connection of open) if (connection.isIdle(now, idleMs)) connection.destroy();
-    },
-    Math.min(SWEEP_MS, idleMs),
-  );
-  sweep.unref();
+  const stopSweeping = every(Math.min(SWEEP_MS, idleMs), () => {
+    const now = performance.now();
+    for (const connection of open) if (connection.isIdle(now, idleMs)) connection.destroy();
+  });
   return {
     port: listener.port,
     close: () => {
-      clearInterval(sweep);
+      stopSweeping();
       const closing = listener.close();
       for (const connection of open) connection.destroy();
       return closing;

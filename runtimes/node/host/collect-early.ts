@@ -4,7 +4,6 @@
 import { ifAvailable } from "./system-answers.ts";
 
 const MIB = 1024 * 1024;
-const CHECK_MS = 200;
 const GROWTH_BYTES_MIN = 64 * MIB;
 /** With more objects than this, the pause would be felt. */
 const OBJECT_BYTES_MAX = 128 * MIB;
@@ -41,11 +40,11 @@ export function clientHeapWatch(usage: () => Usage, collect: () => void): () => 
   };
 }
 
-/** Only for Bun, and for an agent that has its process to itself. */
-export function collectEarly(isServer: boolean): void {
+/** Returns a function to call periodically. It is only for Bun, and for an agent that has its process to itself. */
+export function earlyCollector(isServer: boolean): () => void {
   // Bun 1.2.0 has no getBuiltinModule.
   const jsc = process.getBuiltinModule?.("bun:jsc") as { gcAndSweep(): void } | undefined;
-  if (jsc === undefined) return;
+  if (jsc === undefined) return () => {};
   const look = (isServer ? bufferWatch : clientHeapWatch)(process.memoryUsage, jsc.gcAndSweep);
-  setInterval(() => ifAvailable(look), CHECK_MS).unref();
+  return () => void ifAvailable(look);
 }

@@ -10,6 +10,7 @@ import { type KernelLock, lockInKernel } from "./kernel-lock.ts";
 import { describeSelf, type Holder, judgeHolder, parseHolder, type Verdict } from "./lock-holder.ts";
 import { ifAvailable } from "../host/system-answers.ts";
 import { onDisk } from "../host/thread-pool.ts";
+import { every } from "../../shared-tick.ts";
 
 /** A held lock on a data directory. */
 export interface DataDirLock {
@@ -202,19 +203,18 @@ async function lockNewFile(draft: string, companion: string | null): Promise<Ker
 
 function hold(dir: string, path: string, me: Holder, touchMs: number, inKernel: KernelLock | null): DataDirLock {
   let isTouching = false;
-  const touch = setInterval(async () => {
+  const stopTouching = every(touchMs, async () => {
     if (isTouching) return;
     isTouching = true;
     await onDisk(() => fs.promises.utimes(path, new Date(), new Date())).catch(() => {});
     isTouching = false;
-  }, touchMs);
-  touch.unref();
+  });
   let isReleased = false;
   return {
     async release() {
       if (isReleased) return;
       isReleased = true;
-      clearInterval(touch);
+      stopTouching();
       const draft = `${dir}/${PREFIX}${me.token}`;
       try {
         // If the directory has been replaced, this may be the lock of another agent.
