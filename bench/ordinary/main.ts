@@ -2,8 +2,9 @@
 // that reach the disk, and peak memory. It runs the built command, as users do.
 //
 //   npm run build && node bench/ordinary/main.ts --side consul=consul --side etcd=etcd --runtimes node,bun,deno
-//   [--rounds 5] [--only put-40k,watch-client,start] [--secured]
+//   [--rounds 5] [--only put-40k,watch-client,start] [--secured] [--fresh]
 //
+// `--fresh` also measures the first round of each row. Only in the first row of a group are the agents wholly new.
 // `--only put-keyed` compares puts with an idempotency key to plain ones. Every side must take such keys.
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +25,9 @@ import {
 } from "./datacenter.ts";
 import { GROUPS, KEY_FORMS, type Workload } from "./workloads.ts";
 
-const { values: flags } = parseArgs({ options: { ...TURN_FLAGS, secured: { type: "boolean" } } });
+const { values: flags } = parseArgs({
+  options: { ...TURN_FLAGS, secured: { type: "boolean" }, fresh: { type: "boolean" } },
+});
 const rounds = Number(flags.rounds);
 const names = ["start", "put-keyed", ...Object.values(GROUPS).flatMap(Object.keys)];
 const chosen = flags.only === "" ? names.filter((name) => name !== "put-keyed") : flags.only.split(",");
@@ -75,6 +78,10 @@ async function compareGroup(group: string, rows: readonly [string, Workload][]):
     const able = [...sides.values()].filter(({ client }) => client !== null || workload.runsOnEtcd);
     if (!prepared.has(workload.prepare)) for (const datacenter of able) await workload.prepare?.(datacenter);
     prepared.add(workload.prepare);
+    if (flags.fresh)
+      await turns.once(`${name}, a second, fresh`, async (datacenter) =>
+        able.includes(datacenter) ? Object.values(await measure(name, workload, datacenter))[0]! : Number.NaN,
+      );
     await turns.compare(async (datacenter) => (able.includes(datacenter) ? measure(name, workload, datacenter) : {}));
   }
   // A client agent picks its server at random, so the leader need not be the busiest.

@@ -173,5 +173,6 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Workload>>>
     "watch-client": load("client", 1, 100, watch),
     get: load("leader", 32, 12_000, get),
     "get-client": load("client", 32, 6000, get),
+    "get-client-serial": load("client", 1, 1000, get),
   },
 };

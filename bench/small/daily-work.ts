@@ -105,7 +105,8 @@ export class DailyWork {
     for (let n = 0; n < settings.services; n++) {
       const Name = `web-${n}`;
       const place = Math.floor(n / users.length);
-      const Check = { ...PROBES[place % PROBES.length], Interval: "10s", Timeout: "1s", Status: "passing" };
+      const probe = PROBES[settings.probes === "http" ? 0 : place % PROBES.length];
+      const Check = { ...probe, Interval: "10s", Timeout: "1s", Status: "passing" };
       if (place < settings.checks) await put(users[n % users.length]!, "agent/service/register", { Name, Check });
       else
         await put(servers[0]!, "catalog/register", {

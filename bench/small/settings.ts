@@ -9,12 +9,16 @@ export interface Settings {
   clients: number;
   /** The length of a day or an overload. */
   seconds: number;
+  /** The seconds of a day that come before those, and do not count. */
+  settle: number;
   /** The ordinary work: services and watches in all, checks for each client agent, writes and DNS queries a second. */
   services: number;
   watches: number;
   checks: number;
   writes: number;
   dns: number;
+  /** The checks take turns at HTTP, HTTPS and TCP, or all use HTTP. */
+  probes: "mixed" | "http";
   /** The requests of an overload or a burst, and who gets them. The server is the leader. */
   kind: "dns" | "read" | "write" | "large";
   at: "client" | "server";
@@ -33,7 +37,7 @@ export interface Settings {
   mb: number;
 }
 
-export type TrialName = "overload" | "day" | "burst" | "snapshot";
+export type TrialName = "overload" | "day" | "idle" | "burst" | "snapshot";
 
 /** One trial of one side. */
 export interface Order {
@@ -54,11 +58,13 @@ const COMMON: Settings = {
   servers: 1,
   clients: 1,
   seconds: 30,
+  settle: 0,
   services: 20,
   watches: 12,
   checks: 6,
   writes: 1,
   dns: 1,
+  probes: "mixed",
   kind: "write",
   at: "client",
   connections: 600,
@@ -74,11 +80,16 @@ const COMMON: Settings = {
 const DEFAULTS: Record<TrialName, Partial<Settings>> = {
   overload: {},
   day: { clients: 2, seconds: 180, services: 200, watches: 200, checks: 50, writes: 10, dns: 10 },
+  idle: { servers: 3, seconds: 180 },
   burst: { patience: 600 },
   snapshot: { clients: 0 },
 };
 
-const WORDS: Record<string, string[]> = { kind: ["dns", "read", "write", "large"], at: ["client", "server"] };
+const WORDS: Record<string, string[]> = {
+  kind: ["dns", "read", "write", "large"],
+  at: ["client", "server"],
+  probes: ["mixed", "http"],
+};
 
 /** Applies pairs such as "cpu=50" to a trial's defaults. */
 export function settingsOf(trial: string, pairs: readonly string[]): Settings {

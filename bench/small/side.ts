@@ -5,7 +5,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { SmallDatacenter } from "./datacenter.ts";
 import { overload } from "./overload.ts";
 import type { Figures, Order } from "./settings.ts";
-import { burst, day, snapshot } from "./trials.ts";
+import { burst, day, idle, snapshot } from "./trials.ts";
 
 const SAMPLE_MS = 20;
 
@@ -24,7 +24,7 @@ const delays = monitorEventLoopDelay({ resolution: SAMPLE_MS });
 delays.enable();
 try {
   await datacenter.form();
-  await { overload, day, burst, snapshot }[order.trial](datacenter, figures);
+  await { overload, day, idle, burst, snapshot }[order.trial](datacenter, figures);
 } catch (error) {
   figures["error"] = (error as Error).message;
 }

@@ -1,4 +1,4 @@
-// The trials of a day, a burst and a snapshot. Each adds its rows to `figures`, so that they survive a later error.
+// The trials other than overload. Each adds its rows to `figures`, so that they survive a later error.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Crowd, newValue } from "./crowd.ts";
 import { DailyWork } from "./daily-work.ts";
@@ -21,8 +21,34 @@ async function startWork(datacenter: SmallDatacenter): Promise<DailyWork> {
   return work;
 }
 
+/** The runtimes compile for minutes, if there is little work. */
+async function settle(datacenter: SmallDatacenter, figures: Figures): Promise<void> {
+  if (datacenter.settings.settle === 0) return;
+  const fromMs = datacenter.note("phase", "settling");
+  await sleep(1000 * datacenter.settings.settle);
+  for (const [row, figure] of Object.entries(datacenter.use(fromMs))) figures[`${row}, while settling`] = figure;
+}
+
+export async function idle(datacenter: SmallDatacenter, figures: Figures): Promise<void> {
+  // The last sample of the forming has arrived by then.
+  await sleep(1000);
+  const formedMs = performance.now();
+  const millicores = datacenter.all.reduce((sum, each) => sum + each.use(0, formedMs).millicores, 0);
+  figures["forming: CPU seconds of all agents"] = (millicores * formedMs) / 1e6;
+  datacenter.boost(false);
+  await settle(datacenter, figures);
+  const fromMs = datacenter.note("phase", "idle");
+  await sleep(1000 * datacenter.settings.seconds);
+  const toMs = performance.now();
+  Object.assign(figures, datacenter.use(fromMs));
+  const leader = await datacenter.leader();
+  const follower = datacenter.servers.find((each) => each !== leader);
+  if (follower !== undefined) figures["follower: millicores"] = follower.use(fromMs, toMs).millicores;
+}
+
 export async function day(datacenter: SmallDatacenter, figures: Figures): Promise<void> {
   const work = await startWork(datacenter);
+  await settle(datacenter, figures);
   const fromMs = work.mark("day");
   await sleep(1000 * datacenter.settings.seconds);
   Object.assign(figures, datacenter.use(fromMs, QUARTERS), await work.harm());
