@@ -2,7 +2,6 @@
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm:
 // - The first run is at a random offset within the interval. Each later run starts one interval after the previous one
 //   ends, so runs never overlap. A late start comes off that interval, or one stall would bunch the checks up for good.
-// - A quick, passing check may start a little early, together with another (batching.ts).
 // - A TTL check turns critical unless it is renewed. A delayed agent first reads the updates that wait for it.
 // - An output-only change is synced to the catalog after a random 0.5 to 1.5 times `check_update_interval`.
 // - A service that stays critical for `deregister_critical_service_after` is removed at the next 30-second sweep.
@@ -15,7 +14,6 @@ import { wasMissed } from "../util/missed-deadline.ts";
 import { JITTER_MS, PatientDeadline, RENEWAL_WATCH_MS } from "../util/patient-deadline.ts";
 import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
-import { leewayMs, mayJoin } from "./batching.ts";
 import { isSameKept, type KeptCheck, outputPaidAt, renewedExpiry } from "./kept-check.ts";
 import { expiredOutput, pushedOutput } from "./output.ts";
 import { hasRun, RoundClock, type Waking } from "./round-clock.ts";
@@ -96,9 +94,6 @@ interface Entry {
   dueAt: number | null;
   /** How late the current run started. */
   lateMs: number;
-  startedAt: number;
-  /** How early the next run may start. */
-  leewayMs: number;
   /** Decides when a running TTL has expired. Null if the agent sleeps. */
   expiry: PatientDeadline | null;
   /** The output of the last TTL update; "" before the first. */
@@ -202,8 +197,6 @@ export class CheckScheduler {
       run: same?.run ?? 0,
       dueAt: same?.dueAt ?? null,
       lateMs: same?.lateMs ?? 0,
-      startedAt: same?.startedAt ?? now,
-      leewayMs: 0,
       expiry: null,
       pushed: kept?.pushed ?? "",
       deferredUntil: kept?.deferredUntil ?? null,
@@ -248,7 +241,6 @@ export class CheckScheduler {
     if (restart) effects.push({ type: "cancel", id: entry.id, run: entry.run });
     this.#runs += 1;
     entry.run = this.#runs;
-    entry.startedAt = this.#now;
     entry.dueAt = null;
     const run = { type: "run", id: entry.id, run: entry.run, spec: entry.spec } as const;
     effects.push(entry.isSlow ? { ...run, isSlow: true } : run);
@@ -262,7 +254,6 @@ export class CheckScheduler {
     }
     entry.run = 0;
     if (this.#rounds === null) entry.dueAt = now + entry.spec.intervalMs - (entry.lateMs % entry.spec.intervalMs);
-    entry.leewayMs = input.status === "passing" ? leewayMs(entry.spec, now - entry.startedAt) : 0;
     const status = input.bypass ? input.status : entry.counter.count(input.status);
     if (status !== null) this.#showResult(now, entry, status, input.output, effects);
     entry.ranAt = now;
@@ -344,23 +335,11 @@ export class CheckScheduler {
       }
       this.#place(entry, effects);
     }
-    if (this.#rounds === null) return this.#fillBatch(now, effects);
+    if (this.#rounds === null) return;
     const { at, ids } = this.#rounds.take(now);
     for (const id of ids) {
       const entry = this.#entries.get(id) as Entry;
       if (entry.run === 0 && !hasRun(entry.ranAt, at, now)) this.#run(entry, effects);
-    }
-  }
-
-  /** Adds the next checks to those that have just started. */
-  #fillBatch(now: number, effects: CheckEffect[]): void {
-    const batch = effects.flatMap((each) => (each.type === "run" ? [this.#entries.get(each.id)!.serviceId] : []));
-    for (let next = this.#deadlines.peek()?.value; next !== undefined; next = this.#deadlines.peek()?.value) {
-      if (next.dueAt === null || next.dueAt - next.leewayMs > now || !mayJoin(batch, next.serviceId)) return;
-      batch.push(next.serviceId);
-      next.lateMs = 0;
-      this.#run(next, effects);
-      this.#place(next, effects);
     }
   }
 
