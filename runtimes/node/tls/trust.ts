@@ -46,7 +46,9 @@ function trustingContext(options: ConnectionOptions): SecureContext {
   const name = JSON.stringify([ca, cert, key, ciphers, minVersion, ecdhCurve, secureOptions, rejectUnauthorized]);
   let context = contexts.get(name);
   if (context !== undefined) return context;
-  context = createSecureContext({ ...options, ca: ca ?? machineRoots().map(String), allowPartialTrustChain: true });
+  // Bun would send the name of the first connection on later ones that have none.
+  const { servername: _ofConnection, ...shared } = options;
+  context = createSecureContext({ ...shared, ca: ca ?? machineRoots().map(String), allowPartialTrustChain: true });
   if (contexts.size >= CONTEXTS_MAX) contexts.delete(contexts.keys().next().value as string);
   contexts.set(name, context);
   return context;

@@ -197,3 +197,17 @@ if ("Deno" in globalThis)
     for (const line of ["get /leaf?a=1 http/1.1", "host: web.test", "authorization: secret"])
       assert.ok(head.toLowerCase().split("\r\n").includes(line), head);
   });
+
+test("a check that skips verification sends only its own server name", async () => {
+  const names: string[] = [];
+  const identity = { cert: readFileSync(server.files.cert_file), key: readFileSync(serverKey) };
+  const port = await listen(
+    createServer(identity, (socket) => {
+      names.push(socket.servername || "");
+      socket.on("error", () => {}).end("HTTP/1.1 204 No Content\r\n\r\n");
+    }),
+  );
+  const asked = { ...GET, url: `https://127.0.0.1:${port}/`, tlsSkipVerify: true, isCheck: true };
+  for (const tlsServerName of ["other.test", ""]) await httpProbeBy({}).request({ ...asked, tlsServerName });
+  assert.deepEqual(names, ["other.test", ""]);
+});
