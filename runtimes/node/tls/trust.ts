@@ -23,9 +23,9 @@ const contexts = new Map<string, SecureContext>();
  * machine's store is. A connection to any other server ends before data is sent.
  */
 export function withTrust(options: ConnectionOptions): ConnectionOptions {
-  // The runtime would build a context for each connection.
+  // The runtime would build a context for each connection. A given CA may complete the chain of our own certificate.
   if (options.rejectUnauthorized === false)
-    return { ...options, secureContext: trustingContext({ ...options, ca: [] }) };
+    return { ...options, secureContext: trustingContext({ ...options, ca: options.ca ?? [] }) };
   const { ca: _inContext, ...rest } = options;
   const trusting = { ...rest, secureContext: trustingContext(options) };
   if (!ACCEPTS_WEAK_CHAINS) return trusting;
