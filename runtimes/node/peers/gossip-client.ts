@@ -12,7 +12,11 @@ import { GOSSIP_BODY_BYTES_MAX } from "./gossip-listener.ts";
 
 const GOSSIP_PREFIX = "/gossip/";
 const IDLE_SOCKETS_MAX = 32;
-const IDLE_MS = 15_000;
+/**
+ * A connection should last until its member's next probe, because a TLS handshake costs more than all other idle work.
+ * The listeners of every release wait 60 s.
+ */
+const IDLE_MS = 50_000;
 /** Longer requests are push-pulls. */
 const PROBE_BYTES_MAX = 16 * 1024;
 const HEAD_BYTES_MAX = 16 * 1024;
