@@ -9,7 +9,7 @@ import { beginsHeartbeat } from "./http/heartbeats.ts";
 import { Intake } from "./http/intake.ts";
 import { lastWords } from "./http/last-words.ts";
 import { endWith, serve } from "./http/node-connection.ts";
-import { bodyPatience } from "./http/node-request.ts";
+import { bodyTimeout } from "./http/node-request.ts";
 import { encodeTargets } from "./http/non-ascii-urls.ts";
 import { httpServer } from "./http/server.ts";
 import { ConnectionLimit, type LimitOptions, WriteTimeout } from "./sockets/connection-limits.ts";
@@ -151,7 +151,7 @@ async function listenWith(
     headersMaxBytes: options.headersMaxBytes,
     firstMs: options.headersTimeoutMs ?? HEADERS_MS,
     idleMs: options.idleTimeoutMs ?? IDLE_MS,
-    patience: (socket: Socket) => bodyPatience(socket, serving.readMs),
+    bodyTimeout: (socket: Socket) => bodyTimeout(socket, serving.readMs),
     open,
   };
   server.removeAllListeners("connection").on("connection", (socket: Socket) => {

@@ -3,7 +3,8 @@ import type { Socket } from "node:net";
 import type { Reply } from "../../../src/http/reply.ts";
 import type { FullCode } from "../../../src/types/error.ts";
 import { deferred } from "../../../src/util/deferred.ts";
-import { Patience } from "./patience.ts";
+import { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
+import { backgroundClock } from "../../timeout-clocks.ts";
 import { endedEarly } from "./stream-request.ts";
 
 /** How long a client may go on sending a body after its reply. */
@@ -23,7 +24,7 @@ export class ArrivingBody {
   readonly length: number;
   readonly #socket: Socket;
   readonly #whole = deferred<Uint8Array | null>();
-  #patience: Patience;
+  #timeout: ProgressTimeout;
   /** What came with the head, until the body is read or dropped. */
   #start: Buffer | null;
   /** Null unless the body is wanted. */
@@ -32,11 +33,11 @@ export class ArrivingBody {
   #fillerBytes: number;
   #discarded: (() => void) | null = null;
 
-  /** @param patience runs only once the body is wanted */
-  constructor(socket: Socket, start: Buffer, length: number, patience: Patience) {
+  /** @param timeout runs only once the body is wanted */
+  constructor(socket: Socket, start: Buffer, length: number, timeout: ProgressTimeout) {
     this.length = length;
     this.#socket = socket;
-    this.#patience = patience;
+    this.#timeout = timeout;
     this.#start = start;
     this.#arrivedBytes = start.length;
     if (filler.length < socket.readableHighWaterMark) filler = Buffer.alloc(socket.readableHighWaterMark);
@@ -73,8 +74,7 @@ export class ArrivingBody {
     this.#fillerBytes -= bytes.length - chunk.length;
     if (this.#into !== null) {
       this.#into.set(chunk, this.#arrivedBytes);
-      this.#patience.rest(chunk.length);
-      this.#patience.wait();
+      this.#timeout.moved(chunk.length);
     }
     this.#arrivedBytes += chunk.length;
   }
@@ -82,7 +82,7 @@ export class ArrivingBody {
   /** Lets go of what has arrived. */
   drop(): void {
     this.#start = this.#into = null;
-    this.#patience.rest();
+    this.#timeout.pause();
   }
 
   /** Nothing more will arrive, because the body is whole or the connection has ended. */
@@ -96,12 +96,12 @@ export class ArrivingBody {
   discard(then: () => void): void {
     this.drop();
     this.#discarded = then;
-    this.#patience = new Patience(DISCARDED_MS_MAX, () => this.#socket.destroy());
+    this.#timeout = new ProgressTimeout(backgroundClock, DISCARDED_MS_MAX, () => this.#socket.destroy());
     this.#resume();
   }
 
   #resume(): void {
-    this.#patience.wait();
+    this.#timeout.resume();
     this.#socket.resume();
   }
 }

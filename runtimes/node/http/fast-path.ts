@@ -9,7 +9,7 @@ import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
 import { andThen } from "../../../src/util/and-then.ts";
 import { ArrivingBody, isShed, SHED_LINGER_MS } from "./fast-body.ts";
-import type { Patience } from "./patience.ts";
+import type { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { beginsHeartbeat } from "./heartbeats.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
@@ -32,7 +32,7 @@ export interface PlainOptions {
   readonly idleMs: number;
   readonly lastLines: LastLines;
   /** The limit for a client that sends a large body. Without it, `node:http` reads those. */
-  readonly patience?: (socket: Socket) => Patience;
+  readonly bodyTimeout?: (socket: Socket) => ProgressTimeout;
   /** The sockets served here, to be closed with the listener. */
   readonly open: Set<Socket>;
 }
@@ -346,9 +346,9 @@ export class PlainConnection {
     const body = bytes.subarray(bodyAt, bodyAt + bodyBytes);
     if (body.length === bodyBytes) return new PlainRequest(method, target, values, body, this);
     if (bodyBytes <= AWAITED_BYTES_MAX) return body.length === 0 ? "head only" : null;
-    const { patience } = this.#options;
-    if (patience === undefined || bodyBytes > ARRIVING_BYTES_MAX || method === "GET" || this.#isHalf) return null;
-    this.#arriving = new ArrivingBody(this.#socket, body, bodyBytes, patience(this.#socket));
+    const { bodyTimeout } = this.#options;
+    if (bodyTimeout === undefined || bodyBytes > ARRIVING_BYTES_MAX || method === "GET" || this.#isHalf) return null;
+    this.#arriving = new ArrivingBody(this.#socket, body, bodyBytes, bodyTimeout(this.#socket));
     return new PlainRequest(method, target, values, this.#arriving, this);
   }
 

@@ -7,7 +7,8 @@ import { alreadyGone } from "../../../src/rpc/request.ts";
 import { type Arrival, connectionOf } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { lastWords } from "./last-words.ts";
-import { Patience } from "./patience.ts";
+import { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
+import { backgroundClock } from "../../timeout-clocks.ts";
 import { bodyChunks, endedEarly, limitFlowing, onEndOfInput } from "./stream-request.ts";
 
 const NOTHING = new Uint8Array(0);
@@ -52,7 +53,7 @@ export class NodeRequest implements HttpRequest {
     // It may have waited for memory.
     if (message.destroyed) return Promise.reject(endedEarly());
     return new Promise((resolve, reject) => {
-      if (!message.complete) limitFlowing(message, this.#patience());
+      if (!message.complete) limitFlowing(message, this.#timeout());
       let chunks: Uint8Array[] = [];
       let total = 0;
       message.on("data", (chunk: Uint8Array) => {
@@ -77,7 +78,7 @@ export class NodeRequest implements HttpRequest {
     const message = this.#message;
     return bodyChunks(
       message,
-      this.#patience(),
+      this.#timeout(),
       Number(message.headers["content-length"] ?? 0),
       limitBytes,
       () => !message.complete,
@@ -105,14 +106,14 @@ export class NodeRequest implements HttpRequest {
     return onEndOfInput(this.#message.socket, listener);
   }
 
-  #patience(): Patience {
-    return bodyPatience(this.#message.socket, this.#readMs, this.#response);
+  #timeout(): ProgressTimeout {
+    return bodyTimeout(this.#message.socket, this.#readMs, this.#response);
   }
 }
 
 /** Ends a connection whose body is too slow, with a 408 unless its reply has begun. */
-export function bodyPatience(socket: Socket, readMs: number, response?: ServerResponse): Patience {
-  return new Patience(readMs, () => {
+export function bodyTimeout(socket: Socket, readMs: number, response?: ServerResponse): ProgressTimeout {
+  return new ProgressTimeout(backgroundClock, readMs, () => {
     if (socket.writable && response?.headersSent !== true) socket.end(TOO_SLOW);
     // The client may never close its side.
     setTimeout(() => socket.destroy(), TOO_SLOW_LINGER_MS).unref();

@@ -3,7 +3,8 @@ import type { Writable } from "node:stream";
 import { isEndless, stopTextOf } from "../../../src/http/reply.ts";
 import { hasWriteTimeout } from "../sockets/connection-limits.ts";
 import type { Connection } from "../sockets/connection.ts";
-import { Patience } from "./patience.ts";
+import { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
+import { backgroundClock } from "../../timeout-clocks.ts";
 
 /** How long a client may stall a snapshot or a long list, which holds a file or an old state until it has been read. */
 const STALL_MS = 15 * 60_000;
@@ -26,7 +27,7 @@ export async function pump(
   to.once("close", gone);
   const forget = isEndless(body) ? connection?.onDrain(gone) : undefined;
   const isExempt = isEndless(body) || hasWriteTimeout((to as { socket?: Writable }).socket ?? to);
-  const patience = new Patience(isExempt ? 0 : STALL_MS, () => abort(to));
+  const timeout = new ProgressTimeout(backgroundClock, isExempt ? 0 : STALL_MS, () => abort(to));
   try {
     for (;;) {
       const { done, value } = await reader.read();
@@ -38,10 +39,11 @@ export async function pump(
       if (done && connection?.isDraining && stopTextOf(body) !== "") write(Buffer.from(stopTextOf(body)));
       if (done) return true;
       if (!write(value)) {
-        patience.wait();
+        timeout.resume();
         await drained(to);
       }
-      patience.rest(value.length);
+      timeout.pause();
+      timeout.moved(value.length);
     }
   } catch {
     abort(to);

@@ -4,7 +4,7 @@ import type { Readable } from "node:stream";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import type { Patience } from "./patience.ts";
+import type { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
 
 /** The error for a body that was cut short. */
 export const endedEarly = (): OperationalError =>
@@ -40,24 +40,21 @@ export function onEndOfInput(socket: Readable, listener: () => void): () => void
 }
 
 /** Applies a limit to a body that is read as fast as it arrives. */
-export function limitFlowing(stream: Readable, patience: Patience): void {
-  const arrived = (chunk: Uint8Array): void => {
-    patience.rest(chunk.length);
-    patience.wait();
-  };
-  const over = (): void => patience.rest();
+export function limitFlowing(stream: Readable, timeout: ProgressTimeout): void {
+  const arrived = (chunk: Uint8Array): void => timeout.moved(chunk.length);
+  const over = (): void => timeout.pause();
   stream.on("data", arrived).once("end", over).once("close", over);
-  patience.wait();
+  timeout.resume();
 }
 
 /**
- * @param patience runs only while a chunk is wanted, because the reader may be waiting for a slow link of its own.
+ * @param timeout runs only while a chunk is wanted, because the reader may be waiting for a slow link of its own.
  * @param declared its Content-Length, or 0.
  * @param isCut tells a stream that was reset from one that has ended.
  */
 export async function* bodyChunks(
   stream: Readable,
-  patience: Patience,
+  timeout: ProgressTimeout,
   declared: number,
   limitBytes: number,
   isCut: () => boolean,
@@ -70,7 +67,8 @@ export async function* bodyChunks(
   let isWhole = (stream.destroyed ? false : undefined) as boolean | undefined;
   const take = (chunk: Uint8Array): void => {
     total += chunk.length;
-    patience.rest(chunk.length);
+    timeout.pause();
+    timeout.moved(chunk.length);
     waiting.push(chunk);
     stream.pause();
     wake();
@@ -89,12 +87,12 @@ export async function* bodyChunks(
       else
         await new Promise<void>((resolve) => {
           wake = resolve;
-          patience.wait();
+          timeout.resume();
           stream.resume();
         });
     }
   } finally {
-    patience.rest();
+    timeout.pause();
     stream.off("data", take).resume();
   }
 }

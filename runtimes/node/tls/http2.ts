@@ -14,7 +14,8 @@ import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
 import { ERROR_HEADER } from "../../../src/types/error.ts";
-import { Patience } from "../http/patience.ts";
+import { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
+import { backgroundClock } from "../../timeout-clocks.ts";
 import { bodyChunks, endedEarly, limitFlowing } from "../http/stream-request.ts";
 import { WriteTimeout } from "../sockets/connection-limits.ts";
 import { connectionOf, connectionOfSession, serveHttp2 } from "../sockets/connection.ts";
@@ -110,7 +111,7 @@ class Http2Request implements HttpRequest {
     const declared = Number(this.#headers["content-length"] ?? 0);
     if (declared > limitBytes) return Promise.reject(tooLarge(declared, limitBytes));
     if (stream.destroyed) return Promise.reject(endedEarly());
-    limitFlowing(stream, new Patience(this.#readMs, () => abort(stream)));
+    limitFlowing(stream, new ProgressTimeout(backgroundClock, this.#readMs, () => abort(stream)));
     return new Promise((resolve, reject) => {
       const chunks: Uint8Array[] = [];
       let total = 0;
@@ -134,9 +135,9 @@ class Http2Request implements HttpRequest {
   chunks(limitBytes: number): AsyncIterator<Uint8Array> | undefined {
     if (this.#readMs === null) return undefined;
     const stream = this.#stream;
-    const patience = new Patience(this.#readMs, () => abort(stream));
+    const timeout = new ProgressTimeout(backgroundClock, this.#readMs, () => abort(stream));
     const isCut = (): boolean => stream.aborted || stream.closed || stream.destroyed;
-    return bodyChunks(stream, patience, Number(this.#headers["content-length"] ?? 0), limitBytes, isCut);
+    return bodyChunks(stream, timeout, Number(this.#headers["content-length"] ?? 0), limitBytes, isCut);
   }
 
   onHangUp(listener: () => void): () => void {

@@ -1,6 +1,7 @@
 // A server's access to Consul's HTTP API. Only `ConsulAdmin` uses the management token.
 import type { Agent } from "../../../agent/agent.ts";
-import { LOWEST_BYTES_PER_MS, UNSEEN_BYTES_PER_MS } from "../../../rpc/link/link.ts";
+import { UNSEEN_BYTES_PER_MS } from "../../../rpc/link/link.ts";
+import { ProgressTimeout } from "../../../rpc/link/progress-timeout.ts";
 import { textMeans } from "../../../types/error-phrases.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { MigrationTransfer } from "../../../types/migration.ts";
@@ -102,24 +103,22 @@ export class ConsulLink {
     let sentBytes = 0;
     let receivedBytes = 0;
     let isOver = false;
-    let dueMs = timers.now + timeoutMs;
-    // Until the reply begins, what was sent may still be in the socket's buffer.
-    const leftMs = (): number =>
-      dueMs - timers.now + (receivedBytes > 0 ? 0 : Math.min(sentBytes, BUFFERED_BYTES_MAX) / UNSEEN_BYTES_PER_MS);
-    const check = (): void => {
-      if (leftMs() < 1) abort();
-      else timer = timers.after(Math.min(leftMs(), timeoutMs), check);
-    };
-    let timer = timers.after(timeoutMs, check);
+    let hasTimedOut = false;
+    const timeout = new ProgressTimeout(timers, timeoutMs, () => {
+      hasTimedOut = true;
+      abort();
+    });
+    timeout.resume();
     const moved = (sent: number, received: number): void => {
       if (isOver || sent + received === 0) return;
       if (sentBytes + receivedBytes === 0) this.#moving++;
-      const earnedMs = ((sent + received) * this.#moving) / LOWEST_BYTES_PER_MS;
       // The time before the reply's first byte was Consul's work.
-      const isFirst = receivedBytes === 0 && received > 0;
-      dueMs = Math.min(timers.now + timeoutMs, isFirst ? Infinity : dueMs + earnedMs);
+      if (receivedBytes === 0 && received > 0) timeout.reset();
+      timeout.moved((sent + received) * this.#moving);
       sentBytes += sent;
       receivedBytes += received;
+      // Until the reply begins, what was sent may still be in the socket's buffer.
+      timeout.graceMs = receivedBytes > 0 ? 0 : Math.min(sentBytes, BUFFERED_BYTES_MAX) / UNSEEN_BYTES_PER_MS;
     };
     const progress: CallProgress = { sent: (bytes) => moved(bytes, 0), received: (bytes) => moved(0, bytes) };
     const transfer = (): MigrationTransfer =>
@@ -131,7 +130,7 @@ export class ConsulLink {
       return await this.#transport(call, token, controller.signal, progress);
     } catch (error) {
       const isUnsent = error instanceof OperationalError && error.code === "unreachable";
-      const why = timer.pending ? reasonOf(error) : "timed out";
+      const why = hasTimedOut ? "timed out" : reasonOf(error);
       throw new OperationalError(
         isUnsent || call.method === "GET" ? "unreachable" : "outcome-unknown",
         `Server ${config.nodeName} got no reply from Consul: ${why}${receivedBytes > 0 ? ` after ${receivedBytes} bytes of it` : ""}`,
@@ -141,7 +140,7 @@ export class ConsulLink {
       if (sentBytes + receivedBytes > 0) this.#moving--;
       if (this.#snapshot === transfer) this.#snapshot = null;
       signal?.removeEventListener("abort", abort);
-      timers.cancel(timer);
+      timeout.pause();
       this.#open.delete(abort);
     }
   }

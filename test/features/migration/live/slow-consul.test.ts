@@ -6,13 +6,15 @@ import type { ConsulCall } from "../../../../src/features/migration/agent-migrat
 import { type CallProgress, ConsulAdmin, ConsulLink } from "../../../../src/features/migration/live/consul-api.ts";
 import { Timers } from "../../../../src/host/timers.ts";
 import { unlessAborted } from "../../../../src/host/unless-aborted.ts";
+import { VirtualClock } from "../../../host/virtual-clock.ts";
 
 const LIST: ConsulCall = { method: "GET", target: "/v1/kv/?recurse" };
 
 /** A link to a Consul that never finishes a reply. */
 function slowConsul() {
-  let nowMs = 0;
-  const timers = new Timers({ now: () => nowMs, wakeAt: () => {} });
+  const clock = new VirtualClock();
+  const timers = new Timers(clock);
+  clock.wake = () => timers.wake();
   const agent = { timers, config: { nodeName: "s1" } } as Agent;
   const calls: CallProgress[] = [];
   const errors: string[] = [];
@@ -24,9 +26,8 @@ function slowConsul() {
   /** Lets time pass, and does `each` with every call once a second. */
   async function pass(seconds: number, each: (call: CallProgress) => void = () => {}): Promise<void> {
     for (let at = 0; at < seconds; at++) {
-      nowMs += 1000;
+      clock.advance(1000);
       for (const call of calls) each(call);
-      timers.wake();
     }
     await new Promise((resolve) => setImmediate(resolve));
   }
