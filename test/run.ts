@@ -1,21 +1,22 @@
 // Runs suites of tests. The last line is "N passed, N failed". test/README.md describes the suites and the flags.
 //
 //   node test/run.ts [--suite quick,programs,safety,slow] [--runtime node,bun,deno] [--everywhere] [--no-skips]
-//                    [--changed] [--repeat N] [--load] [part of a path …]
+//                    [--changed] [--repeat N] [--load] [--keep-going] [--resume] [part of a path …]
 import { chmodSync, mkdtempSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
+import { availableParallelism, cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { buildPage } from "../scripts/page.ts";
 import { buildForAll, compileCache } from "./support/built.ts";
 import { removeDir } from "./support/eventually.ts";
 import { jobsOn, needsBuild } from "./support/runner/jobs.ts";
-import { changedFiles, inOrder } from "./support/runner/order.ts";
+import { changedFiles, cleanCommit, inOrder } from "./support/runner/order.ts";
 import { OTHERS } from "./support/runner/other-runs.ts";
 import { printList, printResult, printSummary, printTotals } from "./support/runner/printing.ts";
 import { Records } from "./support/runner/records.ts";
 import { runAll } from "./support/runner/run-all.ts";
 import { exitAfterJobs } from "./support/runner/sandbox.ts";
+import { watchIdleCores } from "./support/runner/schedule.ts";
 import { dependsOnRuntime, filesOfTests, isPortable, root, suiteOf, SUITES } from "./support/suites.ts";
 
 /** More jobs at once would need more memory than a laptop has. */
@@ -32,10 +33,15 @@ const { values: flags, positionals: parts } = parseArgs({
     changed: { type: "boolean", default: false },
     repeat: { type: "string", default: "1" },
     load: { type: "boolean", default: false },
+    "keep-going": { type: "boolean", default: false },
+    resume: { type: "boolean", default: false },
     records: { type: "string", default: join(root, "build/test-runs") },
   },
 });
 if (!/^[1-9]\d{0,2}$/.test(flags.repeat)) refuse(`--repeat ${flags.repeat}: give a number from 1 to 999`);
+const commit = cleanCommit();
+if (flags.resume && commit === null) refuse("--resume needs a checkout without changes: commit them, or leave it out");
+if (flags.resume && flags.repeat !== "1") refuse("--resume cannot count repeats: leave out one of the two flags");
 const suites = chosen("suite", SUITES);
 const allRuntimes = ["node", ...OTHERS.keys()];
 const runtimes = flags.everywhere ? allRuntimes : chosen("runtime", allRuntimes);
@@ -59,22 +65,28 @@ process.stdout.on("error", exitAfterJobs);
 
 await buildPage();
 if (files.some(needsBuild)) await buildForAll();
-const records = new Records(flags.records);
+const switches = Object.entries(process.env).filter(([name]) => /^PROCONSUL_TEST_(?!SHARED|BUILT)/.test(name));
+const records = new Records(flags.records, commit && JSON.stringify([commit, flags["no-skips"], flags.load, switches]));
 const round = inOrder(
   runtimes.flatMap((runtime) => jobsOn(runtime, filesOn(runtime))),
   changed,
   records.earlier,
 );
+const cores = Math.min(CORES_MAX, availableParallelism());
 const { results, notes } = await runAll(Array.from({ length: Number(flags.repeat) }, () => round).flat(), {
-  cores: Math.min(CORES_MAX, availableParallelism()),
+  cores,
   loops: flags.load ? LOOPS_PER_CORE * availableParallelism() : 0,
+  // If a container or this limit keeps cores from us, their idle time is not ours.
+  watchIdle: cores === cpus().length ? watchIdleCores : undefined,
   refusesSkips: flags["no-skips"],
+  keepsGoing: flags["keep-going"],
+  resumes: flags.resume,
   records,
   onResult: printResult,
 });
 
 printSummary(results);
-printList(`about these failures, whose logs are in ${records.dir}`, notes);
+printList(`about this run, whose logs are in ${records.dir}`, notes);
 if (parts.length > 0 || flags.changed)
   printList(
     "not run, because they belong to another suite",

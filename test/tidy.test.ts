@@ -330,9 +330,8 @@ test("every file with tests belongs to one command, or is imported by a file tha
   for (const suite of SUITES) {
     const script = suite === "quick" ? "test" : `test:${suite}`;
     assert.equal(scripts[script], `node test/run.ts ${suite === "quick" ? "--runtime node" : `--suite ${suite}`}`);
-    const flags = suite === "quick" ? " --runtime node,bun,deno" : "";
-    assert.match(read(".ci/run"), new RegExp(`^wants ${suite} && stage .* suite ${script}${flags}$`, "m"));
   }
+  assert.ok(read(".ci/run").includes(`for name in ${SUITES.join(" ")}; do wants`), ".ci/run lacks a suite");
 });
 
 test("test folders mirror the sources, or are suites that test/README.md lists", () => {

@@ -11,6 +11,11 @@ export function changedFiles(): Set<string> {
   return new Set(changed.length > 0 ? changed : git("diff", "--name-only", "HEAD~"));
 }
 
+/** The commit that is checked out, or null if any file differs from it. */
+export function cleanCommit(): string | null {
+  return git("status", "--porcelain").length > 0 ? null : (git("rev-parse", "HEAD")[0] ?? null);
+}
+
 function git(...words: string[]): string[] {
   const { status, stdout } = spawnSync("git", words, { cwd: root, encoding: "utf8" });
   return status === 0 ? stdout.split("\n").slice(0, -1) : [];

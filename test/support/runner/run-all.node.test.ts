@@ -13,10 +13,15 @@ import { runAll } from "./run-all.ts";
 import { write } from "./sample-files.ts";
 import { schedule } from "./schedule.ts";
 
-async function run({ dir, files }: { dir: string; files: string[] }, loops = 0) {
-  const records = new Records(dir);
+async function run(
+  { dir, files }: { dir: string; files: string[] },
+  loops = 0,
+  more = {},
+  commit: string | null = "one",
+) {
+  const records = new Records(dir, commit);
   const jobs = files.flatMap((file) => jobsOn("node", [file]));
-  return { records, ...(await runAll(jobs, { cores: 2, loops, refusesSkips: true, records, onResult() {} })) };
+  return { records, ...(await runAll(jobs, { cores: 2, loops, refusesSkips: true, records, onResult() {}, ...more })) };
 }
 
 test("jobs fill the cores, never get more, and a job that asks for too many runs alone", async () => {
@@ -30,6 +35,24 @@ test("jobs fill the cores, never get more, and a job that asks for too many runs
   });
   assert.deepEqual(atStarts, [[1], [1, 0.5], [1, 0.5, 0.5], [0.5, 0.5, 1], [Infinity], [3]]);
 });
+
+for (const [machine, isIdle, most] of [
+  ["an idle", true, 6],
+  ["a busy", false, 2],
+] as const)
+  test(`on ${machine} machine with two cores, ${most} waiting jobs run at once`, async () => {
+    const over = Promise.withResolvers<void>();
+    const startedAtSamples: number[] = [];
+    let started = 0;
+    const watchIdle = async () => {
+      await setImmediate();
+      if (startedAtSamples.push(started) === 10) over.resolve();
+      return isIdle;
+    };
+    const jobs = Array.from({ length: 9 }, () => ({ cores: 1 }));
+    await schedule(jobs, 2, () => (started++, over.promise), watchIdle);
+    assert.deepEqual([startedAtSamples[0], startedAtSamples[9], started], [2, most, 9]);
+  });
 
 test("a mistyped or contradictory declaration is refused", () => {
   assert.equal(parseNeeds("a.slow.ts", "// Runner: 0.5 cores, every change\n").cores, 0.5);
@@ -52,6 +75,30 @@ test("a failed cheap check ends the run", async (t) => {
   const sample = write(t, { a: 'test("a", () => ran("a"));', b: '// Runner: first\ntest("b", () => wrong);' });
   const { results } = await run(sample);
   assert.deepEqual([sample.ran(), results.map(({ reports }) => hasFailed(reports))], ["", [true]]);
+});
+
+test("a run that keeps going runs the rest after a failed cheap check, and stays red", async (t) => {
+  const sample = write(t, { a: 'test("a", () => ran("a"));', b: '// Runner: first\ntest("b", () => wrong);' });
+  const { results } = await run(sample, 0, { keepsGoing: true });
+  assert.deepEqual([sample.ran(), results.map(({ reports }) => hasFailed(reports))], ["a", [true, false]]);
+});
+
+test("a resumed run counts what has passed, runs the rest, and names earlier failures", async (t) => {
+  const sample = write(t, {
+    a: 'test("a", () => ran("a"));',
+    flaky: 'test("b", () => ran("b") === "ab" && wrong);',
+    c: 'test("c", () => ran("c"));',
+  });
+  await run({ ...sample, files: sample.files.slice(0, 2) }, 0, { cores: 1 });
+  const { results, notes } = await run(sample, 0, { cores: 1, resumes: true });
+  assert.deepEqual([sample.ran(), results.map(({ reports }) => reports[0]!.passed)], ["abbbc", [1, 1, 1]]);
+  assert.match(notes.join("\n"), /^1 of 3 jobs had passed.*\n.*flaky\S+ has failed before on this commit\.$/);
+});
+
+test("nothing is resumed from another commit, or from a checkout with changes", async (t) => {
+  const sample = write(t, { a: 'test("a", () => ran("a"));' });
+  for (const commit of ["one", "two", null, null]) await run(sample, 0, { resumes: true }, commit);
+  assert.equal(sample.ran(), "aaaa");
 });
 
 test("a failed file runs once more, which explains it and leaves it red", async (t) => {

@@ -14,17 +14,24 @@ export interface RunOptions {
   cores: number;
   /** How many busy loops run beside the jobs, except those that run alone. */
   loops: number;
+  /** See `schedule`. */
+  watchIdle?: (() => Promise<boolean>) | undefined;
   refusesSkips: boolean;
+  /** Runs the other tests even if a check that runs first has failed. */
+  keepsGoing?: boolean;
+  /** Takes over the results of jobs that have passed on this commit. */
+  resumes?: boolean;
   records: Records;
   onResult(result: Result): void;
 }
 
-/** @returns the results, and sentences about the failures among them */
+/** @returns the results, and sentences about their failures and about resumed jobs */
 export async function runAll(
   jobs: readonly Job[],
   options: RunOptions,
 ): Promise<{ results: Result[]; notes: string[] }> {
-  const results: Result[] = [];
+  const { results, notes } = options.resumes ? resume(jobs, options.records) : { results: [], notes: [] };
+  const done = new Set(results.map(({ job }) => job));
   const run = async (job: Job): Promise<void> => {
     const result = await judged(job, options);
     results.push(result);
@@ -32,18 +39,31 @@ export async function runAll(
     options.onResult(result);
   };
   for (const phase of PHASES) {
-    const some = jobs.filter((job) => job.phase === phase);
+    const some = jobs.filter((job) => job.phase === phase && !done.has(job));
     if (some.length === 0) continue;
     // The build and the busy loops belong to no job.
     takeChildrenCpuMs();
-    await besideLoops(phase === "alone" ? 0 : options.loops, () => schedule(some, options.cores, run));
-    if (phase === "first" && results.some(({ reports }) => hasFailed(reports)))
+    if (phase === "alone") await schedule(some, options.cores, run);
+    else await besideLoops(options.loops, () => schedule(some, options.cores, run, options.watchIdle));
+    if (phase === "first" && !options.keepsGoing && results.some(({ reports }) => hasFailed(reports)))
       return { results, notes: ["A check that runs first has failed, so no other test ran."] };
   }
   takeChildrenCpuMs();
-  const notes = await rerunAlone(results, options);
+  notes.push(...(await rerunAlone(results, options)));
   compareWithNode(results);
   return { results, notes };
+}
+
+function resume(jobs: readonly Job[], records: Records): { results: Result[]; notes: string[] } {
+  const results: Result[] = [];
+  const notes: string[] = [];
+  for (const job of jobs) {
+    const earlier = records.resultsOf(job);
+    const last = earlier.at(-1);
+    if (last !== undefined && !hasFailed(last.reports)) results.push(last);
+    if (earlier.some(({ reports }) => hasFailed(reports))) notes.push(`${job.title} has failed before on this commit.`);
+  }
+  return { results, notes: [`${results.length} of ${jobs.length} jobs had passed, and did not run again.`, ...notes] };
 }
 
 async function judged(job: Job, { refusesSkips }: RunOptions): Promise<Result> {
