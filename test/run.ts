@@ -65,8 +65,12 @@ process.stdout.on("error", exitAfterJobs);
 
 await buildPage();
 if (files.some(needsBuild)) await buildForAll();
+const decidesBounds = flags.everywhere || suites.includes("slow");
 const switches = Object.entries(process.env).filter(([name]) => /^PROCONSUL_TEST_(?!SHARED|BUILT)/.test(name));
-const records = new Records(flags.records, commit && JSON.stringify([commit, flags["no-skips"], flags.load, switches]));
+const records = new Records(
+  flags.records,
+  commit && JSON.stringify([commit, flags["no-skips"], flags.load, decidesBounds, switches]),
+);
 const round = inOrder(
   runtimes.flatMap((runtime) => jobsOn(runtime, filesOn(runtime))),
   changed,
@@ -80,6 +84,7 @@ const { results, notes } = await runAll(Array.from({ length: Number(flags.repeat
   watchIdle: cores === cpus().length ? watchIdleCores : undefined,
   refusesSkips: flags["no-skips"],
   keepsGoing: flags["keep-going"],
+  decidesBounds,
   resumes: flags.resume,
   records,
   onResult: printResult,

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { assertInTime } from "./time-bounds.ts";
 
 /** How long a test waits for anything that must happen. It is generous, because the machine may be overloaded. */
 export const PATIENCE_MS = 180_000;
@@ -18,7 +19,7 @@ type Held<T> = Promise<NonNullable<Exclude<T, false>>>;
 
 /** Polls `holds` and returns its first result that is not false, null or undefined. @throws Error after `PATIENCE_MS`. */
 export function eventually<T>(what: What, holds: () => T | Promise<T>): Held<T> {
-  return within(PATIENCE_MS, what, holds);
+  return poll(PATIENCE_MS, what, holds);
 }
 
 /** Like `eventually`, but an error from `holds` means "not yet", as when a server is still starting. */
@@ -37,8 +38,15 @@ export function eventuallyWorks<T>(what: What, holds: () => T | Promise<T>): Hel
   ) as Held<T>;
 }
 
-/** Like `eventually`, where the limit is a promise of the product. Only a test that runs alone can check one. */
+/** Like `eventually`, where the limit is a promise of the product. See time-bounds.ts. */
 export async function within<T>(limitMs: number, what: What, holds: () => T | Promise<T>): Held<T> {
+  const fromMs = performance.now();
+  const value = await poll(Math.max(limitMs, PATIENCE_MS), what, holds);
+  assertInTime(textOf(what), performance.now() - fromMs, limitMs);
+  return value;
+}
+
+async function poll<T>(limitMs: number, what: What, holds: () => T | Promise<T>): Held<T> {
   const startMs = performance.now();
   for (;;) {
     const value = await holds();

@@ -11,8 +11,6 @@ interface Syntax {
 }
 
 interface Context {
-  filename: string;
-  sourceCode: { text: string };
   report(problem: { node: Syntax; message: string }): void;
 }
 
@@ -36,23 +34,7 @@ function noPrivatePoll(context: Context): object {
   };
 }
 
-function limitsRunAlone(context: Context): object {
-  const message = "Use `eventually`, or move the test to a *.slow.ts file that tells the runner to run it alone.";
-  return {
-    ImportSpecifier(node: Syntax) {
-      if (
-        !/^(?:within|enforceTimeBounds)$/.test(node.imported?.name ?? "") ||
-        !/\.(?:test|slow)\.ts$/.test(context.filename)
-      )
-        return;
-      const isAlone =
-        context.filename.endsWith(".slow.ts") && /^\/\/ Runner:.*\balone\b/m.test(context.sourceCode.text);
-      if (!isAlone) context.report({ node, message });
-    },
-  };
-}
-
 export default {
   meta: { name: "tests" },
-  rules: { "no-private-poll": { create: noPrivatePoll }, "limits-run-alone": { create: limitsRunAlone } },
+  rules: { "no-private-poll": { create: noPrivatePoll } },
 };

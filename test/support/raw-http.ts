@@ -1,6 +1,7 @@
 // Raw HTTP/1.1, for tests that send malformed requests or check the exact bytes of a reply.
 import { connect, type Socket } from "node:net";
-import { timeBound } from "./time-bounds.ts";
+import { inTime } from "./time-bounds.ts";
+import { BEFORE_IDLE_MS } from "./eventually.ts";
 
 /** One answer on a connection. */
 export interface RawAnswer {
@@ -52,20 +53,20 @@ export class RawConnection {
   }
 
   /** Returns the next complete reply, or null if the connection closes or `withinMs` passes first. */
-  async next(withinMs = timeBound(10_000)): Promise<RawAnswer | null> {
+  async next(withinMs?: number): Promise<RawAnswer | null> {
     await this.#until(() => this.#answers.length > 0, withinMs);
     return this.#answers.shift() ?? null;
   }
 
   /** Returns the header lines of the next reply without waiting for its body, which may never end. */
-  async headerLines(withinMs = timeBound(10_000)): Promise<readonly string[]> {
+  async headerLines(withinMs?: number): Promise<readonly string[]> {
     const end = (): number => this.#unread.indexOf("\r\n\r\n");
     await this.#until(() => this.#answers.length > 0 || end() >= 0, withinMs);
     return this.#answers[0]?.headerLines ?? this.#unread.toString("latin1", 0, end()).split("\r\n").slice(1);
   }
 
   /** True once the other side has closed; false when it has not within `withinMs`. */
-  ended(withinMs = timeBound(10_000)): Promise<boolean> {
+  ended(withinMs?: number): Promise<boolean> {
     return this.#until(() => this.#closed, withinMs);
   }
 
@@ -73,7 +74,8 @@ export class RawConnection {
     this.socket.destroy();
   }
 
-  async #until(holds: () => boolean, withinMs: number): Promise<boolean> {
+  async #until(holds: () => boolean, withinMs?: number): Promise<boolean> {
+    if (withinMs === undefined) return inTime(10_000, "the agent reacts", this.#until(holds, BEFORE_IDLE_MS));
     const deadline = performance.now() + withinMs;
     while (!holds() && !this.#closed) {
       const left = deadline - performance.now();

@@ -1,13 +1,27 @@
-// For a scenario that checks both safety and speed. Safety must hold under any load, so its usual run is patient. A slow
-// file that runs alone repeats the scenario with the bounds in force.
-import { BEFORE_IDLE_MS } from "./eventually.ts";
+// Bounds on real time, for what the virtual clock cannot run, such as sockets and workerd. A bound that holds on a busy
+// machine is proven. One that is missed there proves nothing, so the test goes on, and the runner decides it alone.
+import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
 
-let isEnforced = false;
+/** While other jobs run too, this variable names the file for missed bounds. */
+export const MISSED_BOUNDS = "PROCONSUL_TEST_MISSED_BOUNDS";
 
-/** Puts the bounds in force for this process. */
-export function enforceTimeBounds(): void {
-  isEnforced = true;
+/** Asserts what a busy machine may break, such as "there was no election". Never use it for safety. */
+export function assertUnlessBusy(holds: boolean, message: string): void {
+  if (holds) return;
+  const file = process.env[MISSED_BOUNDS];
+  if (!file) assert.fail(message);
+  appendFileSync(file, `${message.split("\n")[0]}\n`);
 }
 
-/** `ms` after `enforceTimeBounds`, and otherwise a generous limit. */
-export const timeBound = (ms: number): number => (isEnforced ? ms : BEFORE_IDLE_MS);
+export function assertInTime(what: string, tookMs: number, limitMs: number): void {
+  assertUnlessBusy(tookMs <= limitMs, `${what}: ${Math.round(tookMs)} ms, and the bound is ${limitMs}`);
+}
+
+/** Waits for `work` however long it takes, and then checks the bound. */
+export async function inTime<T>(limitMs: number, what: string, work: Promise<T>): Promise<T> {
+  const fromMs = performance.now();
+  const result = await work;
+  assertInTime(what, performance.now() - fromMs, limitMs);
+  return result;
+}

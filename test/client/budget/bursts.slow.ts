@@ -1,5 +1,5 @@
 // Bursts of calls from real processes, against an agent from `init`, with three runtimes on both sides.
-// Runner: alone
+// Runner: 2 cores
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { test, type TestContext } from "node:test";
@@ -11,6 +11,7 @@ import { Machine } from "../../features/setup/machines.ts";
 import { eventually, eventuallyWorks } from "../../support/eventually.ts";
 import { bundle } from "../../system/client-runtimes/harness.ts";
 import { type RuntimeName, runtimeCommand, RUNTIMES } from "../../system/conformance/agent-process.ts";
+import { assertUnlessBusy } from "../../support/time-bounds.ts";
 
 const CHILD = fileURLToPath(new URL("burst-child.ts", import.meta.url));
 const run = promisify(execFile);
@@ -40,7 +41,8 @@ async function burst(t: TestContext, { address, token, client }, runtimes: Runti
     await client.txn(names.map((name) => ({ KV: { Verb: "set", Key: `go/${name}`, Value: "true" } })));
     const curl = ["-sSf", "--noproxy", "*", "-H", `X-Consul-Token: ${token}`, `${address}/v1/agent/checks`];
     await eventually("the burst is over", async () => {
-      assert.doesNotMatch((await run("curl", curl)).stdout, /critical/);
+      const { stdout } = await run("curl", curl);
+      assertUnlessBusy(!stdout.includes("critical"), `a heartbeat came too late\n${stdout}`);
       return isOver;
     });
   };

@@ -1,5 +1,4 @@
 // auto_encrypt and auto_config over real TLS, with a server and client agents on each runtime.
-// Runner: alone
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

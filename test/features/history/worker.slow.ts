@@ -1,12 +1,8 @@
 // A merged stream with the journal lets a Worker's datacenter sleep, and gets the write that wakes it.
-// Runner: alone
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient, type JournalRow } from "../../../src/client/admin.ts";
 import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
-import { enforceTimeBounds } from "../../support/time-bounds.ts";
-
-enforceTimeBounds();
 
 test("a Worker's journal keeps its history and streams new writes after hibernation", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });

@@ -1,6 +1,5 @@
 // A stolen client agent and a stolen server, with real processes. As root, each has a network namespace of its own.
 // STOLEN_SECONDS says how long each thief keeps trying.
-// Runner: alone
 import { PING_PATH } from "../../../src/rpc/ping.ts";
 import { freePorts } from "../../support/ports.ts";
 import assert from "node:assert/strict";

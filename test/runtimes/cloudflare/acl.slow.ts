@@ -1,19 +1,15 @@
 // ACLs on Cloudflare across sleep, expiry, deployments and datacenters.
-// Runner: alone
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
 import { eventuallyWorks, HUNG_MS } from "../../support/eventually.ts";
-import { enforceTimeBounds } from "../../support/time-bounds.ts";
 import { releasedWorker } from "../../system/upgrades/released-worker.ts";
 import { ACL_ON, AclWorker, readKeys, SECRET } from "./acl-worker.ts";
 import { Leaf } from "./leaf-process.ts";
 import { bundle, HARNESS } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
-
-enforceTimeBounds();
 
 async function start(t: TestContext, ...given: Parameters<typeof AclWorker.start>): Promise<AclWorker> {
   const acl = await AclWorker.start(...given);

@@ -1,15 +1,11 @@
 // Alerts of a Durable Object, which may be evicted at any time and must sleep when it has nothing to do.
-// Runner: alone
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { AlertStatus } from "../../../src/types/alerts.ts";
 import { eventually } from "../../support/eventually.ts";
-import { enforceTimeBounds } from "../../support/time-bounds.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { AclWorker } from "./acl-worker.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
-
-enforceTimeBounds();
 
 const WAIT_MS = 4000;
 const code = bundle(HARNESS);

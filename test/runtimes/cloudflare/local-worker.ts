@@ -9,7 +9,7 @@ import { convertV4MiniflareOptions, Miniflare, type V4WorkerOptions } from "mini
 import type { BoundBucket } from "../../../runtimes/cloudflare/object-state.ts";
 import { buildWorker } from "../../../scripts/worker.ts";
 import { madeOnce } from "../../support/built.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { inTime } from "../../support/time-bounds.ts";
 import { FREE_PLAN, type Limits, type Usage } from "../../system/cloudflare-limits/account.ts";
 import { limitedCode, WRAPPER_FLAG } from "../../system/cloudflare-limits/wrap-code.ts";
 
@@ -231,10 +231,7 @@ export class LocalWorker {
         .catch((error: Error) => assert.match(error.message, /is not currently running/));
     // Miniflare sets itself up during the first call, which must not count.
     await evict("no such object");
-    const startMs = performance.now();
-    await evict(name);
-    const tookMs = performance.now() - startMs;
-    assert.ok(tookMs < timeBound(IDLE_WITHIN_MS), `${name} stayed awake for ${Math.round(tookMs)} ms`);
+    await inTime(IDLE_WITHIN_MS, `${name} falls asleep`, evict(name));
   }
 
   /** Lets a datacenter sleep, and checks that nothing wakes it for `ms`. It needs the harness. */

@@ -3,7 +3,7 @@
 export interface Needs {
   /** How many cores it keeps busy on average, or null if it does not say. */
   cores: number | null;
-  /** It bounds a time, so nothing else may run. */
+  /** It shares something with other jobs, so nothing else may run. */
   isAlone: boolean;
   /** It is a cheap check, whose failure ends the run before the other tests begin. */
   isFirst: boolean;
@@ -37,6 +37,6 @@ export function parseNeeds(file: string, text: string): Needs {
   };
   if (left.size > 0) throw new Error(`${file}: the runner does not know "${[...left][0]}". See test/README.md.`);
   if (needs.isAlone && (needs.isForEveryChange || !file.endsWith(".slow.ts")))
-    throw new Error(`${file}: a test that needs a quiet machine belongs in a *.slow.ts file without "every change".`);
+    throw new Error(`${file}: a test that must run alone belongs in a *.slow.ts file without "every change".`);
   return needs;
 }

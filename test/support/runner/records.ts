@@ -53,6 +53,7 @@ export class Records {
         ms,
         cpuMs,
         longestStallMs,
+        missedBounds: [],
         output: "",
         agentLogs: "",
       }));

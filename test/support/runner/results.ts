@@ -1,4 +1,5 @@
 // Runs one job, and gathers all that is known about it.
+import { MISSED_BOUNDS } from "../time-bounds.ts";
 import type { Job } from "./jobs.ts";
 import { runOnNode } from "./node-runs.ts";
 import { runOnOther } from "./other-runs.ts";
@@ -13,6 +14,8 @@ export interface Result {
   cpuMs: number | null;
   /** How late a timer was at worst, in the process of the tests. */
   longestStallMs: number;
+  /** The time bounds that it missed beside other jobs. */
+  missedBounds: string[];
   output: string;
   /** Kept only if the job failed. */
   agentLogs: string;
@@ -24,6 +27,7 @@ export const hasFailed = (reports: readonly FileReport[]): boolean =>
 export async function runJob(job: Job, sandbox: Sandbox = new Sandbox()): Promise<Result> {
   const { runtime, files, only } = job;
   const fromMs = performance.now();
+  sandbox.env[MISSED_BOUNDS] = job.phase === "alone" ? "" : sandbox.path("missed-bounds");
   try {
     const reports = await (runtime === "node"
       ? runOnNode(sandbox, files, only)
@@ -36,7 +40,9 @@ export async function runJob(job: Job, sandbox: Sandbox = new Sandbox()): Promis
     }
     const longestStallMs = Math.max(...sandbox.read("stalls").split("\n").map(Number));
     const agentLogs = hasFailed(reports) ? sandbox.read("agents.log") : "";
-    return { job, reports, ms: Math.round(performance.now() - fromMs), cpuMs, longestStallMs, output, agentLogs };
+    const missedBounds = sandbox.read("missed-bounds").split("\n").slice(0, -1);
+    const ms = Math.round(performance.now() - fromMs);
+    return { job, reports, ms, cpuMs, longestStallMs, missedBounds, output, agentLogs };
   } finally {
     sandbox.remove();
   }

@@ -61,7 +61,7 @@ test("a mistyped or contradictory declaration is refused", () => {
   assert.throws(() => parseNeeds("a.test.ts", "// Runner: alone\n"), /belongs in a \*\.slow\.ts/);
 });
 
-test("cheap checks run first, and files that bound a time run last", async (t) => {
+test("cheap checks run first, and files that must run alone run last", async (t) => {
   const sample = write(t, {
     "a.slow.ts": '// Runner: alone\ntest("a", () => ran("a"));',
     b: 'test("b", () => ran("b"));',
@@ -100,6 +100,19 @@ test("nothing is resumed from another commit, or from a checkout with changes", 
   for (const commit of ["one", "two", null, null]) await run(sample, 0, { resumes: true }, commit);
   assert.equal(sample.ran(), "aaaa");
 });
+
+const BOUNDS = `import { assertInTime } from "${new URL("../time-bounds.ts", import.meta.url)}";`;
+for (const [title, body, hasPassed, runs] of [
+  ["a time bound that holds needs no second run", 'ran("x"); assertInTime("a", 1, 2)', true, "x"],
+  ["a time bound that only a busy machine misses passes", 'assertInTime("a", ran("x") === "x" ? 3 : 1, 2)', true, "xx"],
+  ["a time bound that is missed alone too fails", 'ran("x"); assertInTime("a", 3, 2)', false, "xx"],
+  ["a missed time bound excuses no other failure", 'if (ran("x") === "x") assertInTime("a", 3, 2), wrong', false, "xx"],
+] as const)
+  test(title, async (t) => {
+    const sample = write(t, { a: `${BOUNDS} test("a", () => { ${body} });` });
+    const { results } = await run(sample, 0, { decidesBounds: true });
+    assert.deepEqual([results.map(({ reports }) => !hasFailed(reports)), sample.ran()], [[hasPassed], runs]);
+  });
 
 test("a failed file runs once more, which explains it and leaves it red", async (t) => {
   const sample = write(t, { once: 'test("a", () => ran("x") === "x" && wrong);', always: 'test("a", () => wrong);' });

@@ -19,6 +19,8 @@ export interface RunOptions {
   refusesSkips: boolean;
   /** Runs the other tests even if a check that runs first has failed. */
   keepsGoing?: boolean;
+  /** Runs a job alone if it has missed a time bound, and nothing else has failed. */
+  decidesBounds?: boolean;
   /** Takes over the results of jobs that have passed on this commit. */
   resumes?: boolean;
   records: Records;
@@ -32,14 +34,20 @@ export async function runAll(
 ): Promise<{ results: Result[]; notes: string[] }> {
   const { results, notes } = options.resumes ? resume(jobs, options.records) : { results: [], notes: [] };
   const done = new Set(results.map(({ job }) => job));
+  const waiting = jobs.filter((job) => !done.has(job));
   const run = async (job: Job): Promise<void> => {
     const result = await judged(job, options);
+    if (result.missedBounds.length > 0) {
+      notes.push(`${job.title} missed a time bound beside other jobs (${result.missedBounds[0]}).`);
+      if (options.decidesBounds && !hasFailed(result.reports))
+        return void waiting.push({ ...job, cores: Infinity, phase: "alone" });
+    }
     results.push(result);
     options.records.add(result);
     options.onResult(result);
   };
   for (const phase of PHASES) {
-    const some = jobs.filter((job) => job.phase === phase && !done.has(job));
+    const some = waiting.filter((job) => job.phase === phase);
     if (some.length === 0) continue;
     // The build and the busy loops belong to no job.
     takeChildrenCpuMs();
@@ -76,12 +84,12 @@ async function judged(job: Job, { refusesSkips }: RunOptions): Promise<Result> {
 async function rerunAlone(results: readonly Result[], options: RunOptions): Promise<string[]> {
   const failed = new Map<string, { job: Job; ms: number }>();
   for (const {
-    job: { runtime, files, only },
+    job: { runtime, files, only, phase },
     reports,
     ms,
   } of results)
     for (const { file, failures } of reports) {
-      if (failures.length === 0 || file === JOINED_FILES) continue;
+      if (failures.length === 0 || file === JOINED_FILES || phase === "alone") continue;
       const job = jobFor(runtime, file, only);
       failed.set(job.title, { job, ms: ms / files.length });
     }

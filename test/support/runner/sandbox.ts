@@ -39,6 +39,8 @@ export class Sandbox {
   output = "";
   /** Null where the system does not tell. */
   cpuMs: number | null = null;
+  /** Further variables for its processes. */
+  readonly env: Record<string, string> = {};
   readonly leftovers: string[] = [];
   /** Short, because the path of a Unix socket has at most 103 bytes. */
   readonly #dir = realpathSync(mkdtempSync(join(tmpdir(), "pc")));
@@ -72,7 +74,7 @@ export class Sandbox {
     const folders = { TMPDIR: this.#temporary, TEMP: this.#temporary, TMP: this.#temporary };
     const child = spawn(program, words, {
       cwd: root,
-      env: { ...inherited, ...folders, PROCONSUL_TEST_JOB: this.#dir, DENO_NO_UPDATE_CHECK: "1" },
+      env: { ...inherited, ...folders, ...this.env, PROCONSUL_TEST_JOB: this.#dir, DENO_NO_UPDATE_CHECK: "1" },
       stdio: ["ignore", "pipe", "pipe"],
       detached: process.platform !== "win32",
     });

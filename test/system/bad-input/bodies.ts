@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentProcess, RuntimeName } from "../../support/process.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { inTime } from "../../support/time-bounds.ts";
 
 const KIB_512 = 512 * 1024;
 /** The body limit of each kind of route. */
@@ -54,7 +54,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     for (const path of ["/v1/kv/input/large", "/v1/catalog/register", "/v1/txn"]) {
       const client = connection();
       client.write(`PUT ${path} HTTP/1.1\r\nHost: h\r\nContent-Length: 10737418240\r\n\r\nten bytes.`);
-      assert.equal((await client.next(timeBound(3000)))?.status, 413, path);
+      assert.equal((await inTime(3000, "the refusal", client.next()))?.status, 413, path);
       client.close();
     }
   });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type AgentProcess, eventually, type RuntimeName, startAgent } from "../../support/process.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { inTime } from "../../support/time-bounds.ts";
 import { runtimeStats } from "./live-suite.ts";
 
 /** The default of `limits.http_max_conns_per_client`. */
@@ -112,7 +112,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
         assert.ok(idle.length >= 40 && idle.length <= 50, `${idle.length} are let in`);
         for (const client of clients) if (!client.pending) assert.equal((await client.next())?.status, 429);
         // None of them finishes its request: the agent closes them.
-        for (const client of idle) assert.equal(await client.ended(timeBound(5000)), true);
+        for (const client of idle) assert.equal(await inTime(5000, "the connection ends", client.ended()), true);
         assert.equal((await open.send("GET", "/v1/status/leader")).status, 200);
       } finally {
         await open.stop();

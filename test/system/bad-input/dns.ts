@@ -5,9 +5,9 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { decode, encode } from "dns-packet";
 import { Random } from "../../../src/util/random.ts";
-import { eventually } from "../../support/eventually.ts";
+import { BEFORE_IDLE_MS, eventually } from "../../support/eventually.ts";
 import type { AgentProcess } from "../../support/process.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { inTime } from "../../support/time-bounds.ts";
 
 const QUESTION = encode({
   type: "query",
@@ -191,10 +191,7 @@ export function dnsTests(agent: () => AgentProcess): void {
     }
     await answered;
     socket.destroy();
-    assert.equal(
-      (await tcp(agent().ports.dns, Buffer.concat([message, message]), timeBound(5000), 2)).messages.length,
-      2,
-    );
+    assert.equal((await tcp(agent().ports.dns, Buffer.concat([message, message]), undefined, 2)).messages.length, 2);
   });
 }
 
@@ -228,9 +225,10 @@ function assertAnswer(answer: Buffer, sent: ArrayLike<number>, what: string): vo
 function tcp(
   port: number,
   bytes: Uint8Array,
-  ms = timeBound(5000),
+  ms?: number,
   count = 1,
 ): Promise<{ messages: Buffer[]; closed: boolean }> {
+  if (ms === undefined) return inTime(5000, "the answer over TCP", tcp(port, bytes, BEFORE_IDLE_MS, count));
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1");
     let unread = Buffer.alloc(0);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentProcess } from "../../support/process.ts";
 import { exchange, RawConnection, requestBytes } from "../../support/raw-http.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { inTime } from "../../support/time-bounds.ts";
 
 const HEAD = "PUT /v1/kv/input/framed HTTP/1.1\r\nHost: h\r\n";
 const SMUGGLED = "PUT /v1/kv/input/smuggled HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nx";
@@ -60,11 +60,12 @@ export function framingTests(agent: () => AgentProcess): void {
     for (const [what, bytes] of REFUSED) {
       const client = new RawConnection(agent().ports.http);
       client.write(bytes);
-      const answer = await client.next(timeBound(2000));
+      const answer = await inTime(2000, "the refusal", client.next());
       // After a truncated body, some runtimes close without a reply.
       const refused = answer === null ? client.closed : [400, 431, 501, 505].includes(answer.status);
       if (!refused) wrong.push(`${what}: ${answer === null ? "neither answered nor closed" : answer.status}`);
-      else if (!(await client.ended(timeBound(2000)))) wrong.push(`${what}: the connection stays open`);
+      else if (!(await inTime(2000, "the connection ends", client.ended())))
+        wrong.push(`${what}: the connection stays open`);
       client.close();
       if (!(await absent("smuggled"))) wrong.push(`${what}: what was hidden in it has happened`);
     }
@@ -74,7 +75,7 @@ export function framingTests(agent: () => AgentProcess): void {
   test("HTTP: a chunked HTTP/1.0 request closes the connection", async () => {
     const client = new RawConnection(agent().ports.http);
     client.write(`PUT /v1/kv/input/framed HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n${CHUNKED}${SMUGGLED}`);
-    assert.equal(await client.ended(timeBound(2000)), true);
+    assert.equal(await inTime(2000, "the connection ends", client.ended()), true);
     assert.equal(await absent("smuggled"), true);
   });
 

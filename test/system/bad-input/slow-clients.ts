@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pace } from "../../support/eventually.ts";
+import { BEFORE_IDLE_MS, pace } from "../../support/eventually.ts";
 import type { AgentProcess } from "../../support/process.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { assertInTime, inTime } from "../../support/time-bounds.ts";
 import { runtimeStats } from "./live-suite.ts";
 
 const HEADER_MS_MAX = 25_000;
@@ -64,7 +64,7 @@ export function slowClientTests(agent: () => AgentProcess): () => void {
     await sleep(300);
     const from = performance.now();
     assert.equal((await agent().send("GET", "/v1/status/leader")).status, 200);
-    assert.ok(performance.now() - from < timeBound(2000));
+    assertInTime("the other clients are served", performance.now() - from, 2000);
     for (const [at, reader] of readers.entries()) {
       // Half of them disconnect without reading.
       if (at % 2 === 0) {
@@ -95,7 +95,7 @@ export function slowClientTests(agent: () => AgentProcess): () => void {
   return () => {
     test("a request whose header never completes times out", async () => {
       for (const { what, client } of slow) {
-        assert.equal(await client.ended(timeBound(HEADER_MS_MAX)), true, what);
+        assert.equal(await inTime(HEADER_MS_MAX, what, client.ended(BEFORE_IDLE_MS)), true, what);
         const answer = await client.next(0);
         assert.ok(answer === null || answer.status === 408 || answer.status === 400, `${what}: ${answer?.status}`);
       }

@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import { convertV4MiniflareOptions, Miniflare, type Request as WorkerRequest } from "miniflare";
 import { startTestAgent, type TestAgent } from "../../../runtimes/testing/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { assertInTime } from "../../support/time-bounds.ts";
 import { bundle } from "./harness.ts";
 
 let agent: TestAgent;
@@ -83,7 +83,7 @@ for (const end of ["abandon", "abort"])
         open();
         assert.deepEqual(await waiting, Array(10).fill(good(1)));
         const tookMs = performance.now() - start;
-        assert.ok(tookMs < timeBound(3_000), `${tookMs} ms`);
+        assertInTime("the read is taken over", tookMs, 3_000);
         // With `waitUntil` the read goes on. Without, one of the others takes over.
         assert.ok(readsOf(key) - before <= (later ? 1 : 2), `${readsOf(key) - before} reads`);
         await eventually("it is stored", async () => (await ask(`/stored?key=${key}`)) === true);

@@ -1,12 +1,12 @@
 // Federates three single-server datacenters as real processes, one on each runtime. One stops responding, and one is
 // killed and restarted. A fourth is reachable only through its gateway.
-// Runner: alone
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
 import { eventually, HUNG_MS, pace } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
+import { assertInTime } from "../../support/time-bounds.ts";
 
 const TOKEN = "a-token-of-the-gateway";
 /** The time for one ping of an unresponsive server to fail, on a busy machine. */
@@ -80,7 +80,7 @@ test("three datacenters federate across Node, Bun and Deno, with a gateway", { t
     await dc2.signal("SIGSTOP");
     const startedMs = Date.now();
     const silent = await dc1.send("GET", "/v1/kv/a?dc=dc2");
-    assert.ok(Date.now() - startedMs < FOUND_OUT_MS, `${Date.now() - startedMs} ms`);
+    assertInTime("the silent datacenter is given up", Date.now() - startedMs, FOUND_OUT_MS);
     assert.equal(silent.status, 500);
     assert.match(
       silent.text,

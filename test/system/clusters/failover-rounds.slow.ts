@@ -1,11 +1,11 @@
 // A short run of failover-rounds.ts. The limits are up to three times the aims in bench/README.md. Only the best round
 // counts, because a busy machine slows some rounds, while a real regression slows all of them.
-// Runner: alone
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
 import { failoverRounds, type Kind, quantile } from "./failover-rounds.ts";
 import { type Gap, lengthOf, longestGap, type SteadyWriter } from "./steady-writer.ts";
+import { assertInTime } from "../../support/time-bounds.ts";
 
 const LIMITS: readonly (readonly [kind: Kind, rounds: number, gapMs: number])[] = [
   ["stop", 2, 9000],
@@ -16,7 +16,7 @@ for (const [kind, rounds, limitMs] of LIMITS)
   test(`${kind}: writes resume within ${limitMs} ms`, { timeout: HUNG_MS }, async () => {
     const { gap, acknowledged } = await failoverRounds({ kind, rounds, runtimes: ["node", "node", "node"] });
     assert.equal(gap.length, rounds);
-    assert.ok(Math.min(...gap) <= limitMs, `gaps of ${gap.map(Math.round).join(", ")} ms`);
+    assertInTime("the shortest gap", Math.min(...gap), limitMs);
     assert.ok(acknowledged > rounds, `${acknowledged} writes were acknowledged`);
   });
 

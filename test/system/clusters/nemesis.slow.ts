@@ -1,12 +1,12 @@
 // A short run of nemesis.ts. Real servers are paused, killed and cut off under load, and the clients' history must be
 // linearizable. Longer runs are started manually.
-// Runner: alone
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
 import type { RuntimeName } from "../conformance/agent-process.ts";
 import { FAULTS, needsNetwork, nemesis } from "./nemesis.ts";
 import { whyNoNetwork } from "./network.ts";
+import { assertUnlessBusy } from "../../support/time-bounds.ts";
 
 const why = whyNoNetwork();
 
@@ -41,6 +41,6 @@ for (const [runtimes, faults] of RUNS)
       const result = await nemesis({ runtimes, faults, seed: 1 });
       assert.deepEqual(result.faults, []);
       assert.equal(result.happened.size, faults.length);
-      assert.ok(result.answered > 20 * faults.length, `${result.answered} operations were answered`);
+      assertUnlessBusy(result.answered > 20 * faults.length, `${result.answered} operations were answered`);
     },
   );

@@ -1,5 +1,4 @@
 // Tests a rolling restart, and the replacement of a permanently lost server, while the cluster is in use.
-// Runner: alone
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,6 +7,7 @@ import { eventually } from "../../support/process.ts";
 import { GroupProcesses } from "./group.ts";
 import { History } from "./history.ts";
 import { lengthOf, longestGap, SteadyWriter } from "./steady-writer.ts";
+import { assertInTime, assertUnlessBusy } from "../../support/time-bounds.ts";
 
 /** How long a request waits for a leader by default (`performance.rpc_hold_timeout`). */
 const HOLD_MS = 7000;
@@ -34,7 +34,7 @@ test("running servers answer every request during a rolling restart under load",
       for (const writer of writers) {
         assert.equal(writer.errors, 0, `requests at ${writer.server.name} while ${server.name} was restarted`);
         assert.ok(writer.acknowledgedMs.length > 5);
-        assert.ok(lengthOf(longestGap([writer], fromMs)) < HOLD_MS);
+        assertInTime("the longest gap", lengthOf(longestGap([writer], fromMs)), HOLD_MS);
       }
     }
     // The initial leader must have been restarted at some point.
@@ -67,7 +67,7 @@ test("a permanently lost server is replaced while clients keep working", { timeo
     assert.equal(status, 200);
     await history.stop();
     assert.deepEqual(history.faults(), []);
-    assert.ok(history.answered > 50, `${history.answered} operations were answered`);
+    assertUnlessBusy(history.answered > 50, `${history.answered} operations were answered`);
   } finally {
     await group.stop();
   }

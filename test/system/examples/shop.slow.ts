@@ -1,6 +1,5 @@
 // examples/shop, from the packed package, with two copies of everything and under steady requests. It is deployed,
 // killed and cut off from its datacenter. Both kinds of datacenter run side by side, because the test mostly waits.
-// Runner: alone
 import { cpSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";

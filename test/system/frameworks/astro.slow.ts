@@ -1,5 +1,4 @@
 // Runs the manual's configuration for Astro's sessions, from the packed package.
-// Runner: alone
 import { frameworkTest } from "./project.ts";
 
 frameworkTest("the manual's sessions for Astro are shared by two servers, and have a TTL", "astro-child.ts", [

@@ -1,5 +1,4 @@
 // Runs the manual's lines in Next.js, from the packed package. app.ts has the steps.
-// Runner: alone
 import { frameworkTest } from "./project.ts";
 
 frameworkTest("the manual's app for Next.js reloads, builds, starts and stops", "next-child.ts", [

@@ -1,5 +1,4 @@
 // Runs the manual's lines in SvelteKit, from the packed package. app.ts has the steps.
-// Runner: alone
 import { frameworkTest } from "./project.ts";
 
 frameworkTest("the manual's app for SvelteKit reloads, builds, starts and stops", "sveltekit-child.ts", [

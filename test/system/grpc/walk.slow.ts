@@ -1,5 +1,4 @@
 // gRPC clients without a proxy follow a service through its changes, at an agent with ACLs on each runtime.
-// Runner: alone
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { eventually, temporaryDir } from "../../support/eventually.ts";

@@ -1,5 +1,4 @@
 // TCP keep-alive under real packet loss.
-// Runner: alone
 import { test } from "node:test";
 import { RUNTIMES } from "../conformance/agent-process.ts";
 import { CONFINED_DENO, runScene, skipWithoutNamespaces } from "./namespace.ts";

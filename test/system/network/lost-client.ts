@@ -1,6 +1,6 @@
 // A scene: a client in another network namespace fills its limit with blocking queries. Then all its packets are lost.
 import { spawn } from "node:child_process";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, within } from "../../support/eventually.ts";
 import { startAgentProcess } from "../conformance/agent-process.ts";
 import { put, sceneCommand, shell } from "./namespace.ts";
 
@@ -23,7 +23,7 @@ for (let count = 0; count < LIMIT; count++) spawn("sh", ["-c", query("10m")], { 
 await eventually("the limit is full", () => held() === LIMIT && shell(query("10ms")) !== "200");
 const living = fetch(`${agent.base}/v1/kv/key?index=${index}&wait=10m`);
 shell("ip -n far route add blackhole 10.0.0.1/32");
-await eventually("the lost connections end", () => held() === 0, 60_000);
+await within(60_000, "the lost connections end", () => held() === 0);
 shell("ip -n far route del blackhole 10.0.0.1/32");
 await eventually("the client is served again", () => shell(query("10ms")) === "200");
 await put(agent, "kv/key", 2);

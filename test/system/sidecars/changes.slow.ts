@@ -1,6 +1,5 @@
 // No request fails while a field that sidecars obey is set and taken back. The fields come from their tables, and the
 // keys of `Config` from the code that reads them. So a new one is covered, or fails here until it has a usable value.
-// Runner: alone
 import assert from "node:assert/strict";
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer, type Server } from "node:net";

@@ -1,5 +1,4 @@
 // Envoy rejects nothing that a sidecar gets for random entries and registrations. ROUNDS=150 runs the whole proof.
-// Runner: alone
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";

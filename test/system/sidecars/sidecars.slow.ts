@@ -1,5 +1,4 @@
 // Real sidecars, started by `connect envoy`, carry TCP, HTTP and gRPC between services under ACLs.
-// Runner: alone
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { join } from "node:path";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { toolFile } from "../../support/built.ts";
 import { eventuallyWorks, pace } from "../../support/eventually.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { assertInTime } from "../../support/time-bounds.ts";
 import { GroupProcesses, LOOPBACK, ServerProcess } from "../clusters/group.ts";
 import { HttpConnection } from "../clusters/http-connection.ts";
 import { freePorts } from "../../support/ports.ts";
@@ -134,7 +134,7 @@ export async function rollingUpgrade(t: TestContext, version: Version): Promise<
     }
     for (const { name, longestGapMs, acknowledged } of writers) {
       t.diagnostic(`${name}: ${acknowledged.length} writes, the longest gap ${Math.round(longestGapMs)} ms`);
-      assert.ok(longestGapMs < timeBound(GAP_MAX_MS), `${name} took no write for ${Math.round(longestGapMs)} ms`);
+      assertInTime(`the longest gap in writes at ${name}`, longestGapMs, GAP_MAX_MS);
     }
     for (const { name, log } of agents) assert.doesNotMatch(log, /this is a bug|data was lost|has lost its data/, name);
   } finally {

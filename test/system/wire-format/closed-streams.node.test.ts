@@ -6,7 +6,8 @@ import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { startAgent } from "../../support/process.ts";
 import { requestBytes } from "../../support/raw-http.ts";
-import { timeBound } from "../../support/time-bounds.ts";
+import { inTime } from "../../support/time-bounds.ts";
+import { BEFORE_IDLE_MS } from "../../support/eventually.ts";
 
 let agent;
 before(async () => void (agent = await startAgent()));
@@ -16,12 +17,12 @@ for (const path of ["/v1/watch/kv/a", "/v1/agent/monitor?loglevel=error", "/v1/a
   for (const when of ["before", "after"])
     test(
       `the agent closes ${path} when its client hangs up ${when} the reply starts`,
-      { timeout: timeBound(8000) },
+      { timeout: BEFORE_IDLE_MS },
       async () => {
         const socket = connect({ port: agent.ports.http, host: "127.0.0.1", allowHalfOpen: true });
         socket.write(requestBytes("GET", path));
         if (when === "after") assert.match(String(await once(socket, "data")), /^HTTP\/1.1 200 [^]*chunked/);
-        await once(socket.end().resume(), "close");
+        await inTime(8000, "the stream is closed", once(socket.end().resume(), "close"));
       },
     );
 

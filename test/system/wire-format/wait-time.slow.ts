@@ -1,9 +1,9 @@
 // How late a real agent answers a blocking query that times out.
-// Runner: alone
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RUNTIMES, startAgent } from "../../support/process.ts";
 import { exchange, requestBytes } from "../../support/raw-http.ts";
+import { assertInTime } from "../../support/time-bounds.ts";
 
 for (const runtime of RUNTIMES)
   test(`a blocking query on ${runtime} times out at most 1/16 after its wait time`, async (t) => {
@@ -14,6 +14,7 @@ for (const runtime of RUNTIMES)
     const from = performance.now();
     await read(`?index=${index}&wait=800ms`);
     const heldMs = performance.now() - from;
+    assert.ok(heldMs >= 799, `${heldMs} ms`);
     // node-consul allows only 500 ms beyond the wait time, however long that is.
-    assert.ok(heldMs >= 799 && heldMs < 800 + 800 / 16 + 450, `${heldMs} ms`);
+    assertInTime("the query is held", heldMs, 800 + 800 / 16 + 450);
   });

@@ -1,6 +1,5 @@
 // The procedures of docs/operating/tls.md, under constant writes: a datacenter of version 0.1.0 moves to verified TLS,
 // and then to another authority. No write may be refused or lost.
-// Runner: alone
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, createClient, json } from "../../../../src/client/index.ts";
-import { eventually, pace, within } from "../../../support/eventually.ts";
+import { eventually, pace, PATIENCE_MS, within } from "../../../support/eventually.ts";
 import { type Copies, type Copy, type Part, PARTS, SERVICES, type Term } from "./copies.ts";
 import type { Datacenter } from "./datacenters.ts";
 import { type Cut, Link } from "./link.ts";
 import { Traffic } from "./traffic.ts";
+import { assertUnlessBusy, inTime } from "../../../support/time-bounds.ts";
 
 /** The default for sessions and for heartbeats. */
 const TTL_MS = 15_000;
@@ -109,7 +110,7 @@ export class Day {
     await Promise.all([this.#leader(SLACK_MS), this.#allServe()]);
     const terms = this.#copies.terms();
     for (const [at, { from }] of terms.slice(1).entries())
-      assert.ok(from - terms[at]!.to < SLACK_MS, "a leader that is stopped hands over at once");
+      assertUnlessBusy(from - terms[at]!.to < SLACK_MS, "a leader that is stopped hands over at once");
   }
 
   /** @returns how long nobody led */
@@ -126,7 +127,7 @@ export class Day {
     await Promise.all((["v1", "v2", "v2", "jobs"] as const).map((part) => this.#copies.start(part)));
     const [next] = await Promise.all([this.#leader(SUCCESSION_MS), this.#allServe()]);
     const gapMs = next.from - leader.program.killedAt;
-    assert.ok(gapMs < SUCCESSION_MS + SLACK_MS, `nobody led for ${gapMs} ms`);
+    assertUnlessBusy(gapMs < SUCCESSION_MS + SLACK_MS, `nobody led for ${gapMs} ms`);
     return gapMs;
   }
 
@@ -170,7 +171,7 @@ export class Day {
     await bounded("the last sales", this.#traffic.stop(), 60_000);
     const { sold, sent } = this.#traffic;
     const count = sold.reduce((sum, each) => sum + each);
-    assert.ok(Math.min(...sold) >= 20, `the tills sold only ${sold.join()}`);
+    assertUnlessBusy(Math.min(...sold) >= 20, `the tills sold only ${sold.join()}`);
     assert.deepEqual((await this.#consul.kv.entry("shop/sales", json()).get()).value, { count, last: { ...sold } });
     await eventually("the report has all sales", () => this.#reports.at(-1)?.sales === count);
     return { requests: sent.length, sales: count };
@@ -290,6 +291,9 @@ export class Day {
 }
 
 async function bounded(what: string, promise: Promise<unknown>, withinMs: number): Promise<void> {
-  const late = sleep(withinMs, true, { ref: false });
-  assert.ok(!(await Promise.race([promise.then(() => false), late])), `not within ${withinMs} ms: ${what}`);
+  const late = sleep(PATIENCE_MS, true, { ref: false });
+  assert.ok(
+    !(await Promise.race([inTime(withinMs, what, promise).then(() => false), late])),
+    `not within ${PATIENCE_MS} ms: ${what}`,
+  );
 }
