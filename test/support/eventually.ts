@@ -11,7 +11,8 @@ export const PATIENCE_MS = 180_000;
 export const HUNG_MS = 300_000;
 /** How long a test waits for a listener to close a connection. After two minutes, it would do so for idleness. */
 export const BEFORE_IDLE_MS = 100_000;
-const PAUSE_MS_MAX = 50;
+/** A cheap poll pauses for 50 ms. A costly one, such as a command, works for a quarter of the time. */
+const PAUSE = { cheapMs: 50, perAttempt: 3, maxMs: 1500 };
 
 /** Names a condition. A function is called only after a failure, so it can add a log or the last answer. */
 type What = string | (() => string);
@@ -48,13 +49,16 @@ export async function within<T>(limitMs: number, what: What, holds: () => T | Pr
 
 async function poll<T>(limitMs: number, what: What, holds: () => T | Promise<T>): Held<T> {
   const startMs = performance.now();
+  let fastestMs = Infinity;
   for (;;) {
+    const attemptMs = performance.now();
     const value = await holds();
+    fastestMs = Math.min(fastestMs, performance.now() - attemptMs);
     if (value !== false && value !== null && value !== undefined) return value as NonNullable<Exclude<T, false>>;
     const waitedMs = performance.now() - startMs;
     if (waitedMs > limitMs) throw new Error(`not within ${limitMs} ms: ${textOf(what)}`);
     // A short wait ends promptly, and a long one adds little load.
-    await pace(Math.min(waitedMs / 4, PAUSE_MS_MAX));
+    await pace(Math.min(waitedMs / 4, Math.max(PAUSE.cheapMs, PAUSE.perAttempt * fastestMs), PAUSE.maxMs));
   }
 }
 
