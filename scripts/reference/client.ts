@@ -3,7 +3,7 @@
 import ts from "typescript";
 import { SHARED, type Task, TASKS } from "./client-tasks.ts";
 import { type Declared, exportsOf, resolve } from "./declarations.ts";
-import { code, page, plain, table } from "./markdown.ts";
+import { code, codeList, page, plain, table } from "./markdown.ts";
 
 /** The import path, source and contents of each entry point. */
 const ENTRIES: readonly (readonly [string, string, string])[] = [
@@ -27,6 +27,12 @@ const ENTRIES: readonly (readonly [string, string, string])[] = [
   ["proconsul/better-auth", "runtimes/adapters/better-auth.ts", "Secondary storage for Better Auth."],
   ["proconsul/testing", "runtimes/testing/index.ts", "A real agent for an application's tests."],
 ];
+
+/** The import path of most names, which the page states once. */
+const MAIN_ENTRY = ENTRIES[0]![0];
+
+/** Types in the signatures of `Transport` that only the client itself passes. They would bring in all its internals. */
+const INTERNAL_TYPES = ["Queue", "Carrier", "ReplicaReadOptions"];
 
 /** A name on the page. */
 interface Item extends Declared {
@@ -82,17 +88,17 @@ function signatureOf(node: ts.Node): string {
 const hasMembers = (node?: ts.Node): node is ts.InterfaceDeclaration | ts.ClassDeclaration =>
   node !== undefined && (ts.isInterfaceDeclaration(node) || ts.isClassDeclaration(node));
 
-/** A type's public members, and the bases to name. A base that is not exported adds its members instead. */
+/** A type's public members, and the bases to name. A base that the page does not list adds its members instead. */
 function shapeOf(
   node: ts.InterfaceDeclaration | ts.ClassDeclaration,
-  exported: ReadonlySet<ts.Node>,
+  listed: ReadonlySet<ts.Node>,
 ): { bases: string[]; members: ts.Node[] } {
   const bases: string[] = [];
   const members: ts.Node[] = [...node.members].filter(({ name }) => !name || !ts.isPrivateIdentifier(name));
   for (const base of node.heritageClauses?.flatMap(({ types }) => [...types]) ?? []) {
     const [found] = resolve(node.getSourceFile(), base.getText().replace(/^Added<(\w+).*>$/, "$1"));
-    if (hasMembers(found) && !exported.has(found)) {
-      const inherited = shapeOf(found, exported);
+    if (hasMembers(found) && !listed.has(found)) {
+      const inherited = shapeOf(found, listed);
       bases.push(...inherited.bases);
       members.push(...inherited.members);
     } else bases.push(hasMembers(found) ? found.name!.text : oneLine(base.getText()));
@@ -100,15 +106,20 @@ function shapeOf(
   return { bases, members };
 }
 
-function blocksOf({ name, nodes, importPath }: Item, exported: ReadonlySet<ts.Node>): string[] {
+function originOf(importPath: string | undefined): string {
+  if (importPath === undefined) return "Not exported.";
+  return importPath === MAIN_ENTRY ? "" : `From ${code(importPath)}.`;
+}
+
+function blocksOf({ name, nodes, importPath }: Item, listed: ReadonlySet<ts.Node>): string[] {
   const [node] = nodes;
-  const origin = importPath === undefined ? "Not exported." : `From ${code(importPath)}.`;
+  const origin = originOf(importPath);
   if (!hasMembers(node)) {
     // Callers cannot use the implementation of an overloaded function.
     const shown = nodes.length > 1 && ts.isFunctionDeclaration(node!) ? nodes.slice(0, -1) : nodes;
     return [`### ${name}`, origin, ...shown.flatMap((each) => [`\`\`\`ts\n${signatureOf(each)}\n\`\`\``, docOf(each)])];
   }
-  const { bases, members } = shapeOf(node, exported);
+  const { bases, members } = shapeOf(node, listed);
   const parameters = node.typeParameters?.map((each) => each.getText()).join(", ");
   const rows = members.map((member) => [code(signatureOf(member)), docOf(member)]);
   return [
@@ -128,7 +139,7 @@ function typesNamedBy(roots: Iterable<ts.Node>, known: Iterable<ts.Node>): Decla
   const seen = new Set([...pending, ...known]);
   const found: Declared[] = [];
   const visit = (node: ts.Node): void => {
-    if (ts.isBlock(node) || (ts.isPropertyDeclaration(node) && ts.isPrivateIdentifier(node.name))) return;
+    if (ts.isBlock(node) || (ts.isClassElement(node) && node.name && ts.isPrivateIdentifier(node.name))) return;
     const name = ts.isTypeReferenceNode(node) ? node.typeName.getText() : "";
     // Added members are listed with their interface.
     if (ts.isExpressionWithTypeArguments(node) && node.expression.getText() === "Added") {
@@ -138,6 +149,7 @@ function typesNamedBy(roots: Iterable<ts.Node>, known: Iterable<ts.Node>): Decla
     }
     // The fields of all config entries would fill the page.
     if (name === "EntryOfKind") return;
+    if (INTERNAL_TYPES.includes(name)) return;
     const nodes = resolve(node.getSourceFile(), name).filter((each) => !seen.has(each));
     if (nodes.length > 0) found.push({ name, nodes });
     for (const each of nodes) {
@@ -212,8 +224,8 @@ const linkTo = ({ title }: Task): string => `[${title}](#${title.toLowerCase().r
 /** Renders the page, with one section for each task. */
 export function clientPage(): string {
   const exports = allExports();
-  const exported = new Set(nodesOf(exports));
-  const items: Item[] = [...exports, ...typesNamedBy(exported, [])];
+  const items: Item[] = [...exports, ...typesNamedBy(nodesOf(exports), [])];
+  const listed = new Set(nodesOf(items));
   const sections = [...sectionsOf(items)];
   const text = page(
     "Client reference",
@@ -222,15 +234,14 @@ export function clientPage(): string {
       ["task", "where to start"],
       sections.map(([task]) => [linkTo(task), task.summary]),
     ),
-    "Each name below says which import path it comes from.",
+    `A name comes from ${code(MAIN_ENTRY)} unless it says otherwise. The internal types ${codeList(INTERNAL_TYPES)} are left out.`,
     table(
       ["import path", "what it has"],
       ENTRIES.map(([importPath, , summary]) => [code(importPath), summary]),
     ),
     ...sections.flatMap(([task, all]) => [
       `## ${task.title}`,
-      task.summary,
-      ...inReadingOrder(task, all).flatMap((item) => blocksOf(item, exported)),
+      ...inReadingOrder(task, all).flatMap((item) => blocksOf(item, listed)),
     ]),
   );
   // A type may be exported under another name than its own.

@@ -1,7 +1,7 @@
 // The configuration reference, from the rows of the settings and their doc comments.
 import { configKeys, type KeySpec, type KeyType, type Support } from "../../src/config/schema.ts";
 import { keyDocs } from "./key-docs.ts";
-import { code, codeList, page, table } from "./markdown.ts";
+import { code, codeList, joinAlike, page, table } from "./markdown.ts";
 
 const INTRODUCTION = `Write these keys in JSON or HCL files, and pass \`-config-file\` or \`-config-dir\`. A dot means nesting:
 \`ports.http\` is \`ports { http = 8500 }\`. Durations need a unit, as in \`"30s"\`. [Flags](commands.md#agent) override files.
@@ -55,9 +55,11 @@ export function configurationPage(): string {
       `## ${section}`,
       table(
         ["key", "type", "default", "reload", "effect"],
-        supported
-          .filter((path) => docs.get(path)!.section === section)
-          .map((path) => row(path, docs.get(path)!.effect)),
+        joinAlike(
+          supported
+            .filter((path) => docs.get(path)!.section === section)
+            .map((path) => row(path, docs.get(path)!.effect)),
+        ),
       ),
     ]),
     "## Deprecated keys",

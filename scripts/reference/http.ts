@@ -59,10 +59,10 @@ function withoutToken(uses: readonly OpenUse[]): string[] {
     `A request without a token has the rights of \`acl.tokens.default\`, or else of the anonymous token. Even if that has none
 and ACLs deny by default, anybody who reaches the port gets the web UI's files and these routes. Close one with
 \`http_config.block_endpoints\`. \`bootstrap\` works only once, \`login\` needs a bearer token, and \`logout\` a token from a login.`,
-    table(
-      ["route", "purpose"],
-      uses.filter(({ isFiltered }) => !isFiltered).map((use) => [nameOf(use), plain(use.route.summary)]),
-    ),
+    uses
+      .filter(({ isFiltered }) => !isFiltered)
+      .map((use) => `- ${nameOf(use)}`)
+      .join("\n"),
     `These answer too, but leave out every row. Their headers may still show the index, and that rows were left out. There
 are two exceptions:
 

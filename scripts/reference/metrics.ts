@@ -7,7 +7,7 @@ import type { Labels } from "../../src/util/metric-instruments.ts";
 import { MemoryObjects } from "../../test/features/backup/support.ts";
 import { startTestAgent, type TestAgent } from "../../test/support/agent.ts";
 import { fakeHost } from "../../test/support/host.ts";
-import { code, codeList, page, plain, table } from "./markdown.ts";
+import { code, codeList, joinAlike, page, plain, table } from "./markdown.ts";
 import { populate, SETTINGS } from "./sample-requests.ts";
 
 const INTRODUCTION = `\`GET /v1/agent/metrics\` returns the last ten seconds as JSON. Add \`?format=prometheus\` for Prometheus.
@@ -42,9 +42,23 @@ export async function metricsPage(): Promise<string> {
   );
   const rows = [...new Map(all.map((metric) => [metric.name, metric])).values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map(({ name, kind, labels, help }) => [code(name), kind, codeList(labels.map(([label]) => label)), plain(help)]);
-  return page("Metrics", INTRODUCTION, table(["name", "type", "labels", "meaning"], rows));
+    .map(({ name, kind, labels, help }) => [
+      code(name),
+      kind,
+      codeList(labels.map(([label]) => label)),
+      meaningOf(help),
+    ]);
+  return page("Metrics", INTRODUCTION, table(["name", "type", "labels", "meaning"], joinAlike(rows)));
 }
+
+/** Leaves out what only repeats the metric's name, so that a family of metrics shares one row. */
+const meaningOf = (help: string): string =>
+  plain(help)
+    .replace(/apply one \S+ command$/, "apply one command of this type")
+    .replace(
+      /(?<=(?:successful|failed) requests to )\/v1\/catalog\/\S+$/,
+      "the route of the matching `client.api.catalog_*`",
+    );
 
 /** A link has metrics once it has been measured. */
 async function measureLink(server: TestAgent): Promise<void> {

@@ -15,7 +15,7 @@ export type JournalKind =
   | "forget"
   | "restore";
 
-/** Who made a change. Fields that are unknown, or hidden from the asker, are absent. */
+/** Who made a change. Fields that are unknown, or hidden from the token, are absent. */
 export interface JournalAuthor {
   /** The accessor ID of the token. */
   Accessor?: string;

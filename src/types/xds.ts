@@ -64,7 +64,7 @@ export interface XdsServiceClient extends XdsClientSummary {
   FollowsChain: boolean;
   /** Whether it has accepted the service's current routes. Without `FollowsChain`, the worst state of its resources. */
   State: XdsState;
-  /** The client's reasons for rejections. This and `Problems` are empty for an asker who may not read them. */
+  /** The client's reasons for rejections. This and `Problems` are empty for a token that may not read them. */
   Errors: string[];
   Problems: XdsProblem[];
 }
@@ -103,7 +103,7 @@ export interface XdsUnobeyedLists {
 export interface XdsUnobeyed {
   /** The entry's kind, or "proxy". */
   Kind: string;
-  /** The entry's name, or the proxy's ID. This and the messages are empty for an asker who may not read it. */
+  /** The entry's name, or the proxy's ID. This and the messages are empty for a token that may not read it. */
   Name: string;
   /** Those that deny traffic come first. */
   Problems: XdsProblem[];

@@ -28,8 +28,8 @@ test("the client reference describes every export, under an import path that has
     for (const { name, nodes } of exportsOf(path))
       if (!firstExports.has(nodes[0])) firstExports.set(nodes[0], `${name} from ${importPath}`);
   const described = Array.from(
-    clientPage().matchAll(/^### (\w+).*\n\nFrom `(.*?)`\.$/gm),
-    ([, name, importPath]) => `${name} from ${importPath}`,
+    clientPage().matchAll(/^### (\w+).*\n\n(?!Not exported)(?:From `(.*?)`\.$)?/gm),
+    ([, name, importPath = "proconsul/client"]) => `${name} from ${importPath}`,
   );
   assert.ok(described.length > 200);
   assert.deepEqual(described.toSorted(), [...firstExports.values()].toSorted());
@@ -46,7 +46,7 @@ test("the client reference starts with `createClient`, and no task takes the anc
   );
 });
 
-const metrics = captures(read("docs/reference/metrics.md"), /^\| `(.*?)`/gm);
+const metrics = captures(read("docs/reference/metrics.md"), /(?:^\| |<br>)`(.*?)`/gm);
 
 test("the reference lists the metrics that are only registered on first use", () => {
   const named = captures(source, /\b(?:gauge|counter|sample)\(\s*"(.*?)"/g);
