@@ -3,8 +3,9 @@ import { env, waitUntil } from "cloudflare:workers";
 import { createClient, json, NoInstanceError } from "proconsul/client";
 
 // All requests share this client and its cache. `waitUntil` lets it refresh the cache after a reply,
-// and release a lock after a visitor has disconnected.
-const consul = createClient({ fetch: env.CONSUL, token: env.CONSUL_TOKEN, waitUntil });
+// and release a lock after a visitor has disconnected. With `addresses`, it retries calls that a
+// deployment interrupts. The host is only a placeholder.
+const consul = createClient({ fetch: env.CONSUL, addresses: ["localhost"], token: env.CONSUL_TOKEN, waitUntil });
 
 export default {
   async fetch(request: Request): Promise<Response> {
