@@ -27,7 +27,7 @@ export function commandsPage(): string {
   const topLevel = commands.filter(({ name }) => !name.includes(" "));
   return page(
     "Commands",
-    "Put options before arguments. Run any command with `-h` for details and examples.",
+    "Put options before arguments. A command without a usage line takes no arguments. Run any command with `-h` for details and examples.",
     "A command whose output pipe closes finishes its work and keeps its exit code, so `kv import … | head -1` imports every key. " +
       "Only `monitor`, `kv get` and `kv export` stop early, with exit code 0. If writing to standard output fails for another " +
       "reason, such as a full disk, the command reports that when it finishes, and exits with an error.",
@@ -54,7 +54,8 @@ function section(command: Command, earlier: readonly Command[]): string[] {
   const shared = sharedFlags(command, earlier);
   return [
     `${isTopLevel ? "##" : "###"} ${name}`,
-    `${plain(synopsis)}: ${code(usageLine)}`,
+    // Without operands or output options, the usage line would only repeat the heading.
+    operands === "[options]" && output.length === 0 ? `${plain(synopsis)}.` : `${plain(synopsis)}: ${code(usageLine)}`,
     shared
       ? `It shares these options with ${linkTo(shared.other)}: ${codeList(shared.flags.map((flag) => `-${flag.name}`))}.`
       : "",

@@ -5,9 +5,17 @@ import { code, codeList, page, plain, table } from "./markdown.ts";
 import { observePermissions, type OpenUse } from "./permissions.ts";
 import { isServed } from "./served-routes.ts";
 
+const STREAM_PARAMS = ["since", "gzip", "stale", "consistent", "max_stale"];
+
+/** Parameters that many routes share, by the name that the page gives them. */
+const PARAM_SETS: [string, readonly string[]][] = [
+  ["read options", PRESENT_PARAMS],
+  ["stream options", STREAM_PARAMS],
+];
+
 const INTRODUCTION = `Request and reply bodies follow [Consul's API](https://developer.hashicorp.com/consul/api-docs), apart from
 [these differences](../differences.md). Routes also accept \`dc\`, \`token\` and \`pretty\`. "Read options" means
-${codeList(PRESENT_PARAMS)}.
+${codeList(PRESENT_PARAMS)}. "Stream options" means ${codeList(STREAM_PARAMS)}.
 
 Every agent serves an OpenAPI 3.1 document at \`/v1/openapi.json\`, with all parameters and the schemas of requests and
 replies. The package exports it as \`proconsul/openapi.json\`.
@@ -82,6 +90,8 @@ const areaOf = ({ path }: RouteRow): string => (path.startsWith("/v3/") ? "xds" 
 const pathOf = ({ path, tail }: RouteRow): string => path.replace("*", `:${tail}`);
 
 function parameters({ params }: RouteRow): string {
-  if (!PRESENT_PARAMS.every((name) => params.includes(name))) return codeList(params);
-  return [...params.filter((name) => !PRESENT_PARAMS.includes(name)).map(code), "read options"].join(", ");
+  const found = PARAM_SETS.find(([, set]) => set.every((name) => params.includes(name)));
+  if (found === undefined) return codeList(params);
+  const [label, set] = found;
+  return [...params.filter((name) => !set.includes(name)).map(code), label].join(", ");
 }
