@@ -178,7 +178,6 @@ function Datacenters() {
         columns={[
           {
             title: "Datacenter",
-            class: "fifth",
             cell: (name) => (
               <a class="name" href={href("now", "", {}, name)}>
                 {name}

@@ -131,7 +131,7 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
                     }
                   : { title: "Node", class: "wide", cell: ({ node }: Instance) => <NodeLink name={node} /> },
               ]),
-          { title: "Address", class: hasUrls ? "url" : "", cell: ({ address }) => <Copy text={address} /> },
+          { title: "Address", cell: ({ address }) => <Copy text={address} /> },
           // URLs are long, and need the room of columns that would be empty.
           ...(hasUrls && !sorted.some((each) => each.tags.length > 0 || versionOf(each)) ? [] : LABELS),
           ...(past

@@ -112,13 +112,13 @@ function List() {
               { title: "Valid for", class: "s", cell: (row) => <Validity of={row} /> },
               {
                 title: "Used by",
-                class: "wide dim",
+                class: "wide dim cut",
                 cell: ({ UsedBy }) => {
                   const names = UsedBy.map(({ Node }) => Node).join(", ");
                   return <span title={names}>{names}</span>;
                 },
               },
-              { title: "ID", class: "wide dns", cell: ({ ID }) => <Copy text={ID} /> },
+              { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
               {
                 title: "Actions",
                 class: "s end controls",

@@ -167,7 +167,6 @@ function Folder({ name, names }: { name: string; names: Names }) {
           columns={[
             {
               title: "Name",
-              class: "third",
               cell: (row) => (
                 <>
                   <Icon name={isFolder(row.name) ? "folder" : "key"} />
@@ -179,6 +178,7 @@ function Folder({ name, names }: { name: string; names: Names }) {
             },
             {
               title: "Value",
+              class: "cut values",
               cell: (row) =>
                 isFolder(row.name) ? (
                   names.isWhole && !query && <span class="dim">{count(row.keys, "key")}</span>

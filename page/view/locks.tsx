@@ -168,7 +168,7 @@ export function Locks({ name: folder }: { name: string }) {
                 </>
               ),
             },
-            { title: "Held by", class: "half", cell: (lock) => <ReadHolder of={lock} /> },
+            { title: "Held by", cell: (lock) => <ReadHolder of={lock} /> },
             ...timeColumns(holderOf, left, "wide"),
             {
               title: "Actions",

@@ -144,8 +144,8 @@ export function ServiceTable({ title }: { title?: string }) {
           { title: "Passing", class: "s end", cell: (row) => <Passing of={row} /> },
           { title: "Tags", class: "wide tags", cell: remarkOn },
           hasMachines.value
-            ? { title: "DNS name", class: "wide dns", cell: ({ name }) => <Copy text={dnsName(name)} /> }
-            : { title: "Address", class: "wide dns", cell: addressCell },
+            ? { title: "DNS name", class: "wide", cell: ({ name }) => <Copy text={dnsName(name)} /> }
+            : { title: "Address", class: "wide", cell: addressCell },
         ]}
       />
       {isEmpty.value && <FirstService />}

@@ -1,17 +1,19 @@
-// A table that draws only the rows near the window. All rows have the same height.
+// A table that draws only the rows near the window. A name that does not fit wraps, and is never cut.
 import { computed } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { hasJournal, lastChangeMs } from "../data/store.ts";
 import type { Instance } from "../../src/causes/catalog.ts";
+import { RowHeights } from "../model/table-layout.ts";
 import { count } from "../model/words.ts";
+import { fitColumns } from "./fit-columns.ts";
 import { release, useHeld } from "./held.ts";
 import { rowHash, selectRow } from "./keyboard.ts";
 import { Age, Empty } from "./parts.tsx";
 
 interface Column<T> {
   readonly title: string;
-  /** CSS classes: a width (`xs`, `s`, `m`, `l`), `end` to align right, `wide` to hide it on a phone. */
+  /** CSS classes: a fixed width (`xs`, `s`, `m`, `l`), `end` to align right, `wide` to hide on a phone, `cut` not to wrap. */
   readonly class?: string;
   cell(row: T): ComponentChildren;
 }
@@ -57,11 +59,12 @@ export function Table<T>({
   const [first, setFirst] = useState(0);
   const [visible, setVisible] = useState(28);
   const isLong = rows.length > WHOLE_MAX;
+  const heights = useLayout(box, rows.length > 0);
   useEffect(() => {
     if (!isLong) return undefined;
     const measure = (): void => {
       const top = box.current?.getBoundingClientRect().top ?? 0;
-      const blockAt = (y: number): number => (y - top) / rowHeight() / BLOCK;
+      const blockAt = (y: number): number => heights.rowAt(y - top) / BLOCK;
       const start = Math.max(0, Math.floor(blockAt(0) - 0.5));
       setFirst(start * BLOCK);
       setVisible(Math.max(2, Math.ceil(blockAt(innerHeight) + 0.25) - start) * BLOCK);
@@ -78,7 +81,7 @@ export function Table<T>({
   useEffect(() => {
     const at = location.hash ? rows.findIndex((row) => rowHash(keyOf(row)) === location.hash) : -1;
     if (at < 0) return;
-    scrollBy(0, box.current!.getBoundingClientRect().top + at * rowHeight() - innerHeight / 2);
+    scrollBy(0, box.current!.getBoundingClientRect().top + heights.topOf(at) - innerHeight / 2);
     setFirst(Math.max(0, at - BLOCK));
     requestAnimationFrame(() => selectRow(box.current?.querySelector(`[aria-rowindex="${at + 2}"]`)));
   }, []);
@@ -104,8 +107,8 @@ export function Table<T>({
   const from = Math.max(0, Math.min(first, rows.length - drawn));
   const shown = rows.slice(from, from + drawn);
   const keys = elementKeys(shown.map(keyOf));
-  const spacer = (amount: number) =>
-    amount > 0 && <tr aria-hidden="true" style={{ height: `calc(${amount} * var(--row))` }} />;
+  const spacer = (start: number, end: number) =>
+    end > start && <tr aria-hidden="true" style={{ height: `${heights.topOf(end) - heights.topOf(start)}px` }} />;
   return (
     <div class="table" data-list ref={box}>
       <Waiting amount={waiting} what="row" />
@@ -120,17 +123,42 @@ export function Table<T>({
           </tr>
         </thead>
         <tbody>
-          {spacer(from)}
+          {spacer(0, from)}
           {shown.map((row, at) => (
             <tr key={keys[at]} class={classOf(row)} data-row={keyOf(row)} aria-rowindex={from + at + 2}>
               <Cells row={row} columns={columns} version={isPure ? columns.length : columns} />
             </tr>
           ))}
-          {spacer(rows.length - from - drawn)}
+          {spacer(from + drawn, rows.length)}
         </tbody>
       </table>
     </div>
   );
+}
+
+/** Fits the columns and notes the rows' heights, before each paint that may have changed them. */
+function useLayout(box: { current: HTMLElement | null }, hasRows: boolean): RowHeights {
+  const [{ heights, widest }] = useState(() => ({ heights: new RowHeights(rowHeight), widest: new Map() }));
+  const [, setSize] = useState("");
+  const fitted = useRef("");
+  useLayoutEffect(() => {
+    if (!box.current) return;
+    const rows = [...box.current.querySelectorAll<HTMLElement>("[data-row]")];
+    // Fitting takes two more layouts. Most changes need none, because no row wraps and no column comes or goes.
+    const shape = `${box.current.offsetWidth} ${rows[0]?.children.length}`;
+    if (shape !== fitted.current || rows.some((row) => row.offsetHeight > rowHeight())) fitColumns(box.current, widest);
+    fitted.current = shape;
+    for (const row of rows) heights.set(Number(row.ariaRowIndex) - 2, row.getBoundingClientRect().height);
+  });
+  // The window can change, and some cells load their text later.
+  useEffect(() => {
+    const observer = new ResizeObserver(([entry]) =>
+      requestAnimationFrame(() => setSize(`${entry!.contentRect.width} ${entry!.contentRect.height}`)),
+    );
+    if (box.current) observer.observe(box.current);
+    return () => observer.disconnect();
+  }, [hasRows]);
+  return heights;
 }
 
 /**

@@ -80,7 +80,7 @@ export function List({ kind }: { kind: Kind }) {
                 </a>
               ),
             },
-            { title: aboutTitle, class: "dim", cell: about },
+            { title: aboutTitle, class: "dim cut", cell: about },
             kind === "auth-methods"
               ? { title: "Type", class: "s dim", cell: (row) => row.Type }
               : kind === "binding-rules"
