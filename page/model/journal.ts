@@ -3,19 +3,12 @@ import { RUN_KEPT, Runs } from "../../src/causes/busy-keys.ts";
 import type { Catalog, CheckRow } from "../../src/causes/catalog.ts";
 import { type Change, changeBefore, changeOf, type JournalRow, timeOf } from "../../src/causes/changes.ts";
 import type { HealthProblem } from "../../src/causes/problems.ts";
+import { foldLocks, type Line } from "./lock-bursts.ts";
 import { compare } from "./words.ts";
 
 const ROWS_MAX = 10_000;
 
-/** One line of the list: a change, and the number of similar ones before it that it stands for. */
-export interface Line {
-  readonly change: Change;
-  readonly earlier: number;
-  /** Stays the same while a busy key goes on changing. */
-  readonly key: unknown;
-}
-
-/** The lines for these changes, newest first. A busy key has one line. */
+/** The lines for these changes, newest first. A busy key has one line, and so has a folder of busy locks. */
 export function linesOf(oldestFirst: readonly Change[]): Line[] {
   const runs = new Runs<Change>();
   const placed = oldestFirst.toReversed().map((change) => {
@@ -25,13 +18,22 @@ export function linesOf(oldestFirst: readonly Change[]): Line[] {
     return { change, run };
   });
   const lines = placed.flatMap(({ change, run }): Line[] => {
-    if (run.length <= RUN_KEPT && !run.at(-1)!.row.Folded) return [{ change, earlier: 0, key: change }];
+    if (run.length <= RUN_KEPT && !run.at(-1)!.row.Folded)
+      return [{ change, changes: [change], earlier: 0, key: change }];
     if (change !== run[0]) return [];
-    return [{ change, earlier: run.reduce((sum, { row }) => sum + 1 + (row.Folded ?? 0), -1), key: run.at(-1)!.row }];
+    return [
+      {
+        change,
+        changes: run,
+        earlier: run.reduce((sum, { row }) => sum + 1 + (row.Folded ?? 0), -1),
+        key: run.at(-1)!.row,
+      },
+    ];
   });
   // Busy keys stand first in their minute, by name. In the order of time they would swap places all the time.
-  const rank = ({ change, earlier }: Line): string => (earlier ? `0 ${change.name} ${change.kind}` : "1");
-  return lines.sort((a, b) => minuteOf(b.change) - minuteOf(a.change) || compare(rank(a), rank(b)));
+  const rank = ({ change, earlier, burst }: Line): string =>
+    burst ? `0 ${burst.folder}` : earlier ? `0 ${change.name} ${change.kind}` : "1";
+  return foldLocks(lines).sort((a, b) => minuteOf(b.change) - minuteOf(a.change) || compare(rank(a), rank(b)));
 }
 
 export const minuteOf = (change?: Change): number => Math.floor((change?.atMs ?? 0) / 60_000);

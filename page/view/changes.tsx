@@ -1,4 +1,5 @@
 // The journal, newest first.
+import { type Signal, useSignal } from "@preact/signals";
 import { useMemo, useState } from "preact/hooks";
 import { agent, isObject } from "../data/agent.ts";
 import { notifyError } from "../data/notices.ts";
@@ -9,6 +10,7 @@ import { entryText } from "../model/config.ts";
 import { type DiffLine, diffLines } from "../model/diff.ts";
 import { linesOf, minuteOf } from "../model/journal.ts";
 import { textOf } from "../model/keys.ts";
+import type { Line } from "../model/lock-bursts.ts";
 import { clockTime, count, exactTime, firstLine } from "../model/words.ts";
 import { release, useHeld } from "./held.ts";
 import { Icon } from "./marks.tsx";
@@ -31,6 +33,7 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
   const state = journal.value;
   const kind = about ? "" : parameter("changes");
   const [most, setMost] = useState(PAGE);
+  const opened = useSignal<readonly Change[]>([]);
   const newest = useMemo(
     () =>
       linesOf(state.history.changes.filter((change) => about?.(change) ?? (kind === "" || change.kind === kind))).slice(
@@ -63,15 +66,20 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
       </Bar>
       <div data-list>
         <Waiting amount={waiting} what="change" />
-        {rows.map((line, at) => (
-          <ChangeRow
-            key={line.key}
-            change={line.change}
-            earlier={line.earlier}
-            isFresh={classOf(line) === "fresh"}
-            startsMinute={minuteOf(line.change) !== minuteOf(rows[at - 1]?.change)}
-          />
-        ))}
+        {rows.map((line, at) => {
+          const startsMinute = minuteOf(line.change) !== minuteOf(rows[at - 1]?.change);
+          return line.burst ? (
+            <BurstRow key={line.key} line={line} opened={opened} startsMinute={startsMinute} />
+          ) : (
+            <ChangeRow
+              key={line.key}
+              change={line.change}
+              earlier={line.earlier}
+              isFresh={classOf(line) === "fresh"}
+              startsMinute={startsMinute}
+            />
+          );
+        })}
       </div>
       <p class="foot">
         {rows.length < most &&
@@ -79,6 +87,73 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
         {(rows.length >= most || hasOlderChanges()) && <Button run={showEarlier}>Show earlier changes</Button>}
       </p>
     </section>
+  );
+}
+
+const Minute = ({ ms }: { ms: number }) => (
+  <p class="minute">
+    {clockTime(ms)} <Age ms={ms} after=" ago" />
+  </p>
+);
+
+const Time = ({ ms }: { ms: number }) => (
+  <time class="dim" title={exactTime(ms)}>
+    {exactTime(ms).slice(-8)}
+  </time>
+);
+
+interface BurstProps {
+  line: Line;
+  /** One change of each open burst. So a burst stays open when it joins another, or the journal is read again. */
+  opened: Signal<readonly Change[]>;
+  startsMinute: boolean;
+}
+
+function BurstRow({ line: { change, changes, earlier, burst }, opened, startsMinute }: BurstProps) {
+  const { folder, lines } = burst!;
+  const others = opened.value.filter(
+    ({ name, row }) => !changes.some((own) => own.name === name && own.row.Index === row.Index),
+  );
+  const isOpen = others.length < opened.value.length;
+  const title = folder || "The top folder";
+  return (
+    <>
+      {startsMinute && <Minute ms={change.atMs} />}
+      <div class="change">
+        <Icon name="lock" />
+        <p>
+          <a href={href("kv", folder)}>{title}</a>{" "}
+          <span class="dim">had locks on {count(new Set(changes.map(({ name }) => name)).size, "key")}</span>
+        </p>
+        <Time ms={change.atMs} />
+        <button
+          type="button"
+          class="link"
+          aria-expanded={isOpen}
+          onClick={() => (opened.value = isOpen ? others : [...others, change])}
+        >
+          {isOpen ? "Hide" : "Show"} {count(earlier + 1, "change")}
+          <span class="vh"> in {title}</span>
+        </button>
+        {isOpen && <BurstLines lines={lines} />}
+      </div>
+    </>
+  );
+}
+
+function BurstLines({ lines }: { lines: readonly Line[] }) {
+  const [most, setMost] = useState(PAGE);
+  const { rows, waiting } = useHeld(lines, ({ key }) => key);
+  return (
+    <div class="burst">
+      <Waiting amount={waiting} what="change" />
+      <div>
+        {rows.slice(0, most).map(({ key, change, earlier }) => (
+          <ChangeRow key={key} change={change} earlier={earlier} startsMinute={false} />
+        ))}
+        {rows.length > most && <Button run={() => setMost(most + 4 * PAGE)}>Show more</Button>}
+      </div>
+    </div>
   );
 }
 
@@ -129,9 +204,7 @@ export function ChangeRow({ change, earlier = 0, isFresh, startsMinute }: RowPro
         <p>
           <a href={href(view, name)}>{title}</a> <span class="dim">{text}</span>
         </p>
-        <time class="dim" title={exactTime(atMs)}>
-          {exactTime(atMs).slice(-8)}
-        </time>
+        <Time ms={atMs} />
         {detail && (
           <p class="detail" title={detail}>
             {detail}
@@ -147,11 +220,7 @@ export function ChangeRow({ change, earlier = 0, isFresh, startsMinute }: RowPro
   }, [change]);
   return (
     <>
-      {startsMinute && (
-        <p class="minute">
-          {clockTime(atMs)} <Age ms={atMs} after=" ago" />
-        </p>
-      )}
+      {startsMinute && <Minute ms={atMs} />}
       <div class={isFresh ? "change fresh" : "change"}>
         {body}
         {earlier > 0 && (

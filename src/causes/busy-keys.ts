@@ -2,7 +2,7 @@
 // use the same rule.
 
 /** A longer pause ends a run. */
-const PAUSE_MS = 300_000;
+export const PAUSE_MS = 300_000;
 /** How many of a run's newest changes are kept when the others are only counted. */
 export const RUN_KEPT = 5;
 

@@ -1,0 +1,70 @@
+// Folds the locks of one folder into one line, so that a lock for each order or job does not bury all other changes.
+import { PAUSE_MS, RUN_KEPT } from "../../src/causes/busy-keys.ts";
+import type { Change } from "../../src/causes/changes.ts";
+
+/** One line of the list: a change, and the number of similar ones before it that it stands for. */
+export interface Line {
+  readonly change: Change;
+  readonly earlier: number;
+  /** Stays the same while a busy key or folder goes on changing. */
+  readonly key: unknown;
+  /** The changes behind the line that the page holds. */
+  readonly changes: readonly Change[];
+  /** Set if the line stands for the locks of several keys. */
+  readonly burst?: { readonly folder: string; readonly lines: readonly Line[] };
+}
+
+const newestFirst = (a: Line, b: Line): number => b.change.row.Index - a.change.row.Index;
+
+/**
+ * The deepest folder with too many lines takes them, so `app/leader` stays apart from `app/orders/*`. What is left
+ * counts towards the folder above, which catches `jobs/ID/.lock`. Top-level folders never share a line.
+ */
+export function foldLocks(lines: readonly Line[]): Line[] {
+  const locked = new Set(lines.filter(({ change }) => change.kind === "locks").map(({ change }) => change.name));
+  // Clients create and delete a lock's key, and a semaphore lists its holders in `.lock`.
+  const isLocking = ({ change: { kind, mark, name } }: Line): boolean =>
+    kind === "locks" || (kind === "keys" && (name.endsWith("/.lock") || (mark !== "~" && locked.has(name))));
+  const folded = foldBelow("", lines.filter(isLocking));
+  const kept = new Map(folded.map((line) => [line.change, line]));
+  return lines.flatMap((line) => (isLocking(line) ? (kept.get(line.change) ?? []) : line));
+}
+
+/** Keys come from users, and the recursion must end before the stack does. */
+const FOLDER_LENGTH_MAX = 512;
+
+function foldBelow(folder: string, lines: Line[]): Line[] {
+  if (lines.length <= RUN_KEPT || folder.length > FOLDER_LENGTH_MAX) return lines;
+  const own: Line[] = [];
+  const children = new Map<string, Line[]>();
+  for (const line of lines) {
+    const { name } = line.change;
+    const child = name.slice(0, name.indexOf("/", folder.length) + 1);
+    if (child === "") own.push(line);
+    else if (children.has(child)) children.get(child)!.push(line);
+    else children.set(child, [line]);
+  }
+  const below = [...children].flatMap(([child, inside]) => foldBelow(child, inside));
+  const fold = (some: Line[]): Line[] => splitAtPauses(some).flatMap((run) => foldRun(folder, run));
+  return folder === "" ? [...fold(own), ...below] : fold([...own, ...below]);
+}
+
+function splitAtPauses(lines: readonly Line[]): Line[][] {
+  const runs: Line[][] = [];
+  let oldestMs = Infinity;
+  for (const line of lines.toSorted(newestFirst)) {
+    if (oldestMs - line.change.atMs > PAUSE_MS) runs.push([]);
+    runs.at(-1)!.push(line);
+    oldestMs = Math.min(oldestMs, line.changes.at(-1)!.atMs);
+  }
+  return runs;
+}
+
+function foldRun(folder: string, run: Line[]): Line | Line[] {
+  const { change } = run[0]!;
+  if (run.length <= RUN_KEPT || run.every((line) => line.change.name === change.name)) return run;
+  const lines = run.flatMap((line) => line.burst?.lines ?? line).sort(newestFirst);
+  const changes = lines.flatMap((line) => line.changes).sort((a, b) => b.row.Index - a.row.Index);
+  const earlier = lines.reduce((sum, line) => sum + 1 + line.earlier, -1);
+  return { change, changes, earlier, key: `${changes.at(-1)!.row.Index} ${folder}`, burst: { folder, lines } };
+}

@@ -1,0 +1,32 @@
+// Which changes of locks share a line in the web UI.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { linesOf } from "../../page/model/journal.ts";
+import { changeOf } from "../../src/causes/changes.ts";
+
+const HELD = { Session: "s" };
+const write = (Key: string, Before: object | null = {}, After: object | null = {}) => ({ Key, Before, After, ms: 0 });
+const lock = (key: string) => [write(key, null, HELD), write(key, HELD), write(key, {}, null)];
+const forty = (keyOf: (at: number) => string) => Array.from({ length: 40 }, (_, at) => lock(keyOf(at))).flat();
+const lines = (rows) =>
+  linesOf(rows.map((row, Index) => changeOf({ ...row, Index, Kind: "kv", Time: new Date(row.ms).toISOString() })));
+const shown = (rows) =>
+  lines(rows).map(({ burst, change, earlier }) => `${burst?.folder ?? change.name} ${earlier + 1}`);
+
+test("forty locks are one line, however their keys are laid out", () => {
+  for (const keyOf of [(at) => at, (at) => `${at}/.lock`, (at) => at % 8, (at) => `${at % 10}/${at}`])
+    assert.deepEqual(shown(forty((at) => `app/jobs/${keyOf(at)}`)), ["app/jobs/ 120"]);
+  assert.deepEqual(shown(forty((at) => `job:${at}`)), [" 120"]);
+});
+
+test("values, other keys and other locks in the middle of a burst keep their lines", () => {
+  const others = [write("app/jobs/1"), write("app/jobs/limit", {}, null), write("app/leader", {}, HELD)];
+  const rows = forty((at) => `${at % 2 ? "app/jobs" : "mail"}/${at}`).toSpliced(60, 0, ...others);
+  assert.deepEqual(shown(rows), ["app/jobs/ 60", "mail/ 60", "app/leader 1", "app/jobs/limit 1", "app/jobs/1 1"]);
+});
+
+test("a burst keeps its identity as it grows, and ends at a long pause", () => {
+  const rows = forty((at) => `jobs/${at}`);
+  assert.equal(lines([...rows, ...lock("jobs/0"), ...lock("jobs/0")])[0].key, lines(rows)[0].key);
+  assert.deepEqual(shown([...rows, { ...write("jobs/late", {}, HELD), ms: 301_000 }]), ["jobs/late 1", "jobs/ 120"]);
+});
