@@ -120,7 +120,13 @@ export function Find() {
       />
       <ul id="results" role="listbox" aria-label="Results" hidden={found.length === 0}>
         {found.map((each, at) => (
-          <li id={`result-${at}`} role="option" aria-selected={at === chosen} onClick={() => open(each)}>
+          <li
+            id={`result-${at}`}
+            role="option"
+            aria-selected={at === chosen}
+            ref={at === chosen ? reveal : undefined}
+            onClick={() => open(each)}
+          >
             {each.icon ? <Icon name={each.icon} /> : <span class="icon" />}
             <span class="name">{each.title}</span> <span class="dim">{each.kind}</span>
           </li>
@@ -134,4 +140,9 @@ export function Find() {
       )}
     </Dialog>
   );
+}
+
+/** Results with long names can be taller than the dialog. */
+function reveal(result: HTMLElement | null): void {
+  result?.scrollIntoView({ block: "nearest" });
 }

@@ -42,7 +42,7 @@ const LABELS = [
     class: "wide tags",
     cell: (row: Instance) => row.tags.filter((tag) => tag !== versionOf(row)).join(" "),
   },
-  { title: "Version", class: "s wide tags", cell: versionOf },
+  { title: "Version", class: "wide version", cell: versionOf },
 ];
 
 /** A row can outlive its instance: as the last known state, or while it is held under the pointer. */
@@ -79,6 +79,8 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
             row.Kind === "service" && !row.After && name === of.name && query === `node:${node} ${title}`,
         );
   const hasUrls = useMemo(() => sorted.some(({ address }) => isUrl(address)), [sorted]);
+  // Names and URLs need the room of columns that would be empty.
+  const labels = useMemo(() => LABELS.filter(({ cell }) => sorted.some((each) => cell(each))), [sorted]);
   const hasNodes = onNode || sorted.some(({ node }) => !isObject(node));
   return (
     <>
@@ -132,8 +134,7 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
                   : { title: "Node", class: "wide", cell: ({ node }: Instance) => <NodeLink name={node} /> },
               ]),
           { title: "Address", cell: ({ address }) => <Copy text={address} /> },
-          // URLs are long, and need the room of columns that would be empty.
-          ...(hasUrls && !sorted.some((each) => each.tags.length > 0 || versionOf(each)) ? [] : LABELS),
+          ...labels,
           ...(past
             ? []
             : [

@@ -103,6 +103,7 @@ export function Table<T>({
       cell,
     });
   }
+  const titles = columns.map(({ title }) => title).join();
   const drawn = isLong ? visible : rows.length;
   const from = Math.max(0, Math.min(first, rows.length - drawn));
   const shown = rows.slice(from, from + drawn);
@@ -126,7 +127,7 @@ export function Table<T>({
           {spacer(0, from)}
           {shown.map((row, at) => (
             <tr key={keys[at]} class={classOf(row)} data-row={keyOf(row)} aria-rowindex={from + at + 2}>
-              <Cells row={row} columns={columns} version={isPure ? columns.length : columns} />
+              <Cells row={row} columns={columns} version={isPure ? titles : columns} />
             </tr>
           ))}
           {spacer(from + drawn, rows.length)}
@@ -136,6 +137,10 @@ export function Table<T>({
   );
 }
 
+const isCramped = (row: HTMLElement): boolean =>
+  row.offsetHeight > rowHeight() ||
+  [...row.querySelectorAll(".cut, .tags")].some((cell) => cell.scrollWidth > cell.clientWidth);
+
 /** Fits the columns and notes the rows' heights, before each paint that may have changed them. */
 function useLayout(box: { current: HTMLElement | null }, hasRows: boolean): RowHeights {
   const [{ heights, widest }] = useState(() => ({ heights: new RowHeights(rowHeight), widest: new Map() }));
@@ -144,9 +149,9 @@ function useLayout(box: { current: HTMLElement | null }, hasRows: boolean): RowH
   useLayoutEffect(() => {
     if (!box.current) return;
     const rows = [...box.current.querySelectorAll<HTMLElement>("[data-row]")];
-    // Fitting takes two more layouts. Most changes need none, because no row wraps and no column comes or goes.
-    const shape = `${box.current.offsetWidth} ${rows[0]?.children.length}`;
-    if (shape !== fitted.current || rows.some((row) => row.offsetHeight > rowHeight())) fitColumns(box.current, widest);
+    // Fitting takes two more layouts. Most changes need none, because all cells fit and no column comes or goes.
+    const shape = `${box.current.offsetWidth} ${box.current.querySelector("thead")!.textContent}`;
+    if (shape !== fitted.current || rows.some(isCramped)) fitColumns(box.current, widest);
     fitted.current = shape;
     for (const row of rows) heights.set(Number(row.ariaRowIndex) - 2, row.getBoundingClientRect().height);
   });
