@@ -172,7 +172,7 @@ process.exit(0);
         const tell = (path: string, body: object): Promise<Response> =>
           fetch(`${agent.base}/v1/${path}`, { method: "PUT", body: JSON.stringify(body) });
         await tell("agent/service/register", {
-          Name: "web",
+          Name: page === "README.md" ? "api" : "web",
           Address: "127.0.0.1",
           Port: Number(new URL(agent.base).port),
         });

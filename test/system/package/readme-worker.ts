@@ -26,12 +26,16 @@ export async function writeProject(machine: UserMachine, agent = "npm run agent 
   assert.doesNotMatch(readdirSync(join(home, "tmp")).join(), /proconsul/);
   const commit = await type("git rev-parse --short=8 HEAD", "the clone");
   for (const name of ["origin", "the clone"]) rmSync(join(home, name), { recursive: true });
-  // A new release of Wrangler or of a dependency must not change the result.
-  editManifest(join(home, PROJECT), ({ devDependencies }) => {
+  pinVersions(join(home, PROJECT));
+  return commit.trim();
+}
+
+/** A new release of Wrangler or of a dependency must not change the result. */
+export function pinVersions(project: string): void {
+  editManifest(project, ({ devDependencies }) => {
     for (const name of ["wrangler", ...Object.keys(lock.packages[""].dependencies)])
       devDependencies[name] = lock.packages[`node_modules/${name}`].version;
   });
-  return commit.trim();
 }
 
 export function editManifest(dir: string, edit: (manifest) => void): void {

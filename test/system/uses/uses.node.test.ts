@@ -13,6 +13,7 @@ import { codeIn, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { buildIfStale } from "../../support/built.ts";
 import { root } from "../../support/suites.ts";
 import { runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
+import { section } from "../package/console-examples.ts";
 
 const COMMAND = [...runtimeCommand("node"), join(root, "dist/cli.js")];
 
@@ -61,9 +62,8 @@ test("an edge app finds a service through an agent, and fetches from it", async 
   const { port } = api.address() as AddressInfo;
   await proconsul(agent.base, `services register -name=api -address=127.0.0.1 -port=${port}`);
 
-  const contents = `import { createClient } from "proconsul/client";
-    const consul = createClient({ address: "${agent.base}" });
-    export default { fetch: () => consul.discover("api").fetch("/orders") };`;
+  const [, snippet] = /```js\n([^]*?)```/.exec(section("README.md", "Quick start"))!;
+  const contents = snippet.replace("http://127.0.0.1:8500", agent.base);
   // Without the project's tsconfig.json, the package's name leads to dist/, as it does for a user.
   const { outputFiles, metafile } = await build({
     stdin: { contents, resolveDir: root },
@@ -85,5 +85,5 @@ test("an edge app finds a service through an agent, and fetches from it", async 
     }),
   );
   t.after(() => app.dispose());
-  assert.equal(await (await app.dispatchFetch("http://app/")).text(), "the api got /orders");
+  assert.equal(await (await app.dispatchFetch("http://app/")).text(), "the api got /v1/kv/greeting?raw");
 });
