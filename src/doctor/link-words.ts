@@ -17,7 +17,7 @@ export function linkProblem({ Source, Kinds }: BrokenLink): string {
 }
 
 /** Whether the link waits for an operator to accept a loss. */
-const awaitsOperator = ({ Code, Error }: BrokenLink): boolean => means(Code, Error, "awaits-follow");
+export const awaitsOperator = ({ Code, Error }: BrokenLink): boolean => means(Code, Error, "awaits-follow");
 
 /** What to do about it. */
 export function linkRemedy(link: BrokenLink): string {

@@ -16,7 +16,7 @@ export interface AlertMessage extends AlertFacts {
   /** The alert's ID. */
   Alert: string;
   Event: "opened" | "raised" | "lowered" | "closed" | "test";
-  /** The severity that the receiver knew before, or "". */
+  /** The severity that this message replaces, or "". */
   Was: AlertSeverity | "";
   /** Why the alert closed, or "". */
   Ending: "" | "recovered" | "improved" | "gone" | "maintenance";

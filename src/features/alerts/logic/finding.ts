@@ -3,6 +3,7 @@ import type { HealthProblem } from "../../../causes/problems.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
+import type { SharedCause } from "./shared-causes.ts";
 
 /** A problem, before it has lasted long enough for an alert. */
 export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" | "Headline" | "Instances" | "GoneMs"> {
@@ -12,6 +13,15 @@ export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" |
   readonly problem?: HealthProblem;
   /** The times of a cause that returns add up. The default is the summary. */
   readonly causes?: readonly string[];
+  /** The causes that share this alert. Each new one sends a message. */
+  readonly shared?: readonly SharedCause[] | undefined;
+}
+
+/** One kind of the datacenter's own trouble. */
+export interface OwnTrouble {
+  /** "" stands for no trouble. */
+  readonly text: string;
+  readonly causes?: readonly SharedCause[];
 }
 
 /** Null if nothing is wrong. `held` leaves an alert as it is, because something else hides the problem for now. */
@@ -37,13 +47,13 @@ export function wantedBy(
 /** The datacenter's own trouble, or its end if `text` is "". A receiver that names services does not get it. */
 export function ownTrouble(
   Name: string,
-  text: string,
+  { text, causes: shared }: OwnTrouble,
   receivers: readonly ReceiverConfig[],
   severity: AlertSeverity = "critical",
 ): Found {
   const wanted = wantedBy(receivers, ({ services }) => (services.length > 0 ? "" : severity));
   const Summary = plain(text);
-  const finding: Finding = { Kind: "datacenter", Name, Summary, Headline: Summary, Instances: [], wanted };
+  const finding: Finding = { Kind: "datacenter", Name, Summary, Headline: Summary, Instances: [], wanted, shared };
   return [`datacenter/${Name}`, text === "" ? null : finding];
 }
 

@@ -4,11 +4,15 @@
 import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
 import { type Finding, type Found, rankOf } from "./finding.ts";
+import { forgetEnded, idOf, isMark, isNamedIn, type Marks, markTold } from "./shared-causes.ts";
+import { newCauses, type SharedCause } from "./shared-causes.ts";
 
 /** The most nodes and services that are followed at one time. Further ones wait until there is room. */
 export const SUBJECTS_MAX = 5000;
 /** One entry of the log settles about this many clocks, so that applying it is quick. */
 const CLOCKS_AT_ONCE = 100;
+/** The times of this many new causes of one alert are followed through their breaks. */
+const TIMED_CAUSES_MAX = 16;
 /** The pause between two writes, which leaves room for those of clients. */
 const WRITE_GAP_MS = 20;
 /** The pause after a write that failed. */
@@ -35,6 +39,8 @@ export interface Decision {
   readonly finding: Finding | null;
   /** The new severity for each receiver whose clock ran out. "" closes the alert for it. */
   readonly tell: ReadonlyMap<string, AlertSeverity | "">;
+  /** The new causes of an open alert. `tell` then has its receivers, with the severity that they know. */
+  readonly added: readonly SharedCause[];
   /** How long ago the difference began. */
   readonly waitedMs: number;
 }
@@ -51,16 +57,19 @@ interface Subject {
   /**
    * The starts, by "DIRECTION RECEIVER RANK". The rank is what the receiver knows, so a message resets a clock.
    * "fails CAUSE 0" is the start that a cause would have had without its breaks. "rests CAUSE 0" is when a break
-   * makes up for it. Neither ever runs out.
+   * makes up for it. Neither ever runs out, nor do the marks of `shared-causes.ts`.
    */
   readonly clocks: Map<string, number>;
+  added: readonly SharedCause[];
   dueMs: number;
 }
 
 /** The clock for an open alert whose text is out of date. It sends nothing. */
 const REWRITE = "text  0";
+/** The clock for the new causes of an open alert. It is for all receivers. */
+const NEW_CAUSE = "up  0";
 
-const isOfCause = (clock: string): boolean => clock.startsWith("fails ") || clock.startsWith("rests ");
+const isOfCause = (clock: string): boolean => clock.startsWith("fails ") || clock.startsWith("rests ") || isMark(clock);
 
 /** The instance that a cause is about. An outage is about none. */
 const instanceOf = (cause: string): string | undefined => /^(?:warning|critical)_(.+)/.exec(cause)?.[1];
@@ -79,6 +88,8 @@ export class AlertMachine {
   #timing: Timing;
   /** Infinity while a write is under way. */
   #notBeforeMs = -Infinity;
+  /** The decisions of the latest write. */
+  #writing: readonly Decision[] = [];
 
   /** @param clocks those that `clock` effects have saved. */
   constructor(timing: Timing, open: readonly StoredAlert[], clocks: Iterable<readonly [string, number]> = []) {
@@ -107,6 +118,7 @@ export class AlertMachine {
     if (input.type === "timeout") return this.#decide(nowMs);
     if (input.type === "recorded") {
       this.#notBeforeMs = nowMs + (input.isOk ? WRITE_GAP_MS : WRITE_RETRY_MS);
+      if (input.isOk) this.#markWritten(nowMs, effects);
       for (const [key, subject] of this.#subjects) if (isIdle(subject)) this.#subjects.delete(key);
     } else if (input.type === "stored")
       for (const [key, alert] of input.alerts) {
@@ -132,8 +144,38 @@ export class AlertMachine {
   #subject(key: string): Subject {
     let subject = this.#subjects.get(key);
     if (subject === undefined)
-      this.#subjects.set(key, (subject = { finding: undefined, alert: null, clocks: new Map(), dueMs: Infinity }));
+      this.#subjects.set(
+        key,
+        (subject = { finding: undefined, alert: null, clocks: new Map(), added: [], dueMs: Infinity }),
+      );
     return subject;
+  }
+
+  #marksOf(key: string, effects: AlertEffect[]): Marks {
+    const { clocks } = this.#subject(key);
+    const set = (clock: string, sinceMs: number | null): void => {
+      if (sinceMs === null) clocks.delete(clock);
+      else clocks.set(clock, sinceMs);
+      effects.push({ type: "clock", name: `${clock} ${key}`, sinceMs });
+    };
+    return { clocks, set };
+  }
+
+  /** A summary may be too short to name all the causes that were sent. */
+  #markWritten(nowMs: number, effects: AlertEffect[]): void {
+    for (const { finding } of this.#writing) {
+      if (finding?.shared === undefined) continue;
+      const marks = this.#marksOf(alertKey(finding), effects);
+      for (const cause of finding.shared) if (!cause.isUnknown) markTold(marks, cause, nowMs);
+      this.#compare(nowMs, alertKey(finding), effects);
+    }
+  }
+
+  #addedTo({ alert, finding }: Subject, marks: Marks, nowMs: number): SharedCause[] {
+    if (alert?.Kind !== "datacenter" || finding === "held") return [];
+    const causes = finding?.shared ?? [];
+    forgetEnded(marks, causes, nowMs, this.#timing.clearAfterMs);
+    return newCauses(marks, causes, alert.Summary, nowMs);
   }
 
   /** Starts and stops the clocks of one subject. */
@@ -141,15 +183,17 @@ export class AlertMachine {
     const subject = this.#subject(key);
     const { finding, alert, clocks } = subject;
     if (finding === undefined) return;
-    const needed = finding === "held" ? [] : this.#differences(finding, alert);
-    const set = (clock: string, sinceMs: number | null): void => {
-      if (sinceMs === null) clocks.delete(clock);
-      else clocks.set(clock, sinceMs);
-      effects.push({ type: "clock", name: `${clock} ${key}`, sinceMs });
-    };
+    const marks = this.#marksOf(key, effects);
+    const { set } = marks;
+    subject.added = this.#addedTo(subject, marks, nowMs);
+    // A server that wakes may not know a new cause at once. Its clock goes on, but cannot run out.
+    const shared = (finding !== "held" && finding?.shared) || [];
+    const awaited = shared.filter((cause) => cause.isUnknown && clocks.has(`fails ${idOf(cause)} 0`));
+    const added = [...subject.added, ...awaited].slice(0, TIMED_CAUSES_MAX).map(idOf);
+    const needed = finding === "held" ? [] : this.#differences(finding, alert, added.length > 0);
     const { afterMs } = this.#timing;
     const present = finding === null || finding === "held" ? [] : (finding.causes ?? [finding.Summary]);
-    const causes = present.map((cause) => cause.replace(/\s/g, "_"));
+    const causes = added.length > 0 ? added : present.map((cause) => cause.replace(/\s/g, "_"));
     const isRising = afterMs > 0 && needed.some((clock) => clock.startsWith("up"));
     let isReplaced = false;
     for (const [clock, atMs] of Array.from(clocks)) {
@@ -161,7 +205,7 @@ export class AlertMachine {
         if (causes.includes(cause) && isRising) continue;
         if (!causes.includes(cause)) set(`rests ${cause} 0`, nowMs + Math.min(afterMs, nowMs - atMs));
         isReplaced ||= isReplacedBy(cause, causes);
-      } else if (needed.includes(clock)) continue;
+      } else if (needed.includes(clock) || (isMark(clock) && alert !== null)) continue;
       set(clock, null);
     }
     let failsMs = nowMs;
@@ -174,14 +218,15 @@ export class AlertMachine {
       const startMs = clock.startsWith("up") ? failsMs : nowMs;
       // A saved start lies ahead if the wall clock was set back.
       if ((clocks.get(clock) ?? Infinity) > startMs || (isReplaced && clock.startsWith("up"))) set(clock, startMs);
-      subject.dueMs = Math.min(subject.dueMs, clocks.get(clock)! + this.#waitMs(clock));
+      if (clock === NEW_CAUSE && subject.added.length === 0) continue;
+      subject.dueMs = Math.min(subject.dueMs, clocks.get(clock)! + this.#waitMs(clock, finding));
     }
     // A subject whose write is under way gets its alert soon, and must not lose its finding before that.
     if (isIdle(subject) && this.#notBeforeMs !== Infinity) this.#subjects.delete(key);
   }
 
-  #differences(finding: Finding | null, alert: StoredAlert | null): string[] {
-    const clocks: string[] = [];
+  #differences(finding: Finding | null, alert: StoredAlert | null, hasNewCause: boolean): string[] {
+    const clocks = hasNewCause ? [NEW_CAUSE] : [];
     const told = new Map(alert?.Told.map(({ Receiver, Severity }) => [Receiver, rankOf(Severity)]));
     for (const receiver of new Set([...told.keys(), ...(finding?.wanted.keys() ?? [])])) {
       // Another leader may have this receiver. It keeps what it was told until the problem ends.
@@ -191,34 +236,41 @@ export class AlertMachine {
       if (was !== is) clocks.push(`${is > was ? "up" : "down"} ${receiver} ${was}`);
     }
     if (clocks.length > 0 || finding === null || alert === null) return clocks;
+    if (finding.shared?.some((cause) => cause.isUnknown && isNamedIn(alert.Summary, cause))) return [];
     const isSame = finding.GoneMs === alert.GoneMs && String(finding.Instances) === String(alert.Instances);
     return isSame && finding.Summary === alert.Summary ? [] : [REWRITE];
   }
 
-  #waitMs(clock: string): number {
-    return clock.startsWith("down") ? this.#timing.clearAfterMs : this.#timing.afterMs;
+  #waitMs(clock: string, finding: Found[1]): number {
+    // A cause stays in the summary until it is forgotten, so that the next leader knows it too.
+    const mayDropCause = clock === REWRITE && finding !== "held" && finding?.shared !== undefined;
+    return clock.startsWith("down") || mayDropCause ? this.#timing.clearAfterMs : this.#timing.afterMs;
   }
 
   #decide(nowMs: number): AlertEffect[] {
     if (nowMs < this.#notBeforeMs) return [];
     const decisions: Decision[] = [];
     let settled = 0;
-    for (const { finding, alert, clocks, dueMs } of this.#subjects.values()) {
+    for (const { finding, alert, clocks, added, dueMs } of this.#subjects.values()) {
       if (dueMs > nowMs || finding === undefined || finding === "held") continue;
       const tell = new Map<string, AlertSeverity | "">();
       let waitedMs = 0;
       for (const [clock, sinceMs] of clocks) {
-        if (isOfCause(clock) || sinceMs + this.#waitMs(clock) > nowMs) continue;
+        if (isOfCause(clock) || sinceMs + this.#waitMs(clock, finding) > nowMs) continue;
         const receiver = clock.split(" ")[1]!;
-        if (clock !== REWRITE) tell.set(receiver, finding?.wanted.get(receiver) ?? "");
+        if (receiver !== "") tell.set(receiver, finding?.wanted.get(receiver) ?? "");
         waitedMs = Math.max(waitedMs, nowMs - sinceMs);
         settled++;
       }
-      decisions.push({ alert, finding, tell, waitedMs });
+      // Whichever clock ran out, the summary must not gain a cause without a message.
+      for (const { Receiver, Severity } of added.length > 0 ? alert!.Told : [])
+        if (finding?.wanted.get(Receiver) === Severity) tell.set(Receiver, Severity);
+      decisions.push({ alert, finding, tell, added, waitedMs });
       if (settled >= CLOCKS_AT_ONCE) break;
     }
     if (decisions.length === 0) return [];
     this.#notBeforeMs = Infinity;
+    this.#writing = decisions;
     return [{ type: "record", decisions }];
   }
 }

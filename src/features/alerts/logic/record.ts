@@ -1,6 +1,6 @@
 // Turns the machine's decisions into a command: the alerts' new rows, and the messages about them.
 import { statusOfCheck } from "../../../causes/catalog.ts";
-import { count, duration } from "../../../causes/words.ts";
+import { count, duration, someOf } from "../../../causes/words.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { AlertRecord } from "../../../state/commands/alert.ts";
 import { fold } from "../../../state/row-key.ts";
@@ -72,6 +72,7 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
       Change,
       Output: seesOutput(Receiver) ? Output : "",
       Time: Math.floor(wallMs),
+      ...(severity === Was && aboutNewCauses(decision, Summary)),
     };
     if (severity === "") {
       told.delete(Receiver);
@@ -104,6 +105,12 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
     Output,
     Change: Change || (alert?.Change ?? ""),
   };
+}
+
+/** With a `Was`, servers would resolve the alert at Alertmanager. */
+function aboutNewCauses({ added }: Decision, summary: string): Pick<AlertMessage, "Event" | "Was" | "Summary"> {
+  const names = [...new Set(added.map(({ name }) => name))].sort();
+  return { Event: "raised", Was: "", Summary: `${summary} New: ${plain(someOf(names), 300)}.` };
 }
 
 const checksOf = (state: StateStore, node: string, id: string): HealthCheck[] =>

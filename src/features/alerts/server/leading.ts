@@ -1,10 +1,7 @@
 // Alerts on the leader: it follows the catalog and the datacenter, and keeps the alerts in the replicated store.
-import { linkProblem, linkRemedy } from "../../../doctor/link-words.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
 import { StoredTimes } from "../../../host/stored-times.ts";
 import type { Timer } from "../../../host/timers.ts";
-import { brokenLinks } from "../../../server/federation/broken-links.ts";
-import { REST_MS } from "../../../server/federation/primary-and-replicators.ts";
 import type { Change } from "../../../state/change.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { continuousBackups } from "../../backup/status.ts";
@@ -12,11 +9,13 @@ import { federationOf } from "../../mesh/actions/settings.ts";
 import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
 import { lapsesAtMs } from "../logic/absences.ts";
 import { CatalogFindings } from "../logic/catalog-findings.ts";
-import { type Found, ownTrouble } from "../logic/finding.ts";
+import { type Found, type OwnTrouble, ownTrouble } from "../logic/finding.ts";
 import { SUBJECTS_MAX } from "../logic/machine.ts";
 import { loadRoutePatterns, steersRoutes } from "../logic/route-findings.ts";
+import { isMark } from "../logic/shared-causes.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { AlertHost } from "./host.ts";
+import { linkTrouble } from "./link-trouble.ts";
 import { ServerWatch } from "./own-trouble.ts";
 
 /** The least time between two looks at the catalog. */
@@ -59,7 +58,9 @@ export class Leading {
       times: StoredTimes.of(platform, "alert-times"),
       attempts: platform.tables?.table("alert-attempts"),
     });
-    const hasClocks = [...this.dispatcher.machine.subjects.values()].some(({ clocks }) => clocks.size > 0);
+    const hasClocks = [...this.dispatcher.machine.subjects.values()].some(
+      ({ clocks }) => ![...clocks.keys()].every(isMark),
+    );
     if (hasClocks || (this.#looked?.get(this.#wishes) ?? null) === null) this.look();
     // A server that sleeps may not poll again after the sync.
     host.agent.local.afterSync.add(this.#reportRefusals);
@@ -228,39 +229,34 @@ export class Leading {
     this.#datacenters = datacenters;
     this.#planLapse();
     const isBehind = continuousBackups.get(agent)?.isBehind;
-    this.#servers.poll(this.#hadThree(), (name, text) => this.#report(name, text));
+    this.#servers.poll(this.#hadThree(), (name, trouble) => this.#report(name, trouble));
     this.#reportRefusals();
     this.#reportLinks();
-    if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");
+    if (isBehind !== null) this.#report("backup", { text: isBehind === true ? BACKUP_BEHIND : "" });
     this.#timers.poll = agent.timers.after(isBehind === null ? LOOK_MS : POLL_MS, () => this.#poll());
   }
 
   #reportLinks(): void {
     const { server, platform } = this.#host.agent;
     const links = Array.from(server.federation.links, ({ status }) => status);
-    const broken = brokenLinks(links, platform.wall());
-    // After an election or a sleep, a link that has not failed yet has not worked either.
-    const isWell = links.every(
-      ({ state, lastSuccessMs, lagMs }) =>
-        state !== "failing" && (lastSuccessMs !== null || (lagMs ?? Infinity) < REST_MS),
-    );
-    if (broken.length > 0 || isWell)
-      this.#report("replication", broken.map((link) => `${linkProblem(link)} ${linkRemedy(link)}`).join(" "));
+    const trouble = linkTrouble(links, platform.wall());
+    if (trouble !== null) this.#report("replication", trouble);
   }
 
   readonly #reportRefusals = (): void => {
-    const text = this.#servers.refusedFailures;
-    if (text !== null) this.#report("registrations", text);
+    const trouble = this.#servers.refusedFailures;
+    if (trouble !== null) this.#report("registrations", trouble);
     // The server has woken for this alert, and only a sync can tell whether the trouble lasts.
     else if (this.dispatcher.machine.subjects.has("datacenter/registrations"))
       this.#host.agent.local.onDemand?.loadSoon();
   };
 
-  #report(name: string, text: string): void {
+  #report(name: string, trouble: OwnTrouble): void {
+    const { text } = trouble;
     if (name === "failure-tolerance" && this.#lacksTolerance !== (text !== "")) {
       this.#lacksTolerance = text !== "";
       this.look();
     }
-    this.dispatcher.found([ownTrouble(name, text, this.#host.settings.receivers)]);
+    this.dispatcher.found([ownTrouble(name, trouble, this.#host.settings.receivers)]);
   }
 }

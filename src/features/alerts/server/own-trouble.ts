@@ -1,4 +1,5 @@
 // The datacenter's own trouble: its failure tolerance, its backup and its servers' certificates.
+// `logic/shared-causes.ts` reads the names back from these sentences.
 import type { Agent } from "../../../agent/agent.ts";
 import { count, someOf } from "../../../causes/words.ts";
 import { decode, encode } from "../../../codec/value.ts";
@@ -6,7 +7,9 @@ import { OperationalError } from "../../../types/error.ts";
 import { hasLostAddress } from "../../setup/own-address.ts";
 import { EXPIRY_TAG, nearExpiryMs } from "../client-certificate.ts";
 import { type Trouble, TROUBLE_TAG } from "../client-trouble.ts";
+import type { OwnTrouble } from "../logic/finding.ts";
 import type { Ending } from "../logic/record.ts";
+import type { CauseKind, SharedCause } from "../logic/shared-causes.ts";
 import type { AlertHost } from "./host.ts";
 
 /** The leader asks the other servers for a `ServerReport` here. */
@@ -19,6 +22,10 @@ const TROUBLES: Readonly<Record<Exclude<Trouble, "address" | "registrations">, (
   "agent-token": (names) => `The agent token of ${names} no longer resolves.`,
   "dns-token": (names) => `The DNS token of ${names} no longer resolves.`,
 };
+
+const NONE: OwnTrouble = { text: "" };
+
+const causesOf = (kind: CauseKind, names: readonly string[]): SharedCause[] => names.map((name) => ({ kind, name }));
 
 interface ServerReport {
   /** When its certificate expires, if that is soon. Otherwise 0. */
@@ -52,13 +59,20 @@ export function askServer(
   );
 }
 
-/** A sentence about the certificates of some agents, or "". */
-function certificateTrouble(agents: readonly (readonly [name: string, expiresAtMs: number])[]): string {
+/** A sentence about the certificates of some agents. */
+function certificateTrouble(agents: readonly (readonly [name: string, expiresAtMs: number])[]): OwnTrouble {
   const late = agents.filter(([, atMs]) => atMs > 0 && !Number.isNaN(new Date(atMs).getTime()));
-  if (late.length === 0) return "";
+  if (late.length === 0) return NONE;
   const firstMs = late.reduce((first, [, atMs]) => Math.min(first, atMs), Infinity);
   const names = someOf(late.map(([name]) => name).sort());
-  return `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
+  const text = `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
+  return {
+    text,
+    causes: causesOf(
+      "certificate",
+      late.map(([name]) => name),
+    ),
+  };
 }
 
 /** The client agents that announce a trouble. One that has failed has its node's alert. */
@@ -69,20 +83,23 @@ function namesWith({ lan }: Agent, trouble: string): string[] {
     .map(({ name }) => name);
 }
 
-/** Sentences about the leader and the client agents whose address is gone, or "". A follower is then unhealthy. */
-function addressTrouble(agent: Agent): string {
+/** Sentences about the leader and the client agents whose address is gone. A follower is then unhealthy. */
+function addressTrouble(agent: Agent): OwnTrouble {
   const names = [...namesWith(agent, "address"), ...(hasLostAddress(agent) ? [agent.config.nodeName] : [])];
-  if (names.length === 0) return "";
-  return `DNS gives an address that ${someOf(names.sort())} no longer ${names.length === 1 ? "has" : "have"}. Run "proconsul doctor" there.`;
+  if (names.length === 0) return NONE;
+  const text = `DNS gives an address that ${someOf(names.sort())} no longer ${names.length === 1 ? "has" : "have"}. Run "proconsul doctor" there.`;
+  return { text, causes: causesOf("address", names) };
 }
 
-/** Sentences about the other trouble of client agents, or "". */
-function clientTrouble(agent: Agent): string {
+/** Sentences about the other trouble of client agents. */
+function clientTrouble(agent: Agent): OwnTrouble {
   const sentences = Object.entries(TROUBLES).flatMap(([trouble, sentence]) => {
     const names = namesWith(agent, trouble);
     return names.length === 0 ? [] : [sentence(someOf(names.sort()))];
   });
-  return sentences.length === 0 ? "" : `${sentences.join(" ")} Run "proconsul doctor" there.`;
+  if (sentences.length === 0) return NONE;
+  const causes = Object.keys(TROUBLES).flatMap((kind) => causesOf(kind as CauseKind, namesWith(agent, kind)));
+  return { text: `${sentences.join(" ")} Run "proconsul doctor" there.`, causes };
 }
 
 /** This server's answer to the leader. */
@@ -101,8 +118,8 @@ export class ServerWatch {
     this.#host = host;
   }
 
-  /** Reports the failure tolerance, and now and then the certificates. "" stands for no trouble. */
-  poll(hadThree: boolean, report: (name: string, text: string) => void): void {
+  /** Reports the failure tolerance, and now and then the certificates. */
+  poll(hadThree: boolean, report: (name: string, trouble: OwnTrouble) => void): void {
     const { agent } = this.#host;
     report("failure-tolerance", toleranceTrouble(agent, hadThree));
     if (agent.timers.now >= this.#tagsAtMs) {
@@ -119,11 +136,11 @@ export class ServerWatch {
       "client-certificate",
       certificateTrouble(members.map(({ name, tags }) => [name, Number(tags[EXPIRY_TAG] ?? 0)])),
     );
-    void this.#ask().then((text) => report("certificate", text));
+    void this.#ask().then((trouble) => report("certificate", trouble));
   }
 
-  /** Sentences about failing checks that the catalog does not show, or "". Null if the leader cannot tell yet. */
-  get refusedFailures(): string | null {
+  /** Sentences about failing checks that the catalog does not show. Null if the leader cannot tell yet. */
+  get refusedFailures(): OwnTrouble | null {
     const { local, server, config } = this.#host.agent;
     const { raft, group } = server;
     const own = local.hasRefusedFailure;
@@ -131,12 +148,21 @@ export class ServerWatch {
       .filter(({ id }) => id !== raft.id && this.#reports.get(id)?.hasRefusedFailure === true)
       .map(({ id }) => group.nameOf(id) || id);
     const names = [...this.#refusedClients, ...followers, ...(own === true ? [config.nodeName] : [])];
-    if (names.length === 0) return own === null ? null : "";
-    return `A check fails on ${someOf(names.sort())}, but the catalog refuses the update, so callers may still be sent there. Run "proconsul doctor" at that agent.`;
+    if (names.length === 0) return own === null ? null : NONE;
+    const text = `A check fails on ${someOf(names.sort())}, but the catalog refuses the update, so callers may still be sent there. Run "proconsul doctor" at that agent.`;
+    return { text, causes: [...causesOf("registrations", names), ...this.#unknown("registrations")] };
   }
 
-  /** Asks all servers, and warns of those with other receivers. Returns a sentence about their certificates, or "". */
-  async #ask(): Promise<string> {
+  /** The other servers that have not answered this leader yet. */
+  #unknown(kind: CauseKind): SharedCause[] {
+    const { raft, group } = this.#host.agent.server;
+    return raft.configuration.servers
+      .filter(({ id }) => id !== raft.id && !this.#reports.has(id))
+      .map(({ id }) => ({ kind, name: group.nameOf(id) || id, isUnknown: true }));
+  }
+
+  /** Asks all servers, and warns of those with other receivers. Returns a sentence about their certificates. */
+  async #ask(): Promise<OwnTrouble> {
     const { agent, log } = this.#host;
     const { raft, group } = agent.server;
     const own = reportOf(this.#host);
@@ -154,27 +180,29 @@ export class ServerWatch {
       this.#reports.set(id, report);
     });
     await Promise.allSettled(asking);
-    return certificateTrouble(
+    const { text, causes = [] } = certificateTrouble(
       servers.map(({ id }) => [group.nameOf(id) || id, this.#reports.get(id)?.expiresAtMs ?? 0]),
     );
+    return { text, causes: [...causes, ...this.#unknown("certificate")] };
   }
 }
 
 /**
- * A sentence if one more failure would stop the datacenter, or "". One or two servers never had any tolerance, unless
+ * A sentence if one more failure would stop the datacenter. One or two servers never had any tolerance, unless
  * the two are what autopilot has left of three.
  */
-function toleranceTrouble({ server, config }: Agent, hadThree: boolean): string {
+function toleranceTrouble({ server, config }: Agent, hadThree: boolean): OwnTrouble {
   const voters = votersOf(server);
-  if (voters < (hadThree || config.bootstrapExpect >= 3 ? 2 : 3)) return "";
+  if (voters < (hadThree || config.bootstrapExpect >= 3 ? 2 : 3)) return NONE;
   const { failureTolerance, servers } = server.group.health;
-  if (failureTolerance > 0) return "";
+  if (failureTolerance > 0) return NONE;
   const down = servers.filter(({ voter, healthy }) => voter && !healthy).map(({ name, id }) => name || id);
   const why =
     down.length === 0
       ? `It has only ${voters} servers.`
       : `${someOf(down.sort())} ${down.length === 1 ? "is" : "are"} not healthy.`;
-  return `The datacenter stops if one more server fails. ${why}`;
+  const text = `The datacenter stops if one more server fails. ${why}`;
+  return { text, causes: causesOf("unhealthy", down) };
 }
 
 /** The number of voters in the group. */

@@ -53,8 +53,8 @@ export class Unrecorded {
         afterMs: AFTER_MS,
       });
     this.#dispatcher?.found([
-      ownTrouble("leader", leader, receivers, severity),
-      ownTrouble("storage", storage, receivers),
+      ownTrouble("leader", { text: leader }, receivers, severity),
+      ownTrouble("storage", { text: storage }, receivers),
     ]);
   }
 

@@ -1,0 +1,35 @@
+// The alert about the links to other datacenters.
+import { awaitsOperator, isTokenRefused, linkProblem, linkRemedy } from "../../../doctor/link-words.ts";
+import type { LinkStatus } from "../../../endpoint/federation-view.ts";
+import { brokenLinks } from "../../../server/federation/broken-links.ts";
+import { REST_MS } from "../../../server/federation/primary-and-replicators.ts";
+import type { BrokenLink } from "../../../types/broken-link.ts";
+import type { OwnTrouble } from "../logic/finding.ts";
+import type { CauseKind, SharedCause } from "../logic/shared-causes.ts";
+
+/** Each has its own effect or remedy. */
+const CAUSES: readonly (readonly [CauseKind, (link: BrokenLink) => boolean])[] = [
+  ["link", () => true],
+  ["link-acls", ({ Kinds }) => Kinds.includes("acl")],
+  ["link-token", (link) => isTokenRefused(link) && !awaitsOperator(link)],
+  ["link-follow", awaitsOperator],
+];
+
+/** After an election or a sleep, a link that has not failed yet has not worked either. */
+const isWell = ({ state, lastSuccessMs, lagMs }: LinkStatus): boolean =>
+  state !== "failing" && (lastSuccessMs !== null || (lagMs ?? Infinity) < REST_MS);
+
+/** Null if the leader cannot tell yet. */
+export function linkTrouble(links: readonly LinkStatus[], wallMs: number): OwnTrouble | null {
+  const broken = brokenLinks(links, wallMs);
+  if (broken.length === 0 && !links.every(isWell)) return null;
+  const undecided = links.filter((link) => !isWell(link) && !brokenLinks([link], wallMs)[0]?.Error);
+  const causes: SharedCause[] = [];
+  for (const name of new Set(links.map(({ source }) => source))) {
+    const link = broken.find(({ Source }) => Source === name);
+    for (const [kind, applies] of CAUSES)
+      if (link !== undefined && applies(link)) causes.push({ kind, name });
+      else if (undecided.some(({ source }) => source === name)) causes.push({ kind, name, isUnknown: true });
+  }
+  return { text: broken.map((link) => `${linkProblem(link)} ${linkRemedy(link)}`).join(" "), causes };
+}
