@@ -7,6 +7,7 @@ import { AddressResolver, type AgentAddresses, type Ports } from "./agent-addres
 import type { AgentFlags } from "./agent-flags.ts";
 import { anchorOf, withAnchor } from "./join-by-url.ts";
 import type { AgentConfig } from "./config-types.ts";
+import { hideInQuotes } from "./definitions/definition-display.ts";
 import { type ConfigSource, mergeSources } from "./merge.ts";
 import { readFields, type RowContext } from "./settings/row.ts";
 import { agentFields, configKeys } from "./schema.ts";
@@ -40,7 +41,7 @@ export type ConfigResult = { config: AgentConfig; warnings: string[] } | ConfigR
 /** Builds and validates the configuration. The caller must check that `data_dir` is usable. */
 export function buildConfig(input: ConfigInput): ConfigResult {
   const merged = mergeSources(input);
-  if ("errors" in merged) return merged;
+  if ("errors" in merged) return { ...merged, errors: merged.errors.map(hideInQuotes) };
   const errors: string[] = [];
   const { warnings } = merged;
   const reader = new SettingReader(configKeys, merged.settings, errors, merged.places);
@@ -72,8 +73,8 @@ export function buildConfig(input: ConfigInput): ConfigResult {
     );
   }
   validateConfig(config, reader, warnings);
-  if (errors.length > 0) return { errors, codes: reader.codes };
+  if (errors.length > 0) return { errors: errors.map(hideInQuotes), codes: reader.codes };
   const accepted = acceptedKeysWarning(merged.settings, merged.userKeys);
   if (accepted !== null) warnings.push(accepted);
-  return { config: withAnchor(config), warnings };
+  return { config: withAnchor(config), warnings: warnings.map(hideInQuotes) };
 }

@@ -3,7 +3,7 @@
 // https://developer.hashicorp.com/consul/docs/deploy/server/cloud-auto-join
 import { eitherOf, nearest } from "../util/did-you-mean.ts";
 import type { AgentConfig } from "./config-types.ts";
-import { hidden, isSecret } from "./definitions/definition-display.ts";
+import { hidden, hidePasswords, isSecret } from "./definitions/definition-display.ts";
 
 /** The keys and values of one entry. */
 export type CloudQuery = Readonly<Record<string, string | undefined>>;
@@ -57,7 +57,7 @@ export function parseCloudEntry(entry: string): CloudQuery | string {
 
 /** Returns a join address for display. As in Consul, it hides the value of any key that sounds like a secret. */
 export function hideJoinSecrets(entry: string): string {
-  if (!isCloudEntry(entry)) return entry;
+  if (!isCloudEntry(entry)) return hidePasswords(entry);
   const pairs = Array.from(entry.matchAll(PAIR), ([, , key = "", value = ""]) =>
     isSecret(key) || value.includes("@") ? `${key}=${hidden}` : `${key}=${value}`,
   );

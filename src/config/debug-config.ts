@@ -89,7 +89,8 @@ function put(into: Shown, path: string, value: unknown, form: Form = "plain"): v
 const text = (ms: number): string => formatDuration(ms * nsPerMs);
 
 const FORMS: Record<Form, (value: never, name: string) => unknown> = {
-  plain: (value) => value,
+  // Any text may hold a URL or JSON, whatever the name of its setting.
+  plain: (value) => (typeof value === "string" || Array.isArray(value) ? hideSecrets("", value) : value),
   duration: text,
   // An unlimited rate is -1, as in files. Go uses the largest float.
   rate: (perSecond: number) => (Number.isFinite(perSecond) ? perSecond : -1),

@@ -12,6 +12,7 @@ import {
   type RawValue,
   soleBlock,
 } from "./syntax/raw-value.ts";
+import { hideInText } from "./definitions/definition-display.ts";
 import { withoutUnit } from "./file-duration.ts";
 import type { KeySpec, Settings, SettingValue } from "./key-spec.ts";
 import { configBlocks, configKeys } from "./schema.ts";
@@ -42,7 +43,7 @@ function walk(document: RawDocument, object: RawObject, prefix: string, settings
     } else if (spec === undefined) {
       const block = soleBlock(value);
       if (block !== null) walk(document, block, `${path}.`, settings, errors);
-      else errors.push(`'${path}' expected one block, got ${describe(value)}${place}`);
+      else errors.push(`'${path}' expected one block, got ${describe(value, path)}${place}`);
     } else {
       const setting = settingValue(spec, value, document.positions);
       if (setting !== undefined) settings.set(path, setting);
@@ -105,15 +106,16 @@ function mistaken(spec: KeySpec, value: RawValue): string {
   if (isNumber && spec.type === "duration") return withoutUnit(value);
   const block = spec.type === "string-map" ? soleBlock(value) : null;
   const wrong = Object.entries(block ?? {}).find(([, item]) => typeof item !== "string");
-  if (wrong === undefined) return describe(value);
+  if (wrong === undefined) return describe(value, spec.path);
   const [key, item] = wrong;
   return `${quote(key)} = ${mistaken({ ...spec, type: spec.durations === true ? "duration" : "string" }, item)}`;
 }
 
-function describe(value: RawValue): string {
+function describe(value: RawValue, path: string): string {
   // A cloud auto-join entry may contain secrets.
   if (typeof value === "string" && /\bprovider\s*=/.test(value)) return "a string";
-  if (typeof value === "string") return `the string ${quote(value)}`;
+  if (typeof value === "string" && /(?:\.tokens|_headers)$/.test(path)) return "a string";
+  if (typeof value === "string") return `the string ${quote(hideInText(value))}`;
   if (value instanceof BlockList) return value.items.length === 1 ? "a block" : `${value.items.length} blocks`;
   if (Array.isArray(value)) return "a list";
   if (isRawObject(value)) return "an object";

@@ -3,6 +3,7 @@ import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { LEVELS } from "../version.ts";
+import { hidden } from "./definitions/definition-display.ts";
 import { anchorRules } from "./join-by-url.ts";
 import { connectRules } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";
@@ -168,10 +169,12 @@ function ui({ uiConfig, dev }: AgentConfig, errors: string[]): void {
   }
   const provider = metricsProvider === "" ? null : basicNameFault("ui_config.metrics_provider", metricsProvider);
   if (provider !== null) errors.push(provider);
-  if (!isJsonObject(uiConfig.metricsProviderOptionsJson)) {
+  const options = uiConfig.metricsProviderOptionsJson;
+  if (!isJsonObject(options)) {
+    // In broken JSON, nothing tells which value is a password.
     errors.push(
       "ui_config.metrics_provider_options_json must be empty or a string containing a valid JSON object. " +
-        `received: ${quote(uiConfig.metricsProviderOptionsJson)}`,
+        `received: ${quote(/[:=]/.test(options) ? hidden : options)}`,
     );
   }
   if (metricsProxy.baseUrl !== "" && !isWebUrl(metricsProxy.baseUrl)) {

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hideSecrets } from "../../src/config/definitions/definition-display.ts";
 import { sanitise } from "../../src/config/debug-config.ts";
-import { built } from "./build.ts";
+import { configKeys } from "../../src/config/schema.ts";
+import { build, built } from "./build.ts";
 
 const facts = { version: "2.0.0", versionPrerelease: "", versionMetadata: "", revision: "r", buildDate: "b" };
 
@@ -125,4 +126,52 @@ test("DebugConfig does not show the credentials of checks and watches", () => {
     shown,
     '[{"Authorization":["hidden"],"Cookie":["hidden"],"Accept":["text/plain"]},"https://user:hidden@hook.example/a?b=c@d"]',
   );
+});
+
+/** What an operator gets to see of some settings: the errors, or the warnings and `DebugConfig`. */
+function shownOf(json: object): string {
+  const result = build({ json: { data_dir: "d", bind_addr: "127.0.0.1", ...json } });
+  return JSON.stringify("errors" in result ? result.errors : [result.warnings, sanitise(result.config, facts)]);
+}
+
+test("no setting that may be given a URL shows its password, whether it is accepted or refused", () => {
+  const paths = [...configKeys.keys()].filter((path) => /url|address$|statsd_addr|endpoint|join|json|\.to$/.test(path));
+  const leaks = paths.flatMap((path) =>
+    [`https://me:${secret}@a.test/`, `htp://me:${secret}@a.test/?api_key=${secret}`]
+      .flatMap((url) => [url, [url], { service: url }])
+      .map((value) => shownOf(path.split(".").reduceRight((inner, name) => ({ [name]: inner }), value as object)))
+      .flatMap((shown) => new RegExp(`.{0,80}${secret}`).exec(shown)?.map((leak) => `${path}: ${leak}`) ?? []),
+  );
+  assert.deepEqual(leaks, []);
+});
+
+test("secrets are hidden in JSON within a string, in commands, and in mistyped headers", () => {
+  const options = (text: string) => ({ ui_config: { metrics_provider_options_json: text } });
+  const json = JSON.stringify({
+    user: "visible",
+    password: secret,
+    auth: { value: secret },
+    url: `https://me:${secret}@a.test`,
+    headers: [{ name: "Authorization", value: secret }],
+  });
+  const args = ["visible", "--password", secret, "-H", `Authorization: Bearer ${secret}`, `-token=${secret}`];
+  for (const settings of [
+    options(json),
+    { node_meta: { db: json } },
+    { check: { name: "a", interval: "1s", http: "http://a.test", body: json } },
+    { check: { name: "a", interval: "1s", args }, enable_local_script_checks: true },
+    { watches: [{ type: "nodes", args }] },
+    { service: { name: "a", connect: { sidecar_service: { proxy: { config: { envoy_tracing_json: json } } } } } },
+    { connect: { ca_config: json } },
+  ]) {
+    const shown = shownOf(settings);
+    assert.deepEqual([shown.includes(secret), shown.includes("visible")], [false, true], JSON.stringify(settings));
+  }
+  for (const settings of [
+    options(json.slice(1)),
+    { telemetry: { otlp_headers: `a=${secret}` } },
+    { acl: { tokens: secret } },
+  ])
+    assert.ok(!shownOf(settings).includes(secret), JSON.stringify(settings));
+  assert.ok(shownOf(options('{ "a": 1.0 }')).includes(JSON.stringify('{ "a": 1.0 }')));
 });

@@ -2,7 +2,7 @@
 // Waking from sleep is not a start.
 // The retry loop is in client/watch/blocking-watch.ts, shared with the `watch` command.
 import { watch as changesOf } from "../../client/watch/blocking-watch.ts";
-import { hidePasswords } from "../../config/definitions/definition-display.ts";
+import { hideInCommand, hidePasswords } from "../../config/definitions/definition-display.ts";
 import type { WatchDefinition, WatchHandler } from "../../config/definitions/watch-definition.ts";
 import type { Platform } from "../../platform.ts";
 import type { Uint64 } from "../../types/records.ts";
@@ -103,7 +103,6 @@ const markOf = ({ type }: WatchDefinition, value: unknown, body: string): string
   type === "event" ? ((value as ReceivedEvent[]).at(-1)?.ID ?? "") : digestOf(body);
 
 function nameOf(handler: WatchHandler): string {
-  return hidePasswords(
-    handler.type === "http" ? handler.path : handler.type === "shell" ? handler.command : handler.args.join(" "),
-  );
+  if (handler.type === "http") return hidePasswords(handler.path);
+  return hideInCommand(handler.type === "shell" ? [handler.command] : handler.args).join(" ");
 }

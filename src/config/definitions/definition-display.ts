@@ -16,7 +16,12 @@ export function isSecret(name: string): boolean {
 /** A login whose password has an unescaped `/`, `?` or `#`. A host with a port, or with `{{Port}}`, does not match. */
 const BROKEN_LOGIN = /:\/\/([^\s/?#@:[]*:)(?!\d+[/?#]|\{\{)[^\s/?#@]*[/?#]\S{0,256}@/g;
 
-/** Hides the password of every URL in `text`, and tokens given as `?token=`, `-token=` or `CONSUL_HTTP_TOKEN=`. */
+const SECRET_PARAMETER =
+  /((?:token|secret|passw(?:or)?d|(?:api|access|secret)[_-]?key|[?&](?:key|sig|signature))=)[^\s&]+/gi;
+const SECRET_HEADER = /((?:authorization|cookie|-token|-key): *)[^"'\n]+/gi;
+const SECRET_FLAG = /^-[\w-]*(?:token|secret|password|api-key)$/i;
+
+/** Hides the password of every URL in `text`, and secrets given like `?token=`, `-password=` or `API_KEY=`. */
 export const hidePasswords = (text: string): string =>
   text
     .replace(BROKEN_LOGIN, `://$1${hidden}@`)
@@ -25,11 +30,42 @@ export const hidePasswords = (text: string): string =>
       const user = /^[^:]*:(?=.)/.exec(login)?.[0] ?? "";
       return `://${user}${hidden}@`;
     })
-    .replace(/(token=)[^\s&]+/gi, `$1${hidden}`);
+    .replace(SECRET_PARAMETER, `$1${hidden}`);
+
+/** Hides the secrets in a setting's text, which may be JSON, a URL or a command. Other text stays as it is. */
+export function hideInText(text: string): string {
+  if (!/^\s*(?:\{\s*["']|\[\s*["{[])/.test(text)) return hidePasswords(text);
+  try {
+    const value: unknown = JSON.parse(text);
+    const shown = JSON.stringify(value, hideInJson);
+    return shown === JSON.stringify(value) ? text : shown;
+  } catch {
+    return isSecret(text) ? hidden : hidePasswords(text);
+  }
+}
+
+function hideInJson(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  // Headers are often pairs of a name and a value.
+  const label = /^value$/i.test(name) ? String(this["name"] ?? this["Name"] ?? this["key"]) : name;
+  if (isSecret(label) || /auth$|credential|^pass$|^pwd$/i.test(label)) return hidden;
+  return typeof value === "string" ? hideInText(value) : value;
+}
+
+/** Hides the secrets in the values that an error or a warning quotes. */
+export const hideInQuotes = (message: string): string =>
+  message.replace(/"((?:[^"\\]|\\.)*)"/g, (_whole, value: string) => `"${hidePasswords(value)}"`);
+
+/** Hides the secrets in a command's arguments, such as `--password x` or `-H "Authorization: x"`. */
+export const hideInCommand = (args: readonly string[]): string[] =>
+  args.map((arg, at) =>
+    SECRET_FLAG.test(args[at - 1] ?? "") ? hidden : hideInText(arg).replace(SECRET_HEADER, `$1${hidden}`),
+  );
 
 /** Returns a copy with the strings in secret fields hidden. */
 export function hideSecrets(name: string, value: unknown): unknown {
-  if (typeof value === "string") return isSecret(name) ? hidden : hidePasswords(value);
+  if (typeof value === "string") return isSecret(name) ? hidden : hideInText(value);
+  if (name === "args" && Array.isArray(value) && value.every((arg) => typeof arg === "string"))
+    return hideInCommand(value);
   if (Array.isArray(value)) return value.map((item) => hideSecrets(name, item));
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, hideSecrets(key, item)]));
@@ -40,7 +76,7 @@ export function checkDisplay(check: CheckDefinition): Record<string, unknown> {
   return {
     AliasNode: check.aliasNode,
     AliasService: check.aliasService,
-    Body: check.body,
+    Body: hideInText(check.body),
     DeregisterCriticalServiceAfter: check.deregisterCriticalServiceAfter || "0s",
     DisableRedirects: check.disableRedirects,
     DockerContainerID: check.dockerContainerId,
@@ -58,7 +94,7 @@ export function checkDisplay(check: CheckDefinition): Record<string, unknown> {
     Notes: check.notes,
     OSService: check.osService,
     OutputMaxSize: check.outputBytesMax,
-    ScriptArgs: check.args,
+    ScriptArgs: hideInCommand(check.args),
     Shell: check.shell,
     Status: check.status,
     SuccessBeforePassing: check.successBeforePassing,
