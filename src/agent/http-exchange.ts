@@ -27,6 +27,8 @@ export interface Exchange {
   body: Uint8Array;
   /** The Retry-After header. */
   retryAfter?: string | undefined;
+  /** Resolves when the rest of the body has been read or given up. */
+  drained: Promise<void>;
 }
 
 /** Dependencies of `exchange`. */
@@ -55,10 +57,10 @@ export function exchange(
   signal: AbortSignal,
 ): Promise<Exchange> {
   return new Promise((resolve, reject) => {
-    inPatientTime(timers, timeoutMs, signal, async (inner) => {
+    const drained: Promise<void> = inPatientTime(timers, timeoutMs, signal, async (inner) => {
       const reply = await send({ ...asked, signal: inner }, platform);
       const { status, reason, retryAfter } = reply;
-      const answer = (kept: Uint8Array): void => resolve({ status, reason, retryAfter, body: kept });
+      const answer = (kept: Uint8Array): void => resolve({ status, reason, retryAfter, body: kept, drained });
       const reader = new BodyReader(reply, timers, inner);
       if (keeps === "start") answer(await reader.start(bodyBytesMax));
       answer(await reader.end(keeps === "end" ? bodyBytesMax : 0));

@@ -92,6 +92,14 @@ test("the OTLP sink reads a long reply to its end, and still finds the rejection
   assert.match(JSON.stringify(server.platform.logs), /rejected 7 data points/);
 });
 
+test("the OTLP sink reads the reply to its last push before the agent stops", async (t) => {
+  const page = pagedBody();
+  const fetch = async () => new Response(page.body);
+  const { server } = await start(t, { otlp_endpoint: "http://otel:4318" }, { fetch });
+  await server.stop();
+  assert.equal(await page.ending, "read");
+});
+
 test("the OTLP sink leaves no stalled reply open when the agent stops", async (t) => {
   let open = 0;
   const fetch = async () => {
@@ -102,7 +110,7 @@ test("the OTLP sink leaves no stalled reply open when the agent stops", async (t
   const { server } = await start(t, { otlp_endpoint: "http://otel:4318" }, { fetch });
   await server.advance(10_000);
   assert.equal(open, 1);
-  await server.stop();
+  await Promise.all([server.stop(), server.advance(500)]);
   await server.settle();
   assert.equal(open, 0);
 });

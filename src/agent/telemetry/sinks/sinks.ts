@@ -27,7 +27,8 @@ type Send = (interval: Interval, signal: AbortSignal) => Promise<void>;
 export class Sinks {
   readonly #agent: TelemetryAgent;
   readonly #stopped = new AbortController();
-  readonly #pushes = new Set<Promise<void>>();
+  /** The pushes under way, and the replies that are still being read. */
+  readonly #pending = new Set<Promise<void>>();
 
   constructor(agent: TelemetryAgent) {
     this.#agent = agent;
@@ -44,7 +45,11 @@ export class Sinks {
       if (send === undefined) log.warn(`this runtime cannot send metrics to ${name}: use telemetry.otlp_endpoint`);
       else this.#add(name, (interval, signal) => send(address, statsdLines(metrics, interval, isDatadog), signal));
     }
-    if (otlp !== null) this.#add("otlp", otlpSender(this.#agent, otlp, this.#stopped.signal));
+    if (otlp !== null)
+      this.#add(
+        "otlp",
+        otlpSender(this.#agent, otlp, this.#stopped.signal, (work) => this.#track(work)),
+      );
   }
 
   /** Pushes the unfinished interval. */
@@ -52,9 +57,8 @@ export class Sinks {
     const { metrics, timers } = this.#agent;
     const timer = timers.after(LAST_TIMEOUT_MS, () => this.#stopped.abort());
     metrics.endInterval();
-    await Promise.all(this.#pushes);
+    while (this.#pending.size > 0) await Promise.all(this.#pending);
     timers.cancel(timer);
-    // A reply may still be arriving.
     this.#stopped.abort();
   }
 
@@ -83,14 +87,21 @@ export class Sinks {
         isFailing = true;
       }
     };
-    metrics.follow((interval) => {
-      const pushing: Promise<void> = push(interval).then(() => void this.#pushes.delete(pushing));
-      this.#pushes.add(pushing);
-    });
+    metrics.follow((interval) => this.#track(push(interval)));
+  }
+
+  #track(work: Promise<void>): void {
+    const tracked: Promise<void> = work.then(() => void this.#pending.delete(tracked));
+    this.#pending.add(tracked);
   }
 }
 
-function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["otlp"]>, stopped: AbortSignal): Send {
+function otlpSender(
+  agent: TelemetryAgent,
+  otlp: NonNullable<TelemetryConfig["otlp"]>,
+  stopped: AbortSignal,
+  track: (work: Promise<void>) => void,
+): Send {
   const { config, platform, metrics } = agent;
   const startMs = platform.wall();
   const resource: Labels = [
@@ -110,6 +121,7 @@ function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["ot
     if (platform.now() < resumeMs) throw new Error(`${otlp.url} asked for a pause`);
     const body = otlpBody(metrics, gauges, { resource, startMs, endMs: platform.wall() }, otlp.hasUnits);
     const reply = await exchange({ ...request, ...tls, body }, limits, agent, stopped);
+    track(reply.drained);
     if (reply.status >= 429) resumeMs = platform.now() + pauseMs(platform.wall(), reply.retryAfter);
     // The reply's body is not logged, because it may quote a credential.
     const hint = reply.status === 404 && !otlp.url.endsWith("/v1/metrics") ? ": add /v1/metrics to otlp_endpoint" : "";
