@@ -26,8 +26,9 @@ const register = (agent: TestAgent, Node: string, Service: string, check: object
   });
 
 /** Runs a command, and returns its exit code and output. `meanwhile` runs while it waits for confirmation. */
-async function cli(agent: TestAgent, line: string, meanwhile?: () => Promise<unknown>): Promise<string> {
+async function cli(agent: TestAgent, line: string, meanwhile?: () => Promise<unknown>, input = ""): Promise<string> {
   const io = new FakeIo(line.split(" "));
+  io.input = new TextEncoder().encode(input);
   io.env = { CONSUL_HTTP_TOKEN: ROOT };
   Object.defineProperty(io, "fetch", { value: fetchOf(agent) });
   Object.assign(io, { wall: () => agent.platform.wall(), confirm: async () => (await meanwhile?.()) !== undefined });
@@ -426,3 +427,41 @@ test("undoing a folder skips and reports forgotten and excluded keys", () =>
     },
     { settings: { journal: { exclude: ["app/beat/"] } } },
   ));
+
+const many = (length: number, item: (at: number) => object) => Array.from({ length }, (_, at) => item(at));
+const LARGE_ENTRIES = {
+  "service-intentions": { Sources: many(1000, (at) => ({ Name: `${at}`.padEnd(490, "s"), Action: "allow" })) },
+  "http-route": {
+    Parents: many(1000, (at) => ({ Name: `${at}`.padEnd(505, "p") })),
+    Rules: [{ Matches: [{ Path: { Match: "exact", Value: "/" } }, ...many(1000, () => ({}))] }],
+  },
+  "api-gateway": {
+    Listeners: [
+      { Port: 1, Protocol: "tcp", TLS: { Certificates: many(1000, (at) => ({ Name: `${at}`.padEnd(505, "c") })) } },
+    ],
+  },
+};
+
+for (const [Kind, fields] of Object.entries(LARGE_ENTRIES))
+  test(`${Kind} that its defaults make larger than a request can be undone and written back`, () =>
+    withServer(async (agent) => {
+      const inTurns = async <T>(work: Promise<T>): Promise<T> => {
+        const state = { isDone: false };
+        const ended = work.finally(() => (state.isDone = true));
+        while (!state.isDone) await agent.advance(1);
+        return ended;
+      };
+      const read = async () => {
+        const entry = (await inTurns(get(agent, `config/${Kind}/web`))).json();
+        return JSON.stringify({ ...entry, CreateIndex: 0, ModifyIndex: 0, Hash: 0 });
+      };
+      await inTurns(manage(agent, "PUT", "config", { Kind, Name: "web", ...fields }));
+      const before = await read();
+      assert.ok(before.length > 512 * 1024);
+      for (const line of [`undo -yes config ${Kind}/web`, "config write -"]) {
+        await inTurns(manage(agent, "DELETE", `config/${Kind}/web`));
+        const output = await inTurns(cli(agent, line, undefined, before));
+        assert.ok(output.startsWith("0 "), output.slice(-200));
+        assert.ok((await read()) === before, line);
+      }
+    }));

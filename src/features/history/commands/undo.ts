@@ -14,6 +14,7 @@ import type { KeyRange } from "../../../state/command.ts";
 import type { UndoPreview } from "../../../types/journal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { Uint64 } from "../../../types/records.ts";
+import { withoutDefaults } from "../../mesh/config-entry/without-defaults.ts";
 import { hasNewHolder } from "../endpoints/search-undo-forget.ts";
 import { skipTest } from "../endpoints/keys-for-undo.ts";
 import { differences, entryItems, keyItems, readKeyValues } from "./diff.ts";
@@ -150,7 +151,7 @@ async function planEntry(call: Invocation, client: Client, subject: Subject): Pr
   return {
     title,
     changes: differences(entryItems(now), entryItems(then)),
-    write: () => (then === null ? config.delete(kind, name, { cas }) : config.set(then, { cas })),
+    write: () => (then === null ? config.delete(kind, name, { cas }) : config.set(withoutDefaults(then), { cas })),
   };
 }
 

@@ -32,8 +32,9 @@ healthy instance.
     const entry = await readEntry(call, call.operand("FILE"));
     const { kind, name } = entryName(entry);
     const { config, transport } = await call.client();
+    const { withoutDefaults } = await import("../config-entry/without-defaults.ts");
     const done = await attempt(`Error writing config entry ${kind}/${name}`, () =>
-      config.set(entry as RawObject & { Kind: string }, casOptions(call)),
+      config.set(withoutDefaults(entry) as RawObject & { Kind: string }, casOptions(call)),
     );
     if (!done) throw new CliError(`Error writing config entry ${kind}/${name}: CAS failed`);
     call.printRow(`Config entry written: ${kind}/${name}`);

@@ -3,6 +3,7 @@ import type { Need } from "../../../acl/rights.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
 import { CONFIG_ENTRY_KINDS } from "../../../types/config-entry-kinds.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
+import { withoutDefaults } from "../../mesh/config-entry/without-defaults.ts";
 import { isZero, listIn, unindexed, without } from "../bodies.ts";
 import type { Body } from "../types.ts";
 import { type KindApi, mapReads, type Present, readWhole } from "./kind.ts";
@@ -77,7 +78,7 @@ export const configEntries: KindApi = {
   },
   async write(api, { name, body }, present) {
     const cas = present?.stored.ModifyIndex ?? 0;
-    if (body !== null) return api.write<boolean>("PUT", "config", {}, { cas }, asConsulHasIt(body));
+    if (body !== null) return api.write<boolean>("PUT", "config", {}, { cas }, withoutDefaults(asConsulHasIt(body)));
     const path = `config/${partsOf(name).map(segment).join("/")}`;
     return (await api.write<unknown>("DELETE", path, {}, { cas })) !== false;
   },
