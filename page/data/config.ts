@@ -1,6 +1,6 @@
 // Reads and writes configuration entries.
 import type { RouteHealth } from "../../src/types/route-health.ts";
-import { isSameEntry } from "../model/config.ts";
+import { entryBody, isSameEntry } from "../model/config.ts";
 import { isJson } from "../model/json.ts";
 import { agent, api, get, inTime } from "./agent.ts";
 import { notify } from "./notices.ts";
@@ -42,7 +42,7 @@ export async function writeEntry(name: string, text: string | null, cas: number)
   const request =
     text === null
       ? ({ method: "DELETE", path: pathOf(name) } as const)
-      : ({ method: "PUT", path: "config", body: text } as const);
+      : ({ method: "PUT", path: "config", body: entryBody(text) } as const);
   const reply = await api.ask({ ...request, query: { cas }, options: inTime() });
   if (reply.text.trim() !== "false") return;
   writes.value++;

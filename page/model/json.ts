@@ -12,6 +12,9 @@ export function isJson(text: string): boolean {
   }
 }
 
+/** Valid JSON without its indentation. */
+export const compactJson = (text: string): string => text.match(TOKEN)!.join("");
+
 /** Whether a value is shown as JSON. A plain `5` or `true` is also valid JSON, but may be meant as text. */
 export const expectsJson = (name: string, text: string): boolean =>
   name.endsWith(".json") || (/^\s*[[{]/.test(text) && isJson(text));
