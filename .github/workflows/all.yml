@@ -2,6 +2,9 @@
 name: All tests
 on:
   workflow_call:
+    inputs:
+      # With "full", each row of slow links runs in all of its setups.
+      matrix: { type: string, default: usual }
 permissions:
   contents: read
 jobs:
@@ -13,7 +16,7 @@ jobs:
     uses: ./.github/workflows/stage.yml
     with:
       name: ${{ matrix.stage }}
-      command: .ci/run --all ${{ matrix.stage }}
+      command: PROCONSUL_TEST_MATRIX=${{ inputs.matrix }} .ci/run --all ${{ matrix.stage }}
       minutes: 180
   four-uses:
     uses: ./.github/workflows/uses.yml

@@ -8,6 +8,8 @@ permissions:
 jobs:
   all:
     uses: ./.github/workflows/all.yml
+    with:
+      matrix: full
   # Load has found real faults that a quiet machine hides.
   under-load:
     strategy:

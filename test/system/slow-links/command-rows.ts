@@ -33,6 +33,7 @@ export const COMMAND_ROWS: readonly Row[] = [
     // A terminal shows nothing, and the agent ends the upload at its read timeout.
     title: "a snapshot is saved and restored over 256 kbit/s, and a terminal shows how much has really arrived",
     setups,
+    usual: "all",
     async play(scene) {
       const agent = await startFirst(scene, { http_config: { read_timeout: "10s" } });
       const count = await fill(agent, BYTES);
@@ -70,6 +71,7 @@ export const COMMAND_ROWS: readonly Row[] = [
     // The link carries the values in base64, which is 1.4 times as much.
     title: "`kv export` carries little more than the values, and writes no progress to a pipe",
     setups,
+    usual: "bun",
     async play(scene) {
       const agent = await startFirst(scene);
       const count = await fill(agent, BYTES);
@@ -86,6 +88,7 @@ export const COMMAND_ROWS: readonly Row[] = [
     // The error is "open FILE: aborted".
     title: "a save that its agent breaks off names the agent, and Ctrl-C erases the progress",
     setups,
+    usual: "deno",
     async play(scene) {
       const agent = await startFirst(scene);
       await fill(agent, 20 * BYTES);

@@ -18,7 +18,7 @@ import {
   untilTransferred,
   withoutElection,
 } from "./requests.ts";
-import type { Row, Scene, Servers } from "./scene.ts";
+import type { Row, Scene, Servers, SetupName } from "./scene.ts";
 
 const LARGE_BYTES = 400_000;
 const BURST_VALUES = 10;
@@ -42,6 +42,7 @@ export async function burst(scene: Scene, { all, leader, followers }: Servers, w
 /** 0.5.0 gives a batch of entries two seconds, and then sends it again, for ever. */
 const burstOfWrites: Row = {
   title: "a burst of large writes between servers on thin links fails no write",
+  usual: "node, secured",
   async play(scene) {
     const servers = await scene.threeServers();
     const { all, leader } = servers;
@@ -50,8 +51,9 @@ const burstOfWrites: Row = {
 };
 
 /** The same deadline keeps 0.5.0's follower behind. */
-const catchUp = (where: string, bytes: number, link: Link): Row => ({
+const catchUp = (where: string, bytes: number, link: Link, usual: SetupName): Row => ({
   title: `a follower catches up ${where}`,
+  usual,
   async play(scene) {
     const { all, leader, followers } = await scene.threeServers();
     const [behind, other] = followers;
@@ -86,6 +88,7 @@ async function moveToFollower(scene: Scene, client: ServerProcess, servers: Serv
 /** 0.5.0 leaves a server only if it is silent, so the renewals never reach the leader. */
 export const followerWithoutLeader: Row = {
   title: "a client agent leaves a follower that cannot reach the leader, and keeps its lock",
+  usual: "bun",
   async play(scene) {
     const servers = await scene.threeServers();
     const { all, leader } = servers;
@@ -135,6 +138,7 @@ const listAtClientAgent: Row = {
 /** 0.5.0 waits 500 ms for the leader's read index, which takes two round trips. */
 const farConsistentRead: Row = {
   title: "consistent reads work at a follower 270 ms away",
+  usual: "deno",
   async play(scene) {
     const { all, leader, followers } = await scene.threeServers({ roundTripMs: 270 });
     await withoutElection(all, async () => {
@@ -148,8 +152,8 @@ const farConsistentRead: Row = {
 
 export const DATACENTER_ROWS: readonly Row[] = [
   burstOfWrites,
-  catchUp("on a thin link", 4_000_000, { kbits: 4000, queueMs: 100, roundTripMs: 20 }),
-  catchUp("300 ms away", 10_000_000, { roundTripMs: 300 }),
+  catchUp("on a thin link", 4_000_000, { kbits: 4000, queueMs: 100, roundTripMs: 20 }, "deno"),
+  catchUp("300 ms away", 10_000_000, { roundTripMs: 300 }, "bun"),
   followerWithoutLeader,
   listAtClientAgent,
   farConsistentRead,

@@ -50,6 +50,7 @@ async function gauge(server: ServerProcess, name: string, labels: object): Promi
 
 const thinFollower: Row = {
   title: "doctor, the log and the metrics name a thin link to a follower, until it is mended",
+  usual: "bun",
   async play(scene) {
     const { leader, followers } = await scene.threeServers();
     const [thin, other] = followers;

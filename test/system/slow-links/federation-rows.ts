@@ -20,7 +20,7 @@ import {
   transfer,
   untilTransferred,
 } from "./requests.ts";
-import type { Row, Scene } from "./scene.ts";
+import type { Row, Scene, SetupName } from "./scene.ts";
 
 /** Starts dc1, and waits until it can write. */
 export async function startFirst(scene: Scene, config = {}, tool?: string): Promise<ServerProcess> {
@@ -64,8 +64,9 @@ export async function writeRecords(dc1: ServerProcess, policies: number): Promis
 }
 
 /** In 0.5.0, a ping waits behind the page, so the call is given up and the same page is asked for again. */
-const firstCopy = (where: string, policies: number, link: Link): Row => ({
+const firstCopy = (where: string, policies: number, link: Link, usual: SetupName): Row => ({
   title: `a new datacenter copies ACLs, config entries and keys ${where}`,
+  usual,
   async play(scene) {
     const tokens = { agent: TOKEN, replication: TOKEN };
     const acl = { enabled: true, default_policy: "deny", enable_token_replication: true, tokens };
@@ -113,6 +114,7 @@ export async function withSmallCalls(scene: Scene, dc1: ServerProcess, link: Lin
 /** The same ping fails the list in 0.5.0, and all calls beside it. */
 const largeList: Row = {
   title: "a list of megabytes from another datacenter arrives, and small calls and a failover work meanwhile",
+  usual: "bun",
   async play(scene) {
     const bytes = 2_500_000;
     const dc1 = await startFirst(scene);
@@ -126,6 +128,7 @@ const largeList: Row = {
 /** The same in the other direction. On 2 Mbit/s, 0.5.0 fails only some of these writes. */
 const largePut: Row = {
   title: "large writes to another datacenter succeed, and small calls and a failover work meanwhile",
+  usual: "deno",
   async play(scene) {
     const values = times(2, () => randomBytes(400_000));
     const dc1 = await startFirst(scene);
@@ -145,6 +148,7 @@ const largePut: Row = {
 const firstSecuredCall: Row = {
   title: "the first call to a datacenter 600 ms away works",
   setups: RUNTIMES.map((runtime) => ({ runtime, isSecured: true })),
+  usual: "all",
   async play(scene) {
     const dc1 = await startFirst(scene);
     // Neither is the other's primary, so only gossip crosses the link before the call.
@@ -156,8 +160,8 @@ const firstSecuredCall: Row = {
 };
 
 export const FEDERATION_ROWS: readonly Row[] = [
-  firstCopy("on 1 Mbit/s", 100, { kbits: 1000, roundTripMs: 150 }),
-  firstCopy("at 300 ms with 1 % loss", 200, { roundTripMs: 300, losesOneIn: 100 }),
+  firstCopy("on 1 Mbit/s", 100, { kbits: 1000, roundTripMs: 150 }, "node, secured"),
+  firstCopy("at 300 ms with 1 % loss", 200, { roundTripMs: 300, losesOneIn: 100 }, "bun"),
   largeList,
   largePut,
   firstSecuredCall,

@@ -9,7 +9,7 @@ import { runtimeCommand, RUNTIMES } from "../conformance/agent-process.ts";
 import { carries, largeList, largePut, prepareWorker, type Route, SECRET, THIN } from "./edges.ts";
 import { startFirst, writeRecords } from "./federation-rows.ts";
 import { get, send, TOKEN } from "./requests.ts";
-import { type Row, type Scene, type Setup, TOOL } from "./scene.ts";
+import { type Row, type Scene, type Setup, type SetupName, TOOL } from "./scene.ts";
 
 const GATEWAY_PORT = 8443;
 const PLAIN: readonly Setup[] = RUNTIMES.map((runtime) => ({ runtime }));
@@ -89,15 +89,22 @@ async function fromInvited(scene: Scene): Promise<Route> {
   return scene.runtime === "deno" ? { ...route, putOverheadMax: TUNNEL_OVERHEAD_MAX } : route;
 }
 
-const bothWays = (way: string, setups: readonly Setup[], route: (scene: Scene) => Promise<Route>): Row[] => [
+const bothWays = (
+  way: string,
+  setups: readonly Setup[],
+  route: (scene: Scene) => Promise<Route>,
+  usual: { write: SetupName; list: SetupName },
+): Row[] => [
   {
     title: `a large write ${way} crosses a thin link`,
     setups,
+    usual: usual.write,
     play: async (scene) => largePut(scene, await route(scene)),
   },
   {
     title: `a large list ${way} crosses a thin link, and fails if that breaks`,
     setups,
+    usual: usual.list,
     play: async (scene) => largeList(scene, await route(scene)),
   },
 ];
@@ -134,9 +141,9 @@ const firstCopy: Row = {
 };
 
 export const GATEWAY_ROWS: readonly Row[] = [
-  ...bothWays("through a gateway", SECURED, throughGateway),
+  ...bothWays("through a gateway", SECURED, throughGateway, { write: "bun, secured", list: "deno, secured" }),
   firstCopy,
-  ...bothWays("by a client agent of a Worker", PLAIN, fromClientAgent),
-  ...bothWays("at an invited Worker", PLAIN.slice(0, 1), toInvited),
-  ...bothWays("by an invited Worker", PLAIN, fromInvited),
+  ...bothWays("by a client agent of a Worker", PLAIN, fromClientAgent, { write: "node", list: "bun" }),
+  ...bothWays("at an invited Worker", PLAIN.slice(0, 1), toInvited, { write: "node", list: "node" }),
+  ...bothWays("by an invited Worker", PLAIN, fromInvited, { write: "deno", list: "bun" }),
 ];

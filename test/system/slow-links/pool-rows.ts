@@ -61,6 +61,7 @@ export const POOL_ROWS: readonly Row[] = [
   {
     title: "retry_join fetches a pool of thousands once over a thin link",
     setups: SETUPS,
+    usual: "bun",
     async play(scene) {
       const member = await scene.agent("member", {});
       const bytes = await addMembers(member);
@@ -73,6 +74,7 @@ export const POOL_ROWS: readonly Row[] = [
   {
     title: "a member of a pool of thousands joins a newcomer over a thin link",
     setups: SETUPS,
+    usual: "deno",
     async play(scene) {
       const [member, newcomer] = await twoAgents(scene);
       const bytes = await addMembers(member);

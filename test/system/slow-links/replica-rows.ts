@@ -37,7 +37,7 @@ const payloadOf = async (agent: ServerProcess, path: string): Promise<number> =>
   gzipSync(await (await ask(agent, "GET", path)).arrayBuffer()).length;
 
 /** Starts an agent with 2 MB of settings, and an application that follows them. */
-async function start(scene: Scene, runtime: RuntimeName, manner: string) {
+async function start(scene: Scene, manner: string) {
   const agent = await startFirst(scene);
   await inBatches(KEYS, (at) => put(agent, `settings/${at}`, settings(10_000)));
   const { address, enter } = scene.takePlace();
@@ -45,7 +45,7 @@ async function start(scene: Scene, runtime: RuntimeName, manner: string) {
   await scene.links.between([agent], [phone], PHONE);
   const carried = await scene.links.meter([agent], phone);
   const child = [join(import.meta.dirname, "replica-child.ts"), LIBRARY, agent.base, manner];
-  const [program, ...words] = [...enter, ...runtimeCommand(runtime), ...child];
+  const [program, ...words] = [...enter, ...runtimeCommand(scene.runtime), ...child];
   // A proxy of this machine cannot be reached from there.
   const app = spawn(program!, words, { env: { PATH: process.env.PATH }, stdio: ["ignore", "pipe", "inherit"] });
   const lines: { keys?: number; error?: string }[] = [];
@@ -60,11 +60,12 @@ async function start(scene: Scene, runtime: RuntimeName, manner: string) {
 const assertNear = (bytes: number, payload: number): void =>
   assert.ok(bytes > payload / 2 && bytes <= 1.25 * payload, `the link has carried ${bytes} bytes for ${payload}`);
 
-const loads = (runtime: RuntimeName, manner: string, how: string): Row => ({
+const loads = (manner: string, how: string, usual: RuntimeName | "all"): Row => ({
   title: `a replica of 2 MB loads over 256 kbit/s ${how}`,
-  setups: [{ runtime }],
+  setups: RUNTIMES.map((runtime) => ({ runtime })),
+  usual,
   async play(scene) {
-    using app = await start(scene, runtime, manner);
+    using app = await start(scene, manner);
     assert.deepEqual(await app.nextLine(), { keys: KEYS });
     const loaded = await app.carried();
     assertNear(loaded, await payloadOf(app.agent, "kv/settings/?recurse"));
@@ -76,16 +77,14 @@ const loads = (runtime: RuntimeName, manner: string, how: string): Row => ({
 });
 
 export const REPLICA_ROWS: readonly Row[] = [
-  ...RUNTIMES.flatMap((runtime) => [
-    loads(runtime, "stream", "by a stream, and so does a large change"),
-    loads(runtime, "polls", "by blocking queries"),
-    loads(runtime, "refresh", "without a watch"),
-  ]),
+  loads("stream", "by a stream, and so does a large change", "all"),
+  loads("polls", "by blocking queries", "node"),
+  loads("refresh", "without a watch", "bun"),
   {
     title: "a replica whose link is cut half way names the silent agent",
     setups: [{ runtime: "node" }],
     async play(scene) {
-      using app = await start(scene, "node", "stream");
+      using app = await start(scene, "stream");
       await eventually("half of the replica", async () => (await app.carried()) > 250_000);
       await scene.links.between([app.agent], [app.phone], CUT);
       const error = `TimeoutError: no answer within 5000 ms from ${app.agent.base}`;

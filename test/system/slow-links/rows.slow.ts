@@ -1,5 +1,5 @@
 // A slow link is slow, never dead: large transfers end, and nothing beside them fails. To run one row on one runtime:
-//   node --test --test-name-pattern="burst.*\(bun\)" test/system/slow-links/rows.slow.ts
+//   PROCONSUL_TEST_MATRIX=full node --test --test-name-pattern="burst.*\(bun\)" test/system/slow-links/rows.slow.ts
 // Runner: 0.5 cores, a job for each title in rows.ts
 import { test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";

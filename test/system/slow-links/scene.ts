@@ -38,12 +38,16 @@ export const SETUPS: readonly Setup[] = [
   { runtime: "node", isSecured: true },
 ];
 
-export const nameOf = ({ runtime, isSecured }: Setup): string => `${runtime}${isSecured ? ", secured" : ""}`;
+export type SetupName = RuntimeName | `${RuntimeName}, secured`;
+
+export const nameOf = ({ runtime, isSecured }: Setup): SetupName => (isSecured ? `${runtime}, secured` : runtime);
 
 export interface Row {
   readonly title: string;
-  /** The default is `SETUPS`. */
+  /** The setups of the full matrix. The default is `SETUPS`. */
   readonly setups?: readonly Setup[];
+  /** Which of them an ordinary run takes. The default is the first. */
+  readonly usual?: SetupName | "all";
   /** Why this machine cannot run it, or false. */
   readonly skip?: () => string | false;
   play(scene: Scene): Promise<void>;

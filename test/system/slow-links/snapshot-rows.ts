@@ -37,8 +37,9 @@ const WAYS = {
 };
 
 /** 0.5.0 sends the state uncompressed, and discards it while a part is still on its way. */
-const saves = Object.entries(WAYS).map(([way, start]): Row => ({
+const saves = Object.entries(WAYS).map(([way, start], at): Row => ({
   title: `a snapshot is saved ${way}, on 256 kbit/s at 600 ms`,
+  usual: at === 0 ? "deno" : "node",
   async play(scene) {
     const server = await startFirst(scene);
     await fillLoosely(server);
@@ -53,9 +54,10 @@ const saves = Object.entries(WAYS).map(([way, start]): Row => ({
 }));
 
 /** 0.5.0 sends the state uncompressed. */
-const restores = Object.entries(WAYS).map(([way, start]): Row => ({
+const restores = Object.entries(WAYS).map(([way, start], at): Row => ({
   title: `a snapshot is restored ${way}, on 256 kbit/s at 600 ms`,
   setups: NODE_AND_BUN,
+  usual: at === 0 ? "bun" : "node, secured",
   async play(scene) {
     const server = await startFirst(scene);
     await fillLoosely(server);

@@ -132,7 +132,12 @@ const lose = (kind: Kind): Row => ({
 });
 
 export const STORAGE_ROWS: readonly Row[] = [
-  ...(["http", "s3", "redis"] as const).flatMap((kind) => [ship(kind), restore(kind)]),
+  { ...ship("http"), usual: "bun" },
+  { ...restore("http"), usual: "deno" },
+  ship("s3"),
+  restore("s3"),
+  { ...ship("redis"), usual: "deno" },
+  { ...restore("redis"), usual: "bun" },
   ...(["http", "redis"] as const).map(stopEarly),
   // The web server has no conditional writes, so a HEAD would fail before the upload.
   ...(["s3", "redis"] as const).map(lose),
