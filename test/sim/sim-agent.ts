@@ -343,18 +343,18 @@ async function textOf({ body }: Reply): Promise<string> {
 const NO_BYTES = new Uint8Array(0);
 
 /** A request as a runtime would hand it in. */
-class SimRequest implements HttpRequest {
+export class SimRequest implements HttpRequest {
   readonly method: string;
   readonly target: string;
   readonly remoteAddress = "127.0.0.1";
   readonly #bytes: Uint8Array;
   readonly #token: string | null;
 
-  constructor(method: string, target: string, body: string | undefined, token: string | null) {
+  constructor(method: string, target: string, body: string | Uint8Array | undefined, token: string | null) {
     this.#token = token;
     this.method = method;
     this.target = target;
-    this.#bytes = body === undefined ? NO_BYTES : utf8(body);
+    this.#bytes = typeof body === "string" ? utf8(body) : (body ?? NO_BYTES);
   }
 
   header(name: string): string | null {

@@ -14,6 +14,8 @@ function end(work: object): void {
   if (pending.size === 0) for (const wake of waiters.splice(0)) wake();
 }
 
+export const hasRealWork = (): boolean => pending.size > 0;
+
 /** Takes one turn of the event loop, and more until a whole turn has passed without such work. */
 export async function quietTurn(): Promise<void> {
   for (;;) {

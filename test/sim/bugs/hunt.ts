@@ -69,6 +69,7 @@ let simulatedMs = 0;
 let found: Hunt | null = null;
 let seed = Number(flags.from);
 if (bug?.scenario !== undefined && flags.scripts !== "none") await replay(bug.scenario);
+if (bug?.slowLinks === true && flags.scripts !== "none") await runTrials();
 for (let round = 1; found === null && hasTime(); round += 1) {
   if (
     round <= SCRIPT_SEEDS &&
@@ -134,6 +135,17 @@ async function replay(file: string): Promise<void> {
   const { violation, ...outcome } = await simulate(scenario, { parties });
   simulatedMs += outcome.simulatedMs;
   if (violation !== null) found = foundBy(violation, scenario.seed, file);
+}
+
+async function runTrials(): Promise<void> {
+  const { runTrial } = await import("../bounds/lab.ts");
+  const { trialsThatFind } = await import("../bounds/trials.ts");
+  for (const trial of trialsThatFind(name)) {
+    if (found !== null) return;
+    const { violation, now, scenario } = (await runTrial(trial)).world;
+    simulatedMs += now;
+    if (violation !== null) found = foundBy(violation, scenario.seed, trial.title);
+  }
 }
 
 /** All scripts with one seed. */

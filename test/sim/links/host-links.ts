@@ -28,13 +28,14 @@ const BITS = 8;
 
 /** One direction of a host's link. */
 export class Direction {
-  /** What has passed of large messages, with headers and repeats. */
+  /** What has passed, with headers and repeats: in all, and of large messages. */
+  bytes = 0;
   largeBytes = 0;
-  readonly #settings: LinkSettings;
+  settings: LinkSettings;
   #freeMs = 0;
 
   constructor(settings: LinkSettings) {
-    this.#settings = settings;
+    this.settings = settings;
   }
 
   /** How long a packet would wait now. */
@@ -44,8 +45,9 @@ export class Direction {
 
   /** Returns when the packet has passed, or null if the queue is full. */
   pass(now: number, { bytes, isLarge }: Packet): number | null {
-    const { kbits, queueMs } = this.#settings;
+    const { kbits, queueMs } = this.settings;
     if (this.waitMs(now) > queueMs) return null;
+    this.bytes += bytes;
     if (isLarge) this.largeBytes += bytes;
     return kbits === 0 ? now : (this.#freeMs = Math.max(this.#freeMs, now) + (bytes * BITS) / kbits);
   }
@@ -71,6 +73,12 @@ export class HostLinks {
   add(host: string): void {
     const settings = this.#settings[this.#links.size % this.#settings.length]!;
     this.#links.set(host, { ...settings, up: new Direction(settings), down: new Direction(settings) });
+  }
+
+  /** Open connections get the new settings too. */
+  change(host: string, settings: LinkSettings): void {
+    const { up, down } = Object.assign(this.#links.get(host)!, settings);
+    up.settings = down.settings = settings;
   }
 
   /** Undefined for the clients' host, which reaches every agent directly. */
