@@ -1,11 +1,14 @@
 // The trials. Each returns one figure, of which less is better.
 import { randomBytes } from "node:crypto";
+import { statSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Link } from "../../test/system/slow-links/links.ts";
 import { type Agent, type Site, until } from "./site.ts";
 
 const THINNEST: Link = { kbits: 256, roundTripMs: 600 };
 const THIN: Link = { kbits: 2000, roundTripMs: 150 };
+const FAR: Link = { roundTripMs: 100 };
 const VALUE_BYTES = 50_000;
 const ENTRIES = 2000;
 
@@ -25,6 +28,8 @@ async function seconds(work: () => Promise<unknown>): Promise<number> {
   await work();
   return (performance.now() - startedMs) / 1000;
 }
+
+const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!;
 
 async function oneServer(site: Site): Promise<Agent> {
   const server = site.start({ server: true, bootstrap_expect: 1 });
@@ -55,7 +60,7 @@ async function threeServers(site: Site, link: Link): Promise<[Agent, Agent, Agen
 const hasMark = (server: Agent): Promise<unknown> => until("the mark", () => server.ask("GET", "kv/mark?stale"));
 
 /** These need much of the processor. */
-export const BUSY_TRIALS: readonly string[] = ["thin-servers", "restore"];
+export const BUSY_TRIALS: readonly string[] = ["far-writers", "thin-servers", "restore"];
 
 export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> = {
   /** The median of 21 writes at the leader, in seconds. */
@@ -63,7 +68,39 @@ export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> =
     const all = await threeServers(site, { roundTripMs: 150, losesOneIn: 100 });
     const times: number[] = [];
     while (times.length < 21) times.push(await seconds(() => all[0].ask("PUT", "kv/small", randomBytes(200))));
-    return times.sort((a, b) => a - b)[10]!;
+    return median(times);
+  },
+  /** From a write at one follower until a blocking query at the other returns it. The median of 15. */
+  async "far-watch"(site) {
+    const [, writer, watcher] = await threeServers(site, FAR);
+    const times: number[] = [];
+    while (times.length < 15) {
+      const [{ ModifyIndex }] = await watcher.ask<[{ ModifyIndex: number }]>("GET", "kv/ready");
+      const watch = watcher.ask("GET", `kv/ready?index=${ModifyIndex}`);
+      // This read takes the same way, so the query is waiting by its end.
+      await watcher.ask("GET", "kv/ready");
+      const [time] = await Promise.all([seconds(() => watch), writer.ask("PUT", "kv/ready", String(times.length))]);
+      times.push(time);
+    }
+    return median(times);
+  },
+  /** The median of 31 consistent reads at a follower, which overlap. */
+  async "far-read"(site) {
+    const [, follower] = await threeServers(site, FAR);
+    const read = (): Promise<number> => seconds(() => follower.ask("GET", "kv/ready?consistent"));
+    return median(await Promise.all(Array.from({ length: 31 }, (_, at) => sleep(70 * at).then(read))));
+  },
+  /** 400 writes of 36 KB by 32 writers, after 200 that open TCP's windows. */
+  async "far-writers"(site) {
+    const [leader] = await threeServers(site, FAR);
+    const write = (left: number): Promise<unknown> =>
+      Promise.all(
+        Array.from({ length: 32 }, async (_, writer) => {
+          while (left-- > 0) await leader.ask("PUT", `kv/bulk/${writer}`, randomBytes(36_000));
+        }),
+      );
+    await write(200);
+    return seconds(() => write(400));
   },
   /** Until both followers have 10 MB of new values. */
   async "thin-servers"(site) {
@@ -103,6 +140,18 @@ export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> =
     const client = site.start({ retry_join: [server.host] });
     await ready(client);
     return seconds(() => site.run(client, "snapshot save file"));
+  },
+  /** The bytes that reach the server for each byte of a snapshot of 750 KB, which a client agent restores. */
+  async "restore-bytes"(site) {
+    const server = await oneServer(site);
+    await fill(server, 0.75);
+    await site.run(server, "snapshot save file");
+    const client = site.start({ retry_join: [server.host] });
+    await ready(client);
+    await site.links.between([server], [client], THINNEST);
+    const carried = await site.links.meter([client], server);
+    await site.run(client, "snapshot restore file");
+    return (await carried()) / statSync(join(site.dir, "file")).size;
   },
   /** `kv export` of 5 MB from another datacenter. */
   async "wan-export"(site) {
