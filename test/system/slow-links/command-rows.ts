@@ -8,12 +8,12 @@ import { RUNTIMES } from "../conformance/agent-process.ts";
 import { startFirst } from "./federation-rows.ts";
 import type { Link } from "./links.ts";
 import { Machine, type Running } from "./machine.ts";
+import { assertCarried } from "./overhead.ts";
 import { ask, fill, inBatches, listFilled } from "./requests.ts";
 import type { Row } from "./scene.ts";
 
 const THIN: Link = { kbits: 256, roundTripMs: 600 };
 const BYTES = 500_000;
-const OVERHEAD_MAX = 1.25;
 const ERASE = "\r\x1b[K";
 const setups = RUNTIMES.map((runtime) => ({ runtime }));
 
@@ -22,11 +22,6 @@ const lastDrawn = ({ out }: Running): string => out.split(ERASE).at(-1)!;
 
 const succeeds = async (command: Running): Promise<void> =>
   assert.equal(await command.code, 0, command.out + command.err);
-
-function assertLean(carriedBytes: number, payloadBytes: number): void {
-  const times = carriedBytes / payloadBytes;
-  assert.ok(times >= 1 && times <= OVERHEAD_MAX, `${carriedBytes} bytes were carried for ${payloadBytes}`);
-}
 
 export const COMMAND_ROWS: readonly Row[] = [
   {
@@ -43,7 +38,7 @@ export const COMMAND_ROWS: readonly Row[] = [
       const down = await scene.links.meter([agent], laptop);
       const save = laptop.runInTerminal(agent, "snapshot", "save", file);
       await succeeds(save);
-      assertLean(await down(), statSync(file).size);
+      assertCarried(await down(), statSync(file).size);
 
       await ask(agent, "DELETE", "kv/fill/?recurse");
       const up = await scene.links.meter([laptop], agent);
@@ -57,7 +52,7 @@ export const COMMAND_ROWS: readonly Row[] = [
         return isOver;
       });
       await Promise.all([succeeds(restore).finally(() => (isOver = true)), watched]);
-      assertLean(await up(), statSync(file).size);
+      assertCarried(await up(), statSync(file).size);
       await listFilled(agent, count);
 
       assert.match(save.out, /Receiving the snapshot: \d+ kB, \d+ kB\/s/);
@@ -81,7 +76,7 @@ export const COMMAND_ROWS: readonly Row[] = [
       const exported = laptop.run(agent, "kv", "export", "fill/");
       await succeeds(exported);
       assert.deepEqual([JSON.parse(exported.out).length, exported.err], [count, ""]);
-      assertLean(await down(), BYTES);
+      assertCarried(await down(), BYTES);
     },
   },
   {
@@ -128,9 +123,10 @@ export const COMMAND_ROWS: readonly Row[] = [
       ];
       await eventually("a part has arrived", async () => (await down()) > BYTES);
       await agent.signal("SIGSTOP");
+      // test/cli/transfer.test.ts bounds the wait.
       for (const command of commands) {
         assert.equal(await command.code, 1);
-        assert.match(command.err, new RegExp(`the agent at ${agent.host}:\\d+ has not answered for 6\\d s`));
+        assert.match(command.err, new RegExp(`the agent at ${agent.host}:\\d+ has not answered for \\d`));
       }
     },
   },
@@ -156,7 +152,7 @@ export const MIGRATION_ROWS: readonly Row[] = [
       const down = await scene.links.meter([consul], agent);
       const copy = laptop.runInTerminal(agent, "migrate", "copy", "-ignore=own-data");
       await succeeds(copy);
-      assertLean(await down(), BYTES);
+      assertCarried(await down(), BYTES);
 
       await scene.links.between([consul], [agent], {});
       await succeeds(laptop.run(agent, "migrate", "front"));

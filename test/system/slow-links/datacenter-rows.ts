@@ -150,6 +150,31 @@ const farConsistentRead: Row = {
   },
 };
 
+/** test/sim/bounds counts the round trips, and bench/links measures them with real packets. */
+const farAgents: Row = {
+  title: "agents 100 ms apart serve a watch and consistent reads beside many writers",
+  usual: "bun",
+  async play(scene) {
+    const servers = await scene.threeServers();
+    const { all, leader, followers } = servers;
+    const client = await scene.clientAgent(servers);
+    await scene.links.among([...all, client], { roundTripMs: 100 });
+    const write = async (writer: number): Promise<void> => {
+      for (let left = 10; left > 0; left -= 1) await put(leader, `bulk/${writer}`, randomBytes(36_000));
+    };
+    const watch = async (): Promise<void> => {
+      const index = (await ask(followers[0], "GET", "kv/ready?consistent")).headers.get("x-consul-index");
+      const value = `after ${index}`;
+      const [reply] = await Promise.all([
+        ask(followers[0], "GET", `kv/ready?raw&index=${index}`),
+        put(client, "ready", value),
+      ]);
+      assert.equal(await reply.text(), value);
+    };
+    await withoutElection(all, () => beside([watch], () => Promise.all(times(32, write))));
+  },
+};
+
 export const DATACENTER_ROWS: readonly Row[] = [
   burstOfWrites,
   catchUp("on a thin link", 4_000_000, { kbits: 4000, queueMs: 100, roundTripMs: 20 }, "deno"),
@@ -157,4 +182,5 @@ export const DATACENTER_ROWS: readonly Row[] = [
   followerWithoutLeader,
   listAtClientAgent,
   farConsistentRead,
+  farAgents,
 ];

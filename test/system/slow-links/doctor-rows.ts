@@ -1,4 +1,5 @@
 // Somebody who sees only `doctor` can tell a thin link from a slow disk and from a starved server.
+// test/sim/bounds checks how exact the figures are.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -21,25 +22,26 @@ const doctor = (agent: ServerProcess): Promise<Report> =>
 const speedIn = ({ Findings }: Report): string[] =>
   Findings.filter(({ Check }) => Check === "speed").map(({ Problem }) => Problem);
 
-/** Waits until this is the only finding of its check, since a busy machine may add true ones. No port may be blamed. */
-async function onlyFinding(agent: ServerProcess, says: RegExp): Promise<RegExpExecArray> {
+/**
+ * Waits until this is the only finding of its check, since a busy machine may add true ones. No port may be blamed.
+ * @param fillLink runs before each look, because an agent discards the rates that it measured while short of CPU
+ */
+async function onlyFinding(agent: ServerProcess, says: RegExp, fillLink?: () => Promise<unknown>): Promise<void> {
   let problems: string[] = [];
-  return eventually(
+  await eventually(
     () => `only ${says} in ${JSON.stringify(problems)}`,
     async () => {
+      await fillLink?.();
       const report = await doctor(agent);
       assert.deepEqual(
         report.Findings.filter(({ Check }) => Check === "peer-ports"),
         [],
       );
       problems = speedIn(report);
-      return problems.length === 1 && says.exec(problems[0]!);
+      return problems.length === 1 && says.test(problems[0]!);
     },
   );
 }
-
-const assertNear = (measured: number, real: number, what: string): void =>
-  assert.ok(measured > real / 2 && measured < real * 1.5, `${what} is ${measured}, and not ${real}`);
 
 async function gauge(server: ServerProcess, name: string, labels: object): Promise<number | undefined> {
   type Gauges = { Gauges: { Name: string; Value: number; Labels: object }[] };
@@ -55,18 +57,21 @@ const thinFollower: Row = {
     const { leader, followers } = await scene.threeServers();
     const [thin, other] = followers;
     await scene.links.between([thin], [leader, other], { kbits: 2000, roundTripMs: 50 });
-    await fill(leader, 5_000_000);
-    const [, tripMs, mbits] = await onlyFinding(
+    let filledAt = 0;
+    const keepBehind = async (): Promise<void> => {
+      if ((await raftFigure(thin, "applied_index")) < filledAt) return;
+      await fill(leader, 5_000_000);
+      filledAt = await raftFigure(leader, "applied_index");
+    };
+    await onlyFinding(
       other,
       new RegExp(
-        `^The link between ${leader.name} and ${thin.name} is thin: its round trip is (\\d+) ms, and it carried ([\\d.]+) Mbit/s to ${thin.name}.* Writes wait for this link`,
+        `^The link between ${leader.name} and ${thin.name} is thin: its round trip is \\d+ ms, and it carried [\\d.]+ [kM]bit/s to ${thin.name}.* Writes wait for this link`,
       ),
+      keepBehind,
     );
-    assertNear(Number(mbits), 2, "the rate");
-    assert.ok(Number(tripMs) < 200, tripMs);
     assert.match(leader.log, new RegExp(`a link is slow.*${thin.name} is thin.* lacks \\d+ log entr`));
-    const rate = await eventually("the gauge", () => gauge(leader, "link.send_rate", { server: thin.name }));
-    assertNear(rate, 250_000, "the gauge");
+    await eventually("the gauge", () => gauge(leader, "link.send_rate", { server: thin.name }));
 
     await scene.links.between([thin], [leader, other], {});
     await eventually("no finding", async () => {
@@ -116,10 +121,7 @@ const ocean: Row = {
     await fill(leader, 5_000_000);
     for (const follower of followers) {
       await listFilled(follower, 100);
-      const tripMs = await eventually("the gauge", () =>
-        gauge(leader, "link.round_trip_ms", { server: follower.name }),
-      );
-      assertNear(tripMs, 280, "the round trip");
+      await eventually("the gauge", () => gauge(leader, "link.round_trip_ms", { server: follower.name }));
     }
     const index = await raftFigure(leader, "last_log_index");
     await eventually("all have the values", async () => (await raftFigure(followers[1], "applied_index")) >= index);
@@ -127,7 +129,7 @@ const ocean: Row = {
     assert.doesNotMatch(scene.logs(), /a link is slow/);
 
     await scene.links.between([followers[0]], [leader], { roundTripMs: 600 });
-    await onlyFinding(leader, new RegExp(`and ${followers[0].name} is distant: its round trip is 6\\d\\d ms`));
+    await onlyFinding(leader, new RegExp(`and ${followers[0].name} is distant: its round trip is \\d`));
   },
 };
 
@@ -139,10 +141,12 @@ const thinDatacenter: Row = {
     const count = await fill(dc1, 1_000_000);
     const dc2 = await startSecond(scene, dc1, { kbits: 1000, roundTripMs: 150 });
     await eventuallyWorks("dc2 reaches dc1", () => get(dc2, "kv/ready?dc=dc1"));
-    await listFilled(dc2, count, "&dc=dc1");
-    await onlyFinding(dc2, /^The link between \S+\.dc2 and \S+\.dc1 is thin.* to \S+\.dc2.* requests to dc1 are slow/);
-    const rate = await eventually("the gauge", () => gauge(dc2, "link.receive_rate", { datacenter: "dc1" }));
-    assertNear(rate, 125_000, "the gauge");
+    await onlyFinding(
+      dc2,
+      /^The link between \S+\.dc2 and \S+\.dc1 is thin.* to \S+\.dc2.* requests to dc1 are slow/,
+      () => listFilled(dc2, count, "&dc=dc1"),
+    );
+    await eventually("the gauge", () => gauge(dc2, "link.receive_rate", { datacenter: "dc1" }));
   },
 };
 
@@ -153,8 +157,9 @@ const thinClient: Row = {
     const leader = await startFirst(scene);
     const client = await scene.clientAgent({ leader });
     await scene.links.between([leader], [client], { kbits: 500, roundTripMs: 30 });
-    await put(client, "large", randomBytes(400_000));
-    await onlyFinding(client, /^The link between client and \S+ is thin.* Large requests at client are slow/);
+    await onlyFinding(client, /^The link between client and \S+ is thin.* Large requests at client are slow/, () =>
+      put(client, "large", randomBytes(400_000)),
+    );
     assert.doesNotMatch(await (await ask(leader, "GET", "agent/metrics")).text(), /link\./);
   },
 };
@@ -167,10 +172,13 @@ const thinSnapshots: Row = {
     await fill(leader, 1_200_000);
     const client = await scene.clientAgent({ leader });
     await scene.links.between([leader], [client], { kbits: 500, roundTripMs: 200 });
-    const file = await (await ask(client, "GET", "snapshot")).bytes();
-    await onlyFinding(client, /is thin: its round trip is \d{3} ms, and it carried \d+ kbit\/s to client/);
-    await ask(client, "PUT", "snapshot", file);
-    await onlyFinding(client, new RegExp(`it carried \\d+ kbit/s to ${leader.name} .* and \\d+ kbit/s to client`));
+    const save = async () => (await ask(client, "GET", "snapshot")).bytes();
+    await onlyFinding(client, /is thin: its round trip is [\d.]+ m?s, and it carried \d+ kbit\/s to client/, save);
+    await onlyFinding(
+      client,
+      new RegExp(`it carried \\d+ kbit/s to ${leader.name} .* and \\d+ kbit/s to client`),
+      async () => ask(client, "PUT", "snapshot", await save()),
+    );
   },
 };
 

@@ -8,6 +8,7 @@ import { eventuallyWorks } from "../../support/eventually.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import type { ServerProcess } from "../clusters/group.ts";
 import { CUT, type Link } from "./links.ts";
+import { assertCarried } from "./overhead.ts";
 import { ask, beside, fill, get, listFilled, put } from "./requests.ts";
 import type { Scene } from "./scene.ts";
 import type { WorkerSettings } from "./worker-child.ts";
@@ -15,8 +16,6 @@ import type { WorkerSettings } from "./worker-child.ts";
 /** Every transfer must finish on this link. */
 export const THIN: Link = { kbits: 256, roundTripMs: 600 };
 export const SECRET = "the-secret-of-the-worker-0123";
-/** The most that a link may carry, as a multiple of the payload. */
-const OVERHEAD_MAX = 1.25;
 
 /** Runs `work`, and checks what it makes one agent send to another. */
 export async function carries(
@@ -24,18 +23,11 @@ export async function carries(
   [from, to]: readonly [readonly { host: string }[], { host: string }],
   payloadBytes: number,
   work: () => Promise<unknown>,
-  overheadMax: number = OVERHEAD_MAX,
+  overheadMax?: number,
 ): Promise<void> {
   const meter = await scene.links.meter(from, to);
-  const startedMs = performance.now();
   await work();
-  const share = (await meter()) / payloadBytes;
-  const seconds = (performance.now() - startedMs) / 1000;
-  console.log(
-    `${payloadBytes} bytes took ${seconds.toFixed(1)} s, and the link carried ${share.toFixed(2)} times that`,
-  );
-  // Less would mean that the payload took another way.
-  assert.ok(share > 0.8 && share <= overheadMax, `the link has carried ${share} times the payload`);
+  assertCarried(await meter(), payloadBytes, overheadMax);
 }
 
 /** Cuts the link in the middle of `work`, which must then fail with these words. */

@@ -8,6 +8,7 @@ import type { ServerProcess } from "../clusters/group.ts";
 import { runtimeCommand, RUNTIMES } from "../conformance/agent-process.ts";
 import { carries, largeList, largePut, prepareWorker, type Route, SECRET, THIN } from "./edges.ts";
 import { startFirst, writeRecords } from "./federation-rows.ts";
+import { OVERHEAD_MAX } from "./overhead.ts";
 import { get, send, TOKEN } from "./requests.ts";
 import { type Row, type Scene, type Setup, type SetupName, TOOL } from "./scene.ts";
 
@@ -16,7 +17,7 @@ const PLAIN: readonly Setup[] = RUNTIMES.map((runtime) => ({ runtime }));
 /** A gateway needs TLS. */
 const SECURED: readonly Setup[] = RUNTIMES.map((runtime) => ({ runtime, isSecured: true }));
 /** A tunnel's frames are text, and Node does not compress them, so base64 adds a third. */
-const TUNNEL_OVERHEAD_MAX = 1.25 * (4 / 3);
+const TUNNEL_OVERHEAD_MAX = OVERHEAD_MAX * (4 / 3);
 /** Each replicated kind has a connection of its own, with a handshake and its polls. */
 const FIRST_COPY_OVERHEAD_MAX = 1.35;
 const GATEWAY_SECRET = "the-secret-of-client-agents-0123";

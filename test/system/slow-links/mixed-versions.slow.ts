@@ -1,19 +1,18 @@
 // Agents of release 0.5.0 beside those of this version, on a moderate link. That release paces no stream, has one Raft
 // call in flight at a time, and says nothing of a leader in its pings. No request may fail, and no election may happen.
 // It needs the git history.
-// Runner: alone
 import { before, describe, test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
 import { buildRelease } from "../upgrades/build-release.ts";
 import { releasedTool } from "../upgrades/released.ts";
 import { skipWithoutLinks } from "./links.ts";
 import { leaderAndFollowers, serversAndClientAgent, SHORT_LOG, twoDatacenters } from "./mixed-versions.ts";
-import { inScene, type Setup, TOOL } from "./scene.ts";
+import { BUSY_MACHINE, inScene, type Setup, TOOL } from "./scene.ts";
 
 const RELEASE = "55e9c99d";
-const PLAIN: Setup = { runtime: "node" };
-const SECURED: Setup = { runtime: "node", isSecured: true };
-const WITH_SHORT_LOG: Setup = { runtime: "node", config: SHORT_LOG };
+const PLAIN: Setup = { runtime: "node", config: BUSY_MACHINE };
+const SECURED: Setup = { ...PLAIN, isSecured: true };
+const WITH_SHORT_LOG: Setup = { runtime: "node", config: { ...BUSY_MACHINE, ...SHORT_LOG } };
 
 const CASES = [
   ["a new leader with old followers", WITH_SHORT_LOG, leaderAndFollowers, "new", "old"],

@@ -1,15 +1,11 @@
 // A pool of thousands behind a thin link. Release 0.5.0 gives each exchange ten seconds for the whole state.
-import assert from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";
-import { requestHead } from "../../../src/agent/pool/datacenter-label.ts";
-import { MEMBER_VERSIONS } from "../../../src/agent/pool/member-tags.ts";
-import { encodeRequest } from "../../../src/codec/gossip-message.ts";
-import type { MemberRow } from "../../../src/gossip/types.ts";
-import { toUserMap } from "../../../src/util/user-map.ts";
 import { eventuallyWorks } from "../../support/eventually.ts";
+import { joinOfMany, LAN_PATH } from "../../support/large-pool.ts";
 import type { ServerProcess } from "../clusters/group.ts";
 import { carries, stalls, THIN } from "./edges.ts";
-import { ask, get, times } from "./requests.ts";
+import { CROSSES_ONCE } from "./overhead.ts";
+import { ask, get } from "./requests.ts";
 import type { Row, Scene, Setup } from "./scene.ts";
 
 const MEMBERS = 4000;
@@ -22,21 +18,8 @@ const SETUPS: readonly Setup[] = [{ runtime: "node", config: KEYED }, { runtime:
  * @param address where they all claim to be. By default each is at a closed port inside the agent's own namespace.
  */
 async function addMembers(agent: ServerProcess, address?: string): Promise<number> {
-  const members = times(MEMBERS, (at): MemberRow => {
-    const tags = toUserMap(Object.entries({ role: "node", dc: "dc1", segment: "", id: randomUUID() }));
-    const member = {
-      name: `worker-${randomUUID()}`,
-      address: address ?? `127.1.${at >> 8}.${at & 255}:8301`,
-      anchor: null,
-      tags,
-      versions: MEMBER_VERSIONS,
-    };
-    return { member, incarnation: 1, state: "alive", leaving: false, time: 0 };
-  });
-  const state = { members, time: 1, eventTime: 1, events: [] };
-  const message = encodeRequest({ type: "push-pull", from: members[0]!.member.name, join: true, state });
-  const body = Buffer.concat([requestHead({ kind: "lan", datacenter: "dc1" }), message]);
-  await (await fetch(`http://${agent.serfAddress}/gossip/1/lan`, { method: "POST", body })).arrayBuffer();
+  const body = joinOfMany(MEMBERS, (at) => address ?? `127.1.${at >> 8}.${at & 255}:8301`, randomUUID);
+  await (await fetch(`http://${agent.serfAddress}${LAN_PATH}`, { method: "POST", body })).arrayBuffer();
   await knowsAll(agent);
   return body.length;
 }
@@ -66,9 +49,15 @@ export const POOL_ROWS: readonly Row[] = [
       const member = await scene.agent("member", {});
       const bytes = await addMembers(member);
       await scene.links.between([member], [scene.next], THIN);
-      await carries(scene, [[member], scene.next], bytes, async () => {
-        await knowsAll(await scene.agent("newcomer", { retry_join: [member.serfAddress] }));
-      });
+      await carries(
+        scene,
+        [[member], scene.next],
+        bytes,
+        async () => {
+          await knowsAll(await scene.agent("newcomer", { retry_join: [member.serfAddress] }));
+        },
+        CROSSES_ONCE,
+      );
     },
   },
   {
@@ -78,9 +67,7 @@ export const POOL_ROWS: readonly Row[] = [
     async play(scene) {
       const [member, newcomer] = await twoAgents(scene);
       const bytes = await addMembers(member);
-      const back = await scene.links.meter([newcomer], member);
-      await carries(scene, [[member], newcomer], bytes, join(member, newcomer));
-      assert.ok((await back()) < bytes / 4, "the state has come back");
+      await carries(scene, [[member], newcomer], bytes, join(member, newcomer), CROSSES_ONCE);
       await knowsAll(newcomer);
     },
   },
@@ -89,9 +76,9 @@ export const POOL_ROWS: readonly Row[] = [
     setups: SETUPS.slice(0, 1),
     async play(scene) {
       const [member, newcomer] = await twoAgents(scene);
-      // Whichever member it picks, the exchange crosses the link. So do its probes and rumours, which the bound allows for.
+      // Whichever member it picks, the exchange crosses the link.
       const bytes = await addMembers(member, newcomer.serfAddress);
-      await carries(scene, [[member], newcomer], bytes, () => knowsAll(newcomer), 1.5);
+      await carries(scene, [[member], newcomer], bytes, () => knowsAll(newcomer), CROSSES_ONCE);
     },
   },
   {

@@ -12,6 +12,7 @@ import type { ServerProcess } from "../clusters/group.ts";
 import { type RuntimeName, RUNTIMES, runtimeCommand } from "../conformance/agent-process.ts";
 import { startFirst } from "./federation-rows.ts";
 import { CUT, type Link } from "./links.ts";
+import { assertCarried } from "./overhead.ts";
 import { ask, inBatches, put, times } from "./requests.ts";
 import type { Row, Scene } from "./scene.ts";
 
@@ -57,9 +58,6 @@ async function start(scene: Scene, manner: string) {
   return { agent, phone, carried, nextLine, [Symbol.dispose]: () => void app.kill("SIGKILL") };
 }
 
-const assertNear = (bytes: number, payload: number): void =>
-  assert.ok(bytes > payload / 2 && bytes <= 1.25 * payload, `the link has carried ${bytes} bytes for ${payload}`);
-
 const loads = (manner: string, how: string, usual: RuntimeName | "all"): Row => ({
   title: `a replica of 2 MB loads over 256 kbit/s ${how}`,
   setups: RUNTIMES.map((runtime) => ({ runtime })),
@@ -68,11 +66,11 @@ const loads = (manner: string, how: string, usual: RuntimeName | "all"): Row => 
     using app = await start(scene, manner);
     assert.deepEqual(await app.nextLine(), { keys: KEYS });
     const loaded = await app.carried();
-    assertNear(loaded, await payloadOf(app.agent, "kv/settings/?recurse"));
+    assertCarried(loaded, await payloadOf(app.agent, "kv/settings/?recurse"));
     if (manner !== "stream") return;
     await put(app.agent, "settings/large", settings(400_000));
     assert.deepEqual(await app.nextLine(), { keys: KEYS + 1 });
-    assertNear((await app.carried()) - loaded, await payloadOf(app.agent, "kv/settings/large"));
+    assertCarried((await app.carried()) - loaded, await payloadOf(app.agent, "kv/settings/large"));
   },
 });
 

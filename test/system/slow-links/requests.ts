@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { Resolver } from "node:dns/promises";
 import { eventually, pace, PATIENCE_MS } from "../../support/eventually.ts";
 import type { ServerProcess } from "../clusters/group.ts";
+import { CROSSES_ONCE } from "./overhead.ts";
 
 export const DNS_PORT = 8600;
 /** The management token, where ACLs are on. Other agents ignore it. */
@@ -112,7 +113,7 @@ export async function untilTransferred(
       const isDone = await hasArrived();
       carried = await Promise.all(meters.map((read) => read()));
       const most = Math.max(...carried);
-      assert.ok(most <= 2 * payloadBytes, `${what}: a link has carried ${most} bytes for ${payloadBytes}`);
+      assert.ok(most <= CROSSES_ONCE * payloadBytes, `${what}: a link has carried ${most} bytes for ${payloadBytes}`);
       return isDone;
     },
   );

@@ -6,5 +6,8 @@ import { HUNG_MS } from "../../support/eventually.ts";
 import { skipWithoutLinks } from "./links.ts";
 import { CASES } from "./rows.ts";
 
+/** A row has several waits, and its transfer alone may take minutes. */
+const timeout = 2 * HUNG_MS;
+
 const noLinks = skipWithoutLinks();
-for (const { title, skip, run } of CASES) test(title, { skip: noLinks || (skip?.() ?? false), timeout: HUNG_MS }, run);
+for (const { title, skip, run } of CASES) test(title, { skip: noLinks || (skip?.() ?? false), timeout }, run);

@@ -5,10 +5,10 @@ import { eventuallyWorks, HUNG_MS } from "../../support/eventually.ts";
 import { burst, followerWithoutLeader } from "./datacenter-rows.ts";
 import { skipWithoutLinks } from "./links.ts";
 import { put } from "./requests.ts";
-import { inScene, type Setup } from "./scene.ts";
+import { BUSY_MACHINE, inScene, type Setup } from "./scene.ts";
 
-/** A server that waits for the CPU causes no election. Release 0.5.0 still gives entries two seconds. */
-const PATIENT: Setup = { runtime: "node", config: { performance: { election_timeout: "2s" } } };
+/** Release 0.5.0 fails with this too, because it still gives entries two seconds. */
+const PATIENT: Setup = { runtime: "node", config: BUSY_MACHINE };
 const options = { skip: skipWithoutLinks(), timeout: HUNG_MS };
 
 test("a burst of large writes crosses thin links once, and writes go on", options, () =>

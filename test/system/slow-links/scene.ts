@@ -38,6 +38,9 @@ export const SETUPS: readonly Setup[] = [
   { runtime: "node", isSecured: true },
 ];
 
+/** With these settings, a server that waits for the CPU causes no election. */
+export const BUSY_MACHINE = { performance: { election_timeout: "2s" } };
+
 export type SetupName = RuntimeName | `${RuntimeName}, secured`;
 
 export const nameOf = ({ runtime, isSecured }: Setup): SetupName => (isSecured ? `${runtime}, secured` : runtime);

@@ -1,5 +1,4 @@
-// Snapshots and history cross the thinnest link that the manual names, and little else does. Each row says how release
-// 0.5.0 fails it.
+// Snapshots and history cross the thinnest link that the manual names. Each row says how release 0.5.0 fails it.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { gunzipSync } from "node:zlib";
@@ -8,19 +7,18 @@ import type { ServerProcess } from "../clusters/group.ts";
 import { startFirst, startSecond } from "./federation-rows.ts";
 import { CUT, type Link } from "./links.ts";
 import { SHORT_LOG } from "./mixed-versions.ts";
+import { assertCarried, CROSSES_ONCE } from "./overhead.ts";
 import { ask, fill, get, inBatches, put, raftFigure, withoutElection } from "./requests.ts";
 import { type Row, type Scene, type Setup, TOOL } from "./scene.ts";
 
 const THINNEST: Link = { kbits: 256, roundTripMs: 600 };
-const OVERHEAD_MAX = 1.25;
 const NODE_AND_BUN: readonly Setup[] = [{ runtime: "node", isSecured: true }, { runtime: "bun" }];
 
 /** Runs `work`, and checks what has arrived at `to` meanwhile. */
-async function sparingly(scene: Scene, from: ServerProcess[], to: ServerProcess, work: () => Promise<number>) {
+async function crossesOnce(scene: Scene, from: ServerProcess[], to: ServerProcess, work: () => Promise<number>) {
   const meter = await scene.links.meter(from, to);
   const payload = await work();
-  const carried = await meter();
-  assert.ok(carried > 0.9 * payload && carried <= OVERHEAD_MAX * payload, `${carried} bytes for ${payload}`);
+  assertCarried(await meter(), payload, CROSSES_ONCE);
 }
 
 /** Writes 3 MB that gzip shrinks to a quarter. */
@@ -45,7 +43,7 @@ const saves = Object.entries(WAYS).map(([way, start], at): Row => ({
     await fillLoosely(server);
     const agent = await start(scene, server);
     await scene.links.between([server], [agent], THINNEST);
-    await sparingly(scene, [server], agent, async () => {
+    await crossesOnce(scene, [server], agent, async () => {
       const file = await (await ask(agent, "GET", "snapshot?dc=dc1")).bytes();
       assert.ok(gunzipSync(file).length > 3_000_000);
       return file.length;
@@ -65,7 +63,7 @@ const restores = Object.entries(WAYS).map(([way, start], at): Row => ({
     await ask(server, "DELETE", "kv/fill/?recurse");
     const agent = await start(scene, server);
     await scene.links.between([server], [agent], THINNEST);
-    await sparingly(
+    await crossesOnce(
       scene,
       [agent],
       server,
@@ -110,7 +108,7 @@ const restoreAtFollowers = (link: Link, bytes: number, slow: 1 | 2): Row => ({
     await untilApplied();
     for (const each of followers.slice(0, slow)) await scene.links.between([leader], [each], link);
     await withoutElection(all, () =>
-      sparingly(scene, [leader], followers[0], async () => {
+      crossesOnce(scene, [leader], followers[0], async () => {
         await ask(leader, "PUT", "snapshot", file);
         await untilApplied();
         return file.length;
@@ -144,9 +142,7 @@ const history: Row = {
     await eventually("it has caught up", async () => (await raftFigure(replica, "applied_index")) > deletedAt);
     const past = await eventuallyWorks("the past is there", () => ask(replica, "GET", `kv/old?raw&stale&at=${index}`));
     assert.equal(await past.text(), "1");
-    const carried = await meter();
-    // The join, handshakes, heartbeats and gossip are in this count too, and take up to a quarter of this link.
-    assert.ok(carried > bytes && carried <= (OVERHEAD_MAX / 0.75) * bytes, `${carried} bytes for ${bytes}`);
+    assertCarried(await meter(), bytes, CROSSES_ONCE);
   },
 };
 

@@ -8,11 +8,11 @@ import type { ServerProcess } from "../clusters/group.ts";
 import { RUNTIMES, runtimeCommand } from "../conformance/agent-process.ts";
 import { startFirst } from "./federation-rows.ts";
 import { CUT, type Link } from "./links.ts";
+import { assertCarried } from "./overhead.ts";
 import { put, times, transfer, untilTransferred } from "./requests.ts";
 import { type Row, type Scene, TOOL } from "./scene.ts";
 
 const WORST: Link = { kbits: 256, roundTripMs: 600 };
-const OVERHEAD_MAX = 1.25;
 const NAMES = { http: "a web server", s3: "S3", redis: "Redis" };
 const ALL_RUNTIMES = RUNTIMES.map((runtime) => ({ runtime }));
 
@@ -57,11 +57,6 @@ async function storePiece(server: ServerProcess, ...sizes: number[]): Promise<vo
   await eventually("the piece is stored", () => isShipped(server));
 }
 
-async function assertLean(carried: () => Promise<number>, payloadBytes: number): Promise<void> {
-  const bytes = await carried();
-  assert.ok(bytes <= OVERHEAD_MAX * payloadBytes, `the link has carried ${bytes} bytes for ${payloadBytes}`);
-}
-
 /** Runs a `backup` command on a new machine behind the link, and checks what it has fetched. */
 async function fetchOver(
   scene: Scene,
@@ -79,7 +74,7 @@ async function fetchOver(
     output = await backupCommand(tool, [...words, `-http-addr=${server.base}`, url]);
     assert.match(output, /^0: /);
   });
-  await assertLean(carried, payloadBytes);
+  assertCarried(await carried(), payloadBytes);
   return output;
 }
 
@@ -97,7 +92,7 @@ const ship = (kind: Kind): Row =>
       assert.equal((await statusOf(server)).LastFailure?.Message, undefined);
       return isShipped(server);
     });
-    await assertLean(carried, sum(LARGEST_PIECE));
+    assertCarried(await carried(), sum(LARGEST_PIECE));
   });
 
 /** In 0.5.0, the last piece is fetched twice. */

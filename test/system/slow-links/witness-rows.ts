@@ -4,6 +4,7 @@ import { eventuallyWorks } from "../../support/eventually.ts";
 import type { ServerProcess } from "../clusters/group.ts";
 import { carries, prepareWorker, SECRET, THIN } from "./edges.ts";
 import { CUT } from "./links.ts";
+import { CROSSES_ONCE } from "./overhead.ts";
 import { fill, get, inBatches, listFilled, put, withoutElection } from "./requests.ts";
 import type { Row, Scene } from "./scene.ts";
 
@@ -11,8 +12,6 @@ const BYTES = 600_000;
 /** More than a witness keeps below a snapshot. */
 const MANY_ENTRIES = 1300;
 const SNAPSHOTS = { raft_snapshot_threshold: 1200, raft_snapshot_interval: "1s" };
-/** The snapshot also holds the catalog, and entries and heartbeats travel beside it. */
-const SNAPSHOT_OVERHEAD_MAX = 1.35;
 const SETUPS = [{ runtime: "node" }] as const;
 
 interface Group {
@@ -76,9 +75,15 @@ export const WITNESS_ROWS: readonly Row[] = [
       await other.signal("SIGKILL");
       await eventuallyWorks("the leader can write", () => put(leader, "alone", "x"));
       await withoutElection([leader], () =>
-        carries(scene, [[leader], witness], BYTES, async () => {
-          for (let at = 0; at < 3; at++) await put(leader, `large/${at}`, Buffer.alloc(BYTES / 3, at));
-        }),
+        carries(
+          scene,
+          [[leader], witness],
+          BYTES,
+          async () => {
+            for (let at = 0; at < 3; at++) await put(leader, `large/${at}`, Buffer.alloc(BYTES / 3, at));
+          },
+          CROSSES_ONCE,
+        ),
       );
       await scene.links.between([leader], [witness], CUT);
       await assert.rejects(put(leader, "lost", "x"));
@@ -96,7 +101,7 @@ export const WITNESS_ROWS: readonly Row[] = [
       await writeForSnapshot(leader);
       await eventuallyWorks("the leader has a snapshot", async () => leader.log.includes("sending snapshot"));
       await scene.links.between([leader, other], [witness], THIN);
-      await carries(scene, [[leader], witness], BYTES, () => hasSentSnapshot(leader), SNAPSHOT_OVERHEAD_MAX);
+      await carries(scene, [[leader], witness], BYTES, () => hasSentSnapshot(leader), CROSSES_ONCE);
     },
   },
   {
@@ -106,7 +111,7 @@ export const WITNESS_ROWS: readonly Row[] = [
       const group = await startGroup(scene);
       const { witness, leader, other } = group;
       await leaveWitnessAhead(scene, group, () => fill(leader, BYTES));
-      await carries(scene, [[witness], other], BYTES, () => takesOver(other));
+      await carries(scene, [[witness], other], BYTES, () => takesOver(other), CROSSES_ONCE);
       await eventuallyWorks("it has the writes", () => listFilled(other, BYTES / 50_000).then(() => true));
     },
   },
@@ -117,7 +122,7 @@ export const WITNESS_ROWS: readonly Row[] = [
       const group = await startGroup(scene, SNAPSHOTS);
       const { witness, leader, other } = group;
       await leaveWitnessAhead(scene, group, () => writeForSnapshot(leader).then(() => hasSentSnapshot(leader)));
-      await carries(scene, [[witness], other], BYTES, () => takesOver(other));
+      await carries(scene, [[witness], other], BYTES, () => takesOver(other), CROSSES_ONCE);
       assert.equal(other.log.split("reading the snapshot of the witness").length - 1, 1, "it reads the snapshot once");
       await eventuallyWorks("it has the writes", () => listFilled(other, BYTES / 50_000).then(() => true));
     },
