@@ -80,8 +80,8 @@ const cores = Math.min(CORES_MAX, availableParallelism());
 const { results, notes } = await runAll(Array.from({ length: Number(flags.repeat) }, () => round).flat(), {
   cores,
   loops: flags.load ? LOOPS_PER_CORE * availableParallelism() : 0,
-  // If a container or this limit keeps cores from us, their idle time is not ours.
-  watchIdle: cores === cpus().length ? watchIdleCores : undefined,
+  // Slow tests mostly wait. If a container or our own limit keeps cores from us, their idle time is not ours.
+  watchIdle: suites.includes("slow") && cores === cpus().length ? watchIdleCores : undefined,
   refusesSkips: flags["no-skips"],
   keepsGoing: flags["keep-going"],
   decidesBounds,
