@@ -4,6 +4,7 @@ import { hideSecrets } from "../../src/config/definitions/definition-display.ts"
 import { sanitise } from "../../src/config/debug-config.ts";
 import { configKeys } from "../../src/config/schema.ts";
 import { build, built } from "./build.ts";
+import { hideInCommand, hideInText } from "../../src/config/definitions/definition-display.ts";
 
 const facts = { version: "2.0.0", versionPrerelease: "", versionMetadata: "", revision: "r", buildDate: "b" };
 
@@ -174,4 +175,12 @@ test("secrets are hidden in JSON within a string, in commands, and in mistyped h
   ])
     assert.ok(!shownOf(settings).includes(secret), JSON.stringify(settings));
   assert.ok(shownOf(options('{ "a": 1.0 }')).includes(JSON.stringify('{ "a": 1.0 }')));
+});
+
+test("switches and counts stay visible, even if their names mention a secret", () => {
+  const harmless = '{"max_tokens": 5, "token_ttl": 5, "secret": false}';
+  assert.equal(hideInText(harmless), harmless);
+  assert.equal(hideInText('{"password":1234}'), '{"password":"hidden"}');
+  const args = ["psql", "--no-password", "dbhost", "--password"];
+  assert.deepEqual(hideInCommand([...args, "x"]), [...args, "hidden"]);
 });

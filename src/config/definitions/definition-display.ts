@@ -19,7 +19,7 @@ const BROKEN_LOGIN = /:\/\/([^\s/?#@:[]*:)(?!\d+[/?#]|\{\{)[^\s/?#@]*[/?#]\S{0,2
 const SECRET_PARAMETER =
   /((?:token|secret|passw(?:or)?d|(?:api|access|secret)[_-]?key|[?&](?:key|sig|signature))=)[^\s&]+/gi;
 const SECRET_HEADER = /((?:authorization|cookie|-token|-key): *)[^"'\n]+/gi;
-const SECRET_FLAG = /^-[\w-]*(?:token|secret|password|api-key)$/i;
+const SECRET_FLAG = /^-(?!-?no-)[\w-]*(?:token|secret|password|api-key)$/i;
 
 /** Hides the password of every URL in `text`, and secrets given like `?token=`, `-password=` or `API_KEY=`. */
 export const hidePasswords = (text: string): string =>
@@ -47,6 +47,9 @@ export function hideInText(text: string): string {
 function hideInJson(this: Record<string, unknown>, name: string, value: unknown): unknown {
   // Headers are often pairs of a name and a value.
   const label = /^value$/i.test(name) ? String(this["name"] ?? this["Name"] ?? this["key"]) : name;
+  // A switch is no secret, and a number is one only if its name ends like one, unlike `max_tokens` or `token_ttl`.
+  if (typeof value === "boolean" || (typeof value === "number" && !/(?:token|secret|key|pass\w*|pwd)$/i.test(label)))
+    return value;
   if (isSecret(label) || /auth$|credential|^pass$|^pwd$/i.test(label)) return hidden;
   return typeof value === "string" ? hideInText(value) : value;
 }
