@@ -8,6 +8,10 @@ import { endlessReply } from "../../../../src/http/reply.ts";
 
 test("a reply that nobody reads ends after 15 minutes, unless it is endless or has a write timeout", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
+  // One jump of the clock would be a stall of this process, which does not count against the client.
+  const passMinutes = (minutes: number) => {
+    for (let second = 0; second < 60 * minutes; second++) t.mock.timers.tick(1000);
+  };
   const turn = () => new Promise((resolve) => setImmediate(resolve));
   const clients = ["finite", "endless", "timed"].map((kind) => {
     const client = new Writable({ write: () => {} });
@@ -19,12 +23,12 @@ test("a reply that nobody reads ends after 15 minutes, unless it is endless or h
     return client;
   });
   await turn();
-  t.mock.timers.tick(14 * 60_000);
+  passMinutes(14);
   assert.deepEqual(
     clients.map(({ destroyed }) => destroyed),
     [false, false, false],
   );
-  t.mock.timers.tick(60_000);
+  passMinutes(1);
   assert.deepEqual(
     clients.map(({ destroyed }) => destroyed),
     [true, false, false],
