@@ -14,8 +14,13 @@ export function assertUnlessBusy(holds: boolean, message: string): void {
   appendFileSync(file, `${message.split("\n")[0]}\n`);
 }
 
+/** No load explains a longer time. */
+const EXCUSED_MS_MAX = 100_000;
+
 export function assertInTime(what: string, tookMs: number, limitMs: number): void {
-  assertUnlessBusy(tookMs <= limitMs, `${what}: ${Math.round(tookMs)} ms, and the bound is ${limitMs}`);
+  const message = `${what}: ${Math.round(tookMs)} ms, and the bound is ${limitMs}`;
+  assert.ok(tookMs <= Math.max(limitMs, EXCUSED_MS_MAX), message);
+  assertUnlessBusy(tookMs <= limitMs, message);
 }
 
 /** Waits for `work` however long it takes, and then checks the bound. */

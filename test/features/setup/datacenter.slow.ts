@@ -73,7 +73,8 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
   await t.test("no agent has logged a warning or a secret", async () => {
     const { encrypt, acl } = JSON.parse(readFileSync(join(c2.dataDir, "init-settings.json"), "utf8"));
     for (const machine of all) {
-      assertUnlessBusy(!/\[(?:WARN|ERROR)\]/.test(machine.log), `${machine.name} has warned\n${machine.log}`);
+      assert.doesNotMatch(machine.log, /\[ERROR\]/, `${machine.name}:\n${machine.log}`);
+      assertUnlessBusy(!machine.log.includes("[WARN]"), `${machine.name} has warned\n${machine.log}`);
       const shown =
         machine.log +
         (await machine.api("GET", "agent/self", token)).text +

@@ -105,6 +105,7 @@ const BOUNDS = `import { assertInTime } from "${new URL("../time-bounds.ts", imp
 for (const [title, body, hasPassed, runs] of [
   ["a time bound that holds needs no second run", 'ran("x"); assertInTime("a", 1, 2)', true, "x"],
   ["a time bound that only a busy machine misses passes", 'assertInTime("a", ran("x") === "x" ? 3 : 1, 2)', true, "xx"],
+  ["no load excuses over 100 s", 'assertInTime("a", ran("x") === "x" ? 100_001 : 1, 2)', false, "xx"],
   ["a time bound that is missed alone too fails", 'ran("x"); assertInTime("a", 3, 2)', false, "xx"],
   ["a missed time bound excuses no other failure", 'if (ran("x") === "x") assertInTime("a", 3, 2), wrong', false, "xx"],
 ] as const)
