@@ -8,7 +8,7 @@ import { TROUBLE_TAG } from "../../../src/features/alerts/client-trouble.ts";
 import { ownTrouble } from "../../../src/features/alerts/logic/finding.ts";
 import { type AlertInput, AlertMachine } from "../../../src/features/alerts/logic/machine.ts";
 import { type Recording, recordOf } from "../../../src/features/alerts/logic/record.ts";
-import { isNamedIn } from "../../../src/features/alerts/logic/shared-causes.ts";
+import { newCauses } from "../../../src/features/alerts/logic/shared-causes.ts";
 import { linkTrouble } from "../../../src/features/alerts/server/link-trouble.ts";
 import type { StoredAlert } from "../../../src/state/tables/alerts.ts";
 import { Cluster } from "../../server/cluster.ts";
@@ -105,17 +105,21 @@ test("a server that fails as another returns is sent once", async (t) => {
 const FAILING = { kind: "kv", state: "failing", failures: 3, lagMs: null, lastSuccessMs: null, lastError: "no path" };
 const link = (source: string, more: object = {}) => ({ ...FAILING, source, ...more }) as LinkStatus;
 
-test("every cause of a link can be read back from its summary", () => {
+test("a new leader repeats no cause of a link, but sends another reason for the same link", () => {
   const links = [
     link("a", { kind: "primary" }),
     link("b", { kind: "acl", lastError: "ACL not found" }),
     link("c", { lastError: `run "${FOLLOW_COMMAND}"` }),
   ];
-  const { text, causes } = linkTrouble(links, 0)!;
-  assert.deepEqual(
-    causes!.filter((cause) => isNamedIn(text, cause)).map(({ kind, name }) => `${kind} ${name}`),
-    ["link a", "link b", "link-acls b", "link-token b", "link c", "link-follow c"],
-  );
+  const newAmong = (...failing: LinkStatus[]) => {
+    const clocks = new Map();
+    const [, finding] = ownTrouble("replication", linkTrouble(failing, 0)!, []);
+    const marks = { clocks, set: clocks.set.bind(clocks) };
+    return newCauses(marks, finding, linkTrouble(links, 0)!.text, 0).map(({ kind, name }) => `${kind} ${name}`);
+  };
+  for (const each of links) assert.deepEqual(newAmong(each), []);
+  assert.deepEqual(newAmong(...links, link("d")), ["link d"]);
+  assert.deepEqual(newAmong(links[0], link("c", { lastError: "ACL not found" })), ["link c", "link-token c"]);
 });
 
 test("a server that is evicted all the time sends each link once, also beyond the end of the summary", () => {

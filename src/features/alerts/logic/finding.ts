@@ -3,7 +3,6 @@ import type { HealthProblem } from "../../../causes/problems.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
-import type { SharedCause } from "./shared-causes.ts";
 
 /** A problem, before it has lasted long enough for an alert. */
 export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" | "Headline" | "Instances" | "GoneMs"> {
@@ -15,6 +14,16 @@ export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" |
   readonly causes?: readonly string[];
   /** The causes that share this alert. Each new one sends a message. */
   readonly shared?: readonly SharedCause[] | undefined;
+}
+
+/** One thing that is wrong with one agent or datacenter. */
+export interface SharedCause {
+  readonly kind: string;
+  readonly name: string;
+  /** The part of the summary that reports it. */
+  readonly text: string;
+  /** The leader cannot tell yet, as after an election. Such a cause neither begins nor ends. */
+  readonly isUnknown?: boolean;
 }
 
 /** One kind of the datacenter's own trouble. */

@@ -3,9 +3,8 @@
 // continues its time, less the length of the break.
 import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
-import { type Finding, type Found, rankOf } from "./finding.ts";
-import { forgetEnded, idOf, isMark, isNamedIn, type Marks, markTold } from "./shared-causes.ts";
-import { newCauses, type SharedCause } from "./shared-causes.ts";
+import { type Finding, type Found, rankOf, type SharedCause } from "./finding.ts";
+import { forgetEnded, idOf, isMark, type Marks, markTold, newCauses } from "./shared-causes.ts";
 
 /** The most nodes and services that are followed at one time. Further ones wait until there is room. */
 export const SUBJECTS_MAX = 5000;
@@ -173,9 +172,8 @@ export class AlertMachine {
 
   #addedTo({ alert, finding }: Subject, marks: Marks, nowMs: number): SharedCause[] {
     if (alert?.Kind !== "datacenter" || finding === "held") return [];
-    const causes = finding?.shared ?? [];
-    forgetEnded(marks, causes, nowMs, this.#timing.clearAfterMs);
-    return newCauses(marks, causes, alert.Summary, nowMs);
+    forgetEnded(marks, finding?.shared ?? [], nowMs, this.#timing.clearAfterMs);
+    return finding ? newCauses(marks, finding, alert.Summary, nowMs) : [];
   }
 
   /** Starts and stops the clocks of one subject. */
@@ -236,7 +234,8 @@ export class AlertMachine {
       if (was !== is) clocks.push(`${is > was ? "up" : "down"} ${receiver} ${was}`);
     }
     if (clocks.length > 0 || finding === null || alert === null) return clocks;
-    if (finding.shared?.some((cause) => cause.isUnknown && isNamedIn(alert.Summary, cause))) return [];
+    // The summary must not lose a cause that this leader has yet to hear of.
+    if (finding.shared?.some(({ name, isUnknown }) => isUnknown && alert.Summary.includes(name))) return [];
     const isSame = finding.GoneMs === alert.GoneMs && String(finding.Instances) === String(alert.Instances);
     return isSame && finding.Summary === alert.Summary ? [] : [REWRITE];
   }

@@ -108,9 +108,14 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
 }
 
 /** With a `Was`, servers would resolve the alert at Alertmanager. */
-function aboutNewCauses({ added }: Decision, summary: string): Pick<AlertMessage, "Event" | "Was" | "Summary"> {
+function aboutNewCauses(
+  { added, finding }: Decision,
+  summary: string,
+): Pick<AlertMessage, "Event" | "Was" | "Summary"> {
   const names = [...new Set(added.map(({ name }) => name))].sort();
-  return { Event: "raised", Was: "", Summary: `${summary} New: ${plain(someOf(names), 300)}.` };
+  // To a new leader, all may seem new.
+  const isAll = added.length > 1 && added.length === finding?.shared?.filter(({ isUnknown }) => !isUnknown).length;
+  return { Event: "raised", Was: "", Summary: isAll ? summary : `${summary} New: ${plain(someOf(names), 300)}.` };
 }
 
 const checksOf = (state: StateStore, node: string, id: string): HealthCheck[] =>

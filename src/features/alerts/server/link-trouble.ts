@@ -4,11 +4,10 @@ import type { LinkStatus } from "../../../endpoint/federation-view.ts";
 import { brokenLinks } from "../../../server/federation/broken-links.ts";
 import { REST_MS } from "../../../server/federation/primary-and-replicators.ts";
 import type { BrokenLink } from "../../../types/broken-link.ts";
-import type { OwnTrouble } from "../logic/finding.ts";
-import type { CauseKind, SharedCause } from "../logic/shared-causes.ts";
+import type { OwnTrouble, SharedCause } from "../logic/finding.ts";
 
 /** Each has its own effect or remedy. */
-const CAUSES: readonly (readonly [CauseKind, (link: BrokenLink) => boolean])[] = [
+const CAUSES: readonly (readonly [kind: string, applies: (link: BrokenLink) => boolean])[] = [
   ["link", () => true],
   ["link-acls", ({ Kinds }) => Kinds.includes("acl")],
   ["link-token", (link) => isTokenRefused(link) && !awaitsOperator(link)],
@@ -19,6 +18,8 @@ const CAUSES: readonly (readonly [CauseKind, (link: BrokenLink) => boolean])[] =
 const isWell = ({ state, lastSuccessMs, lagMs }: LinkStatus): boolean =>
   state !== "failing" && (lastSuccessMs !== null || (lagMs ?? Infinity) < REST_MS);
 
+const textOf = (link: BrokenLink): string => `${linkProblem(link)} ${linkRemedy(link)}`;
+
 /** Null if the leader cannot tell yet. */
 export function linkTrouble(links: readonly LinkStatus[], wallMs: number): OwnTrouble | null {
   const broken = brokenLinks(links, wallMs);
@@ -28,8 +29,8 @@ export function linkTrouble(links: readonly LinkStatus[], wallMs: number): OwnTr
   for (const name of new Set(links.map(({ source }) => source))) {
     const link = broken.find(({ Source }) => Source === name);
     for (const [kind, applies] of CAUSES)
-      if (link !== undefined && applies(link)) causes.push({ kind, name });
-      else if (undecided.some(({ source }) => source === name)) causes.push({ kind, name, isUnknown: true });
+      if (link !== undefined && applies(link)) causes.push({ kind, name, text: textOf(link) });
+      else if (undecided.some(({ source }) => source === name)) causes.push({ kind, name, text: "", isUnknown: true });
   }
-  return { text: broken.map((link) => `${linkProblem(link)} ${linkRemedy(link)}`).join(" "), causes };
+  return { text: broken.map(textOf).join(" "), causes };
 }

@@ -7,9 +7,8 @@ import { OperationalError } from "../../../types/error.ts";
 import { hasLostAddress } from "../../setup/own-address.ts";
 import { EXPIRY_TAG, nearExpiryMs } from "../client-certificate.ts";
 import { type Trouble, TROUBLE_TAG } from "../client-trouble.ts";
-import type { OwnTrouble } from "../logic/finding.ts";
+import type { OwnTrouble, SharedCause } from "../logic/finding.ts";
 import type { Ending } from "../logic/record.ts";
-import type { CauseKind, SharedCause } from "../logic/shared-causes.ts";
 import type { AlertHost } from "./host.ts";
 
 /** The leader asks the other servers for a `ServerReport` here. */
@@ -25,7 +24,8 @@ const TROUBLES: Readonly<Record<Exclude<Trouble, "address" | "registrations">, (
 
 const NONE: OwnTrouble = { text: "" };
 
-const causesOf = (kind: CauseKind, names: readonly string[]): SharedCause[] => names.map((name) => ({ kind, name }));
+const causesOf = (kind: string, names: readonly string[], text: string): SharedCause[] =>
+  names.map((name) => ({ kind, name, text }));
 
 interface ServerReport {
   /** When its certificate expires, if that is soon. Otherwise 0. */
@@ -64,15 +64,10 @@ function certificateTrouble(agents: readonly (readonly [name: string, expiresAtM
   const late = agents.filter(([, atMs]) => atMs > 0 && !Number.isNaN(new Date(atMs).getTime()));
   if (late.length === 0) return NONE;
   const firstMs = late.reduce((first, [, atMs]) => Math.min(first, atMs), Infinity);
-  const names = someOf(late.map(([name]) => name).sort());
-  const text = `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
-  return {
-    text,
-    causes: causesOf(
-      "certificate",
-      late.map(([name]) => name),
-    ),
-  };
+  const names = late.map(([name]) => name).sort();
+  const problem = `A TLS certificate on ${someOf(names)} has not been renewed.`;
+  const text = `${problem} It is valid until ${new Date(firstMs).toISOString()}.`;
+  return { text, causes: causesOf("certificate", names, problem) };
 }
 
 /** The client agents that announce a trouble. One that has failed has its node's alert. */
@@ -88,17 +83,17 @@ function addressTrouble(agent: Agent): OwnTrouble {
   const names = [...namesWith(agent, "address"), ...(hasLostAddress(agent) ? [agent.config.nodeName] : [])];
   if (names.length === 0) return NONE;
   const text = `DNS gives an address that ${someOf(names.sort())} no longer ${names.length === 1 ? "has" : "have"}. Run "proconsul doctor" there.`;
-  return { text, causes: causesOf("address", names) };
+  return { text, causes: causesOf("address", names, text) };
 }
 
 /** Sentences about the other trouble of client agents. */
 function clientTrouble(agent: Agent): OwnTrouble {
-  const sentences = Object.entries(TROUBLES).flatMap(([trouble, sentence]) => {
-    const names = namesWith(agent, trouble);
-    return names.length === 0 ? [] : [sentence(someOf(names.sort()))];
+  const causes = Object.entries(TROUBLES).flatMap(([trouble, sentence]) => {
+    const names = namesWith(agent, trouble).sort();
+    return names.length === 0 ? [] : causesOf(trouble, names, sentence(someOf(names)));
   });
-  if (sentences.length === 0) return NONE;
-  const causes = Object.keys(TROUBLES).flatMap((kind) => causesOf(kind as CauseKind, namesWith(agent, kind)));
+  if (causes.length === 0) return NONE;
+  const sentences = [...new Set(causes.map(({ text }) => text))];
   return { text: `${sentences.join(" ")} Run "proconsul doctor" there.`, causes };
 }
 
@@ -150,15 +145,15 @@ export class ServerWatch {
     const names = [...this.#refusedClients, ...followers, ...(own === true ? [config.nodeName] : [])];
     if (names.length === 0) return own === null ? null : NONE;
     const text = `A check fails on ${someOf(names.sort())}, but the catalog refuses the update, so callers may still be sent there. Run "proconsul doctor" at that agent.`;
-    return { text, causes: [...causesOf("registrations", names), ...this.#unknown("registrations")] };
+    return { text, causes: [...causesOf("registrations", names, text), ...this.#unknown("registrations")] };
   }
 
   /** The other servers that have not answered this leader yet. */
-  #unknown(kind: CauseKind): SharedCause[] {
+  #unknown(kind: string): SharedCause[] {
     const { raft, group } = this.#host.agent.server;
     return raft.configuration.servers
       .filter(({ id }) => id !== raft.id && !this.#reports.has(id))
-      .map(({ id }) => ({ kind, name: group.nameOf(id) || id, isUnknown: true }));
+      .map(({ id }) => ({ kind, name: group.nameOf(id) || id, text: "", isUnknown: true }));
   }
 
   /** Asks all servers, and warns of those with other receivers. Returns a sentence about their certificates. */
@@ -202,7 +197,7 @@ function toleranceTrouble({ server, config }: Agent, hadThree: boolean): OwnTrou
       ? `It has only ${voters} servers.`
       : `${someOf(down.sort())} ${down.length === 1 ? "is" : "are"} not healthy.`;
   const text = `The datacenter stops if one more server fails. ${why}`;
-  return { text, causes: causesOf("unhealthy", down) };
+  return { text, causes: causesOf("unhealthy", down, text) };
 }
 
 /** The number of voters in the group. */
