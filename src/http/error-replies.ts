@@ -1,5 +1,5 @@
 // Converts errors to replies in Consul's format: the error code selects the status, and the message is the body.
-import { ERROR_HEADER, type ErrorCode, fullCodeOf, OperationalError } from "../types/error.ts";
+import { ERROR_HEADER, type ErrorCode, fullCodeOf, OperationalError, subcodeOf } from "../types/error.ts";
 import { type Reply, textReply } from "./reply.ts";
 
 /** The codes that have a specific status. All others get 500, like most errors in Consul. */
@@ -24,7 +24,7 @@ export class HttpError extends OperationalError {
   constructor(error: OperationalError, headers: readonly string[]) {
     super(error.code, error.message, {
       cause: error,
-      subcode: error.anySubcode,
+      subcode: subcodeOf(error),
       ...(error.status === undefined ? {} : { status: error.status }),
     });
     this.headers = headers;
@@ -40,7 +40,7 @@ export function explainOldServer(error: unknown, feature: string): unknown {
   return new OperationalError(
     "unsupported",
     `The server that answered is too old for ${feature}: upgrade the servers`,
-    { cause: error, subcode: error.anySubcode, status: 501 },
+    { cause: error, subcode: subcodeOf(error), status: 501 },
   );
 }
 

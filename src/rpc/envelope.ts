@@ -108,7 +108,7 @@ export function encodeAnswer(body: Uint8Array): Uint8Array {
 type SentError = Pick<OperationalError, "code" | "message" | "status" | "offsetMs"> & { subcode: ErrorSubcode };
 
 /** Encodes an error reply. */
-export function encodeError({ code, message, status, anySubcode: subcode, offsetMs }: OperationalError): Uint8Array {
+export function encodeError({ code, message, status, rawSubcode: subcode, offsetMs }: OperationalError): Uint8Array {
   return concat([Uint8Array.of(MAGIC, PROTOCOL_VERSION, ERROR), encode({ code, message, status, subcode, offsetMs })]);
 }
 

@@ -1,5 +1,5 @@
 // Asks a server whether it is there, and whether it can serve.
-import { OperationalError } from "../types/error.ts";
+import { OperationalError, subcodeOf } from "../types/error.ts";
 import type { CallTerms } from "./link/liveness.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 
@@ -34,7 +34,7 @@ export async function ping(client: Pick<PeerClient, "call" | "linkTo">, peer: Pe
       return said === HAS_LEADER ? true : said === NO_LEADER ? false : null;
     } catch (error) {
       const isLate =
-        error instanceof OperationalError && (error.code === "timeout" || error.anySubcode === "no-answer");
+        error instanceof OperationalError && (error.code === "timeout" || subcodeOf(error) === "no-answer");
       if (!isLate || link.heardMs === heardMs) throw error;
     }
   }

@@ -76,7 +76,7 @@ export const textMeans = (text: string, meaning: Meaning): boolean => PHRASES[me
 /** The same for an `OperationalError` or a `ClientError`. */
 export function errorMeans(error: unknown, ...meanings: Meaning[]): boolean {
   if (!(error instanceof Error)) return false;
-  const { code = "", anySubcode = "", subcode = anySubcode, body } = error as Coded & { body?: string };
+  const { code = "", rawSubcode = "", subcode = rawSubcode, body } = error as Coded & { body?: string };
   return means(`${code}/${subcode}`, body ?? error.message, ...meanings);
 }
 

@@ -113,10 +113,10 @@ export const ERROR_HEADER = "X-Proconsul-Error";
 export const codeHeader = (code: FullCode): Record<string, string> => ({ [ERROR_HEADER]: code });
 
 /** An `OperationalError` or a `ClientError`. */
-export type Coded = Partial<Record<"code" | "subcode" | "anySubcode", string | undefined>>;
+export type Coded = Partial<Record<"code" | "subcode" | "rawSubcode", string | undefined>>;
 
 /** Joins an error's code and subcode. They may come from a peer, so this drops what a header cannot hold. */
-export const fullCodeOf = ({ code = "", anySubcode, subcode = anySubcode }: Coded): string =>
+export const fullCodeOf = ({ code = "", rawSubcode, subcode = rawSubcode }: Coded): string =>
   (subcode ? `${code}/${subcode}` : code).slice(0, 100).replace(/[^\w/-]/g, "");
 
 export interface ErrorOptions {
@@ -137,12 +137,18 @@ export interface ErrorOptions {
 
 const FIRST_SUBCODES = ["token-unresolved", "hung-up", "not-caught-up", "redirected", "quota"] as const;
 
+type LaterSubcode = "wrong-server" | "overloaded";
+const isLater = (subcode: unknown): subcode is LaterSubcode => subcode === "wrong-server" || subcode === "overloaded";
+
 export class OperationalError extends Error {
   override readonly name: string = "OperationalError";
   readonly code: ErrorCode;
   // Optional, so that the errors of released versions still fit this type.
-  readonly anySubcode?: ErrorSubcode | undefined;
-  /** The same, but only if version 0.4.0 had it: that released this field with a closed type. */
+  /** Tells this error from others of its code. Later versions add values. */
+  readonly rawSubcode?: string | undefined;
+  /** The same, but only if version 0.6.0 had it: that released this field with a closed type. */
+  readonly anySubcode?: Exclude<ErrorSubcode, LaterSubcode> | undefined;
+  /** Likewise for version 0.4.0. */
   readonly subcode?: (typeof FIRST_SUBCODES)[number] | undefined;
   readonly retryAfterS?: number | undefined;
   readonly offsetMs?: number | undefined;
@@ -152,7 +158,8 @@ export class OperationalError extends Error {
   constructor(code: ErrorCode, message: string, options: ErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
-    this.anySubcode = options.subcode;
+    this.rawSubcode = options.subcode;
+    this.anySubcode = isLater(options.subcode) ? undefined : options.subcode;
     this.subcode = FIRST_SUBCODES.find((each) => each === options.subcode);
     this.retryAfterS = options.retryAfterS;
     this.offsetMs = options.offsetMs;
@@ -161,6 +168,10 @@ export class OperationalError extends Error {
     this.isAnswer = options.isAnswer === true;
   }
 }
+
+/** An error's subcode, with the type of this version. */
+export const subcodeOf = (error: OperationalError): ErrorSubcode | undefined =>
+  error.rawSubcode as ErrorSubcode | undefined;
 
 /** True if the storage refused a call because a quota is used up. */
 export const isOverQuota = (error: unknown): error is OperationalError =>

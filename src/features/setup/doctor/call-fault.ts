@@ -20,13 +20,13 @@ const FAULTS: readonly { fault: Fault; ours: Meaning[]; system?: RegExp }[] = [
 
 /** Outer layers wrap an error to say whether the call can be repeated, so its causes count too. */
 export function faultOf(error: OperationalError): Fault {
-  let { code, anySubcode: subcode } = error;
+  let { code, rawSubcode: subcode } = error;
   let said = error.message;
   let cause = error.cause;
   for (let depth = 0; depth < CAUSES_MAX && cause instanceof Error; depth += 1, cause = cause.cause) {
     if (cause instanceof OperationalError) {
       code = cause.code;
-      subcode ??= cause.anySubcode;
+      subcode ??= cause.rawSubcode;
     } else if ("code" in cause) said += ` ${String(cause.code)}`;
   }
   const fullCode = fullCodeOf({ code, subcode });

@@ -5,7 +5,7 @@ import { isReadReplica, serverTags } from "../../../agent/pool/member-tags.ts";
 import type { PortProbe, Reach, ServerProbe } from "../../../doctor/facts.ts";
 import { PING_PATH } from "../../../rpc/ping.ts";
 import { offsetMsOfEarlierVersion } from "../../../types/error-phrases.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { OperationalError, subcodeOf } from "../../../types/error.ts";
 import { faultOf } from "./call-fault.ts";
 
 /** Also longer than an election takes. */
@@ -94,7 +94,7 @@ async function probePort(
     const { message, code } = error;
     const fault = faultOf(error);
     // Any reply that is not a member's reads so. Only from a known server does it mean an old version.
-    if (isStranger && error.anySubcode === "no-member-calls")
+    if (isStranger && subcodeOf(error) === "no-member-calls")
       return { ...well, Fault: "foreign", Detail: "it is not an agent of this datacenter, or it wants a gossip key" };
     // A member serves no pings on its gossip port, but to say so it has had to accept the call.
     if (code === "unsupported" && fault === "other") return well;
