@@ -7,12 +7,14 @@ import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { askCluster } from "../../rpc/which-cluster.ts";
 import { strayWarning } from "../../types/stray-server.ts";
 import { backoffMs } from "../../util/backoff.ts";
+import { joinHostPort } from "../../util/ip-address.ts";
 import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import type { LanPools } from "./choose-lan-pool.ts";
 import { CLUSTER_ID_BLOB, CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
 import { formerServerAddresses, serverWithId } from "./known-servers.ts";
+import { splitHostPort } from "./member-address.ts";
 import { memberTags } from "./member-tags.ts";
 import { clientPauseMs, ServerSeeker } from "./rejoin-without-server.ts";
 import { type RememberedServer, RememberedServers, SILENCE_MS } from "./remembered-servers.ts";
@@ -94,8 +96,12 @@ export class ClientCluster {
   start(): void {
     const { config, lan } = this.#agent;
     // An agent that has left, and is told to join nobody, stays out.
-    if (config.retryJoin.addresses.length === 0 && lan.gossip?.staysOut === true)
+    if (config.retryJoin.addresses.length === 0 && lan.gossip?.staysOut === true) {
+      // Without its list, it could not learn that a cluster in memory has ended.
+      const { all } = this.remembered;
+      if (all.length > 0 && all.every(({ isInMemory }) => isInMemory)) this.#tag.take("");
       this.remembered.reset(this.#tag.value);
+    }
     this.serversChanged();
   }
 
@@ -203,9 +209,24 @@ export class ClientCluster {
     const known = [...own, ...formerServerAddresses(lan.serverMembers)];
     void this.#askWhere(() => true);
     const result = await lan.seek([...new Set([...known, ...config.retryJoin.addresses])]);
-    const other = result.failures.find(({ address, reason }) => reason === "vetoed" && !known.includes(address));
-    if (other !== undefined && own.length > 0 && this.#tag.value !== "") this.#warn(STAYS, other.address);
+    const others = result.failures.filter(({ address, reason }) => reason === "vetoed" && !known.includes(address));
+    await Promise.all(others.map(({ address }) => this.#findMoved(splitHostPort(address).host)));
+    if (others.length > 0 && own.length > 0 && this.#tag.value !== "") this.#warn(STAYS, others[0]!.address);
     return result;
+  }
+
+  /** A server with a fixed node ID may return empty at a new address, and then nothing answers at its old one. */
+  async #findMoved(host: string): Promise<void> {
+    const { cluster, all } = this.remembered;
+    for (const port of new Set(all.map(({ address }) => splitHostPort(address).port))) {
+      const said = await askCluster(this.#agent.network.client, joinHostPort(host, port));
+      if (typeof said === "string" || said.cluster === cluster) continue;
+      const server = all.find(({ id, isGone }) => id === said.id && !isGone);
+      // It could also be a copy of a server that still runs.
+      if (server === undefined || (await this.#clusterOf(server)) === cluster) continue;
+      server.isGone = true;
+      this.#decide();
+    }
   }
 
   /** Asks some of the remembered servers which cluster they are in. */

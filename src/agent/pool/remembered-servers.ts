@@ -16,6 +16,8 @@ const SERVERS_MAX = 64;
 export const SILENCE_MS = 120_000;
 
 interface StoredServer {
+  /** Its node ID. */
+  readonly id: string | undefined;
   readonly name: string;
   /** Its server port, as `host:port`. */
   readonly address: string;
@@ -101,7 +103,9 @@ export class RememberedServers {
       const { name, address: gossipAddress, status, tags } = member;
       const address = status === "alive" && tags[CLUSTER_TAG] === this.cluster && serverTags(member)?.address;
       const isInMemory = tags[DEV_TAG] === "memory";
-      return address ? [{ name, address, gossipAddress, isInMemory, heardMs: Infinity, isGone: false }] : [];
+      return address
+        ? [{ id: tags.id, name, address, gossipAddress, isInMemory, heardMs: Infinity, isGone: false }]
+        : [];
     });
     const absent = this.all.filter(({ name }) => !live.some((each) => each.name === name));
     for (const server of absent) server.heardMs = Math.min(server.heardMs, now);
@@ -135,7 +139,7 @@ export class RememberedServers {
     const { config, platform, log } = this.#agent;
     this.#writing = this.#writing.then(async () => {
       const servers = this.all
-        .map(({ name, address, gossipAddress, isInMemory }) => ({ name, address, gossipAddress, isInMemory }))
+        .map(({ id, name, address, gossipAddress, isInMemory }) => ({ id, name, address, gossipAddress, isInMemory }))
         .sort((a, b) => (a.name < b.name ? -1 : 1));
       const written = JSON.stringify({
         cluster: this.cluster,

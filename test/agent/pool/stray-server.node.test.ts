@@ -138,6 +138,53 @@ for (const [title, options, keepsId] of [
     assert.equal(logged(client, /cluster is gone/), 1);
   });
 
+for (const [servers, outcome, status] of [
+  [1, "follows its only server", 404],
+  [3, "waits for the others, and does not follow a server", 500],
+] as const)
+  test(`a client agent ${outcome} that returns empty at a new address, with its node ID`, async (t) => {
+    const { cluster, joins, s1, client } = await tutorial(t, { servers });
+    // In its first life, it would draw the same cluster ID.
+    const moved = Object.assign(new Node(cluster, cluster.nodes.length, "server"), {
+      id: s1.id,
+      name: s1.name,
+      life: 2,
+    });
+    await leave(client);
+    joins.set(client, [s1, moved]);
+    await client.restart();
+    assert.equal(await send(client, "GET"), 200);
+    for (const node of cluster.servers) await node.crash();
+    cluster.nodes.push(moved);
+    await moved.start(null);
+    await cluster.advance(30_000);
+    assert.equal(await send(client, "GET"), status);
+  });
+
+test("a client agent that has left a -dev server can be joined to another at once", async (t) => {
+  const cluster = new Cluster({
+    makerOf:
+      () =>
+      ({ bootstrap: _given, ...options }) =>
+        createAgent(options),
+    configOf: ({ kind }) => ({
+      dev: kind === "server",
+      retryJoin: { addresses: [], intervalMs: 1000, attemptsMax: 0 },
+    }),
+  });
+  t.after(() => cluster.stop());
+  const client = await cluster.join("client");
+  for (let round = 0; round < 2; round++) {
+    const server = await cluster.join();
+    await cluster.advance(2000);
+    assert.equal(await send(client, "PUT", `agent/join/${server.serfAddress}`), 200);
+    assert.equal(await send(client, "PUT"), 200);
+    await leave(client);
+    await server.crash();
+    await client.restart();
+  }
+});
+
 test("a client agent waits two minutes for silent servers, also after a restart", async (t) => {
   const { cluster, s1, s2, s3, client } = await tutorial(t);
   await leave(client);
