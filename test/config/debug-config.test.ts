@@ -184,3 +184,8 @@ test("switches and counts stay visible, even if their names mention a secret", (
   const args = ["psql", "--no-password", "dbhost", "--password"];
   assert.deepEqual(hideInCommand([...args, "x"]), [...args, "hidden"]);
 });
+
+test("large numbers beside a secret, and the user of an SSH address, are shown as they were written", () => {
+  assert.equal(hideInText('{"pwd":"x","n":12345678901234567890}'), '{"pwd":"hidden","n":12345678901234567890}');
+  assert.equal(hideInText("ssh://git@h ssh://git:x@h https://x@h"), "ssh://git@h ssh://git:hidden@h https://hidden@h");
+});

@@ -1,4 +1,5 @@
 // Formats service and check definitions for `DebugConfig` in /v1/agent/self, with secrets hidden.
+import { parseJson, stringifyJson } from "../../util/json.ts";
 import type { CheckDefinition } from "./check-definition.ts";
 import { proxyRecord } from "./proxy-definition.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
@@ -25,8 +26,9 @@ const SECRET_FLAG = /^-(?!-?no-)[\w-]*(?:token|secret|password|api-key)$/i;
 export const hidePasswords = (text: string): string =>
   text
     .replace(BROKEN_LOGIN, `://$1${hidden}@`)
-    .replace(/:\/\/([^\s/?#]*)@/g, (_whole, login: string) => {
-      // A user without a password is usually a token.
+    .replace(/:\/\/([^\s/?#]*)@/g, (whole, login: string, at: number, all: string) => {
+      // A user without a password is usually a token, but SSH has none.
+      if (all.endsWith("ssh", at) && !login.includes(":")) return whole;
       const user = /^[^:]*:(?=.)/.exec(login)?.[0] ?? "";
       return `://${user}${hidden}@`;
     })
@@ -36,22 +38,26 @@ export const hidePasswords = (text: string): string =>
 export function hideInText(text: string): string {
   if (!/^\s*(?:\{\s*["']|\[\s*["{[])/.test(text)) return hidePasswords(text);
   try {
-    const value: unknown = JSON.parse(text);
-    const shown = JSON.stringify(value, hideInJson);
-    return shown === JSON.stringify(value) ? text : shown;
+    const value = parseJson(text);
+    const shown = stringifyJson(hideInJson("", value));
+    return shown === stringifyJson(value) ? text : shown;
   } catch {
     return isSecret(text) ? hidden : hidePasswords(text);
   }
 }
 
-function hideInJson(this: Record<string, unknown>, name: string, value: unknown): unknown {
-  // Headers are often pairs of a name and a value.
-  const label = /^value$/i.test(name) ? String(this["name"] ?? this["Name"] ?? this["key"]) : name;
+function hideInJson(label: string, value: unknown): unknown {
   // A switch is no secret, and a number is one only if its name ends like one, unlike `max_tokens` or `token_ttl`.
   if (typeof value === "boolean" || (typeof value === "number" && !/(?:token|secret|key|pass\w*|pwd)$/i.test(label)))
     return value;
   if (isSecret(label) || /auth$|credential|^pass$|^pwd$/i.test(label)) return hidden;
-  return typeof value === "string" ? hideInText(value) : value;
+  if (typeof value === "string") return hideInText(value);
+  if (Array.isArray(value)) return value.map((item) => hideInJson("", item));
+  if (typeof value !== "object" || value === null) return value;
+  const { name, Name, key } = value as Record<string, unknown>;
+  // Headers are often pairs of a name and a value.
+  const labelOf = (field: string): string => (/^value$/i.test(field) ? String(name ?? Name ?? key) : field);
+  return Object.fromEntries(Object.entries(value).map(([field, item]) => [field, hideInJson(labelOf(field), item)]));
 }
 
 /** Hides the secrets in the values that an error or a warning quotes. */
