@@ -25,9 +25,23 @@ export function foldLocks(lines: readonly Line[]): Line[] {
   // Clients create and delete a lock's key, and a semaphore lists its holders in `.lock`.
   const isLocking = ({ change: { kind, mark, name } }: Line): boolean =>
     kind === "locks" || (kind === "keys" && (name.endsWith("/.lock") || (mark !== "~" && locked.has(name))));
-  const folded = foldBelow("", lines.filter(isLocking));
+  const folded = byOutcome(lines.filter(isLocking)).flatMap((alike) => foldBelow("", alike));
   const kept = new Map(folded.map((line) => [line.change, line]));
   return lines.flatMap((line) => (isLocking(line) ? (kept.get(line.change) ?? []) : line));
+}
+
+/** Locks that are still held, and those that the leader has ended, must not vanish among the released ones. */
+function byOutcome(lines: readonly Line[]): Line[][] {
+  const [held, lost, released]: [Line[], Line[], Line[]] = [[], [], []];
+  const seen = new Set<string>();
+  for (const line of lines.toSorted(newestFirst)) {
+    const { name, row } = line.change;
+    // A busy key would jump in and out of its folder's line.
+    const isHeld = row.After?.Session && !seen.has(name) && line.earlier === 0;
+    (isHeld ? held : row.By?.Reason ? lost : released).push(line);
+    seen.add(name);
+  }
+  return [held, lost, released];
 }
 
 /** Keys come from users, and the recursion must end before the stack does. */

@@ -25,6 +25,13 @@ test("values, other keys and other locks in the middle of a burst keep their lin
   assert.deepEqual(shown(rows), ["app/jobs/ 60", "mail/ 60", "app/leader 1", "app/jobs/limit 1", "app/jobs/1 1"]);
 });
 
+test("a held lock and an expired one stand apart from the short locks of their folder", () => {
+  const expired = { ...write("jobs/crashed", HELD), By: { Reason: "session expired" } };
+  const rows = forty((at) => `jobs/${at}`).toSpliced(60, 0, write("jobs/leader", {}, HELD), expired);
+  assert.deepEqual(shown(rows), ["jobs/ 120", "jobs/crashed 1", "jobs/leader 1"]);
+  assert.deepEqual(shown(Array.from({ length: 40 }, (_, at) => write(`jobs/${at}`, null, HELD))), ["jobs/ 40"]);
+});
+
 test("a burst keeps its identity as it grows, and ends at a long pause", () => {
   const rows = forty((at) => `jobs/${at}`);
   assert.equal(lines([...rows, ...lock("jobs/0"), ...lock("jobs/0")])[0].key, lines(rows)[0].key);
