@@ -49,3 +49,6 @@ function* cases(): Generator<Case> {
 }
 
 export const CASES: readonly Case[] = [...cases()];
+
+/** The parts of the sweep. As one job, it would come close to the limit on a process. */
+export const TITLES: readonly string[] = WAYS;

@@ -1,8 +1,12 @@
 // Every case of `npm run sim -- --small-clusters`.
-// Runner: 1 core
+// Runner: 1 core, a job for each title in cases.ts
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { CASES } from "./cases.ts";
+import { describe, test } from "node:test";
+import { CASES, TITLES } from "./cases.ts";
 import { runCase } from "./run-case.ts";
 
-for (const each of CASES) test(`small clusters: ${each.title}`, async () => assert.equal(await runCase(each, 1), null));
+for (const title of TITLES)
+  describe(title, () => {
+    for (const each of CASES.filter(({ way }) => way === title))
+      test(`small clusters: ${each.title}`, async () => assert.equal(await runCase(each, 1), null));
+  });
