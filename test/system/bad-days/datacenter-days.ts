@@ -146,5 +146,7 @@ export const DATACENTER_DAYS: readonly Day[] = [
       await primaryHasMoved(site);
     },
     message: null,
+    // The cut lasts as long as the commands take.
+    mayBring: /^opened replication: The replication of keys from dc2 fails\.|^closed replication: /,
   },
 ];
