@@ -1,4 +1,4 @@
-// `?cluster-id` keeps a client with its cluster. One of its addresses may lead to a server that came back empty, or to
+// `?proconsul-cluster` keeps a client with its cluster. An address may lead to a server that came back empty, or to
 // a restored copy. The parameter is taken off here, so routes, caches and idempotency keys never see it.
 import type { Agent } from "../agent/agent.ts";
 import { CLUSTER_TAG } from "../agent/pool/cluster-id.ts";

@@ -1,7 +1,7 @@
 // The names with which a client keeps to one cluster (docs/failover.md).
 
 /** The query parameter that names the cluster that a request is for. If it is empty, it only asks. */
-export const CLUSTER_PARAM = "cluster-id";
+export const CLUSTER_PARAM = "proconsul-cluster";
 
 /** The header in which the reply to such a request gives the agent's cluster ID. */
 export const CLUSTER_HEADER = "X-Proconsul-Cluster";

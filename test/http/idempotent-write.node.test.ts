@@ -115,7 +115,7 @@ test("only the same key, token, method, URL and body are a repeat, and no header
   const { ask } = await single(t);
   const cases: [string, ...Parameters<typeof ask>][] = [
     ["honoured", "PUT", "/v1/kv/a", "", KEY],
-    ["honoured again", "PUT", "/v1/kv/a?cluster-id=", "", KEY],
+    ["honoured again", "PUT", "/v1/kv/a?proconsul-cluster=", "", KEY],
     ["honoured", "DELETE", "/v1/kv/a", "", KEY],
     ["honoured", "PUT", "/v1/kv/a", "other", KEY],
     ["honoured", "PUT", "/v1/kv/a?flags=1", "", KEY],

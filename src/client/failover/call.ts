@@ -20,6 +20,7 @@ import type { Address, AddressList } from "./address-list.ts";
 import { movable, sweep } from "./connections.ts";
 import type { Slot, Slots } from "./slots.ts";
 import { type Form, judgeError, judgeReply, type Verdict } from "./verdict.ts";
+import { CLUSTER_PARAM } from "../../types/cluster-pin.ts";
 
 /** What a call sends, and how. */
 export interface Plan {
@@ -160,7 +161,7 @@ export class Call implements Carried {
   #urlOf({ address, form, cluster }: Attempt, waitMs: number): string {
     let { target } = this.#plan;
     if (this.#waitEndsAt && this.#failingSince !== undefined) target = withWait(target, waitMs);
-    target += `${target.includes("?") ? "&" : "?"}cluster-id=${encodeURIComponent(cluster)}`;
+    target += `${target.includes("?") ? "&" : "?"}${CLUSTER_PARAM}=${encodeURIComponent(cluster)}`;
     if (form !== "keyed") return `${address.url}/v1/${target}`;
     const { key, startMs, sequence } = (this.#slot ??= this.#plan.slots.take());
     return `${address.url}/v1/once/${target}&once-key=${key}&once-start=${startMs}&once-sequence=${sequence}`;

@@ -75,7 +75,7 @@ export class FakeCluster {
     const isStrict = url.pathname.startsWith("/v1/once/");
     if (isOld) return isStrict ? new Response("Invalid URL path", { status: 404 }) : this.#plain(url, init);
     const id = this.ids[url.host] ?? "one";
-    const isOther = (url.searchParams.get("cluster-id") || id) !== id;
+    const isOther = (url.searchParams.get("proconsul-cluster") || id) !== id;
     const response = isOther ? reply(421, "other") : isStrict ? this.#strict(url, init) : this.#plain(url, init);
     response.headers.set("X-Proconsul-Cluster", id);
     return response;

@@ -1,4 +1,4 @@
-// `?cluster-id` on every way through a Worker: the object, held queries and streams, shared reads, replicas and leaves.
+// The cluster pin on every way through a Worker: the object, held queries, streams, shared reads, replicas and leaves.
 // Runner: 0.5 cores
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -20,7 +20,7 @@ async function ask(path: string, method = "GET") {
 before(async () => {
   const bindings = { DATACENTERS: "dc1,dc2", REPLICA_REGIONS: "enam", CORS_ORIGIN: "*", PROCONSUL_TOKEN: TOKEN };
   worker = await LocalWorker.start({ code: await bundle(HARNESS), bindings });
-  [, id] = await ask("/v1/kv/a?cluster-id", "PUT");
+  [, id] = await ask("/v1/kv/a?proconsul-cluster", "PUT");
   assert.ok(id);
 });
 after(() => worker?.stop());
@@ -29,20 +29,20 @@ test("every kind of read from a Worker gives and checks its cluster ID, which su
   await ask("/test/evict", "POST").catch(() => {});
   const reads = ["kv/a?dc=dc1", "kv/a?stale", "kv/a?index=999&wait=50ms", "kv/a?stale&index=1", "batch?read=kv/a"];
   for (const path of [...reads, "batch?stale&read=kv/a", "watch/kv/a?stale", "watch?compact&gzip&of=kv/a"]) {
-    assert.deepEqual(await ask(`/v1/${path}&cluster-id=`), [200, id], path);
-    assert.deepEqual(await ask(`/v1/${path}&cluster-id=${id}`), [200, id], path);
-    assert.deepEqual(await ask(`/v1/${path}&cluster-id=other`), [421, id], path);
+    assert.deepEqual(await ask(`/v1/${path}&proconsul-cluster=`), [200, id], path);
+    assert.deepEqual(await ask(`/v1/${path}&proconsul-cluster=${id}`), [200, id], path);
+    assert.deepEqual(await ask(`/v1/${path}&proconsul-cluster=other`), [421, id], path);
     assert.deepEqual(await ask(`/v1/${path}`), [200, null], path);
   }
 });
 
 test("a client that has pinned a Worker's cluster still reaches its other datacenters", async () => {
-  assert.deepEqual(await ask(`/v1/kv/a?dc=dc2&cluster-id=${id}`, "PUT"), [200, null]);
+  assert.deepEqual(await ask(`/v1/kv/a?dc=dc2&proconsul-cluster=${id}`, "PUT"), [200, null]);
 });
 
 test("a leaf has the cluster ID of its anchor", async (t) => {
   const leaf = await Leaf.make({ token: TOKEN, node: "m1", dc: "dc1", anchor: worker.base });
   t.after(() => leaf.dispose());
   await leaf.start();
-  assert.deepEqual(await leaf.json(`/v1/kv/a?keys&cluster-id=${id}`), ["a"]);
+  assert.deepEqual(await leaf.json(`/v1/kv/a?keys&proconsul-cluster=${id}`), ["a"]);
 });
