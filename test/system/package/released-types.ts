@@ -76,7 +76,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
           return file;
         });
     });
-    assert.equal(files.length, 89);
+    assert.equal(files.length, 104);
     const programs = {
       "loose-released.ts": looseProgram("./fbef0ca0"),
       "loose-current.ts": looseProgram("./current"),

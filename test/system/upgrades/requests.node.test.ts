@@ -28,7 +28,7 @@ function beyond(requests: Recorded[], earlier: Recorded[]): Recorded[] {
   return requests.filter((request) => !known.has(shape(request)));
 }
 
-for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"])
+for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"])
   test(`the requests that ${version} accepted are still accepted`, async (t) => {
     const agent = await startTestAgent({ settings: settingsOf(version), platform });
     t.after(() => agent.stop());
