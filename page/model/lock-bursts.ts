@@ -32,7 +32,9 @@ export function foldLocks(lines: readonly Line[]): Line[] {
 
 /** Locks that are still held, and those that the leader has ended, must not vanish among the released ones. */
 function byOutcome(lines: readonly Line[]): Line[][] {
-  const [held, lost, released]: [Line[], Line[], Line[]] = [[], [], []];
+  const held: Line[] = [];
+  const lost: Line[] = [];
+  const released: Line[] = [];
   const seen = new Set<string>();
   for (const line of lines.toSorted(newestFirst)) {
     const { name, row } = line.change;
