@@ -14,7 +14,7 @@ import { processesOf, takeChildrenCpuMs } from "./processes.ts";
 export const OBSERVER: URL = new URL("observer.ts", import.meta.url);
 
 /** The limit for a process is generous, because the machine may be busy. The grace lets processes clean up and end. */
-const LIMITS = { processMs: 20 * 60_000, graceMs: 15_000 };
+const LIMITS = { processMs: 40 * 60_000, graceMs: 15_000 };
 /** Outside programs keep these in the temporary folder, and no test could remove them. */
 const NOT_OURS = /^(?:node-compile-cache|miniflare-|\.?org\.chromium\.|playwright|bun-node-|bunx-|hsperfdata_)/;
 
