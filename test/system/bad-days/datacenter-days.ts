@@ -146,7 +146,7 @@ export const DATACENTER_DAYS: readonly Day[] = [
       await primaryHasMoved(site);
     },
     message: null,
-    // The cut lasts as long as the commands take.
-    mayBring: /^opened replication: The replication of keys from dc2 fails\.|^closed replication: /,
+    // The cut lasts as long as the commands take, and either of the two links may be the last to recover.
+    mayBring: /^opened replication: The (?:replication of keys from|link to) dc2 fails\.|^closed replication: /,
   },
 ];
