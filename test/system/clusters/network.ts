@@ -7,6 +7,8 @@ import type { Place } from "./group.ts";
 const NOBODY = "02:00:5e:00:00:ff";
 /** No real host uses the first (RFC 2544). An agent picks an address by itself only from the second (RFC 6598). */
 const RANGES = { benchmarks: "198.18", private: "100.127" };
+/** This machine's own end of a private network. With a second private address, other tests' agents could pick none. */
+const BESIDE_PRIVATE = "198.19";
 const SUBNETS = 250;
 const HOST = 254;
 /** A server's next address is this much higher. */
@@ -66,14 +68,14 @@ export class Network {
 
   /** The address at which the servers reach this process. */
   get ownAddress(): string {
-    return `${this.#subnet}.${HOST}`;
+    return `${this.#subnet.replace(RANGES.private, BESIDE_PRIVATE)}.${HOST}`;
   }
 
   /** Gives a server a new address, and heals all cuts. Nothing answers at its old one. */
   move(server: number): void {
     ip("-n", this.#name(server), "addr", "del", `${this.#address(server)}/24`, "dev", "eth0");
     this.#hosts[server]! += MOVE;
-    ip("-n", this.#name(server), "addr", "add", `${this.#address(server)}/24`, "dev", "eth0");
+    this.#giveAddress(server);
     this.heal();
   }
 
@@ -117,7 +119,7 @@ export class Network {
   }
 
   #build(): void {
-    ip("addr", "add", `${this.ownAddress}/24`, "dev", this.#bridge);
+    ip("addr", "add", this.ownAddress, "peer", `${this.#subnet}.0/24`, "dev", this.#bridge);
     ip("link", "set", this.#bridge, "up");
     for (let i = 0; i < this.places.length; i += 1) {
       const name = this.#name(i);
@@ -126,11 +128,16 @@ export class Network {
       ip("link", "add", outer, "type", "veth", "peer", "name", "eth0", "netns", name);
       ip("link", "set", outer, "master", this.#bridge, "up");
       ip("-n", name, "link", "set", "eth0", "address", mac(i));
-      ip("-n", name, "addr", "add", `${this.#address(i)}/24`, "dev", "eth0");
       ip("-n", name, "link", "set", "eth0", "up");
       ip("-n", name, "link", "set", "lo", "up");
+      this.#giveAddress(i);
     }
     this.heal();
+  }
+
+  #giveAddress(server: number): void {
+    ip("-n", this.#name(server), "addr", "add", `${this.#address(server)}/24`, "dev", "eth0");
+    ip("-n", this.#name(server), "route", "replace", this.ownAddress, "dev", "eth0");
   }
 
   #pairs(each: (a: number, b: number) => void): void {
