@@ -11,6 +11,7 @@ async function putBack(site: Site): Promise<void> {
   const s3 = site.at("s3");
   const health = async () => (await s1.api("GET", "operator/autopilot/health", site.token)).json?.Servers ?? [];
   const rowOfS3 = async () => (await health()).find(({ Name }) => Name === "s3");
+  await s1.until("autopilot lists s3", async () => (await rowOfS3()) !== undefined);
   if ((await rowOfS3()).Leader) await untilWorks(site, s1, "proconsul operator raft transfer-leader");
   s3.signal("SIGSTOP");
   await site.type(s3, `cp -a ${s3.dataDir} ${s3.dir}/yesterday`).finally(() => s3.signal("SIGCONT"));
