@@ -50,5 +50,5 @@ function* cases(): Generator<Case> {
 
 export const CASES: readonly Case[] = [...cases()];
 
-/** The parts of the sweep. As one job, it would come close to the limit on a process. */
+/** The parts of the sweep. Each is a job, so that they share the cores. */
 export const TITLES: readonly string[] = WAYS;
