@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { eventually, eventuallyWorks } from "../../support/eventually.ts";
 import type { ServerProcess } from "../clusters/group.ts";
 import { startFirst, withSmallCalls } from "./federation-rows.ts";
-import { CUT, type Link } from "./links.ts";
+import type { Link } from "./links.ts";
 import {
   ask,
   beside,
@@ -67,10 +67,11 @@ async function largeRequests(agent: ServerProcess, count: number, datacenter = "
 
 const smallCalls = (agent: ServerProcess) => [() => put(agent, "small", "x"), () => get(agent, "kv/ready?consistent")];
 
-/** Cuts a follower off until the leader has dropped the entries that it lacks, and lets it catch up. */
+/** Stops a follower until the leader has dropped the entries that it lacks, and lets it catch up. */
 async function catchUpBySnapshot(scene: Scene, { all, leader, followers }: Servers): Promise<void> {
   const [behind, other] = followers;
-  await scene.links.between([behind], [leader, other], CUT);
+  // A cut link would not do: if it healed before the leader's calls timed out, their entries would still arrive.
+  await behind.signal("SIGKILL");
   // The same keys again and again, so that the log would be too large to pass for the snapshot below.
   await fill(leader, LIST_BYTES);
   await fill(leader, LIST_BYTES);
@@ -83,9 +84,9 @@ async function catchUpBySnapshot(scene: Scene, { all, leader, followers }: Serve
     async () => (await raftFigure(leader, "last_snapshot_index")) > index,
   );
   const meter = await scene.links.meter(all, behind);
-  await scene.links.among(all, MODERATE);
+  behind.start();
   const bytes = LIST_BYTES + LARGE_VALUES * LARGE_BYTES;
-  const hasCaughtUp = async (): Promise<boolean> => (await raftFigure(behind, "applied_index")) >= index;
+  const hasCaughtUp = async (): Promise<boolean> => Number((await behind.raft())?.applied_index) >= index;
   await beside(smallCalls(other), () => untilTransferred("the snapshot arrives", bytes, [meter], hasCaughtUp));
   await listFilled(behind, count, "&stale");
 }
