@@ -3,7 +3,6 @@
 // until a round trip takes twice as long as on the idle link, plus `QUEUE_MS`, and shrinks above that.
 //
 // The sender puts a numbered mark behind its bytes, and the receiver echoes the newest mark that it has read.
-import { LossDetector } from "./loss-detector.ts";
 import { Pacer } from "./pacer.ts";
 
 const QUEUE_MS = 40;
@@ -34,15 +33,13 @@ const RESTART_BYTES_PER_MS = 32 * 1024;
  */
 const PERIOD_MS = 30_000;
 /**
- * Below 512 kbit/s, a queue may hold only two full packets, and then drops those of small calls most of all. So for a
- * period after a loss, it counts as shallow: the window aims at a shorter queue, and pieces may be less than a packet.
+ * Below 512 kbit/s, a queue may be too short for the usual aim, and then drops the packets of small calls too. So for a
+ * period after a loss, the window aims at only this multiple of the idle round trip.
  */
-const SHALLOW_QUEUE_MS = 25;
-const SHALLOW_PIECE_BYTES_MIN = 350;
-/** Behind other traffic, such a window grows back towards `BYTES_MIN` to keep 32 kbit/s. */
-const SHALLOW_BYTES_PER_MS_MIN = 4;
+const SHALLOW_AIM = 5 / 4;
 const THINNEST_BYTES_PER_MS = 64;
 const FAR_MS = 500;
+const LOSS_MARKS = 3;
 
 interface Mark {
   readonly sentMs: number;
@@ -71,7 +68,6 @@ export class SendWindow {
   #period = -1;
   /** The round trip that the window aims at. */
   #aimMs = QUEUE_MS;
-  readonly #losses = new LossDetector();
   #lostMs = -Infinity;
   /** The next piece measures `baseMs`, so it should be small and travel alone. */
   isProbing = false;
@@ -137,10 +133,11 @@ export class SendWindow {
     this.#isPaused = false;
     this.#markedBytes -= bytes;
     this.#baseMs = Math.min(this.#baseMs, roundTripMs);
-    const looksLost = this.#losses.echoed(marks.length, now - marks[0]!.sentMs, this.#baseMs, this.#aimMs);
-    const hasLost = looksLost && flightBytes < BYTES_SMALL && this.#isThinnest(now);
+    // On the thinnest links, pieces arrive together only if they have waited for a lost one.
+    const hasLost = marks.length >= LOSS_MARKS && flightBytes < BYTES_SMALL && this.#isThinnest(now);
     if (hasLost) this.#lostMs = now;
-    this.#aimMs = this.#isShallow ? this.#baseMs + SHALLOW_QUEUE_MS : 2 * this.#baseMs + QUEUE_MS;
+    const isShallow = now - this.#lostMs < PERIOD_MS;
+    this.#aimMs = isShallow ? Math.max(QUEUE_MS, this.#baseMs * SHALLOW_AIM) : 2 * this.#baseMs + QUEUE_MS;
     // A thin link delivers piece by piece. If a whole window arrives at once, a busy process has caused the delay.
     const isWhole = this.#marks.length === 0 && marks.length >= PIECES && !hasLost;
     const hasQueued = isGapless && !isWhole && roundTripMs > this.#baseMs * (9 / 8) + QUEUE_MS / 2;
@@ -150,17 +147,7 @@ export class SendWindow {
     const gain = Math.max(least, Math.min(GROWTH_MAX, this.#aimMs / roundTripMs - 1));
     // The round trip speaks only for what was in flight then, so a window that is not used does not grow.
     const provenBytes = Math.max(this.#bytes, flightBytes * (1 + gain));
-    const wantedBytes = Math.min(BYTES_MAX, provenBytes, this.#bytes + bytes * gain);
-    this.#bytes = Math.max(this.#leastBytes(roundTripMs), wantedBytes);
-  }
-
-  get #isShallow(): boolean {
-    return this.#echoedMs - this.#lostMs < PERIOD_MS;
-  }
-
-  #leastBytes(roundTripMs: number): number {
-    if (!this.#isShallow) return BYTES_MIN;
-    return Math.max(2 * SHALLOW_PIECE_BYTES_MIN, Math.min(BYTES_MIN, roundTripMs * SHALLOW_BYTES_PER_MS_MIN));
+    this.#bytes = Math.max(BYTES_MIN, Math.min(BYTES_MAX, provenBytes, this.#bytes + bytes * gain));
   }
 
   /** A shorter round trip shows a fast link to a busy process. On a far link, a low aim would slow the growth. */
@@ -170,7 +157,6 @@ export class SendWindow {
 
   get #pieceBytes(): number {
     const pieces = Math.max(PIECES, this.#aimMs / PIECE_MS);
-    const leastBytes = this.#isShallow ? SHALLOW_PIECE_BYTES_MIN : PIECE_BYTES_MIN;
-    return Math.max(leastBytes, Math.min(PIECE_BYTES_MAX, Math.floor(this.#bytes / pieces)));
+    return Math.max(PIECE_BYTES_MIN, Math.min(PIECE_BYTES_MAX, Math.floor(this.#bytes / pieces)));
   }
 }

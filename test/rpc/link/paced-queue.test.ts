@@ -126,10 +126,9 @@ test("a message on a thin link that was full does not leave in one burst, and on
   assert.equal(firstBurst(100_000), 100_000);
 });
 
-test("after a loss on a very thin link, the window and its pieces shrink although the echoes came at once", () => {
+test("after a loss on a very thin link, the window shrinks although its echoes came at once", () => {
   const window = new SendWindow();
   const sentMs: number[] = [];
-  const sentBytes: number[] = [];
   let nowMs = 0;
   const fill = (): number => {
     window.pacer.dueMs = -Infinity;
@@ -137,20 +136,16 @@ test("after a loss on a very thin link, the window and its pieces shrink althoug
       window.sent(nowMs, bytes);
       window.pacer.dueMs = -Infinity;
       sentMs.push(nowMs);
-      sentBytes.push(bytes);
     }
-    return sentBytes.reduce((sum, bytes) => sum + bytes, 0);
+    return sentMs.length;
   };
   // At 256 kbit/s a piece takes 45 ms.
   for (let mark = 1; mark <= 100; mark++) {
     fill();
     window.echoed((nowMs = Math.max(nowMs + 45, sentMs.shift()! + 90)), mark);
-    sentBytes.shift();
   }
   const before = fill();
-  sentBytes.length = 0;
+  sentMs.length = 0;
   window.echoed((nowMs += 250), window.lastMark);
-  const after = fill();
-  assert.ok(after < before, `${after} bytes after ${before}`);
-  assert.ok(Math.max(...sentBytes) < 1380, `pieces of ${sentBytes.join(", ")} bytes`);
+  assert.ok(fill() < before, `${sentMs.length} pieces after ${before}`);
 });
