@@ -106,6 +106,28 @@ test("a message is given up after a day, but not at once if the clock jumps", as
   );
 });
 
+test("a message from a clock that was days behind does not age the messages before it", async () => {
+  let wallMs = Date.UTC(2030, 0, 3);
+  await withAlerts(
+    ONE,
+    async (agent, got) => {
+      got.answer("hook", 500);
+      await setInstance(agent, "web-1", "critical");
+      await agent.advance(31_000);
+      wallMs -= 2 * DAY_MS;
+      await setInstance(agent, "web-1", "passing");
+      await agent.advance(61_000);
+      wallMs += 2 * DAY_MS;
+      await agent.advance(2 * 3_600_000);
+      got.replies.clear();
+      got.all.length = 0;
+      await agent.advance(600_000);
+      assert.deepEqual(got.events("hook"), ["opened web outage", "closed web recovered"]);
+    },
+    { platform: { wall: () => wallMs } },
+  );
+});
+
 test("a clock that is set back holds up no message", async () => {
   let wallMs = Date.UTC(2030, 0, 1);
   await withAlerts(

@@ -131,7 +131,9 @@ export class AlertOutbox {
     if (this.#signal.aborted) return;
     let outcome = attempt?.outcome ?? "failed";
     const error = attempt?.error ?? UNKNOWN_RECEIVER;
-    const old = queue.slice(0, queue.findLastIndex(({ Time }) => Time + DAY_MS <= agent.platform.wall()) + 1);
+    // Leaders' clocks differ, so a message that seems old says nothing about those before it.
+    const firstRecent = queue.findIndex(({ Time }) => Time + DAY_MS > agent.platform.wall());
+    const old = queue.slice(0, firstRecent < 0 ? queue.length : firstRecent);
     if (outcome === "retry" && receiver === this.#receiver)
       this.#wait("pause", Math.max(attempt!.pauseMs, backoffMs(first.Attempts, 1000, PAUSE_MS_MAX)));
     if (old.length > 0 && (receiver === undefined || (outcome === "retry" && attempts >= ATTEMPTS_MIN))) {
