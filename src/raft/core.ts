@@ -119,13 +119,20 @@ export class RaftCore {
     );
   }
 
+  /** True for a member of a group with a witness, which can ask for this server's vote only when it is called. */
+  get mayHelpWitness(): boolean {
+    const { configuration } = this;
+    return configuration.servers.some(({ witness }) => witness) && findServer(configuration, this.id) !== undefined;
+  }
+
   /**
-   * Whether the election timer runs. A witness in the follower role has no timer, and campaigns only in response to a
-   * vote request (witness.ts). A non-voter, or a server without a log, uses it only to notice that its leader is gone.
+   * Whether the election timer runs. A witness has no timer, and campaigns only in response to vote requests
+   * (witness.ts). A non-voter, or a server without a log, uses it only to notice that its leader is gone and to call a
+   * witness.
    */
   get isTimed(): boolean {
-    if (this.isWitness && this.role === "follower") return false;
-    if (this.mayCampaign) return true;
+    if (this.isWitness) return false;
+    if (this.mayCampaign || this.mayHelpWitness) return true;
     return this.leader !== null && (this.log.lastIndex === 0 || findServer(this.configuration, this.id) !== undefined);
   }
 

@@ -38,11 +38,6 @@ function onElectionTimeout(core: RaftCore): void {
   // If the process stalled, messages from the leader may be queued behind this timer. That can happen even if the timer
   // is on time, when the stall has only just ended. So wait briefly before campaigning, and longer if the timer is
   // late.
-  if (core.isWitness) {
-    // A witness does not retry. The server whose request triggered this campaign will ask again.
-    becomeFollower(core, core.term, null);
-    return;
-  }
   const { heartbeatMs } = core.timings;
   const isLate = core.now - campaignAtMs(core) > heartbeatMs;
   if ((isLate || core.role === "follower") && !core.wasPutOff && !core.isSoleVoter) {
@@ -50,8 +45,10 @@ function onElectionTimeout(core: RaftCore): void {
     core.wasPutOff = true;
     return;
   }
-  if (core.mayCampaign) campaign(core);
-  else becomeFollower(core, core.term, null);
+  if (core.mayCampaign) return campaign(core);
+  becomeFollower(core, core.term, null);
+  // A witness may hold the entry that promoted this server, and need its vote.
+  if (core.mayHelpWitness) askOnlyWitnesses(core);
 }
 
 /** Starts a pre-election. A sole voter skips it and elects itself. */
@@ -63,8 +60,7 @@ export function campaign(core: RaftCore): void {
   }
   if (core.log.lastIndex < core.leaderCommit) {
     // This server is too far behind to win. Its outdated configuration might even list it as the only voter.
-    restartElectionTimer(core);
-    askForPreVotes(core, core.configuration.servers.filter(isWitnessServer));
+    askOnlyWitnesses(core);
     return;
   }
   if (core.isSoleVoter) {
@@ -95,6 +91,12 @@ function askForPreVotes(core: RaftCore, servers: readonly Server[]): void {
   const asksAll = asksWitnesses(core);
   for (const { id, witness } of servers)
     if (id !== core.id && (asksAll || witness !== true)) core.send(id, voteRequest(core, core.term + 1, true, false));
+}
+
+/** For a server that cannot win. Its call lets a witness campaign. */
+function askOnlyWitnesses(core: RaftCore): void {
+  restartElectionTimer(core);
+  askForPreVotes(core, core.configuration.servers.filter(isWitnessServer));
 }
 
 const isWitnessServer = ({ witness }: Server): boolean => witness === true;
@@ -200,7 +202,7 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
   if (preVote) {
     const granted = isUpToDate && (term > core.term || mayVoteFor(core, from));
     answer(core, from, granted ? term : core.term, true, granted);
-    if (!isUpToDate) campaignForOthers(core);
+    if (!isUpToDate) campaignForOthers(core, from);
     return;
   }
   if (term > core.term) becomeFollower(core, term, null);
@@ -211,15 +213,21 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
   }
   if (granted) restartElectionTimer(core);
   answer(core, from, core.term, false, granted);
-  if (!isUpToDate) campaignForOthers(core);
+  if (!isUpToDate) campaignForOthers(core, from);
 }
 
 /**
  * A witness campaigns if a candidate's log is behind its own, because the witness may have the only copy of committed
- * entries (witness.ts).
+ * entries (witness.ts). It reaches each server only when that server calls, so its campaign has no timeout. Each caller
+ * is asked until it answers, and one that has refused starts the next campaign.
  */
-function campaignForOthers(core: RaftCore): void {
-  if (core.isWitness && core.role === "follower") campaign(core);
+function campaignForOthers(core: RaftCore, caller: string): void {
+  if (!core.isWitness) return;
+  const vote = core.votes?.of(caller);
+  if (core.votes === null || vote === false) return campaign(core);
+  if (vote === true || !core.members.voters.includes(caller)) return;
+  if (core.role === "candidate") core.reply(caller, voteRequest(core, core.term, false, false));
+  else core.send(caller, voteRequest(core, core.term + 1, true, false));
 }
 
 function mayVoteFor(core: RaftCore, candidate: string): boolean {

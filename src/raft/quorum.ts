@@ -32,6 +32,11 @@ export class VoteTally {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
 
+  /** A server's vote. Undefined if it has not answered. */
+  of(id: string): boolean | undefined {
+    return this.#votes.get(id);
+  }
+
   /** The election result, counting only the given voters. */
   result(voters: readonly string[]): ElectionResult {
     let granted = 0;

@@ -66,11 +66,10 @@ test("a witness starts a pre-vote when a candidate's log is older than its own",
     { type: "vote-response", term: 2, preVote: true, granted: false },
     asked({ term: 3, lastIndex: 3, lastTerm: 2 }),
   ]);
-  // Without replies, it stops campaigning until it is asked again.
-  w.now = w.raft.deadline!;
-  w.step({ type: "timeout" });
-  assert.equal(w.raft.role, "follower");
+  // Without replies, it sends nothing until it is asked again.
   assert.equal(w.raft.deadline, null);
+  assert.deepEqual(w.after(100 * T), []);
+  assert.deepEqual(sent(w.from("b", asked({})), "b"), said);
 });
 
 test("entries stored on only the leader and the witness survive the loss of the leader", () => {

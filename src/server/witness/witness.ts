@@ -197,7 +197,7 @@ export class Witness {
     if (nowMs - (this.#askedMs.get(id) ?? -Infinity) > ROUND_TRIP_MS_MAX) this.#askedMs.set(id, nowMs);
   }
 
-  /** A witness makes no calls, so a vote is its measure of distance. Without it, a far campaign ends too soon. */
+  /** A witness makes no calls, so a vote is its measure of distance. Without it, a far leader steps down too soon. */
   #measure(id: string): void {
     const roundTripMs = this.#options.platform.now() - (this.#askedMs.get(id) ?? -Infinity);
     this.#askedMs.delete(id);
