@@ -128,6 +128,29 @@ test("a message from a clock that was days behind does not age the messages befo
   );
 });
 
+test("a message from a clock that was a year ahead does not keep old messages queued", async () => {
+  let wallMs = Date.UTC(2031, 0, 1);
+  await withAlerts(
+    ONE,
+    async (agent, got) => {
+      got.answer("hook", 500);
+      await setInstance(agent, "web-1", "critical");
+      await agent.advance(31_000);
+      wallMs -= 365 * DAY_MS;
+      await setInstance(agent, "web-1", "passing");
+      await agent.advance(61_000);
+      wallMs += DAY_MS;
+      await agent.advance(2 * 3_600_000);
+      got.replies.clear();
+      got.all.length = 0;
+      await setInstance(agent, "web-1", "critical");
+      await agent.advance(600_000);
+      assert.deepEqual(got.events("hook"), ["opened web outage"]);
+    },
+    { platform: { wall: () => wallMs } },
+  );
+});
+
 test("a clock that is set back holds up no message", async () => {
   let wallMs = Date.UTC(2030, 0, 1);
   await withAlerts(

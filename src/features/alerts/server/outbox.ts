@@ -27,6 +27,19 @@ export const UNKNOWN_RECEIVER = "the leader's configuration has no such receiver
 /** An attempt, with its time in epoch milliseconds. */
 type TimedAttempt = Attempt & { atMs: number };
 
+/**
+ * The start of the queue that may be given up. Leaders' clocks differ, so a recent message is kept even if a later one
+ * seems old. One from more than a day ahead has no known age, and is given up with the next old one.
+ */
+function expired(queue: readonly QueuedMessage[], wallMs: number): readonly QueuedMessage[] {
+  let count = 0;
+  for (const [at, { Time }] of queue.entries()) {
+    if (Time + DAY_MS <= wallMs) count = at + 1;
+    else if (Time < wallMs + DAY_MS) break;
+  }
+  return queue.slice(0, count);
+}
+
 /** The deliveries to one receiver. */
 export class AlertOutbox {
   readonly #host: AlertHost;
@@ -131,9 +144,7 @@ export class AlertOutbox {
     if (this.#signal.aborted) return;
     let outcome = attempt?.outcome ?? "failed";
     const error = attempt?.error ?? UNKNOWN_RECEIVER;
-    // Leaders' clocks differ, so a message that seems old says nothing about those before it.
-    const firstRecent = queue.findIndex(({ Time }) => Time + DAY_MS > agent.platform.wall());
-    const old = queue.slice(0, firstRecent < 0 ? queue.length : firstRecent);
+    const old = expired(queue, agent.platform.wall());
     if (outcome === "retry" && receiver === this.#receiver)
       this.#wait("pause", Math.max(attempt!.pauseMs, backoffMs(first.Attempts, 1000, PAUSE_MS_MAX)));
     if (old.length > 0 && (receiver === undefined || (outcome === "retry" && attempts >= ATTEMPTS_MIN))) {
