@@ -175,6 +175,7 @@ export function resumeTerm(core: RaftCore): boolean {
 /** Handles a vote or pre-vote request. */
 export function onRequestVote(core: RaftCore, from: string, message: RequestVote): void {
   const { term, preVote } = message;
+  if (isWitness(core.configuration, from)) core.witnessAsks = 0;
   if (term < core.term) {
     answer(core, from, core.term, preVote, false);
     return;
@@ -260,7 +261,7 @@ function answer(core: RaftCore, to: string, term: number, preVote: boolean, gran
 
 export function onVoteResponse(core: RaftCore, from: string, message: VoteResponse): void {
   const { term, preVote, granted } = message;
-  if (isWitness(core.configuration, from)) core.witnessAsks = 0;
+  if (core.mayCampaign && isWitness(core.configuration, from)) core.witnessAsks = 0;
   if (from === core.leader) stopWaitingFor(core, from);
   if (term > core.term && !(preVote && granted)) {
     becomeFollower(core, term, null);

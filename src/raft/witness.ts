@@ -26,6 +26,8 @@ const REST = 6;
 /** After this many requests for its vote without a reply, a witness is asked only in every fourth campaign. */
 const ASKS_MAX = 20;
 const ASK_EVERY = 4;
+/** A non-voter is seldom needed, and there may be many. Only a request for its vote counts as a reply to it. */
+const NON_VOTER_ASK_EVERY = 64;
 
 // A peer that has not yet replied to this leader may be down.
 const contactOf = ({ isWitness, hasAnswered, lastContactMs }: Progress): number =>
@@ -76,7 +78,7 @@ export function skipsHeartbeat(core: RaftCore, lead: Leadership, progress: Progr
 
 /** Counts a campaign, and says whether it should ask the witnesses. */
 export const asksWitnesses = (core: RaftCore): boolean =>
-  ++core.witnessAsks <= ASKS_MAX || core.witnessAsks % ASK_EVERY === 0;
+  ++core.witnessAsks <= ASKS_MAX || core.witnessAsks % (core.mayCampaign ? ASK_EVERY : NON_VOTER_ASK_EVERY) === 0;
 
 /** True if messages to this witness should be held back for now. */
 export function isWitnessPaused(core: RaftCore, lead: Leadership, progress: Progress): boolean {

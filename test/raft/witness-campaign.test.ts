@@ -88,14 +88,17 @@ test("a message from a leader ends a witness's campaign", () => {
   assert.deepEqual([w.raft.role, w.raft.leader], ["follower", "a"]);
 });
 
-test("a non-voter without a leader asks only the witness, ever less often, and never campaigns", () => {
+test("a cut-off non-voter soon asks a witness only rarely, even if it answers, and does not disturb the leader", () => {
   const group = new Group();
-  group.add("c", diskOf(configurationOf(["a", "b", "w"], ["c"]), [1, 2]));
-  const asked = [];
-  group.post = (_from, to) => void asked.push(to);
-  group.run(600 * T);
-  assert.deepEqual(new Set(asked), new Set(["w"]));
-  assert.ok(asked.length > 50 && asked.length < 150, `${asked.length} requests`);
-  const { role, term } = group.member("c").raft;
-  assert.deepEqual([role, term], ["follower", 2]);
+  group.bootstrap(["a", "b", "w"], ["c"]);
+  const { raft } = group.elect();
+  const { term } = raft;
+  group.run(10 * T);
+  for (const id of ["a", "b"]) group.cut(id, "c");
+  group.run(100 * T);
+  let asks = 0;
+  group.onStep = ({ id }, input) => void (id === "w" && input.type === "message" && input.from === "c" && (asks += 1));
+  group.run(1000 * T);
+  assert.ok(asks > 5 && asks < 15, `${asks} requests`);
+  assert.deepEqual([raft.role, raft.term, group.member("c").raft.role], ["leader", term, "follower"]);
 });
