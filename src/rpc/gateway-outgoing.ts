@@ -61,6 +61,10 @@ export class GatewayPeers implements Peers {
   ): Promise<Uint8Array> {
     const { others, token } = this.#options;
     const secret = address.startsWith("http") ? token(address) : null;
+    if (secret === null && address.includes(WITNESS_PREFIX))
+      return Promise.reject(
+        new OperationalError("unreachable", `${address}: this server needs a witness block that names this witness`),
+      );
     return secret === null
       ? others.call(address, path, body, timeoutMs, sending, datacenter, tracker)
       : this.#post(address, path, body, timeoutMs, secret, tracker);

@@ -48,6 +48,15 @@ test("gateway transport: a call is a POST with the token, and other addresses by
   assert.equal(timers.pending, 0);
 });
 
+test("gateway transport: a witness that is not configured gets no call, and the error names the block", async () => {
+  const { peers, others } = make(() => assert.fail("it was fetched"));
+  await assert.rejects(peers.call("https://other.example/witness/dc1", "/p", Uint8Array.of(), 1000), {
+    code: "unreachable",
+    message: /needs a witness block/,
+  });
+  assert.deepEqual(others, []);
+});
+
 test("gateway transport: a reply needs no web stream, which a platform's own fetch may lack", async () => {
   for (const body of [undefined, {}]) {
     const reply = {
