@@ -59,6 +59,17 @@ async function threeServers(site: Site, link: Link): Promise<[Agent, Agent, Agen
 
 const hasMark = (server: Agent): Promise<unknown> => until("the mark", () => server.ask("GET", "kv/mark?stale"));
 
+/** The seconds until a follower behind this link has new values. The other two servers are near each other. */
+async function catchUp(site: Site, link: Link, megabytes: number): Promise<number> {
+  const [leader, near, far] = await threeServers(site, {});
+  await site.links.between([leader, near], [far], link);
+  return seconds(async () => {
+    await fill(leader, megabytes);
+    await leader.ask("PUT", "kv/mark", "x");
+    await hasMark(far);
+  });
+}
+
 /** These need much of the processor. */
 export const BUSY_TRIALS: readonly string[] = ["far-writers", "thin-servers", "restore"];
 
@@ -111,6 +122,8 @@ export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> =
       for (const each of followers) await hasMark(each);
     });
   },
+  "lossy-follower": (site) => catchUp(site, { kbits: 8000, roundTripMs: 200, losesOneIn: 20 }, 1),
+  "lossy-thin-follower": (site) => catchUp(site, { kbits: 256, queueMs: 1000, roundTripMs: 200, losesOneIn: 50 }, 0.5),
   /** Until both followers have a restored snapshot of 20 MB. */
   async restore(site) {
     const all = await threeServers(site, { roundTripMs: 30 });
