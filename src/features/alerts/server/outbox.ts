@@ -31,7 +31,7 @@ type TimedAttempt = Attempt & { atMs: number };
  * The start of the queue that may be given up. Leaders' clocks differ, so a recent message is kept even if a later one
  * seems old. One from more than a day ahead has no known age, and is given up with the next old one.
  */
-function expired(queue: readonly QueuedMessage[], wallMs: number): readonly QueuedMessage[] {
+function expired(queue: readonly QueuedMessage[], wallMs: number): QueuedMessage[] {
   let count = 0;
   for (const [at, { Time }] of queue.entries()) {
     if (Time + DAY_MS <= wallMs) count = at + 1;
