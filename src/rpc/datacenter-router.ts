@@ -162,9 +162,8 @@ export class DatacenterRouter implements Topology {
       return;
     }
     if (!SILENT.has(code)) throw error;
-    // One late call says little about the others, so only a ping can end those.
-    if (code === "timeout") servers.late(peer, message);
-    else servers.failed(peer, message);
+    // One call or connection says little about the others, so only a ping can end those.
+    servers.late(peer, message);
     if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);
   }
 

@@ -79,3 +79,41 @@ for (const [lostPings, outcome] of [
     await time.advance(30_000);
     assert.equal(await ended, outcome);
   });
+
+for (const code of ["outcome-unknown", "unreachable", "timeout"] as const)
+  for (const isAlive of [true, false])
+    test(`RPC: a call that ends as ${code} ${isAlive ? "restarts no other call to a live" : "ends the other calls to a dead"} server`, async () => {
+      const time = new VirtualTime();
+      let hasFailed = false;
+      const call = async (): Promise<Uint8Array> => {
+        if (hasFailed && !isAlive) throw new OperationalError("unreachable", "connection refused");
+        return new Uint8Array(0);
+      };
+      const peer = { id: "a", address: "a:8300", datacenter: "dc2" };
+      const router = new DatacenterRouter({
+        datacenter: "dc1",
+        client: { call, linkTo: () => new Link(() => time.now()) } as unknown as PeerClient,
+        timers: time.timers,
+        random: new Random(1),
+        now: () => time.now(),
+        asked: () => {},
+        others: () => [{ name: "dc2", servers: [{ peer, name: "a.dc2", isAlive: true, distanceMs: null }] }],
+      });
+      const read = (send) =>
+        router.deliver("dc2", { isWrite: false, isBlocking: false, holdMs: 7000, send }).catch((error) => error.code);
+      let sent = 0;
+      let outcome = null;
+      void read(async () => {
+        sent += 1;
+        await time.timers.sleep(20_000);
+        return "page";
+      }).then((end) => (outcome = end));
+      void read(async () => {
+        if (hasFailed) return "small";
+        await time.timers.sleep(100);
+        hasFailed = true;
+        throw new OperationalError(code, "one connection failed");
+      });
+      await time.advance(isAlive ? 30_000 : 400);
+      assert.deepEqual([outcome, sent], [isAlive ? "page" : "datacenter-unreachable", 1]);
+    });
