@@ -162,8 +162,9 @@ export class DatacenterRouter implements Topology {
       return;
     }
     if (!SILENT.has(code)) throw error;
-    // One call or connection says little about the others, so only a ping can end those.
-    servers.late(peer, message);
+    // One late call says little about the others, so only a ping can end those.
+    if (code === "timeout") servers.late(peer, message);
+    else servers.failed(peer, message);
     if (code !== "unreachable" && isWrite) throw this.#unknown(datacenter, servers, peer, message);
   }
 

@@ -117,7 +117,7 @@ export class DatacenterServers {
     return this.#best() === null;
   }
 
-  /** Demotes a server that cannot serve requests, and abandons its calls. */
+  /** Demotes a server that did not reply, and abandons its calls. */
   failed(peer: Peer, why: string): void {
     const entry = this.#entry(peer);
     if (entry === null) return;
@@ -125,7 +125,7 @@ export class DatacenterServers {
     this.#changed.tell();
   }
 
-  /** Demotes a server at which one call got no reply, until it replies to a ping. Its other calls go on until then. */
+  /** Demotes a server at which one call has timed out, until it replies to a ping. Its other calls go on until then. */
   late(peer: Peer, why: string): void {
     const entry = this.#entry(peer);
     if (entry === null) return;
