@@ -2,6 +2,7 @@
 // both while a datacenter migrates.
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
+import { TIMER_MS_MAX } from "../../../src/util/duration.ts";
 import { tlsReason } from "../peers/dialler.ts";
 import { connectionOf } from "../sockets/connection.ts";
 import type { TlsAcceptor } from "../sockets/open-port.ts";
@@ -56,7 +57,7 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
   return (raw, ready) => {
     const key = endpoints(raw);
     const close = (): void => void raw.destroy();
-    const timer = handshakeMs > 0 ? setTimeout(close, handshakeMs) : undefined;
+    const timer = handshakeMs > 0 ? setTimeout(close, Math.min(handshakeMs, TIMER_MS_MAX)) : undefined;
     const settle = (): void => {
       clearTimeout(timer);
       if (pending.get(key) === serve) pending.delete(key);

@@ -23,6 +23,8 @@ import { allowsHttp2 } from "./versions-and-ciphers.ts";
 import { CANNOT_REQUIRE_CERTIFICATE_IN_HANDSHAKE } from "../workarounds.ts";
 
 const NOT_HTTPS = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+/** A gateway's callers are far away. On a full, thin link, their handshakes wait behind replies for several seconds. */
+const GATEWAY_HANDSHAKE_FACTOR = 3;
 
 /** Implements `Platform.tls`, and gives the agent's process what its ports need. */
 export class NodeTls extends Certificates implements AgentTls {
@@ -60,7 +62,7 @@ export class NodeTls extends Certificates implements AgentTls {
     return {
       accept: tlsAcceptor(this, {
         block: "internalRpc",
-        handshakeMs: this.state.config.limits.rpcHandshakeTimeoutMs,
+        handshakeMs: this.state.config.limits.rpcHandshakeTimeoutMs * (isGateway ? GATEWAY_HANDSHAKE_FACTOR : 1),
         plainReply: null,
         // Complete the handshake and refuse the call instead. The caller then learns why, and knows that nothing was
         // applied.

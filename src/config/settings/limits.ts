@@ -68,7 +68,7 @@ class LimitsBlockRows {
     shown: "RPCClientTimeout",
     map: (ms) => Math.min(ms, DAY_MS),
   });
-  /** The time allowed for a TLS handshake. */
+  /** The time allowed for a TLS handshake between agents. The gateway port allows three times as long. */
   rpcHandshakeTimeoutMs: Row<number> = duration("limits.rpc_handshake_timeout", {
     default: "5s",
     shown: "RPCHandshakeTimeout",

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { Socket } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { dial } from "../../../../runtimes/node/peers/dialler.ts";
@@ -207,4 +209,35 @@ test("a gateway and its caller verify each other's certificates", async () => {
   assert.equal((await post(holder({ ca_file: ours.file }), "dc2")).status, 496);
   await refused(post(tls, "dc3"), /not server\.dc3/);
   await refused(post(holder({ ca_file: other.file }), "dc2"), /not publicly trusted/);
+});
+
+/** Gives a port a connection that never begins its handshake. */
+function stalledAt(tls: NodeTls, port: "server" | "gateway"): Socket {
+  const socket = new Socket();
+  tls.callSecurity(port === "gateway")!.accept(socket, () => assert.fail("it was served"));
+  return socket;
+}
+
+const waiting = (timeout: string): NodeTls => holder(server.files, { limits: { rpc_handshake_timeout: timeout } });
+
+test("a gateway waits longer for a handshake than a server port, but not for ever", async () => {
+  const tls = waiting("500ms");
+  const gateway = stalledAt(tls, "gateway");
+  const serverPort = stalledAt(tls, "server");
+  const closed: string[] = [];
+  await Promise.all([
+    once(gateway, "close").then(() => closed.push("gateway")),
+    once(serverPort, "close").then(() => closed.push("server")),
+  ]);
+  assert.deepEqual(closed, ["server", "gateway"]);
+});
+
+test("a handshake timeout that is too long for a timer does not close the connection at once", async () => {
+  const patient = [stalledAt(waiting("300h"), "gateway"), stalledAt(waiting("1000h"), "server")];
+  await once(stalledAt(waiting("50ms"), "server"), "close");
+  assert.deepEqual(
+    patient.map((socket) => socket.destroyed),
+    [false, false],
+  );
+  for (const socket of patient) socket.destroy();
 });
