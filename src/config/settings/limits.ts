@@ -68,7 +68,9 @@ class LimitsBlockRows {
     shown: "RPCClientTimeout",
     map: (ms) => Math.min(ms, DAY_MS),
   });
-  /** The time allowed for a TLS handshake between agents. The gateway port allows three times as long. */
+  /**
+   * The time allowed for a TLS handshake between agents. The gateway port allows three times as long. 0 means no limit.
+   */
   rpcHandshakeTimeoutMs: Row<number> = duration("limits.rpc_handshake_timeout", {
     default: "5s",
     shown: "RPCHandshakeTimeout",
