@@ -1,6 +1,7 @@
-// `doctor` with a server that is dead or cut off.
+// `doctor` with a server that is dead, late or cut off.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PING_PATH } from "../../../src/rpc/ping.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { examine, found, three, type } from "./doctor-support.ts";
 
@@ -31,6 +32,25 @@ test("on a server that is cut off, `doctor` lists each unchecked check once", as
   await cluster.advance(3000);
   const { out } = await type(follower, "doctor");
   assert.equal(out.match(/\bclocks\b/g)?.length, 1, out);
+});
+
+test("`doctor` blames a firewall for a port that is silent, and not for one that is late", async (t) => {
+  const { cluster, leader, nodes } = await three(t);
+  const slow = nodes.find((node) => node !== leader)!.address;
+  const carry = cluster.carry.bind(cluster);
+  let lateMs = 3000;
+  cluster.carry = async (sender, address, path, bytes, timeoutMs) => {
+    if (address !== slow || path !== PING_PATH) return carry(sender, address, path, bytes, timeoutMs);
+    const waitMs = Math.min(lateMs, timeoutMs);
+    await new Promise<void>((resolve) => cluster.at(cluster.nowMs + waitMs, resolve));
+    return carry(sender, address, path, bytes, timeoutMs - waitMs);
+  };
+  assert.deepEqual(
+    (await examine(leader)).Findings.filter(({ Check }) => Check === "peer-ports"),
+    [],
+  );
+  lateMs = Infinity;
+  assert.ok((await found(leader, "peer-ports")).Problem.endsWith(`the other one answers: ${slow}.`));
 });
 
 test("`doctor` reports a lost datacenter on both sides, and its remedies work", async (t) => {

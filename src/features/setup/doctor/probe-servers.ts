@@ -10,6 +10,8 @@ import { faultOf } from "./call-fault.ts";
 
 /** Also longer than an election takes. */
 const PROBE_MS = 2000;
+/** For a silent port of a server that is known to be up. */
+const SECOND_PROBE_MS = 6000;
 const SERVERS_MAX = 32;
 const DETAIL_CHARS_MAX = 300;
 
@@ -65,11 +67,16 @@ async function targetsOf({ config, lan, role }: Agent): Promise<Target[]> {
 }
 
 async function probeServer(agent: Agent, { server, gossip, ...target }: Target): Promise<ServerProbe> {
-  const ports = [
-    server && confirmed(() => probePort(agent, "server", server)),
-    gossip && confirmed(() => probePort(agent, "gossip", gossip, server === undefined)),
-  ];
-  return { ...target, Ports: await Promise.all(ports.filter((port) => typeof port === "object")) };
+  const probe = (kind: PortProbe["Kind"], address: string, timeoutMs: number): Promise<PortProbe> =>
+    confirmed(() => probePort(agent, kind, address, timeoutMs, server === undefined));
+  const probes = [server && probe("server", server, PROBE_MS), gossip && probe("gossip", gossip, PROBE_MS)];
+  const first = await Promise.all(probes.filter((port) => typeof port === "object"));
+  if (first.every(({ Fault }) => Fault !== "")) return { ...target, Ports: first };
+  // A starved server can answer on one port in time and on the other late. Behind a firewall, it never answers.
+  const second = first.map((port) =>
+    port.Fault === "silent" ? probe(port.Kind, port.Address, SECOND_PROBE_MS) : port,
+  );
+  return { ...target, Ports: await Promise.all(second) };
 }
 
 /** Bun also says "refused" when the search for a host on the local network ends. A second call then waits instead. */
@@ -82,12 +89,13 @@ async function probePort(
   { network, config }: Agent,
   Kind: PortProbe["Kind"],
   Address: string,
-  isStranger = false,
+  timeoutMs: number,
+  isStranger: boolean,
 ): Promise<PortProbe> {
   const well: PortProbe = { Kind, Address, Fault: "", Detail: "", OffsetMs: null };
   const client = Kind === "server" ? network.client : network.memberClient;
   try {
-    await client.call({ id: "", address: Address }, PING_PATH, new Uint8Array(0), PROBE_MS);
+    await client.call({ id: "", address: Address }, PING_PATH, new Uint8Array(0), timeoutMs);
     return well;
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;
