@@ -97,11 +97,16 @@ export const WITNESS_ROWS: readonly Row[] = [
     setups: SETUPS,
     async play(scene) {
       const { witness, leader, other } = await startGroup(scene, { ...SNAPSHOTS, raft_trailing_logs: 1 });
-      await scene.links.between([leader, other], [witness], CUT);
+      // A short cut would only delay the entries, which would then cross beside the snapshot.
+      await witness.signal("SIGTERM");
       await writeForSnapshot(leader);
-      await eventuallyWorks("the leader has a snapshot", async () => leader.log.includes("sending snapshot"));
+      await eventuallyWorks("the leader has a snapshot", async () => leader.log.includes("failed to send snapshot"));
       await scene.links.between([leader, other], [witness], THIN);
-      await carries(scene, [[leader], witness], BYTES, () => hasSentSnapshot(leader), CROSSES_ONCE);
+      const catchUp = (): Promise<unknown> => {
+        witness.start();
+        return hasSentSnapshot(leader);
+      };
+      await carries(scene, [[leader], witness], BYTES, catchUp, CROSSES_ONCE);
     },
   },
   {
