@@ -97,9 +97,11 @@ const restoreAtFollowers = (link: Link, bytes: number, slow: 1 | 2): Row => ({
   title: `a restore reaches ${slow === 1 ? "a follower" : "both followers"} once, on ${link.kbits} kbit/s at ${link.roundTripMs} ms`,
   setups: [{ runtime: "bun" }],
   async play(scene) {
+    // Filling the group itself would open its send windows for perfect links, just before those become thin.
+    const source = await scene.datacenter("dc1");
+    await fill(source, bytes);
+    const file = await (await ask(source, "GET", "snapshot")).bytes();
     const { all, leader, followers } = await scene.threeServers();
-    await fill(leader, bytes);
-    const file = await (await ask(leader, "GET", "snapshot")).bytes();
     const untilApplied = async (): Promise<void> => {
       const index = await raftFigure(leader, "applied_index");
       for (const each of followers)
