@@ -3,7 +3,7 @@
 // its refusal would make the witness send them again.
 import { decodeBatch, encodeBatch, encodeMessage } from "../../codec/raft-message.ts";
 import type { Timers } from "../../host/timers.ts";
-import type { AppendEntries, Message } from "../../raft/types.ts";
+import type { AppendEntries, AppendResponse, Message } from "../../raft/types.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 
@@ -40,8 +40,8 @@ export class WitnessPolls {
   #early: Early[] = [];
   /** The last term in which the witness found the end of this log. Until it has, it needs each refusal at once. */
   #foundTerm = 0;
-  /** When each probe of that search was refused, by index. A second refusal could arrive late, and restart it. */
-  readonly #refusedMs = new Map<number, number>();
+  /** When each refusal was last queued, by term and index. */
+  readonly #refusedMs = new Map<string, number>();
   #isStopped = false;
 
   constructor(options: WitnessPollsOptions, witness: Peer) {
@@ -50,7 +50,8 @@ export class WitnessPolls {
   }
 
   /** Queues a message for the next poll, which starts now if none is under way. */
-  send(message: Message): void {
+  send(message: AppendResponse): void {
+    if (!message.success && !this.#mayRefuse(message)) return;
     if (this.#outgoing.push(message) > MESSAGES_MAX) this.#outgoing.shift();
     if (this.#calls.size === 0) void this.poll();
   }
@@ -79,19 +80,23 @@ export class WitnessPolls {
     this.#isStopped = true;
   }
 
+  /** A second refusal could arrive after the entries have left, and the witness would then send them again. */
+  #mayRefuse({ term, index }: AppendResponse): boolean {
+    const { now } = this.#options.timers;
+    const key = `${term}/${index}`;
+    if (now - (this.#refusedMs.get(key) ?? -Infinity) < REFUSAL_MS) return false;
+    if (this.#refusedMs.size >= MESSAGES_MAX) this.#refusedMs.clear();
+    this.#refusedMs.set(key, now);
+    return true;
+  }
+
   #take(message: Message): void {
     if (message.type !== "append-entries") return this.#deliver(message);
     const fits = message.prevIndex <= this.#options.lastIndex();
     if (fits) this.#foundTerm = Math.max(this.#foundTerm, message.term);
     if (fits) return this.#deliver(message);
-    const { now } = this.#options.timers;
+    if (message.term > this.#foundTerm) return this.#deliver(message);
     const isProbe = message.entries.length === 0;
-    if (isProbe && now - (this.#refusedMs.get(message.prevIndex) ?? -Infinity) < REFUSAL_MS) return;
-    if (message.term > this.#foundTerm) {
-      if (this.#refusedMs.size >= MESSAGES_MAX) this.#refusedMs.clear();
-      this.#refusedMs.set(message.prevIndex, now);
-      return this.#deliver(message);
-    }
     // The oldest probe for a loss is the first to be released, and says all that a later one would.
     const isRepeated = isProbe && this.#early.some((each) => each.message.entries.length === 0);
     if (!isRepeated && this.#early.length < MESSAGES_MAX) this.#early.push({ message, calls: [...this.#calls] });
