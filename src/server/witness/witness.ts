@@ -9,7 +9,7 @@ import type { Timers } from "../../host/timers.ts";
 import type { LogLevel, Platform } from "../../platform.ts";
 import { isVoter } from "../../raft/configuration.ts";
 import { reconcileLog } from "../../raft/options.ts";
-import type { Message, SnapshotPoint } from "../../raft/types.ts";
+import type { Message, RequestVote, SnapshotPoint, VoteResponse } from "../../raft/types.ts";
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 import { type Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -79,8 +79,8 @@ export class Witness {
   readonly #wanting = new Set<string>();
   /** The servers that were given its last part, and its index. Their next request shows that the part has arrived. */
   readonly #finishing = new Map<string, number>();
-  /** When each server was given a request for its vote that it has not answered. */
-  readonly #askedMs = new Map<string, number>();
+  /** The newest request for each server's vote, and when that server was first given it. */
+  readonly #requests = new Map<string, { readonly request: RequestVote; readonly atMs: number }>();
   /** The snapshot that a server is reading, and the next offset. */
   #reading: { name: string; offset: number; parts: AsyncGenerator<{ data: Uint8Array; isLast: boolean }> } | null =
     null;
@@ -170,10 +170,10 @@ export class Witness {
       const messages = decodeBatch(body);
       if (messages === null) throw new OperationalError("invalid-request", "a batch of Raft messages is malformed");
       this.#requireEnlisted();
-      if (messages.some(({ type }) => type === "vote-response")) this.#measure(from.id);
+      for (const message of messages) if (message.type === "vote-response") this.#measure(from.id, message);
       const answers: readonly Message[] = await this.#consensus.received(from.id, messages);
       const letters = [...this.#letters.take(from.id), ...answers];
-      if (letters.some(({ type }) => type === "request-vote")) this.#asked(from.id);
+      for (const letter of letters) if (letter.type === "request-vote") this.#asked(from.id, letter);
       return encodeBatch(letters.map(encodeMessage));
     });
     dispatcher.serve(SNAPSHOT_PATH, (from, body) => {
@@ -192,15 +192,21 @@ export class Witness {
     dispatcher.serve(WITNESS_PATH, async (from, body) => encode(await this.#obey(from, orderOf(body) as WitnessOrder)));
   }
 
-  #asked(id: string): void {
-    const nowMs = this.#options.platform.now();
-    if (nowMs - (this.#askedMs.get(id) ?? -Infinity) > ROUND_TRIP_MS_MAX) this.#askedMs.set(id, nowMs);
+  #asked(id: string, request: RequestVote): void {
+    if (this.#msSinceAsked(id, request) > ROUND_TRIP_MS_MAX)
+      this.#requests.set(id, { request, atMs: this.#options.platform.now() });
+  }
+
+  /** Infinity unless this is the newest vote or pre-vote, because a late answer to an older one would seem quick. */
+  #msSinceAsked(id: string, { term, preVote }: RequestVote | VoteResponse): number {
+    const asked = this.#requests.get(id);
+    const isSame = asked?.request.term === term && asked.request.preVote === preVote;
+    return isSame ? this.#options.platform.now() - asked.atMs : Infinity;
   }
 
   /** A witness makes no calls, so a vote is its measure of distance. Without it, a far leader steps down too soon. */
-  #measure(id: string): void {
-    const roundTripMs = this.#options.platform.now() - (this.#askedMs.get(id) ?? -Infinity);
-    this.#askedMs.delete(id);
+  #measure(id: string, response: VoteResponse): void {
+    const roundTripMs = this.#msSinceAsked(id, response);
     if (roundTripMs <= ROUND_TRIP_MS_MAX) this.#consensus.distance(id, ROUND_TRIPS_A_CALL * roundTripMs);
   }
 

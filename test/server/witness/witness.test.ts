@@ -6,6 +6,7 @@ import { decode, encode } from "../../../src/codec/value.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { encodeConfiguration } from "../../../src/raft/configuration.ts";
+import { LEASE_SHARE } from "../../../src/raft/options.ts";
 import type { AppendEntries, Entry, Message } from "../../../src/raft/types.ts";
 import { MESSAGE_PATH } from "../../../src/rpc/raft-message-sender.ts";
 import { PeerClient } from "../../../src/rpc/peer-calls.ts";
@@ -49,14 +50,8 @@ async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => num
   };
 }
 
-test("a witness serves only the first cluster that enlists it, and persists its ID and log", async () => {
-  const log = new MemoryLogStore();
-  const blobs = new MemoryBlobs();
-  const first = await makePlace(log, blobs);
-  await assert.rejects(first.say("a"), /not enlisted yet/);
-  const { id } = (await first.order("a", { type: "enlist", cluster: "one" })) as { id: string };
-  await assert.rejects(first.order("x", { type: "enlist", cluster: "two" }), /belongs to another cluster \(one\)/);
-
+/** Makes the witness with this ID the third voter beside "a" and "b". */
+function firstEntries(id: string): AppendEntries {
   const servers = ["a", "b", id].map((each) => ({ id: each, address: each, voter: true }));
   const configuration = {
     servers: servers.map((each) => (each.id === id ? { ...each, witness: true as const } : each)),
@@ -65,7 +60,7 @@ test("a witness serves only the first cluster that enlists it, and persists its 
     { index: 1, term: 1, kind: "config", data: encodeConfiguration(configuration) },
     { index: 2, term: 2, kind: "command", data: new Uint8Array(3) },
   ];
-  const append: AppendEntries = {
+  return {
     type: "append-entries",
     term: 2,
     prevIndex: 0,
@@ -75,7 +70,17 @@ test("a witness serves only the first cluster that enlists it, and persists its 
     leaseMs: 0,
     entries,
   };
-  const [answer] = await first.say("a", append);
+}
+
+test("a witness serves only the first cluster that enlists it, and persists its ID and log", async () => {
+  const log = new MemoryLogStore();
+  const blobs = new MemoryBlobs();
+  const first = await makePlace(log, blobs);
+  await assert.rejects(first.say("a"), /not enlisted yet/);
+  const { id } = (await first.order("a", { type: "enlist", cluster: "one" })) as { id: string };
+  await assert.rejects(first.order("x", { type: "enlist", cluster: "two" }), /belongs to another cluster \(one\)/);
+
+  const [answer] = await first.say("a", firstEntries(id));
   assert.equal(answer?.type === "append-response" && answer.success && answer.index, 2);
 
   // Restart it much later. Its messages for a server are queued until that server calls.
@@ -94,6 +99,27 @@ test("a witness serves only the first cluster that enlists it, and persists its 
   assert.deepEqual(await next.say("a"), []);
   // Its group's cluster id may have changed.
   assert.deepEqual(await next.order("a", { type: "enlist", cluster: "two" }), { id });
+});
+
+test("a repeated answer to a pre-vote does not make a far server seem near", async () => {
+  let nowMs = 0;
+  const { witness, order, say } = await makePlace(new MemoryLogStore(), new MemoryBlobs(), () => nowMs);
+  await order("a", { type: "enlist", cluster: "one" });
+  await say("a", firstEntries(witness.id));
+  const sayAt = (atMs: number, message: Message): Promise<readonly Message[]> => {
+    nowMs = atMs;
+    return say("b", message);
+  };
+  const asked = { type: "request-vote", term: 3, preVote: true, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
+  const granted = { type: "vote-response", term: 3, preVote: true, granted: true } as const;
+  // The server calls twice within its round trip of 400 ms, so it is asked twice.
+  await sayAt(10_000, asked);
+  await sayAt(10_050, asked);
+  await sayAt(10_400, granted);
+  await sayAt(10_450, granted);
+  const [first] = await sayAt(10_800, { ...granted, preVote: false });
+  // The lease that it announces covers two calls of three round trips each.
+  assert.equal(first?.type === "append-entries" && first.leaseMs, 2 * 3 * 400 * LEASE_SHARE);
 });
 
 test("a witness refuses an invalid request, and keeps working", async () => {
