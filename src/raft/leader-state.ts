@@ -29,8 +29,8 @@ export class Leadership {
   sentIndex = 0;
   /** The other voters may not suffice for a quorum, so witnesses get normal traffic (witness.ts). */
   isWitnessNeeded = true;
-  /** When they last sufficed. */
-  witnessSpareMs: number;
+  /** Since when witnesses have been needed. While they are not, the time of the last check. */
+  witnessNeededMs: number;
   /** From this round on, witnesses are asked for a long promise. Infinity while they get every heartbeat, or none. */
   restFromRound: number = Infinity;
   /** The index that the non-witness voters should reach soon, and when the wait began. */
@@ -51,7 +51,7 @@ export class Leadership {
     this.termStart = termStart;
     this.heartbeatDeadlineMs = core.now + core.timings.heartbeatMs;
     this.leaseFromMs = core.promiseUntilMs;
-    this.witnessSpareMs = core.now;
+    this.witnessNeededMs = core.now;
     this.awaited = { index: this.termStart, sinceMs: core.now };
     this.syncProgress(core);
   }

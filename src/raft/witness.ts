@@ -19,6 +19,8 @@ const PATIENCE_DIVISOR = 4;
 const BEHIND_MS = 1000;
 /** How often it receives a heartbeat if there are no new entries. */
 const IDLE_MS = 60_000;
+/** Its first reply may take this many election timeouts, since the call must open a connection and wake it. */
+const FIRST_REPLY = 3;
 /** A witness that has been needed for this many election timeouts may rest between heartbeats. */
 const REST_AFTER = 20;
 /** It then rests for this many. The leader waits two more for its reply, and the witness's promise lasts three more. */
@@ -39,12 +41,12 @@ export function updateWitnessNeed(core: RaftCore, lead: Leadership): void {
   const patienceMs = core.timings.electionTimeoutMs / PATIENCE_DIVISOR;
   const heldIndex = lead.reached(core, core.persistence.stableIndex, matchOf);
   if (heldIndex >= lead.awaited.index) lead.awaited = { index: core.log.lastIndex, sinceMs: core.now };
+  const wasNeeded = lead.isWitnessNeeded;
   lead.isWitnessNeeded =
     core.now - lead.awaited.sinceMs >= patienceMs || core.now - lead.reached(core, core.now, contactOf) >= patienceMs;
-  if (!lead.isWitnessNeeded) {
-    lead.witnessSpareMs = core.now;
-    lead.restFromRound = Infinity;
-  } else if (core.now - lead.witnessSpareMs >= REST_AFTER * core.timings.electionTimeoutMs)
+  if (!wasNeeded || !lead.isWitnessNeeded) lead.witnessNeededMs = core.now;
+  if (!lead.isWitnessNeeded) lead.restFromRound = Infinity;
+  else if (core.now - lead.witnessNeededMs >= REST_AFTER * core.timings.electionTimeoutMs)
     lead.restFromRound = Math.min(lead.restFromRound, lead.rounds.current + 1);
 }
 
@@ -67,6 +69,10 @@ export function leaseFor(core: RaftCore, lead: Leadership, { id, isWitness }: Pr
 /** How much longer than another peer this one may be silent before check-quorum gives it up. */
 export const graceMs = (core: RaftCore, lead: Leadership, progress: Progress): number =>
   isResting(lead, progress) ? (REST + 1) * core.timings.electionTimeoutMs : slackMs(core, progress.id);
+
+/** Until when check-quorum waits for a witness's first reply. It was hardly called before it was needed. */
+export const firstReplyDueMs = (core: RaftCore, lead: Leadership, { id, isWitness }: Progress): number =>
+  isWitness ? lead.witnessNeededMs + FIRST_REPLY * core.timings.electionTimeoutMs + slackMs(core, id) : -Infinity;
 
 /** True if the heartbeat timer should pass over this peer. Entries and the rounds of reads still reach it at once. */
 export function skipsHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): boolean {

@@ -158,6 +158,39 @@ test("the leader contacts the witness in time to keep its quorum when the other 
   assert.deepEqual(sent(a.propose("x"), "w").length, 1);
 });
 
+/** Lets `b` fail after a quiet time, and returns once the leader has turned to the witness. */
+function needingWitness(roundTripMs: number): Machine {
+  const a = leader();
+  a.step({ type: "distance", peer: "w", roundTripMs });
+  for (let i = 0; i < 100; i += 1) heartbeat(a, true);
+  while (heartbeat(a, false).length === 0) assert.equal(a.raft.role, "leader");
+  return a;
+}
+
+for (const roundTripMs of [0, 2 * T])
+  test(`a witness ${roundTripMs} ms away has three election timeouts and two round trips for its first reply`, () => {
+    const a = needingWitness(roundTripMs);
+    const askedMs = a.now;
+    while (a.raft.role === "leader" && a.now - askedMs < 20 * T) heartbeat(a, false);
+    assert.equal(a.now - askedMs, 3 * T + 2 * roundTripMs);
+  });
+
+test("a write survives the loss of the other server if the witness's first reply is slow", () => {
+  const a = needingWitness(0);
+  a.propose("x");
+  for (let ms = 0; ms < 2 * T; ms += 10) heartbeat(a, false);
+  a.from("w", ok(3));
+  assert.deepEqual([a.raft.role, a.raft.commitIndex], ["leader", 3]);
+});
+
+test("a leader's own stall does not count against a witness that it has not called yet", () => {
+  const a = leader();
+  for (let i = 0; i < 100; i += 1) heartbeat(a, true);
+  assert.notEqual(sent(a.after(10 * T), "w").length, 0);
+  for (let ms = 0; ms < 2 * T; ms += 10) heartbeat(a, false);
+  assert.equal(a.raft.role, "leader");
+});
+
 test("the leader commits through the witness when the other server responds but lags", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);

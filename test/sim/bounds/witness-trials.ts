@@ -1,4 +1,5 @@
-// Entries and snapshots cross a thin link to or from a witness once.
+// A far witness costs no election, and entries and snapshots cross a thin link to or from it once.
+import type { ProgressStatus } from "../../../src/raft/types.ts";
 import { SHORT_LOG, THINNEST, type Trial } from "./lab.ts";
 
 const BYTES = 600_000;
@@ -23,6 +24,22 @@ const takeOver = (by: "entries" | "snapshot", bug: string): Trial => ({
 });
 
 export const WITNESS_TRIALS: readonly Trial[] = [
+  {
+    title: "an idle leader with a far witness outlasts its follower",
+    cluster,
+    finds: ["witness-silent-before-called"],
+    async run(lab) {
+      const { leader, world } = lab;
+      lab.connect([world.witness!], THINNEST);
+      const isUncalled = ({ lastContactMs, unansweredSinceMs }: ProgressStatus): boolean =>
+        unansweredSinceMs === null && leader.clock.now() - lastContactMs > 10_000;
+      await lab.until(() => leader.server!.raft.progress.some(isUncalled));
+      await lab.withoutElection(async () => {
+        lab.followers[0].crash();
+        await lab.untilWorks(() => lab.ask(leader, "PUT", "kv/small", "x"));
+      });
+    },
+  },
   {
     title: "large writes reach a witness once",
     cluster,
