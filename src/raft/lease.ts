@@ -9,7 +9,7 @@ import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
 import { probeIfDue, probeIntervalMs, patientUntilMs } from "./patience.ts";
 import type { Progress } from "./progress.ts";
-import { firstReplyDueMs, graceMs } from "./witness.ts";
+import { graceMs, witnessAwaitedUntilMs } from "./witness.ts";
 
 // Witnesses do not count: their clocks are not trusted, and they do not renew the promise at `start`.
 const ackedRoundOf = ({ isWitness, ackedRoundBeganMs }: Progress): number =>
@@ -45,7 +45,7 @@ export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
       : Math.max(
           contactOf(core, lead, progress) + core.timings.electionTimeoutMs,
           patientUntilMs(core, progress.id, progress.lastContactMs),
-          firstReplyDueMs(core, lead, progress),
+          witnessAwaitedUntilMs(core, lead, progress),
         );
   return core.now < lead.reached(core, Infinity, awaitedUntil);
 }

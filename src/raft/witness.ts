@@ -19,8 +19,8 @@ const PATIENCE_DIVISOR = 4;
 const BEHIND_MS = 1000;
 /** How often it receives a heartbeat if there are no new entries. */
 const IDLE_MS = 60_000;
-/** Its first reply may take this many election timeouts, since the call must open a connection and wake it. */
-const FIRST_REPLY = 3;
+/** Its reply may take this many election timeouts, since any call may have to open a connection and wake it. */
+const REPLY_TIMEOUTS = 4;
 /** A witness that has been needed for this many election timeouts may rest between heartbeats. */
 const REST_AFTER = 20;
 /** It then rests for this many. The leader waits two more for its reply, and the witness's promise lasts three more. */
@@ -70,9 +70,12 @@ export function leaseFor(core: RaftCore, lead: Leadership, { id, isWitness }: Pr
 export const graceMs = (core: RaftCore, lead: Leadership, progress: Progress): number =>
   isResting(lead, progress) ? (REST + 1) * core.timings.electionTimeoutMs : slackMs(core, progress.id);
 
-/** Until when check-quorum waits for a witness's first reply. It was hardly called before it was needed. */
-export const firstReplyDueMs = (core: RaftCore, lead: Leadership, { id, isWitness }: Progress): number =>
-  isWitness ? lead.witnessNeededMs + FIRST_REPLY * core.timings.electionTimeoutMs + slackMs(core, id) : -Infinity;
+/** Until when check-quorum waits for a witness. Its silence counts only while it is needed, and so is being called. */
+export function witnessAwaitedUntilMs(core: RaftCore, lead: Leadership, progress: Progress): number {
+  if (!progress.isWitness) return -Infinity;
+  const silentSinceMs = Math.max(progress.lastContactMs, lead.witnessNeededMs);
+  return silentSinceMs + REPLY_TIMEOUTS * core.timings.electionTimeoutMs + slackMs(core, progress.id);
+}
 
 /** True if the heartbeat timer should pass over this peer. Entries and the rounds of reads still reach it at once. */
 export function skipsHeartbeat(core: RaftCore, lead: Leadership, progress: Progress): boolean {

@@ -168,11 +168,11 @@ function needingWitness(roundTripMs: number): Machine {
 }
 
 for (const roundTripMs of [0, 2 * T])
-  test(`a witness ${roundTripMs} ms away has three election timeouts and two round trips for its first reply`, () => {
+  test(`a witness ${roundTripMs} ms away has four election timeouts and two round trips for its first reply`, () => {
     const a = needingWitness(roundTripMs);
     const askedMs = a.now;
     while (a.raft.role === "leader" && a.now - askedMs < 20 * T) heartbeat(a, false);
-    assert.equal(a.now - askedMs, 3 * T + 2 * roundTripMs);
+    assert.equal(a.now - askedMs, 4 * T + 2 * roundTripMs);
   });
 
 test("a write survives the loss of the other server if the witness's first reply is slow", () => {
@@ -181,6 +181,15 @@ test("a write survives the loss of the other server if the witness's first reply
   for (let ms = 0; ms < 2 * T; ms += 10) heartbeat(a, false);
   a.from("w", ok(3));
   assert.deepEqual([a.raft.role, a.raft.commitIndex], ["leader", 3]);
+});
+
+test("a witness has as long for each later reply as for its first", () => {
+  const a = needingWitness(0);
+  for (let ms = 0; ms < 3 * T; ms += 10) heartbeat(a, false);
+  a.from("w", ok(2));
+  const heardMs = a.now;
+  while (a.raft.role === "leader" && a.now - heardMs < 20 * T) heartbeat(a, false);
+  assert.equal(a.now - heardMs, 4 * T);
 });
 
 test("a leader's own stall does not count against a witness that it has not called yet", () => {

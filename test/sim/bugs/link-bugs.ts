@@ -131,7 +131,7 @@ export const LINK_BUGS: readonly Bug[] = [
     name: "witness-silent-before-called",
     what: "check-quorum counts a witness as silent while the leader does not call it, as in version 0.6.0",
     slowLinks: true,
-    edits: [{ file: "src/raft/lease.ts", find: "firstReplyDueMs(core, lead, progress),", replace: "" }],
+    edits: [{ file: "src/raft/lease.ts", find: "witnessAwaitedUntilMs(core, lead, progress),", replace: "" }],
   },
   {
     name: "witness-part-deadline",
