@@ -21,6 +21,8 @@ const BEHIND_MS = 1000;
 const IDLE_MS = 60_000;
 /** Its reply may take this many election timeouts, since any call may have to open a connection and wake it. */
 const REPLY_TIMEOUTS = 4;
+/** That takes no longer when the election timeout is long. */
+const REPLY_MS_MAX = 2000;
 /** A witness that has been needed for this many election timeouts may rest between heartbeats. */
 const REST_AFTER = 20;
 /** It then rests for this many. The leader waits two more for its reply, and the witness's promise lasts three more. */
@@ -74,7 +76,8 @@ export const graceMs = (core: RaftCore, lead: Leadership, progress: Progress): n
 export function witnessAwaitedUntilMs(core: RaftCore, lead: Leadership, progress: Progress): number {
   if (!progress.isWitness) return -Infinity;
   const silentSinceMs = Math.max(progress.lastContactMs, lead.witnessNeededMs);
-  return silentSinceMs + REPLY_TIMEOUTS * core.timings.electionTimeoutMs + slackMs(core, progress.id);
+  const replyMs = Math.min(REPLY_TIMEOUTS * core.timings.electionTimeoutMs, REPLY_MS_MAX);
+  return silentSinceMs + replyMs + slackMs(core, progress.id);
 }
 
 /** True if the heartbeat timer should pass over this peer. Entries and the rounds of reads still reach it at once. */

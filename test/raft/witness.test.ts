@@ -192,6 +192,17 @@ test("a witness has as long for each later reply as for its first", () => {
   assert.equal(a.now - heardMs, 4 * T);
 });
 
+test("with a long election timeout, a leader waits only two seconds for a witness", () => {
+  const a = new Machine({ configuration, timings: { electionTimeoutMs: 1000 } });
+  a.lead("b", "w");
+  for (const id of ["b", "w"]) a.from(id, ok(2));
+  for (let i = 0; i < 500; i += 1) heartbeat(a, true);
+  while (heartbeat(a, false).length === 0) assert.equal(a.raft.role, "leader");
+  const askedMs = a.now;
+  while (a.raft.role === "leader" && a.now - askedMs < 10_000) heartbeat(a, false);
+  assert.equal(a.now - askedMs, 2000);
+});
+
 test("a leader's own stall does not count against a witness that it has not called yet", () => {
   const a = leader();
   for (let i = 0; i < 100; i += 1) heartbeat(a, true);
