@@ -167,12 +167,16 @@ function needingWitness(roundTripMs: number): Machine {
   return a;
 }
 
+/** Lets nobody reply, and returns how long the leader stays in office. */
+function msUntilStepDown(a: Machine): number {
+  const startMs = a.now;
+  while (a.raft.role === "leader" && a.now - startMs < 10_000) heartbeat(a, false);
+  return a.now - startMs;
+}
+
 for (const roundTripMs of [0, 2 * T])
   test(`a witness ${roundTripMs} ms away has four election timeouts and two round trips for its first reply`, () => {
-    const a = needingWitness(roundTripMs);
-    const askedMs = a.now;
-    while (a.raft.role === "leader" && a.now - askedMs < 20 * T) heartbeat(a, false);
-    assert.equal(a.now - askedMs, 4 * T + 2 * roundTripMs);
+    assert.equal(msUntilStepDown(needingWitness(roundTripMs)), 4 * T + 2 * roundTripMs);
   });
 
 test("a write survives the loss of the other server if the witness's first reply is slow", () => {
@@ -187,9 +191,7 @@ test("a witness has as long for each later reply as for its first", () => {
   const a = needingWitness(0);
   for (let ms = 0; ms < 3 * T; ms += 10) heartbeat(a, false);
   a.from("w", ok(2));
-  const heardMs = a.now;
-  while (a.raft.role === "leader" && a.now - heardMs < 20 * T) heartbeat(a, false);
-  assert.equal(a.now - heardMs, 4 * T);
+  assert.equal(msUntilStepDown(a), 4 * T);
 });
 
 test("with a long election timeout, a leader waits only two seconds for a witness", () => {
@@ -198,9 +200,7 @@ test("with a long election timeout, a leader waits only two seconds for a witnes
   for (const id of ["b", "w"]) a.from(id, ok(2));
   for (let i = 0; i < 500; i += 1) heartbeat(a, true);
   while (heartbeat(a, false).length === 0) assert.equal(a.raft.role, "leader");
-  const askedMs = a.now;
-  while (a.raft.role === "leader" && a.now - askedMs < 10_000) heartbeat(a, false);
-  assert.equal(a.now - askedMs, 2000);
+  assert.equal(msUntilStepDown(a), 2000);
 });
 
 test("a leader's own stall does not count against a witness that it has not called yet", () => {
