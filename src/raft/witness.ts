@@ -21,7 +21,7 @@ const BEHIND_MS = 1000;
 const IDLE_MS = 60_000;
 /** Its reply may take this many election timeouts, since any call may have to open a connection and wake it. */
 const REPLY_TIMEOUTS = 4;
-/** That takes no longer when the election timeout is long. */
+/** Connecting and waking do not depend on the election timeout, so a long timeout must not prolong the wait. */
 const REPLY_MS_MAX = 2000;
 /** A witness that has been needed for this many election timeouts may rest between heartbeats. */
 const REST_AFTER = 20;
