@@ -14,3 +14,7 @@ for (const [seed, links, catchUp] of [
     const { fired } = await passes(makeScenario(seed, faultKinds, { slowLinks: true }));
     for (const kind of ["writes", "list", catchUp]) assert.ok(fired.has(`transfer-${kind}`), `no ${kind} was checked`);
   });
+
+test("simulator: a large write that failed among faults is committed before small ones must be quick again", async () => {
+  await passes(makeScenario(3270009972, faultKinds, { slowLinks: true }));
+});

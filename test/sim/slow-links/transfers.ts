@@ -200,11 +200,13 @@ export class Transfers implements Workload, Checker {
     await this.#world.sleep(QUIET_MS);
   }
 
-  /** Waits until all servers have applied what is committed now, and under faults until there is a leader. */
+  /** Waits until all servers have applied what has been written, and under faults until there is a leader. */
   async #untilCaughtUp(bytes: number): Promise<void> {
     for (const world of this.#world.datacenters) {
       await this.#until(`${world.datacenter} has a leader`, bytes, () => world.leader?.server!.leading === true);
-      const index = world.leader!.server!.raft.commitIndex;
+      const { commitIndex, lastIndex } = world.leader!.server!.raft;
+      // A large write that failed may still be in the log, and every later write waits for it.
+      const index = this.#isStrict ? commitIndex : lastIndex;
       await this.#until(`the servers of ${world.datacenter} catch up`, bytes, () =>
         world.servers.every(({ server, retired }) => retired || (server?.appliedIndex ?? 0) >= index),
       );
