@@ -10,7 +10,7 @@ import type { Place } from "../../test/system/clusters/group.ts";
 import { Network } from "../../test/system/clusters/network.ts";
 import { Links } from "../../test/system/slow-links/links.ts";
 
-const PLACES = 3;
+const PLACES = 5;
 const PATIENCE_MS = 240_000;
 const TOKEN = randomUUID();
 const KEY = randomBytes(32).toString("base64");

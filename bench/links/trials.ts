@@ -11,6 +11,8 @@ const THIN: Link = { kbits: 2000, roundTripMs: 150 };
 const FAR: Link = { roundTripMs: 100 };
 const VALUE_BYTES = 50_000;
 const ENTRIES = 2000;
+/** In this time, the agents measure a link that has changed. */
+const SETTLE_MS = 10_000;
 
 async function inBatches(count: number, work: (at: number) => Promise<unknown>): Promise<void> {
   for (let from = 0; from < count; from += 10)
@@ -45,23 +47,24 @@ async function secondDatacenter(site: Site, dc1: Agent): Promise<Agent> {
 }
 
 /** The leader comes first. */
-async function threeServers(site: Site, link: Link): Promise<[Agent, Agent, Agent]> {
+async function servers(site: Site, link: Link, count = 3): Promise<[Agent, Agent, Agent, ...Agent[]]> {
+  const hosts = site.hosts.slice(0, count);
   await site.links.among(
-    site.hosts.map((host) => ({ host })),
+    hosts.map((host) => ({ host })),
     link,
   );
-  const all = site.hosts.map(() => site.start({ server: true, bootstrap_expect: 3, retry_join: site.hosts }));
+  const all = hosts.map(() => site.start({ server: true, bootstrap_expect: count, retry_join: hosts }));
   for (const server of all) await ready(server);
   const address = await all[0]!.ask<string>("GET", "status/leader");
   const leads = ({ host }: Agent): number => Number(address.startsWith(`${host}:`));
-  return all.sort((a, b) => leads(b) - leads(a)) as [Agent, Agent, Agent];
+  return all.sort((a, b) => leads(b) - leads(a)) as [Agent, Agent, Agent, ...Agent[]];
 }
 
 const hasMark = (server: Agent): Promise<unknown> => until("the mark", () => server.ask("GET", "kv/mark?stale"));
 
 /** The seconds until a follower behind this link has new values. The other two servers are near each other. */
 async function catchUp(site: Site, link: Link, megabytes: number): Promise<number> {
-  const [leader, near, far] = await threeServers(site, {});
+  const [leader, near, far] = await servers(site, {});
   await site.links.between([leader, near], [far], link);
   return seconds(async () => {
     await fill(leader, megabytes);
@@ -70,20 +73,46 @@ async function catchUp(site: Site, link: Link, megabytes: number): Promise<numbe
   });
 }
 
+/**
+ * The seconds of the slowest consistent read at a follower, with its retries, while a value of 400 KB reaches all
+ * servers. The followers share the leader's link of 256 kbit/s.
+ */
+async function thinLeader(site: Site, count: number, queueMs: number): Promise<number> {
+  const [leader, ...followers] = await servers(site, {}, count);
+  await until("all servers vote", async () => (await leader.ask<string[]>("GET", "status/peers")).length === count);
+  await site.links.between([leader], followers, { kbits: 256, queueMs, roundTripMs: 50 });
+  await sleep(SETTLE_MS);
+  const written = new AbortController();
+  let slowest = 0;
+  const write = async (): Promise<void> => {
+    await followers[0].ask("PUT", "kv/large", randomBytes(400_000));
+    await leader.ask("PUT", "kv/mark", "x");
+    for (const each of followers) await hasMark(each);
+  };
+  const read = async (follower: Agent): Promise<void> => {
+    for (; !written.signal.aborted; await sleep(1000)) {
+      const took = await seconds(() => until("a read", () => follower.ask("GET", "kv/ready?consistent")));
+      slowest = Math.max(slowest, took);
+    }
+  };
+  await Promise.all([write().finally(() => written.abort()), ...followers.map(read)]);
+  return slowest;
+}
+
 /** These need much of the processor. */
 export const BUSY_TRIALS: readonly string[] = ["far-writers", "thin-servers", "restore"];
 
 export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> = {
   /** The median of 21 writes at the leader, in seconds. */
   async "far-write"(site) {
-    const all = await threeServers(site, { roundTripMs: 150, losesOneIn: 100 });
+    const all = await servers(site, { roundTripMs: 150, losesOneIn: 100 });
     const times: number[] = [];
     while (times.length < 21) times.push(await seconds(() => all[0].ask("PUT", "kv/small", randomBytes(200))));
     return median(times);
   },
   /** From a write at one follower until a blocking query at the other returns it. The median of 15. */
   async "far-watch"(site) {
-    const [, writer, watcher] = await threeServers(site, FAR);
+    const [, writer, watcher] = await servers(site, FAR);
     const times: number[] = [];
     while (times.length < 15) {
       const [{ ModifyIndex }] = await watcher.ask<[{ ModifyIndex: number }]>("GET", "kv/ready");
@@ -97,13 +126,13 @@ export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> =
   },
   /** The median of 31 consistent reads at a follower, which overlap. */
   async "far-read"(site) {
-    const [, follower] = await threeServers(site, FAR);
+    const [, follower] = await servers(site, FAR);
     const read = (): Promise<number> => seconds(() => follower.ask("GET", "kv/ready?consistent"));
     return median(await Promise.all(Array.from({ length: 31 }, (_, at) => sleep(70 * at).then(read))));
   },
   /** 400 writes of 36 KB by 32 writers, after 200 that open TCP's windows. */
   async "far-writers"(site) {
-    const [leader] = await threeServers(site, FAR);
+    const [leader] = await servers(site, FAR);
     const write = (left: number): Promise<unknown> =>
       Promise.all(
         Array.from({ length: 32 }, async (_, writer) => {
@@ -115,7 +144,7 @@ export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> =
   },
   /** Until both followers have 10 MB of new values. */
   async "thin-servers"(site) {
-    const [leader, ...followers] = await threeServers(site, { kbits: 8000, roundTripMs: 50 });
+    const [leader, ...followers] = await servers(site, { kbits: 8000, roundTripMs: 50 });
     return seconds(async () => {
       await fill(leader, 10);
       await leader.ask("PUT", "kv/mark", "x");
@@ -124,9 +153,13 @@ export const TRIALS: Readonly<Record<string, (site: Site) => Promise<number>>> =
   },
   "lossy-follower": (site) => catchUp(site, { kbits: 8000, roundTripMs: 200, losesOneIn: 20 }, 1),
   "lossy-thin-follower": (site) => catchUp(site, { kbits: 256, queueMs: 1000, roundTripMs: 200, losesOneIn: 50 }, 0.5),
+  "thin-leader-of-three": (site) => thinLeader(site, 3, 1000),
+  "thin-leader-of-five": (site) => thinLeader(site, 5, 1000),
+  "short-queue-of-three": (site) => thinLeader(site, 3, 100),
+  "short-queue-of-five": (site) => thinLeader(site, 5, 100),
   /** Until both followers have a restored snapshot of 20 MB. */
   async restore(site) {
-    const all = await threeServers(site, { roundTripMs: 30 });
+    const all = await servers(site, { roundTripMs: 30 });
     const [leader, ...followers] = all;
     await fill(leader, 20);
     await leader.ask("PUT", "kv/mark", "x");
