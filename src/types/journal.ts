@@ -64,10 +64,12 @@ export type HistorySubject = "" | "kv" | "health/service" | "catalog/node" | "co
 export interface History {
   /** Newest first. */
   Rows: JournalRow[];
-  /** The journal has every write after this point. */
+  /** The journal has every write after this point, except where `Thinned` is set. */
   Begins: { Index: number; Time: string };
   /** The `until` of the next page, or null if this is the last. */
   Next: number | null;
+  /** This page may lack changes, because the journal has dropped some from its time. Servers up to 0.6.0 do not say. */
+  Thinned?: true;
 }
 
 /** What an undo of a folder would bring back. */

@@ -32,6 +32,10 @@ test("simulator: long lists sent in tiny pages match the store at the list's ind
   await passes(makeScenario(1, faultKinds, { wide: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 
+test("simulator: a history list says when the journal has dropped the changes of hot keys", async () => {
+  await passes(makeScenario(1461115270, faultKinds, { wide: true }));
+});
+
 test("simulator: read replicas never vote, and every server ends with its configured role", async () => {
   await passes(makeScenario(1, faultKinds, { readReplicas: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });

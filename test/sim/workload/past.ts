@@ -25,6 +25,12 @@ const checksText = (checks: readonly { Node: string; CheckID: string; Status: st
   checks.map(({ Node, CheckID, Status }) => `${Node}/${CheckID}=${Status}`).join();
 const sessionsText = (sessions: readonly { ID: string }[]) => sessions.map(({ ID }) => ID).join();
 
+function isSubsequence(some: readonly string[], all: readonly string[]): boolean {
+  let at = 0;
+  for (const each of all) if (each === some[at]) at += 1;
+  return at === some.length;
+}
+
 export class Past extends Clients {
   readonly name = "past";
   readonly #reference: Reference;
@@ -91,12 +97,12 @@ export class Past extends Clients {
       `/v1/history/kv/?recurse&since=${after}&until=${index}&limit=9999`,
     );
     if (typeof reply === "string" || reply.status !== 200) return;
-    const { Rows, Begins } = JSON.parse(reply.body) as History;
-    const found = Rows.reverse()
-      .map(({ Index, Key, By }) => `${Index} ${Key} ${By?.Reason ?? By?.Agent ?? ""}`)
-      .join();
-    const wanted = writes.filter((write) => Number.parseInt(write, 10) > Begins.Index).join();
-    if (found !== wanted) this.sim.fail("every write is in the journal once", `found ${found}, committed ${wanted}`);
+    const { Rows, Begins, Thinned } = JSON.parse(reply.body) as History;
+    const found = Rows.reverse().map(({ Index, Key, By }) => `${Index} ${Key} ${By?.Reason ?? By?.Agent ?? ""}`);
+    const wanted = writes.filter((write) => Number.parseInt(write, 10) > Begins.Index);
+    // Rows may be missing only if the reply says so.
+    if (!isSubsequence(found, wanted) || (found.length < wanted.length && !Thinned))
+      this.sim.fail("every write is in the journal once", `found ${found.join()}, committed ${wanted.join()}`);
   }
 
   async #forget(): Promise<void> {

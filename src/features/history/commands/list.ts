@@ -9,6 +9,8 @@ import { rowsTable } from "./print-rows.ts";
 import { historyOf, type Subject, subjectOf } from "./subject-operands.ts";
 
 const PAGE_ROWS = 1000;
+const THINNED =
+  "The list may be incomplete, because the full journal dropped changes from this time. A backup may have them: add -archive=URL.";
 
 /** Runs the command. */
 export async function listHistory(call: Invocation): Promise<number> {
@@ -27,14 +29,14 @@ export async function listHistory(call: Invocation): Promise<number> {
     call.print(stringifyJson(history, true));
     return 0;
   }
-  const { Rows, Begins, Next } = history;
-  call.print(
-    Rows.length === 0 ? "No changes." : rowsTable(Rows, call.io.wall(), subject.area !== "kv" || subject.recurse),
-  );
+  const { Rows, Begins, Next, Thinned } = history;
+  const none = Thinned ? "No changes are kept." : "No changes.";
+  call.print(Rows.length === 0 ? none : rowsTable(Rows, call.io.wall(), subject.area !== "kv" || subject.recurse));
   if (Rows.some((row) => row.Incomplete))
     call.warn("A write changed more than is shown. Ask for a subfolder, or use diff.");
   for (const name of new Set(Rows.filter((row) => row.Thinned).map(({ Kind, Key }) => `${Kind} ${Key}`)))
     call.warn(`${printableLine(name)} changed so often that the journal dropped some of its changes.`);
+  if (Thinned) call.warn(THINNED);
   if (Next !== null) call.warn(`There are older changes: add -until=${Next}, or raise -limit.`);
   else
     call.warn(
@@ -48,6 +50,7 @@ async function fromAgent(call: Invocation, subject: Subject, limit: number): Pro
   const options = { ...call.reads, since: call.moment("since") };
   const Rows: History["Rows"] = [];
   let isFiltered = false;
+  let isThinned = false;
   for (let until = call.moment("until"); ;) {
     const { value, filteredByAcls } = await historyOf(client, subject, {
       ...options,
@@ -56,7 +59,9 @@ async function fromAgent(call: Invocation, subject: Subject, limit: number): Pro
     });
     if (filteredByAcls && !isFiltered) call.warn("Changes that your token may not read are left out.");
     isFiltered ||= filteredByAcls;
-    if (Rows.push(...value.Rows) >= limit || value.Next === null) return { ...value, Rows };
+    isThinned ||= value.Thinned === true;
+    if (Rows.push(...value.Rows) >= limit || value.Next === null)
+      return { ...value, Rows, ...(isThinned && { Thinned: true }) };
     until = String(value.Next);
   }
 }

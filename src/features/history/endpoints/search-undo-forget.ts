@@ -61,6 +61,8 @@ export interface HistoryPage {
   readonly start: JournalPoint;
   /** The `until` of the next page, or null if this is the last. */
   readonly next: number | null;
+  /** As `History.Thinned`. Versions up to 0.6.0 do not say. */
+  readonly isThinned?: boolean;
 }
 
 const historyForm = record<HistoryArgs>({
@@ -90,7 +92,7 @@ export class HistoryFilter {
   }
 
   /** False if the row certainly does not matter. */
-  wants({ table, key }: JournalHead): boolean {
+  wants({ table, key }: Pick<JournalHead, "table" | "key">): boolean {
     const { of, name, recurse, kinds } = this.#selection;
     const kind = kindOf(table);
     if (of === "health/service") return kind === "service" || kind === "check";
@@ -162,6 +164,8 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
       const hidden: JournalRow[] = [];
       const isWorthDecoding = mayBeVisible(rights);
       let next: number | null = null;
+      const skipped = new Set<string>();
+      let thinnedUntil = 0;
       await journal.scan({
         after: args.since === "" ? 0 : await journal.indexOf(args.since),
         // The filter follows a service's instances back from the present.
@@ -170,6 +174,14 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
           filter.wants(head) &&
           (hidden.length === 0 || isWorthDecoding(head)) &&
           (head.table === "services" || (head.index <= until && !page.isCutShort(head.index))),
+        skipped: (prefix) => void skipped.add(prefix),
+        thinned(span) {
+          // If the rows of a whole prefix were dropped, their span names only one of its keys.
+          const isAround = (prefix: string): boolean => span.key.startsWith(prefix) && args.name.startsWith(prefix);
+          const isUnder = args.of === "kv" && span.table === "kv" && [...skipped].some(isAround);
+          if (span.first <= until && (isUnder || (filter.wants(span) && isWorthDecoding(span))))
+            thinnedUntil = Math.max(thinnedUntil, span.last);
+        },
         take(entry, size) {
           const row = rowOf(entry, HISTORY_VALUE_BYTES_MAX);
           if (row === null || !filter.matches(row) || row.Index > until) return true;
@@ -180,7 +192,8 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
           return next === null;
         },
       });
-      return { rows: [...page.rows, ...hidden].sort((a, b) => b.Index - a.Index), start, next };
+      const rows = [...page.rows, ...hidden].sort((a, b) => b.Index - a.Index);
+      return { rows, start, next, isThinned: thinnedUntil > (next ?? 0) };
     },
   },
 };

@@ -110,10 +110,11 @@ async function read(c: Context, of: HistorySubject): Promise<Reply> {
   const recurse = of === "kv" && rangeOf(c).recurse;
   const name = of.includes("/") ? c.requireTail(`Missing ${of.split("/")[1]} name`) : c.tail;
   const bounds = { since: query.get("since") ?? "", until: query.get("until") ?? "", limit: limitOf(c, LIMIT_DEFAULT) };
-  const parts = ({ rows, start, next }: HistoryAnswer): History => ({
+  const parts = ({ rows, start, next, isThinned }: HistoryAnswer): History => ({
     Rows: rows.filter(isUnblocked(c)),
     Begins: { Index: start.index, Time: timeOf(start.atMs) },
     Next: next,
+    ...(isThinned === true && { Thinned: true }),
   });
   return await c.read(
     historyRead,
