@@ -45,7 +45,7 @@ export interface JournalRow {
   ExpiresAt?: string;
   /** The write changed more records than a reply shows per write. */
   Incomplete?: true;
-  /** The record changed so often that the journal dropped its changes just before or after this one. */
+  /** The journal dropped changes just before or after this one: of this record, or of large values under its prefix. */
   Thinned?: true;
   /** With `?fold`: the number of similar changes to this key, just before this one, that were left out. */
   Folded?: number;
@@ -68,7 +68,7 @@ export interface History {
   Begins: { Index: number; Time: string };
   /** The `until` of the next page, or null if this is the last. */
   Next: number | null;
-  /** This page may lack changes, because the journal has dropped some from its time. Servers up to 0.6.0 do not say. */
+  /** The journal has dropped changes that may belong on this page. Agents up to 0.6.0 leave this field out. */
   Thinned?: true;
 }
 

@@ -73,6 +73,24 @@ test("only a token that may read the hot key learns of its gap", async () => {
   await agent.stop();
 });
 
+test("a token that may read only some keys of a dropped prefix learns of the gap", async () => {
+  const agent = await startTestAgent({ ...disk(), ...small, config: { acl: aclOn() } });
+  const indexes = await flood(agent, 1500, 4000, (step) => `tf/${"abc"[step % 3]}/${step}`);
+  const rules = [
+    ...["tf/a/", "tf/b/", "tf/c/", "t"].map((prefix) => readKeys(prefix)),
+    'key "tf/b/25" { policy = "read" }',
+  ];
+  for (const rule of [...rules, readKeys("other/")]) {
+    const { secret } = await newToken(agent, rule);
+    for (const path of ["history?", "history/kv/?recurse&"]) {
+      const target = `/v1/${path}since=${indexes[20]}&until=${indexes[40]}`;
+      const { Rows, Thinned } = (await agent.fetch("GET", target, undefined, as(secret))).json();
+      assert.deepEqual([Rows, Thinned], [[], rules.includes(rule) ? true : undefined], `${rule}: ${path}`);
+    }
+  }
+  await agent.stop();
+});
+
 test("the history command does not say that nothing changed within a gap", async () => {
   const { agent, since } = await withHotKey(disk());
   const list = (key: string) =>

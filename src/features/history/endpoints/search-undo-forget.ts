@@ -1,8 +1,9 @@
 // Searches the journal, undoes changes to keys, and forgets their values (docs/history.md).
-import { type Need, toList, toRead, toWrite } from "../../../acl/rights.ts";
+import { type Need, type Rights, toList, toRead, toWrite } from "../../../acl/rights.ts";
 import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
 import { copyProblem } from "../../../endpoint/kv.ts";
 import { redactEach, withFields } from "../../../endpoint/acl-filter.ts";
+import { reachOf } from "../../../endpoint/reach.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import { ifLasting } from "../../../state/kv-deadlines.ts";
 import { fold } from "../../../state/row-key.ts";
@@ -135,6 +136,12 @@ const field = (side: JournalRow["After"], name: string): string => fold((side?.[
 /** A request for a single key does not need the `list` permission. */
 const namesKey = ({ of, recurse }: HistorySelection): boolean => of === "kv" && !recurse;
 
+/** The keys under `prefix` at which a range begins. If any key there is both asked for and readable, one of them is. */
+const samplesUnder = (prefix: string, name: string, rights: Rights): Pick<JournalHead, "table" | "key">[] =>
+  [prefix, name, ...reachOf(rights).keys.map(([from]) => from)]
+    .filter((key) => key.startsWith(prefix))
+    .map((key) => ({ table: "kv", key }));
+
 /** One page of a subject's history. */
 export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
   kind: "query",
@@ -176,10 +183,11 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
           (head.table === "services" || (head.index <= until && !page.isCutShort(head.index))),
         skipped: (prefix) => void skipped.add(prefix),
         thinned(span) {
+          if (span.first > until || span.last <= thinnedUntil) return;
           // If the rows of a whole prefix were dropped, their span names only one of its keys.
-          const isAround = (prefix: string): boolean => span.key.startsWith(prefix) && args.name.startsWith(prefix);
-          const isUnder = args.of === "kv" && span.table === "kv" && [...skipped].some(isAround);
-          if (span.first <= until && (isUnder || (filter.wants(span) && isWorthDecoding(span))))
+          const prefixes = span.table === "kv" ? [...skipped].filter((prefix) => span.key.startsWith(prefix)) : [];
+          const heads = [span, ...prefixes.flatMap((prefix) => samplesUnder(prefix, args.name, rights))];
+          if (heads.some((head) => filter.wants(head) && isWorthDecoding(head)))
             thinnedUntil = Math.max(thinnedUntil, span.last);
         },
         take(entry, size) {
