@@ -15,3 +15,7 @@ test("simulator: copies of an application keep their instances, one leader and a
   assert.ok(fired.get("app-leads") > 1, "the lead never moved");
   assert.equal((await passes(scenario)).hash, hash, "the run does not replay");
 });
+
+test("simulator: copies close cleanly after the leading copy's machine was replaced at the end of the faults", async () => {
+  await passes(makeScenario(3303680459, faultKinds, { apps: true }));
+});

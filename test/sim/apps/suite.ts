@@ -43,7 +43,11 @@ export function createAppsSuite(world: World, options: SuiteOptions): Parties {
     closed = copies.running.map(({ address }) => `${address}:80`);
     while (copies.running.length > 0) copies.close(copies.running[0]!);
   };
-  const repairing = (): string | null => (world.operator.isIdle ? null : "the operator is at work");
+  const repairing = (): string | null => {
+    if (!world.operator.isIdle) return "the operator is at work";
+    // Such a copy is about to crash, and cannot release anything.
+    return copies.running.every(({ node }) => world.nodes.includes(node)) ? null : "a copy's machine is gone";
+  };
   // The later checks of services expect that nobody sends heartbeats.
   const writable: Demand[] = [
     { checker: "progress", withinMs: LISTED_MS, problem: repairing },
