@@ -26,7 +26,9 @@ export class Disasters {
   readonly #reference: Reference;
   readonly #damaged: Ruins;
   readonly #hashes = new Map<number, string>();
-  readonly #commands: { index: number; atMs: number }[] = [];
+  /** A write's age counts from `answeredMs`, when a leader applied it. Late timers can delay that after its commit. */
+  readonly #commands: { index: number; atMs: number; answeredMs: number }[] = [];
+  #answered = 0;
   /** The highest index that a leader has reported as safe. */
   #promised = 0;
   /** A leader cannot know of a forgotten write until it writes again. Until then it may report up to this index. */
@@ -40,7 +42,12 @@ export class Disasters {
     this.#damaged = new Ruins(world, reference);
     reference.onCommitted(({ index, command, atMs }) => {
       this.#hashes.set(index, reference.state.hash());
-      if (command !== null) this.#commands.push({ index, atMs });
+      if (command !== null) this.#commands.push({ index, atMs, answeredMs: Infinity });
+    });
+    reference.onApplied(({ leading, state }) => {
+      if (!leading) return;
+      while ((this.#commands[this.#answered]?.index ?? Infinity) <= state.lastIndex)
+        this.#commands[this.#answered++]!.answeredMs = world.now;
     });
     world.bucket.onForgotten = () => {
       this.#promised = 0;
@@ -83,7 +90,9 @@ export class Disasters {
       if (server?.leading !== true) continue;
       const { StoredIndex, LagMs } = await continuousBackups.get(running!.agent)!.status();
       const safeMs = this.#world.now - (LagMs ?? Infinity) * CLOCK_SLACK - 1;
-      const safe = this.#commands.findLast(({ index, atMs }) => atMs < safeMs && index <= server.state.lastIndex);
+      const safe = this.#commands.findLast(
+        ({ index, answeredMs }) => answeredMs < safeMs && index <= server.state.lastIndex,
+      );
       const reported = Math.max(StoredIndex, safe?.index ?? 0);
       if (reported > this.#excused) this.#promised = Math.max(this.#promised, reported);
     }

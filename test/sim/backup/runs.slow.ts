@@ -9,6 +9,7 @@ import { MemoryObjects } from "../../features/backup/support.ts";
 import { loadRelease } from "../../system/upgrades/released.ts";
 import { faultKinds } from "../faults/table.ts";
 import { parties } from "../parties.ts";
+import { passes } from "../passes.ts";
 import { makeScenario } from "../scenario.ts";
 import { simulate } from "../simulate.ts";
 import { createSuite } from "../suite.ts";
@@ -18,6 +19,10 @@ test("simulator: a run with backups passes all checks, and is deterministic", as
   const { violation, hash } = await simulate(scenario, { parties });
   assert.equal(violation, null);
   assert.equal((await simulate(scenario, { parties })).hash, hash);
+});
+
+test("simulator: the reported lag holds while a leader applies committed writes late", async () => {
+  await passes(makeScenario(1106626432, faultKinds, { backup: true }));
 });
 
 test("simulator: a log that 0.1.0 servers wrote under faults replays to the same hashes", async (t) => {

@@ -73,10 +73,16 @@ export class Reference implements Checker {
   readonly #seen = new Map<string, Seen>();
   readonly #followed = new Map<string, { question: Followed; versions: Version[] }>();
   readonly #listeners: ((committed: Committed, sim: Sim) => void)[] = [];
+  readonly #appliedListeners: ((server: Server) => void)[] = [];
 
   /** Calls `listener` for each committed entry, in order. */
   onCommitted(listener: (committed: Committed, sim: Sim) => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** Calls `listener` whenever a server has applied more entries. */
+  onApplied(listener: (server: Server) => void): void {
+    this.#appliedListeners.push(listener);
   }
 
   /** The index of the store. */
@@ -202,6 +208,7 @@ export class Reference implements Checker {
     if (applied < seen.applied)
       sim.fail("applied prefix", `${node.name}: its applied index fell from ${seen.applied} to ${applied}`);
     seen.applied = applied;
+    for (const listener of this.#appliedListeners) listener(server);
     const known = this.#hashes.get(applied);
     if (known === undefined) {
       if (applied > this.logIndex)
