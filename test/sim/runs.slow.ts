@@ -20,6 +20,10 @@ test("simulator: a seed with two servers and a witness passes all checks", async
   await passes(makeScenario(2, faultKinds, { witness: true, chaosMs: CHAOS_MS }));
 });
 
+test("simulator: a removed server returns after a leader had lost the cluster's ID", async () => {
+  await passes(makeScenario(496502138, faultKinds, { witness: true }));
+});
+
 test("simulator: a seed with agents that upgrade from 0.1.0 passes all checks", async () => {
   await passes(makeScenario(1, faultKinds, { upgrade: true, chaosMs: 2 * CHAOS_MS }));
 });

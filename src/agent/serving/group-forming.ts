@@ -23,6 +23,9 @@ import { WitnessEnlistment } from "./witness-enlistment.ts";
 
 const LEVEL_ROUND_MS = 200;
 const LEVEL_ROUNDS_MAX = 20;
+/** A log begins with the first configuration, and the first leader writes the next entry. */
+const FIRST_LEADERS_INDEX = 2;
+const RECOVER_ID_MS = 1000;
 
 /** The dependencies of `GroupForming`. */
 export interface GroupFormingOptions extends Pick<ServerOptions, "log" | "failed">, AgentBasics {
@@ -119,8 +122,24 @@ export class GroupForming implements ServerPart {
 
   led(): void {
     const { first, proposal } = this.#founders;
+    const { raft } = this.#options.server;
+    const agreed = first === null ? "" : proposal;
+    const isFirstLeader = raft.termAt(FIRST_LEADERS_INDEX) === raft.term;
     this.#nameIfAlone();
-    this.cluster.leading(this.#options.server.raft.configuration, first === null ? "" : proposal);
+    if (agreed !== "" || isFirstLeader) this.cluster.leading(raft.configuration, agreed);
+    else void this.#recoverId(raft.term);
+  }
+
+  /** An earlier leader may have chosen an ID that this server lacks. A second ID would split the cluster. */
+  async #recoverId(term: number): Promise<void> {
+    const { server, timers } = this.#options;
+    const isWanted = (): boolean => this.cluster.value === "" && server.leading && server.raft.term === term;
+    while (isWanted()) {
+      const isUnnamed = await this.strays.isGroupUnnamed();
+      if (!isWanted()) return;
+      if (isUnnamed) return this.cluster.leading(server.raft.configuration, "");
+      await timers.sleep(RECOVER_ID_MS);
+    }
   }
 
   /** A group of one has nobody to agree with, so it has its ID before it answers a call. */

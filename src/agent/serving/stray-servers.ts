@@ -88,6 +88,22 @@ export class StrayServers implements ServerPart {
     if (said !== "silent") asked.fellowId = said === "too-old" ? id : this.accepts(said) ? said.id : null;
   }
 
+  /** Asks the other servers for the ID, and adopts it. True if some have answered, and none of them has one. */
+  async isGroupUnnamed(): Promise<boolean> {
+    const { client, config, server } = this.#options;
+    const others = server.group.servers.filter(({ id, witness }) => id !== config.nodeId && witness !== true);
+    const ask = async ({ address }: Peer): Promise<string | null> => {
+      const said = await askCluster(client, address, this.own);
+      if (said === "silent") return null;
+      // Versions up to 0.6.0 cannot be asked. Their leaders choose the same ID as a leader here that finds none.
+      if (said === "too-old") return "";
+      this.accepts(said);
+      return said.cluster;
+    };
+    const ids = (await Promise.all(others.map(ask))).filter((id) => id !== null);
+    return others.length === 0 || (ids.length > 0 && ids.every((id) => id === ""));
+  }
+
   /**
    * Raft's messages name no cluster, and the logs of two clusters can match in index and term. So a sender outside the
    * configuration must be known to share the ID. @throws OperationalError `unreachable` until then.
