@@ -132,12 +132,17 @@ export class GroupForming implements ServerPart {
 
   /** An earlier leader may have chosen an ID that this server lacks. A second ID would split the cluster. */
   async #recoverId(term: number): Promise<void> {
-    const { server, timers } = this.#options;
+    const { server, timers, log } = this.#options;
     const isWanted = (): boolean => this.cluster.value === "" && server.leading && server.raft.term === term;
     while (isWanted()) {
       const isUnnamed = await this.strays.isGroupUnnamed();
       if (!isWanted()) return;
-      if (isUnnamed) return this.cluster.leading(server.raft.configuration, "");
+      if (isUnnamed) {
+        this.cluster.leading(server.raft.configuration, "");
+        return log("warn", "no server has told this leader the cluster's ID, so it chooses a new one", {
+          cluster: this.cluster.value,
+        });
+      }
       await timers.sleep(RECOVER_ID_MS);
     }
   }

@@ -32,6 +32,7 @@ export interface StrayServersOptions extends Pick<ServerOptions, "log" | "failed
 }
 
 const lists = (servers: readonly Peer[], id: string): boolean => servers.some((each) => each.id === id);
+const listEachOther = (a: Affiliation, b: Affiliation): boolean => lists(a.servers, b.id) && lists(b.servers, a.id);
 
 /** One server's view of that. */
 export class StrayServers implements ServerPart {
@@ -60,7 +61,7 @@ export class StrayServers implements ServerPart {
     const { cluster, lan } = this.#options;
     const own = this.own;
     if (!this.isForeign(other)) {
-      if (lists(own.servers, other.id) && lists(other.servers, own.id)) cluster.heard(other.cluster);
+      if (listEachOther(own, other)) cluster.heard(other.cluster);
       return true;
     }
     lan.serverReplaced(other.address);
@@ -70,10 +71,10 @@ export class StrayServers implements ServerPart {
   }
 
   /** Two leaders of a new group may each have chosen an ID. Servers that list each other settle that, and stay one. */
-  isForeign({ id, cluster, servers }: Affiliation): boolean {
+  isForeign(other: Affiliation): boolean {
     const own = this.own;
-    if (cluster === "" || own.cluster === "" || cluster === own.cluster) return false;
-    return !(lists(own.servers, id) && lists(servers, own.id));
+    if (other.cluster === "" || own.cluster === "" || other.cluster === own.cluster) return false;
+    return !listEachOther(own, other);
   }
 
   /** Finds out who is at a server's address now. */
@@ -88,20 +89,18 @@ export class StrayServers implements ServerPart {
     if (said !== "silent") asked.fellowId = said === "too-old" ? id : this.accepts(said) ? said.id : null;
   }
 
-  /** Asks the other servers for the ID, and adopts it. True if some have answered, and none of them has one. */
+  /** Asks the other servers for the ID, and adopts it. True if the answers show that the group has none. */
   async isGroupUnnamed(): Promise<boolean> {
-    const { client, config, server } = this.#options;
+    const { client, cluster, config, server } = this.#options;
     const others = server.group.servers.filter(({ id, witness }) => id !== config.nodeId && witness !== true);
-    const ask = async ({ address }: Peer): Promise<string | null> => {
-      const said = await askCluster(client, address, this.own);
-      if (said === "silent") return null;
-      // Versions up to 0.6.0 cannot be asked. Their leaders choose the same ID as a leader here that finds none.
-      if (said === "too-old") return "";
-      this.accepts(said);
-      return said.cluster;
-    };
-    const ids = (await Promise.all(others.map(ask))).filter((id) => id !== null);
-    return others.length === 0 || (ids.length > 0 && ids.every((id) => id === ""));
+    const answers = await Promise.all(others.map(({ address }) => askCluster(client, address, this.own)));
+    for (const said of answers) if (typeof said !== "string") this.accepts(said);
+    if (cluster.value !== "") return false;
+    // A stray or empty server cannot speak for the group. Versions up to 0.6.0 cannot be asked, and would choose too.
+    const hasMemberAnswered = answers.some(
+      (said) => said === "too-old" || (said !== "silent" && listEachOther(this.own, said)),
+    );
+    return hasMemberAnswered || !answers.includes("silent");
   }
 
   /**

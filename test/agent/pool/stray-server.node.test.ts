@@ -1,6 +1,7 @@
 // A server returns empty and founds a cluster of its own. test/sim/small-clusters has every mix of servers.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { CLUSTER_ID_BLOB } from "../../../src/agent/pool/cluster-id.ts";
 import { encode } from "../../../src/codec/value.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
@@ -283,3 +284,20 @@ for (const id of ["0", "g"])
     for (const node of cluster.nodes) assert.equal(await send(node, "PUT"), 200);
     assert.equal(new Set(cluster.nodes.map(idOf)).size, 1);
   });
+
+test("servers that have all lost the ID choose a new one, although a stray server answers", async (t) => {
+  const { cluster, s1, s2, s3 } = await tutorial(t);
+  for (const node of [s2, s3]) {
+    await node.crash();
+    await node.blobs.delete(CLUSTER_ID_BLOB);
+  }
+  await returnEmpty([s1]);
+  await cluster.untilLeader([s1]);
+  const strayId = idOf(s1);
+  for (const node of [s2, s3]) await node.restart();
+
+  await cluster.until(() => idOf(s2) !== "" && idOf(s2) === idOf(s3), "they agree on an ID");
+  assert.notEqual(idOf(s2), strayId);
+  assert.equal(logged(s2, /chooses a new one/) + logged(s3, /chooses a new one/), 1);
+  assert.equal(await send(s2, "GET"), 200);
+});
