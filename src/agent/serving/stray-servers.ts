@@ -93,10 +93,16 @@ export class StrayServers implements ServerPart {
   async isGroupUnnamed(): Promise<boolean> {
     const { client, cluster, config, server } = this.#options;
     const others = server.group.servers.filter(({ id, witness }) => id !== config.nodeId && witness !== true);
-    const answers = await Promise.all(others.map(({ address }) => askCluster(client, address, this.own)));
-    for (const said of answers) if (typeof said !== "string") this.accepts(said);
+    const answers = await Promise.all(
+      others.map(async ({ address }) => {
+        const said = await askCluster(client, address, this.own);
+        if (typeof said !== "string") this.accepts(said);
+        return said;
+      }),
+    );
     if (cluster.value !== "") return false;
-    // A stray or empty server cannot speak for the group. Versions up to 0.6.0 cannot be asked, and would choose too.
+    // A stray or empty server knows nothing of the group's ID. A server of 0.6.0 or earlier cannot tell it, and counts
+    // as a member that has none.
     const hasMemberAnswered = answers.some(
       (said) => said === "too-old" || (said !== "silent" && listEachOther(this.own, said)),
     );

@@ -301,3 +301,16 @@ test("servers that have all lost the ID choose a new one, although a stray serve
   assert.equal(logged(s2, /chooses a new one/) + logged(s3, /chooses a new one/), 1);
   assert.equal(await send(s2, "GET"), 200);
 });
+
+test("a stray server's answer shows that the group has no ID only if no other server is silent", async (t) => {
+  const { cluster, s1, s2, s3 } = await tutorial(t);
+  await s3.crash();
+  await returnEmpty([s1]);
+  await cluster.untilLeader([s1]);
+  const { forming } = s2.running!.agent.serverRole;
+  forming.cluster.take("");
+  assert.equal(await cluster.run(forming.strays.isGroupUnnamed()), false);
+
+  await returnEmpty([s3]);
+  assert.equal(await cluster.run(forming.strays.isGroupUnnamed()), true);
+});

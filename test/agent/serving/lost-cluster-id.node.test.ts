@@ -75,3 +75,34 @@ test("a later leader chooses an ID if no server has one", async (t) => {
   lost.clear();
   await cluster.until(() => cluster.nodes.every((node) => idOf(node) === idOf(late)), "all have that ID");
 });
+
+test("such a leader takes the ID from the first answer, and does not wait for a silent server", async (t) => {
+  const { cluster, late, lost, id } = await grown(t);
+  lost.add(HELLO_PATH);
+  await restartWithoutId(late);
+  const silent = cluster.nodes.find((node) => node !== late && node !== cluster.leader)!;
+  const carry = cluster.carry.bind(cluster);
+  cluster.carry = (sender, address, path, bytes, timeoutMs) =>
+    path === CLUSTER_PATH && address.startsWith(`${silent.host}:`)
+      ? new Promise(() => {})
+      : carry(sender, address, path, bytes, timeoutMs);
+  await makeLeader(late);
+  await cluster.until(() => idOf(late) !== "", "it has an ID", 1000);
+  assert.equal(idOf(late), id);
+});
+
+for (const [others, served] of [
+  ["have none", CLUSTER_PATH],
+  ["are too old to be asked", "/rpc/1/unknown"],
+])
+  test(`a later leader chooses an ID although a server is down, if the others ${others}`, async (t) => {
+    const { cluster, late, lost } = await grown(t);
+    lost.add(HELLO_PATH);
+    for (const node of cluster.nodes) node.running!.agent.serverRole.forming.cluster.take("");
+    await cluster.nodes.find((node) => node !== late && node !== cluster.leader)!.crash();
+    const carry = cluster.carry.bind(cluster);
+    cluster.carry = (sender, address, path, bytes, timeoutMs) =>
+      carry(sender, address, path === CLUSTER_PATH ? served : path, bytes, timeoutMs);
+    await makeLeader(late);
+    await cluster.until(() => idOf(late) !== "", "it has an ID", 3000);
+  });
