@@ -15,6 +15,8 @@ export const RELEASES = {
   "55e9c99d": "55e9c99d581c381a3bf38804257629e9490d1f9b",
   // It is 0.6.0, and is tagged in the same way.
   "7fd8b34f": "7fd8b34fc2b1dc5fb8b5bfddee1fa769bb0ddd6f",
+  // It is 0.7.0, and is tagged in the same way.
+  "6c248284": "6c2482846cabf327540457371535e6a9fae98a50",
 } as const;
 
 /** The name of a release. */
