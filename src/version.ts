@@ -25,7 +25,7 @@ export interface Levels {
  * autopilot's Enterprise settings. For later ones, see the constants below. A group stays at the `usual` level unless
  * its leader's configuration needs more, so that it can still be downgraded. Only tests write to this object.
  */
-export const LEVELS: Levels & { usual: number } = { min: 1, max: 5, usual: 1 };
+export const LEVELS: Levels & { usual: number } = { min: 1, max: 6, usual: 1 };
 
 /** From this level, the facts of `state/before-level-4.ts` have records of their own. */
 export const RECORDS_LEVEL = 4;
@@ -38,6 +38,9 @@ export const IDEMPOTENCY_LEVEL = 5;
 
 /** From this level, a session can outlive its node. */
 export const OUTLIVING_LEVEL = 5;
+
+/** From this level, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here. */
+export const CLUSTER_ID_LEVEL = 6;
 
 /** Builds that support this level know read replicas. The group itself need not be at that level. */
 export const READ_REPLICA_LEVEL = 3;

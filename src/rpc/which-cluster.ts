@@ -1,12 +1,11 @@
 // Keeps a request within its cluster. A server that returns empty may found another one, at its old address and even
 // under its old node ID. So a forwarded call names its cluster, and a caller that is refused asks who is there now.
 import { decode, encode } from "../codec/value.ts";
-import { OperationalError } from "../types/error.ts";
 import { readable } from "./envelope.ts";
 import { notCaughtUp, wrongServer } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 
-/** A server replies to this path with its `Affiliation`. Versions up to 0.6.0 do not serve it. */
+/** A server replies to this path with its `Affiliation`. */
 export const CLUSTER_PATH = "/rpc/1/cluster";
 
 const TIMEOUT_MS = 2000;
@@ -41,19 +40,19 @@ export async function askCluster(
   client: Pick<PeerClient, "call">,
   address: string,
   own: Affiliation | null = null,
-): Promise<Affiliation | "silent" | "too-old"> {
+): Promise<Affiliation | "silent"> {
   try {
     const reply = await client.call({ id: "", address }, CLUSTER_PATH, encode(own), TIMEOUT_MS);
     const said = readable(() => decode(reply));
     return isAffiliation(said) ? said : "silent";
-  } catch (error) {
-    return error instanceof OperationalError && error.code === "unsupported" ? "too-old" : "silent";
+  } catch {
+    return "silent";
   }
 }
 
 /**
  * A server without an ID refuses too, because it would hold the request, and might found a cluster meanwhile.
- * @param named undefined in calls from other datacenters, from agents without an ID, and from versions up to 0.6.0
+ * @param named undefined in calls from other datacenters, and from agents without an ID
  * @throws OperationalError `unreachable` unless this server is in the named cluster.
  */
 export function requireCluster(named: unknown, own: string): void {

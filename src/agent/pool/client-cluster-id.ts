@@ -30,8 +30,6 @@ export interface ClusteredAgent extends AgentBasics {
 
 /** The pause between questions to an absent server doubles, up to this many pauses of a search. */
 const PAUSES_MAX = 16;
-/** Stands for the ID of a server that only refuses this agent. */
-const ANOTHER = "another";
 const GONE = "this client's cluster is gone: it may now join another with the same datacenter name";
 const STAYS =
   "retry_join leads to another cluster, but this agent stays with its own while one of its servers may have the data. " +
@@ -257,15 +255,9 @@ export class ClientCluster {
   }
 
   /** "" if the server has no cluster, and null if it is silent. */
-  async #clusterOf({ address, gossipAddress }: RememberedServer): Promise<string | null> {
-    const { network, lan } = this.#agent;
-    const said = await askCluster(network.client, address);
-    if (said !== "too-old") return said === "silent" ? null : said.cluster;
-    // Servers up to 0.6.0 tell only by their tags, or by refusing a join.
-    const joined = await lan.pool.join([gossipAddress], true).catch(() => null);
-    if (joined?.failures[0]?.reason === "vetoed") return ANOTHER;
-    const member = lan.serverMembers.find((each) => each.status === "alive" && each.address === gossipAddress);
-    return member === undefined || joined?.contacted !== 1 ? null : (member.tags[CLUSTER_TAG] ?? "");
+  async #clusterOf({ address }: RememberedServer): Promise<string | null> {
+    const said = await askCluster(this.#agent.network.client, address);
+    return said === "silent" ? null : said.cluster;
   }
 
   #warn(message: string, address: string): void {

@@ -78,7 +78,7 @@ export class StrayServers implements ServerPart {
   }
 
   /** Finds out who is at a server's address now. */
-  async check({ id, address }: Peer): Promise<void> {
+  async check({ address }: Peer): Promise<void> {
     const { client, timers } = this.#options;
     const asked = this.#asked.get(address) ?? { nextMs: 0, fellowId: null };
     if (timers.now < asked.nextMs) return;
@@ -86,7 +86,7 @@ export class StrayServers implements ServerPart {
     this.#asked.set(address, asked);
     const said = await askCluster(client, address, this.own);
     asked.nextMs = timers.now + ASK_MS;
-    if (said !== "silent") asked.fellowId = said === "too-old" ? id : this.accepts(said) ? said.id : null;
+    if (said !== "silent") asked.fellowId = this.accepts(said) ? said.id : null;
   }
 
   /** Asks the other servers for the ID, and adopts it. True if the answers show that the group has none. */
@@ -101,11 +101,8 @@ export class StrayServers implements ServerPart {
       }),
     );
     if (cluster.value !== "") return false;
-    // A stray or empty server knows nothing of the group's ID. A server of 0.6.0 or earlier cannot tell it, and counts
-    // as a member that has none.
-    const hasMemberAnswered = answers.some(
-      (said) => said === "too-old" || (said !== "silent" && listEachOther(this.own, said)),
-    );
+    // A stray or empty server knows nothing of the group's ID.
+    const hasMemberAnswered = answers.some((said) => said !== "silent" && listEachOther(this.own, said));
     return hasMemberAnswered || !answers.includes("silent");
   }
 
