@@ -14,6 +14,7 @@ import { EXPIRING_CASES, expiringCost } from "../test/system/cloudflare-limits/e
 import { DAY_VARIABLES, type DaySize, SMALL } from "../test/system/cloudflare-limits/production-day.ts";
 import { runStage } from "../test/system/cloudflare-limits/run-stage.ts";
 import { releasedWorker } from "../test/system/upgrades/released-worker.ts";
+import type { Version } from "../test/system/upgrades/released.ts";
 
 const { values } = parseArgs({
   options: {
@@ -33,7 +34,7 @@ const SIZES: Record<string, DaySize> = {
 const GB = 0.128;
 
 const isWanted = (name: string): boolean => values.only?.split(",").includes(name) ?? true;
-const code = values.version === undefined ? await bundle() : releasedWorker(values.version);
+const code = values.version === undefined ? await bundle() : releasedWorker(values.version as Version);
 const options = { variables: DAY_VARIABLES, limits: PAID_PLAN, sleepsAfterMs: values.evicted ? 0 : 10_000 };
 const table: Record<string, Record<string, string | number>> = {};
 for (const [name, size] of Object.entries(SIZES)) {

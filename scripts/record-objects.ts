@@ -30,9 +30,9 @@ if (target === undefined) {
 const dir = mkdtempSync(join(tmpdir(), "proconsul-record-"));
 const web = createServer((_request, response) => response.end("well"));
 await new Promise<void>((resolve) => web.listen(0, "127.0.0.1", resolve));
-const worker = await LocalWorker.start({ code: releasedWorker(), bindings: { ...VARIABLES }, dir });
+const worker = await LocalWorker.start({ code: releasedWorker("0.1.0"), bindings: { ...VARIABLES }, dir });
 const leaf = await Leaf.make({
-  program: [process.execPath, releasedTool()],
+  program: [process.execPath, releasedTool("0.1.0")],
   anchor: worker.base,
   node: "leaf",
   dc: "dc1",

@@ -1,9 +1,8 @@
 // The two versions in a simulated upgrade: a release and the current code. The released module has its own
 // classes, so its platform must throw that module's error class.
-import { existsSync } from "node:fs";
 import { createAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { loadRelease, type Release, releasedFile, type Version } from "../system/upgrades/released.ts";
+import { loadRelease, type Release, type Version } from "../system/upgrades/released.ts";
 
 /** 0.6.0, the last release without idempotency keys. */
 export const BEFORE_KEYS: Version = "7fd8b34f";
@@ -12,8 +11,6 @@ let released: Release | null = null;
 
 /** Call this before a run that uses the released version, because a run cannot wait for real I/O. */
 export async function prepareReleased(version: Version = "0.1.0"): Promise<void> {
-  if (!existsSync(releasedFile(version, "mjs")))
-    await (await import("../system/upgrades/build-release.ts")).buildRelease(version);
   released = await loadRelease(version);
 }
 

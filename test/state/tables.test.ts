@@ -179,7 +179,7 @@ test("all state tables survive a restore onto storage and a restart, and STATE_T
 });
 
 test("at feature level 1, the store's rows, snapshot and metadata are byte-identical to version 0.1.0", async () => {
-  const versions = [{ StateStore, encode, decode }, await loadRelease()];
+  const versions = [{ StateStore, encode, decode }, await loadRelease("0.1.0")];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };
     const store = new StateStore(storage);
@@ -192,7 +192,7 @@ test("at feature level 1, the store's rows, snapshot and metadata are byte-ident
 });
 
 test("version 0.1.0 ignores and drops the summaries in the metadata, and this version makes them again", async () => {
-  const released = await loadRelease();
+  const released = await loadRelease("0.1.0");
   const storage = newStorage();
   const memory = new StateStore();
   const first = new StateStore(storage);

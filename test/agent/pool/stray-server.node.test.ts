@@ -10,7 +10,7 @@ import { examine, found } from "../../features/setup/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
-const released = await releasedMaker("0.4.0");
+const released = await releasedMaker();
 
 const send = async (node: Node, method: string, path = "kv/a"): Promise<number> =>
   (await node.cluster.run(node.fetch(method, `/v1/${path}`, method === "PUT" ? "x" : undefined))).status;
@@ -128,7 +128,7 @@ for (const [title, options, keepsId] of [
   ["one server with a fixed node ID", { servers: 1 }, true],
   ["three servers", { expect: 3 }, false],
   ["three servers with fixed node IDs", { expect: 3 }, true],
-  ["three servers of 0.4.0", { makeServer: released }, false],
+  ["three servers of 0.7.0", { makeServer: released }, false],
 ] as const)
   test(`a running client agent follows a rebuild of ${title}, which gives a new cluster ID`, async (t) => {
     const { cluster, client } = await tutorial(t, options);

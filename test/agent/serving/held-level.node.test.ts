@@ -64,9 +64,9 @@ for (const size of [1, 3])
     assert.equal(leader.server.state.level, 4);
   });
 
-for (const version of ["this version", "0.4.0"] as const)
+for (const version of ["this version", "0.7.0"] as const)
   test(`a leader of ${version} admits a server whose hold is below the level, and obeys it`, async (t) => {
-    const first = version === "0.4.0" ? await releasedMaker(version) : createAgent;
+    const first = version === "0.7.0" ? await releasedMaker() : createAgent;
     const { cluster, leader, lease } = await start(t, 1, {
       makerOf: ({ name }) => (name === "s1" ? first : createAgent),
       configOf: ({ name }) => ({ maxFormatVersion: name === "s1" ? 0 : 1 }),

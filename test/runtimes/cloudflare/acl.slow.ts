@@ -120,7 +120,11 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
     });
 
   test("Durable Objects that still run 0.1.0 refuse requests from a Worker with ACLs", async (t) => {
-    const others = { code: releasedWorker(), classes: ["DatacenterObject", "ReplicaObject"], bindings: { CONFIG: "" } };
+    const others = {
+      code: releasedWorker("0.1.0"),
+      classes: ["DatacenterObject", "ReplicaObject"],
+      bindings: { CONFIG: "" },
+    };
     const acl = await start(t, { REPLICA_REGIONS: "enam" }, { others });
     const reads = ["", "?stale", "?index=1"].map((query) => `/v1/catalog/nodes${query}`);
     for (const path of [...reads, "/v1/watch/catalog/nodes", "/dns-query?name=consul.service.consul"])

@@ -73,7 +73,7 @@ test("a Worker survives failed restores, and version 0.1.0 can read the restored
   }
 
   assert.equal(await restore(worker, file), "200");
-  for (const next of [code, releasedWorker(), code]) {
+  for (const next of [code, releasedWorker("0.1.0"), code]) {
     await worker.stop();
     worker = await LocalWorker.start({ code: next, dir });
     await assertRestored(worker);

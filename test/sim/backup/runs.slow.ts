@@ -49,7 +49,7 @@ test("simulator: a log that 0.1.0 servers wrote under faults replays to the same
   assert.equal(violation, null);
 
   const archive = new MemoryObjects().archive();
-  const empty = new (await loadRelease()).StateStore().snapshot();
+  const empty = new (await loadRelease("0.1.0")).StateStore().snapshot();
   const start = { logIndex: 0, term: 0, index: 0, hash: empty.hash, atMs: 0 };
   const writer = await RunWriter.begin(
     archive,

@@ -114,7 +114,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       await run("tsc -p .", dir);
     });
 
-    for (const version of ["0.1.0", "0.2.0"])
+    for (const version of ["0.1.0", "0.2.0"] as const)
       test(`a \`new worker\` project opens the data of a ${version} Worker deployed from a clone`, async (t) => {
         const dir = join(folder.path, version);
         // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".

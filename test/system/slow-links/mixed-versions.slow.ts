@@ -3,7 +3,6 @@
 // It needs the git history.
 import { before, describe, test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
-import { buildRelease } from "../upgrades/build-release.ts";
 import { releasedTool } from "../upgrades/released.ts";
 import { skipWithoutLinks } from "./links.ts";
 import { leaderAndFollowers, serversAndClientAgent, SHORT_LOG, twoDatacenters } from "./mixed-versions.ts";
@@ -25,7 +24,7 @@ const CASES = [
 
 describe("large values, long lists and snapshots pass between 0.5.0 and this version", () => {
   const options = { skip: skipWithoutLinks(), timeout: HUNG_MS };
-  before(() => buildRelease(RELEASE));
+  before(() => void releasedTool(RELEASE));
 
   for (const [title, setup, play, first, second] of CASES)
     test(title, options, () => {

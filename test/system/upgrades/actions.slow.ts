@@ -42,8 +42,8 @@ async function tryActions(agent: ServerProcess, dc: string, there: ServerProcess
 }
 
 for (const [title, own, other] of [
-  ["an old leader", releasedTool(), toolFile()],
-  ["a new leader", toolFile(), releasedTool()],
+  ["an old leader", releasedTool("0.1.0"), toolFile()],
+  ["a new leader", toolFile(), releasedTool("0.1.0")],
 ] as const)
   test(`agent operations work between ${title} and agents of the other version`, async (t) => {
     const dir = mkdtempSync(join(tmpdir(), "proconsul-actions-"));

@@ -1,15 +1,18 @@
-// Builds a release from its commit, with today's packages, into the files that released.ts reads. The committed files
-// of 0.1.0 to 0.4.0 were made in the same way.
+// Builds a release from its commit, with today's packages. released.ts runs this when a test first needs the build:
+//
+//   node test/system/upgrades/build-release.ts VERSION mjs|worker.json FILE
+//
+// It needs the history, so a shallow clone must first run `git fetch --unshallow`.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import process from "node:process";
 import { pathToFileURL } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
 import { build } from "esbuild";
 import { RELEASES, type Version } from "../../../scripts/releases.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { root } from "../../support/suites.ts";
-import { COMMITTED, releasedFile } from "./released.ts";
 
 const SOURCES = ["page", "src", "runtimes", "scripts", "package.json", "tsconfig.json"];
 /** The command, the library, and a few internals that tests compare. */
@@ -20,29 +23,23 @@ export { decode, encode } from "./src/codec/value.ts";
 export { StateStore } from "./src/state/store.ts";
 `;
 
-/** It needs the history, so a shallow clone must first run `git fetch --unshallow`. */
-export async function buildRelease(version: Version): Promise<void> {
-  if (COMMITTED.includes(version)) return;
-  const { path: dir, remove } = temporaryDir();
-  const commit = RELEASES[version];
-  const save = (ending: string, content: Uint8Array | string): void => {
-    const file = releasedFile(version, ending);
-    const draft = `${file}.${process.pid}`;
-    writeFileSync(draft, brotliCompressSync(content, { params: { [constants.BROTLI_PARAM_QUALITY]: 1 } }));
-    renameSync(draft, file);
-  };
-  try {
-    const sources = execFileSync("git", ["archive", commit, ...SOURCES], { cwd: root, maxBuffer: 1 << 30 });
-    execFileSync("tar", ["-x", "-C", dir], { input: sources });
-    symlinkSync(join(root, "node_modules"), join(dir, "node_modules"));
-    save("mjs", await moduleOf(dir, commit));
-    save("worker.json", await workerOf(dir));
-  } finally {
-    remove();
-  }
+const [version, ending, file] = process.argv.slice(2) as [Version, string, string];
+const commit = RELEASES[version];
+const sources = temporaryDir();
+try {
+  const archive = execFileSync("git", ["archive", commit, ...SOURCES], { cwd: root, maxBuffer: 1 << 30 });
+  execFileSync("tar", ["-x", "-C", sources.path], { input: archive });
+  symlinkSync(join(root, "node_modules"), join(sources.path, "node_modules"));
+  const content = await (ending === "mjs" ? moduleOf(sources.path) : workerOf(sources.path));
+  // Other test files may be building the same file.
+  const draft = `${file}.${process.pid}`;
+  writeFileSync(draft, brotliCompressSync(content, { params: { [constants.BROTLI_PARAM_QUALITY]: 1 } }));
+  renameSync(draft, file);
+} finally {
+  sources.remove();
 }
 
-async function moduleOf(dir: string, commit: string): Promise<Uint8Array> {
+async function moduleOf(dir: string): Promise<Uint8Array> {
   const { outputFiles } = await build({
     stdin: { contents: ENTRY, resolveDir: dir },
     write: false,

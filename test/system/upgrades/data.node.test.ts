@@ -21,7 +21,7 @@ for (const runtime of RUNTIMES)
     }
     try {
       // Upgrade, then downgrade.
-      for (const tool of [undefined, releasedTool()]) {
+      for (const tool of [undefined, releasedTool("0.1.0")]) {
         const agent = await launchAgent({ runtime, dataDir, config: RECORDED_CONFIG, ...(tool && { tool }) });
         try {
           await agent.ready();

@@ -10,7 +10,6 @@ import { toolFile } from "../../support/built.ts";
 import { pace } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
-import { buildRelease } from "./build-release.ts";
 import { releasedTool, type Version } from "./released.ts";
 
 const CURRENT = [...runtimeCommand("node"), toolFile()];
@@ -27,7 +26,6 @@ for (const [version, shownAs, level] of [
     upgrade(t, version, shownAs, level));
 
 async function upgrade(t: TestContext, version: Version, shownAs: string, level: string): Promise<void> {
-  await buildRelease(version);
   const earlier = [...runtimeCommand("node"), releasedTool(version)];
   const hook = await WebhookReceiver.start(t);
   const settings = {

@@ -7,12 +7,10 @@ import { RELEASES, type Version } from "../../../scripts/releases.ts";
 import { ConfiguredAgent } from "../../runtimes/node/tls/agent-process.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { testAuthority } from "../../support/test-authority.ts";
-import { buildRelease } from "./build-release.ts";
 import { releasedTool } from "./released.ts";
 
 for (const version of Object.keys(RELEASES) as Version[])
   test(`servers with a key and TLS work beside one of ${version}, and nobody logs a refusal`, async (t) => {
-    await buildRelease(version);
     const { path: dir, remove } = temporaryDir();
     const old = await ConfiguredAgent.create(dir, "old", "node");
     old.tool = releasedTool(version);

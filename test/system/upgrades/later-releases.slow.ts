@@ -6,14 +6,12 @@ import { RELEASES, type Version } from "../../../scripts/releases.ts";
 import { startEdge } from "../../features/setup/edge.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { root } from "../../support/suites.ts";
-import { buildRelease } from "./build-release.ts";
 import { releasedWorker } from "./released-worker.ts";
 import { COMMITTED } from "./released.ts";
 import { rollingUpgrade } from "./rolling-upgrade.ts";
 
 for (const version of (Object.keys(RELEASES) as Version[]).filter((name) => !COMMITTED.includes(name)))
   test(`${version} is built from its commit`, async (t) => {
-    await buildRelease(version);
     await t.test("its agents are upgraded and downgraded while clients write", (t) => rollingUpgrade(t, version));
     await t.test("its Worker keeps keys and tokens through an upgrade", async (t) => {
       const edge = await startEdge(t, {}, releasedWorker(version));

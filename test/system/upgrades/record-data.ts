@@ -14,7 +14,7 @@ import { releasedTool } from "./released.ts";
 const dir = mkdtempSync(join(tmpdir(), "proconsul-record-"));
 const dataDir = join(dir, "data");
 const start = async (): Promise<Awaited<ReturnType<typeof launchAgent>>> => {
-  const agent = await launchAgent({ dataDir, config: RECORDED_CONFIG, tool: releasedTool() });
+  const agent = await launchAgent({ dataDir, config: RECORDED_CONFIG, tool: releasedTool("0.1.0") });
   await agent.ready();
   return agent;
 };

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { brotliDecompressSync } from "node:zlib";
 import type { Version } from "../../../scripts/releases.ts";
@@ -21,17 +22,26 @@ export interface Release {
 
 export type { Version };
 
-/** The releases whose builds are in this folder. No more are added: a test calls `buildRelease` for a later one. */
+/** The releases whose builds are in this folder. No more are added. */
 export const COMMITTED: readonly string[] = ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0"];
 
-/** The path of a release's compressed build. */
-export const releasedFile = (version: string, ending: string): string =>
-  COMMITTED.includes(version)
-    ? fileURLToPath(new URL(`${version}.${ending}.br`, import.meta.url))
-    : join(sharedFolder(), `proconsul-${version}.${ending}.br`);
+/** 0.7.0, the release from which a rolling upgrade must work. */
+export const LAST_RELEASE: Version = "6c248284";
+
+/** The path of a release's compressed build. The first call builds it from git, for all test files. */
+export function releasedFile(version: Version, ending: "mjs" | "worker.json"): string {
+  if (COMMITTED.includes(version)) return fileURLToPath(new URL(`${version}.${ending}.br`, import.meta.url));
+  const file = join(sharedFolder(), `proconsul-${version}.${ending}.br`);
+  if (existsSync(file)) return file;
+  // Not an import, which would take every test that loads a release as a module out of `npm test`.
+  const { execFileSync } = process.getBuiltinModule("node:child_process");
+  const node = "bun" in process.versions || "deno" in process.versions ? "node" : process.execPath;
+  execFileSync(node, [fileURLToPath(new URL("build-release.ts", import.meta.url)), version, ending, file]);
+  return file;
+}
 
 /** The file that runs the released command, on any runtime. */
-export function releasedTool(version: Version = "0.1.0"): string {
+export function releasedTool(version: Version = LAST_RELEASE): string {
   const compressed = readFileSync(releasedFile(version, "mjs"));
   const name = createHash("sha256").update(compressed).digest("hex").slice(0, 16);
   const dir = join(sharedFolder(), `proconsul-${version}-${name}`);
@@ -51,12 +61,12 @@ export function releasedTool(version: Version = "0.1.0"): string {
 }
 
 /** A released version as a module. */
-export async function loadRelease(version: Version = "0.1.0"): Promise<Release> {
+export async function loadRelease(version: Version = LAST_RELEASE): Promise<Release> {
   return (await import(pathToFileURL(join(dirname(releasedTool(version)), "module.mjs")).href)) as Release;
 }
 
 /** Starts a released version from this version's configuration. The copy has none of this version's classes. */
-export async function releasedMaker(version: Version): Promise<typeof createAgent> {
+export async function releasedMaker(version: Version = LAST_RELEASE): Promise<typeof createAgent> {
   const release = await loadRelease(version);
   return (options) => release.createAgent({ ...options, config: structuredClone(options.config) });
 }

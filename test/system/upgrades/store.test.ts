@@ -13,7 +13,7 @@ const SEEDS = 12;
 const COMMANDS = 400;
 
 test("random commands give the same results, state and snapshot as in version 0.1.0", async () => {
-  const released = await loadRelease();
+  const released = await loadRelease("0.1.0");
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const random = new Random(seed);
     let own = new StateStore();

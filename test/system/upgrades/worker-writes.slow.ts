@@ -8,7 +8,6 @@ import { test } from "node:test";
 import { bundle, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventually, pace } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
-import { buildRelease } from "./build-release.ts";
 import { releasedWorker } from "./released-worker.ts";
 
 const PAUSE_MS = 10;
@@ -40,7 +39,6 @@ async function stored(worker: LocalWorker): Promise<Record<string, string[]>> {
 
 for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0", "55e9c99d", "7fd8b34f"] as const)
   test(`a Worker of ${version} loses no acknowledged write in an upgrade and a rollback`, async (t) => {
-    await buildRelease(version);
     const own = await bundle();
     const released = releasedWorker(version);
     const options = { dir: mkdtempSync(join(tmpdir(), "proconsul-upgrade-")), port: (await freePorts(1))[0] };

@@ -13,7 +13,6 @@ import { bundle, LocalWorker, type LocalWorkerOptions } from "../../runtimes/clo
 import { eventuallyWorks } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { GroupProcesses } from "../clusters/group.ts";
-import { buildRelease } from "./build-release.ts";
 import { releasedWorker } from "./released-worker.ts";
 import { releasedTool } from "./released.ts";
 import { answers, assertAnswers, fill, VARIABLES } from "./worker-data.ts";
@@ -41,7 +40,7 @@ test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgra
   await fill(first, (await startWeb(t)).url);
   const written = await answers(first);
   await first.stop();
-  const released = await started(t, { code: releasedWorker(), bindings, dir });
+  const released = await started(t, { code: releasedWorker("0.1.0"), bindings, dir });
   await assertAnswers(released, written);
   assert.equal(await (await released.put("/v1/kv/other?dc=dc2", "of 0.1.0")).text(), "true");
   await released.stop();
@@ -52,7 +51,6 @@ test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgra
 
 for (const version of ["fbef0ca0", "0.3.0", "0.4.0", "55e9c99d", "7fd8b34f"] as const)
   test(`a Worker of ${version} keeps all its data at level 3 through an upgrade and a downgrade`, async (t) => {
-    await buildRelease(version);
     const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
     t.after(() => rmSync(dir, { recursive: true, force: true }));
     const options = { bindings: { ...VARIABLES }, dir };
@@ -115,13 +113,13 @@ for (const [what, isReleased] of [
   ["an agent of this version is a client of 0.1.0's Worker", false],
 ] as const)
   test(`${what}: catalog, keys, events, failure, rejoin and leave all work`, async (t) => {
-    const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker() });
+    const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker("0.1.0") });
     const leaf = await Leaf.make({
       anchor: worker.base,
       node: "m1",
       dc: "dc1",
       config: { services: [{ name: "web", port: 8080, check: { ttl: "1h", status: "passing" } }] },
-      ...(isReleased ? { program: [process.execPath, releasedTool()] } : {}),
+      ...(isReleased ? { program: [process.execPath, releasedTool("0.1.0")] } : {}),
     });
     t.after(() => leaf.dispose());
     await leaf.start();
@@ -163,7 +161,7 @@ for (const [what, isReleased] of [
 ] as const)
   test(what, async (t) => {
     const own = await bundle();
-    const released = releasedWorker();
+    const released = releasedWorker("0.1.0");
     const worker = await started(t, {
       code: isReleased ? own : released,
       others: { code: isReleased ? released : own, classes: ["ReplicaObject", "CheckerObject"] },
@@ -195,11 +193,11 @@ test("a 0.1.0 witness keeps its identity and still works after an upgrade and a 
   const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const bindings = { WITNESS_FOR: "dc1", PROCONSUL_TOKEN: token };
-  let worker = await started(t, { code: releasedWorker(), bindings, dir });
+  let worker = await started(t, { code: releasedWorker("0.1.0"), bindings, dir });
   const port = Number(new URL(worker.base).port);
   const witness = `witness { address = "${worker.base}" token = "${token}" }`;
   const words = ["-hcl", witness, "-hcl", 'autopilot { server_stabilization_time = "1s" }'];
-  const group = await GroupProcesses.start(["node", "node"], { tool: releasedTool(), words });
+  const group = await GroupProcesses.start(["node", "node"], { tool: releasedTool("0.1.0"), words });
   t.after(() => group.stop());
   /** Waits until the group can survive the loss of any of its three members. Returns the witness's id. */
   const whole = async (): Promise<string> => {
@@ -216,7 +214,7 @@ test("a 0.1.0 witness keeps its identity and still works after an upgrade and a 
     return id;
   };
   const id = await whole();
-  for (const [round, code] of [await bundle(), releasedWorker()].entries()) {
+  for (const [round, code] of [await bundle(), releasedWorker("0.1.0")].entries()) {
     await worker.stop();
     worker = await started(t, { code, bindings, dir, port });
     assert.equal(await whole(), id);

@@ -89,7 +89,7 @@ test("a running datacenter can enable TLS and rotate its CA", { timeout: 600_000
 
   const retry_join = servers.map(({ serfAddress }) => serfAddress);
   for (const agent of agents) {
-    agent.tool = releasedTool();
+    agent.tool = releasedTool("0.1.0");
     agent
       .configure({
         retry_join,
