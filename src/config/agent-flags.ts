@@ -72,7 +72,7 @@ const table: readonly AgentFlag[] = [
   {
     name: "disable-host-node-id",
     key: "disable_host_node_id",
-    usage: "No effect: a generated node ID is always random.",
+    usage: "True by default. If false, a new node ID is derived from the machine's ID, on Linux.",
   },
   { name: "disable-keyring-file", key: "disable_keyring_file", usage: "Does not keep the gossip keys on disk." },
   { name: "dns-port", key: "ports.dns", usage: "Port for DNS." },
