@@ -4,7 +4,7 @@ import type { MarkdownOptions, MarkdownRenderer } from "vitepress";
 import { pageOf, targetOf } from "./sources.ts";
 
 /** The HTML that pages may use. Anything else in angle brackets is a placeholder or a type, and shows as written. */
-const HTML = /^(?:<a id="[^"]+"><\/a>|<br ?\/?>|<img [^>]+>|<!--[^]*?-->)/;
+const HTML = /^(?:<br ?\/?>|<img [^>]+>|<!--[^]*?-->)/;
 
 /** The `markdown` setting of VitePress. */
 export const markdown: MarkdownOptions = {

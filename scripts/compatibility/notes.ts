@@ -16,7 +16,7 @@ const SNAPSHOTS =
 const KEYRING =
   "There is [one keyring for both pools](differences.md#encryption-between-agents), and a key in use cannot be removed.";
 const CA =
-  "There is [only the built-in provider](differences.md#certificate-authority), with a root for each datacenter.";
+  "There is [only the built-in provider](differences.md#the-service-ca-connect-ca), with a root for each datacenter.";
 const LOGIN = "Only the types `jwt` and `kubernetes` exist, not `aws-iam`.";
 
 export const ROUTE_NOTES: Notes = {

@@ -28,21 +28,18 @@ const BETWEEN_PAGES = /(?:,? (?:and|or)|[,.;]) (?=(?:\w+ )?\[[^\]]+\]\([^)#]+\))
 export const readFile: Read = (path) =>
   readFileSync(new URL(`../../${path}`, import.meta.url), "utf8").replaceAll("\r\n", "\n");
 
-/** Removes links, anchors, bold type, backticks and line breaks. */
+/** Removes links, bold type, backticks and line breaks. */
 export const plainText = (markdown: string): string =>
   markdown
     .replaceAll(/\[([^\]]+)\]\([^)]*\)/g, "$1")
-    .replaceAll(/<a id=.*?<\/a>|\*\*|`/g, "")
+    .replaceAll(/\*\*|`/g, "")
     .replaceAll(/\s+/g, " ")
     .trim();
 
 /** A page's first heading. */
 export const titleOf = (markdown: string): string => plainText(/^# (.+)/m.exec(markdown)?.[1] ?? "");
 
-/** True for a page that only keeps released links working. */
-export const isStub = (markdown: string): boolean => titleOf(markdown).startsWith("Moved: ");
-
-/** The index's sections. Each page is in one of them, and stubs are in none. */
+/** The index's sections. Each page is in one of them. */
 export function readContents(read: Read = readFile): Section[] {
   const parts = read("docs/README.md").split(/^## /m);
   const mentions = parts.flatMap((part, section) =>
@@ -67,7 +64,7 @@ export function readContents(read: Read = readFile): Section[] {
     .map((part, at) => ({
       title: at === 0 ? "Getting started" : plainText(part.split("\n")[0]!),
       entries: listed
-        .filter(({ section, path }) => section === at && !isStub(read(path)))
+        .filter(({ section }) => section === at)
         .map(({ path }) => ({ path, title: titleOf(read(path)), description: describe(path) })),
     }))
     .filter(({ entries }) => entries.length > 0);

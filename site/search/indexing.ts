@@ -1,6 +1,6 @@
 // Decides what the search index holds. VitePress adds one record for each section of a page.
 import type { DefaultTheme } from "vitepress";
-import { isStub, readContents } from "../../scripts/manual/contents.ts";
+import { readContents } from "../../scripts/manual/contents.ts";
 import { findSources, pageOf } from "../sources.ts";
 import { termsOf } from "./terms.ts";
 
@@ -15,7 +15,7 @@ const entries = readContents().flatMap((section) => section.entries);
 /** The options of VitePress's local search. */
 export const indexing: DefaultTheme.LocalSearchOptions = {
   _render(source, env, md) {
-    if (!searched.has(env.relativePath) || isStub(source)) return "";
+    if (!searched.has(env.relativePath)) return "";
     const description = entries.find(({ path }) => pageOf(path) === env.relativePath)?.description ?? "";
     // Records have no place for a description, so it stands before the first section's text, up to a form feed.
     return md

@@ -44,10 +44,10 @@ class HttpConfigRows {
   allowWriteHttpFrom: Row<IpNetwork[]> = cidrs("http_config.allow_write_http_from", { shown: "AllowWriteHTTPFrom" });
   /**
    * More names under which a browser may open the agent, such as `consul.example.com` or `*.example.com`. Once set,
-   * [other names are refused](../../SECURITY.md#web-pages) from every address. `["*"]` allows all. Not in Consul.
+   * [other names are refused](../../SECURITY.md#dns-rebinding-and-browsers) from every address. `["*"]` allows all. Not in Consul.
    */
   allowedHosts: Row<string[]> = strings("http_config.allowed_hosts", { map: hostNames });
-  /** Headers added to every reply, for example for [CORS](../client.md#use-it-in-a-web-page). */
+  /** Headers added to every reply, for example for [CORS](../client.md#use-it-in-a-browser-cors). */
   responseHeaders: Row<UserMap> = stringMap("http_config.response_headers", { shown });
   /** Honours `?cached`. */
   useCache: Row<boolean> = bool("http_config.use_cache", { default: true, shown });

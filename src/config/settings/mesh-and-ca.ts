@@ -47,7 +47,7 @@ export class MeshRows {
   configEntries: Row<RawObject[]> = objects("config_entries.bootstrap", { shown: "ConfigEntryBootstrap" });
   // ---- Other datacenters
   // Not in Consul.
-  /** [Key prefixes to replicate](../operating/replication.md#replicate-keys) from other datacenters. */
+  /** [Key prefixes to replicate](../operating/replication.md#kv-replication) from other datacenters. */
   kvReplication: Row<KVRuleInput[]> = objects("kv_replication", {
     reload,
     map: (rules, context) => kvReplicationOf(rules, datacenterOf(context), context.reader.errors),

@@ -108,9 +108,9 @@ class PortRows {
   sidecarMin: Row<number> = port("ports.sidecar_min_port", { default: 21_000, shown: "ConnectSidecarMinPort" });
   /** The range of ports assigned to sidecar definitions. */
   sidecarMax: Row<number> = port("ports.sidecar_max_port", { default: 21_255, shown: "ConnectSidecarMaxPort" });
-  /** The range of ports for [checks through a sidecar](../sidecars.md#checks-through-the-sidecar). */
+  /** The range of ports for [checks through a sidecar](../sidecars.md#health-checks-through-the-sidecar). */
   exposeMin: Row<number> = port("ports.expose_min_port", { default: 21_500, shown: "ExposeMinPort" });
-  /** The range of ports for [checks through a sidecar](../sidecars.md#checks-through-the-sidecar). */
+  /** The range of ports for [checks through a sidecar](../sidecars.md#health-checks-through-the-sidecar). */
   exposeMax: Row<number> = port("ports.expose_max_port", { default: 21_755, shown: "ExposeMaxPort" });
 }
 

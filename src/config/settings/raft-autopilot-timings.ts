@@ -23,7 +23,7 @@ export class ServerRows {
    */
   maxFormatVersion: Row<number> = int("max_format_version", { default: 0, reload });
   /**
-   * On the leader, raises the [format version](../operating/upgrading.md#can-i-downgrade) to this number once all
+   * On the leader, raises the [format version](../operating/upgrading.md#format-versions-can-i-downgrade) to this number once all
    * servers support it. That cannot be undone.
    */
   minFormatVersion: Row<number> = int("min_format_version", { default: 0, reload });

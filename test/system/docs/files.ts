@@ -33,27 +33,13 @@ export const source: string = filesIn(["src", "runtimes"], ".ts")
 export const captures = (text: string, pattern: RegExp): string[] =>
   Array.from(text.matchAll(pattern), ([, found]) => found as string);
 
-/** What a link to a page can end in: its headings, and the former names that it keeps as `<a id>`. */
+/** What a link to a page can end in: its headings. */
 export function anchorsOf(page: string): string[] {
   const text = read(page).replaceAll(/^```[^]*?^```/gm, "");
-  const headings = captures(text, /^#+ (.*)$/gm).map((heading) =>
+  return captures(text, /^#+ (.*)$/gm).map((heading) =>
     heading
       .toLowerCase()
       .replaceAll(/[^\w -]/g, "")
       .replaceAll(" ", "-"),
   );
-  return [...headings, ...captures(text, /<a id="([^"]+)">/g)];
 }
-
-/** Each line of this file is a released page, followed by its anchors. */
-export const RELEASED_LINKS = "test/system/docs/released-links.txt";
-
-/** The released pages, each with its anchors. */
-export const releasedLinks = (): [string, string[]][] =>
-  read(RELEASED_LINKS)
-    .trim()
-    .split("\n")
-    .map((line) => {
-      const [page, ...anchors] = line.split(" #");
-      return [page!, anchors];
-    });

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isStub } from "../../../scripts/manual/contents.ts";
 import { llmsText } from "../../../scripts/manual/llms.ts";
 import { captures, pages, read } from "./files.ts";
 
 test("llms.txt is up to date", () => assert.equal(read("llms.txt"), llmsText(), "run npm run generate"));
 
-test("llms.txt lists every page of the manual once, and no stub", () => {
+test("llms.txt lists every page of the manual once", () => {
   assert.deepEqual(
     captures(llmsText(), /^- \[.+?\]\((docs\/.+?)\)/gm).sort(),
-    pages.filter((page) => /^docs\/(?!README)/.test(page) && !isStub(read(page))).sort(),
+    pages.filter((page) => /^docs\/(?!README)/.test(page)).sort(),
   );
 });
 
@@ -17,12 +16,11 @@ test("llms.txt has each page under the heading that lists it, with what the inde
   const files = {
     "README.md": "# Name\n\n**Short.** It is\n[small](docs/a.md).\n\nMore.",
     "docs/README.md": `# Index\n\nRead [this](a.md).\n
-## One\n\n- [Apples](a.md): red, and green, with [a part](../B.md#part)\n- [Old](old.md)\n
+## One\n\n- [Apples](a.md): red, and green, with [a part](../B.md#part)\n
 ## Two\n\n- [Bees](../B.md) for honey, and\n  [cats](c.md)\n`,
     "docs/a.md": "# Apples",
     "B.md": "# `bee`",
     "docs/c.md": "# Cats",
-    "docs/old.md": "# Moved: Old",
   };
   assert.deepEqual(llmsText("/x/", (path) => files[path]).split("\n\n"), [
     "# Name",

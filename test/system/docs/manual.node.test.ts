@@ -4,10 +4,9 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { isStub } from "../../../scripts/manual/contents.ts";
 import { flagsOf } from "../../../src/cli/help.ts";
 import { agentFlagSpecs } from "../../../src/config/agent-flags.ts";
-import { anchorsOf, captures, pages, read, releasedLinks, root, source } from "./files.ts";
+import { anchorsOf, captures, pages, read, root, source } from "./files.ts";
 import { commandTable } from "../../support/commands.ts";
 
 /** Asserts that `pattern` occurs in the manual, and that every occurrence is valid. */
@@ -28,14 +27,6 @@ test("manual: links lead to existing files and headings", () => {
   });
 });
 
-test("manual: the pages and headings of released versions can still be linked to", () => {
-  const lost = releasedLinks().flatMap(([page, anchors]) => {
-    if (!existsSync(join(root, page))) return [page];
-    return anchors.filter((anchor) => !anchorsOf(page).includes(anchor)).map((anchor) => `${page}#${anchor}`);
-  });
-  assert.deepEqual(lost, [], 'put <a id="old-name"></a> above the heading that took its place');
-});
-
 test("manual: the README is short, and every page is two clicks from it", () => {
   const readme = read("README.md");
   const index = "docs/README.md";
@@ -43,11 +34,7 @@ test("manual: the README is short, and every page is two clicks from it", () => 
   assert.ok(readme.includes(`](${index})`));
   const listed = [index, ...captures(read(index), /\]\(([^)#]+)\)/g).map((link) => join("docs", link))];
   assert.deepEqual(
-    listed.filter((page) => isStub(read(page))),
-    [],
-  );
-  assert.deepEqual(
-    pages.filter((page) => page.startsWith("docs/") && !listed.includes(page) && !isStub(read(page))),
+    pages.filter((page) => page.startsWith("docs/") && !listed.includes(page)),
     [],
   );
 });
