@@ -37,7 +37,7 @@ export type {
 export interface Platform {
   /** Monotonic milliseconds; the only clock that protocols use. */
   now(): number;
-  /** Milliseconds since the epoch, for displayed times and lock delays. */
+  /** Milliseconds since the epoch, for displayed times and deadlines that outlast the process. */
   wall(): number;
   /** Sets the one timer: the host's `wake` is called at `at` (monotonic ms) or soon after; null clears it. */
   wakeAt(at: number | null): void;

@@ -155,7 +155,6 @@ export const kvPut: CommandEndpoint<KvPutArgs, boolean> = {
   prepare(context, { key, value, flags, cas, acquire, release }): Prepared<boolean> {
     refuseCopy(context.state, key, false);
     if (acquire !== undefined) {
-      // The leader tracks Consul's lock delay on its own clock. The delay never enters the log.
       if (context.lockDelayed(key)) return { answer: false };
       const seen = lockSeen(context.state, key, acquire);
       return { command: { type: "kv.lock", key, value, flags, session: acquire, seen }, reply: applied };

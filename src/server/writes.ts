@@ -210,7 +210,7 @@ function prepareContext(host: WritesHost): PrepareContext {
       return platform.wall();
     },
     newId: () => uuid(platform.random(16)),
-    lockDelayed: (key) => duties.lockDelays.delayed(key, platform.now()),
+    lockDelayed: (key) => duties.isLockDelayed(key),
     renewSession: (session) => duties.sessions.renew(session),
     datacenter,
     group,

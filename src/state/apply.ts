@@ -9,6 +9,8 @@ import type { IndexTable } from "./index-table.ts";
 import { stampWrites } from "./kv-version-stamp.ts";
 import { endSessions } from "./commands/session.ts";
 import type { Transaction } from "./commands/in-progress.ts";
+import { startLockDelays } from "./commands/lock-delay.ts";
+import { lockDelays } from "./tables/lock-delays.ts";
 import { settleVirtualIps } from "./commands/virtual-ip.ts";
 
 /**
@@ -32,6 +34,7 @@ function settled(tx: Transaction, command: Command, outcome: CommandValue | Refu
     return { ok: false, error: outcome };
   }
   endSessions(tx);
+  if (tx.tables.level >= lockDelays.level) startLockDelays(tx);
   settleVirtualIps(tx);
   // Replicated versions already have their stamps.
   if (tx.tables.federation.twoWay.length > 0 && command.type !== "kv.replicate") stampWrites(tx);

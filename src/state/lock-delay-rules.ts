@@ -1,8 +1,9 @@
-// How long a lock delay lasts, and which locks it applies to. The leader enforces it (leader/lock-delays.ts).
+// How long a lock delay lasts, and which locks it applies to. See "Lock delays" in DESIGN.md.
+import { nsPerMs } from "../util/duration.ts";
 import type { Change } from "./change.ts";
 
 /** Consul caps a session's lock delay at 60 s. */
-const LOCK_DELAY_MAX_NS = 60_000_000_000;
+export const LOCK_DELAY_MAX_MS = 60_000;
 /** For a session that is created without `LockDelay`. */
 export const LOCK_DELAY_DEFAULT_NS = 15e9;
 
@@ -20,7 +21,7 @@ export function releasedLocks(changes: readonly Change[]): ReleasedLock[] {
   let delays: Map<string, number> | null = null;
   for (const change of changes) {
     if (change.table === "sessions" && change.before !== null && change.after === null && change.before.LockDelay > 0) {
-      (delays ??= new Map()).set(change.before.ID, Math.min(change.before.LockDelay, LOCK_DELAY_MAX_NS));
+      (delays ??= new Map()).set(change.before.ID, Math.min(change.before.LockDelay, LOCK_DELAY_MAX_MS * nsPerMs));
     }
   }
   const released: ReleasedLock[] = [];

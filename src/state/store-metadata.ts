@@ -7,6 +7,7 @@ import type { SavedKeySummary } from "./storage/key-summary.ts";
 import type { SavedDeadlines } from "./kv-deadlines.ts";
 import type { QueuedMessage } from "./tables/alert-messages.ts";
 import type { StoredAlert } from "./tables/alerts.ts";
+import type { DelayedKeys } from "./tables/lock-delays.ts";
 import type { Timeline } from "./tables/timeline.ts";
 
 /** What a storage-backed store needs, besides its rows, to resume after a restart. */
@@ -37,4 +38,6 @@ export interface Lasting {
   level: number;
   /** The latest start of a write with an idempotency key. */
   latestStartMs?: number;
+  /** Former holders of locks may still be running, whatever the backup says. */
+  lockDelays?: readonly DelayedKeys[];
 }

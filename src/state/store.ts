@@ -21,6 +21,7 @@ import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
 import { growthOf, type Written } from "./commands/growth.ts";
 import { dropKeys, type IdempotencyKey, latestStartMs, repeatedBy } from "./commands/idempotency.ts";
+import { addLockDelays } from "./commands/lock-delay.ts";
 import type { HeldRows } from "./storage/held-rows.ts";
 import { federationRestored } from "./commands/federation.ts";
 import { isFrozen } from "./commands/source-of-truth-fence.ts";
@@ -43,6 +44,7 @@ import { CHECKS_TOPIC } from "./tables/checks.ts";
 import { CONFIG_TOPIC, configEntryTopic, configKindTopic, configTermTopic } from "./tables/config.ts";
 import { coordinateTopic } from "./tables/coordinates.ts";
 import type { KeptWrite } from "./tables/idempotency-keys.ts";
+import type { DelayedKeys } from "./tables/lock-delays.ts";
 import { NODES_TOPIC } from "./tables/nodes.ts";
 import { isTemplate, QUERIES_TOPIC, queryNameTopic, queryTopic, templateTopics } from "./tables/queries.ts";
 import { INSTANCES_TOPIC } from "./tables/services.ts";
@@ -215,6 +217,7 @@ export class StateStore extends AclReads {
       writes: this.#writes.records(),
       level: this.level,
       latestStartMs: latestStartMs(this.tables),
+      lockDelays: this.lockDelays(),
     };
   }
 
@@ -231,6 +234,7 @@ export class StateStore extends AclReads {
     timelineRestored(tx, timeline);
     alertsRestored(tx, lasting.alerts, lasting.alertMessages);
     dropKeys(tx, this.tables.idempotencyKeys.all(), lasting.latestStartMs);
+    addLockDelays(tx, lasting.lockDelays ?? []);
     if (level >= RECORDS_LEVEL) convertToLevel4(tx);
     this.#settle(tx);
   }
@@ -281,6 +285,10 @@ export class StateStore extends AclReads {
   /** The sessions of a node, sorted by ID. */
   nodeSessions(node: string): Read<readonly Session[]> {
     return this.read(this.tables.sessions.onNode(node), nodeSessionsTopic(node));
+  }
+  /** The running lock delays. On storage, it reads no row while there is none. */
+  lockDelays(): DelayedKeys[] {
+    return this.held !== null && !this.held.mark?.bytes["lockDelays"] ? [] : this.tables.lockDelays.all();
   }
 
   // Prepared queries.

@@ -81,6 +81,10 @@ const COMMANDS: Command[] = [
     idempotency: { id: `${atMs}`, request: "r", sequence: 0, startMs: atMs },
   })),
   { type: "idempotency.expire", limit: 9, atMs: 70_000 },
+  register("holder"),
+  { type: "session.create", session: session("ended", "holder", { LockDelay: 15e9 }) },
+  { type: "kv.lock", key: "delayed", value: new Uint8Array(), flags: 0, session: "ended" },
+  { type: "session.destroy", id: "ended" },
 ];
 
 const log = new Log();

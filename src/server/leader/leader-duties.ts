@@ -7,6 +7,7 @@ import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
 import { releasedLocks } from "../../state/lock-delay-rules.ts";
 import type { StateStore } from "../../state/store.ts";
+import { lockDelays } from "../../state/tables/lock-delays.ts";
 import { SESSIONS_TOPIC } from "../../state/tables/sessions.ts";
 import type { Counter, Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../server-part.ts";
@@ -14,6 +15,7 @@ import { CoordinateBatches } from "./coordinate-batches.ts";
 import { DeferredSessions } from "./deferred-sessions.ts";
 import { ExpirySweeper } from "./expiry-sweeper.ts";
 import { LockDelays } from "./lock-delays.ts";
+import { RecordedLockDelays } from "./recorded-lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
 import { TombstoneReaper } from "./tombstone-reaper.ts";
 
@@ -33,7 +35,8 @@ export interface LeaderHost {
 export class LeaderDuties implements ServerPart {
   readonly #host: LeaderHost;
   readonly sessions: SessionTimers;
-  readonly lockDelays: LockDelays;
+  readonly #lockDelays: LockDelays;
+  readonly #recordedDelays: RecordedLockDelays;
   readonly coordinates: CoordinateBatches;
   readonly #reaper: TombstoneReaper;
   readonly #sweeper: ExpirySweeper;
@@ -68,7 +71,8 @@ export class LeaderDuties implements ServerPart {
         running: () => ({ count: server.state.sessions().value.length, firstAt: this.sessions.firstAt }),
       });
     this.sessions.beforeReading = () => this.#deferred?.resume();
-    this.lockDelays = new LockDelays(StoredTimes.of(platform, "lock-delays"));
+    this.#lockDelays = new LockDelays(StoredTimes.of(platform, "lock-delays"));
+    this.#recordedDelays = new RecordedLockDelays(platform, host.timers, (command) => server.write(command));
     this.coordinates = new CoordinateBatches(host);
     this.#reaper = new TombstoneReaper({
       times: StoredTimes.of(platform, "tombstone-ages"),
@@ -99,6 +103,15 @@ export class LeaderDuties implements ServerPart {
     this.#reaper.start();
     this.#sweeper.schedule();
     this.#resultSweeper.schedule();
+    this.#recordedDelays.reset(this.#host.server.state.lockDelays());
+  }
+
+  /** True while `key` may not be locked, because its last holder's session has ended. */
+  isLockDelayed(key: string): boolean {
+    const { platform, server } = this.#host;
+    // A new leader repeats the end of a delay. If the lock was taken meanwhile, its holder must not be refused.
+    if (this.#recordedDelays.has(key)) return server.state.kvGet(key).value?.Session === undefined;
+    return this.#lockDelays.delayed(key, platform.now());
   }
 
   /** A result is kept even if its write has changed nothing. */
@@ -120,6 +133,7 @@ export class LeaderDuties implements ServerPart {
     if (!this.#leading) return;
     this.sessions.restart(this.#host.server.state.sessions().value);
     this.#deferred?.restarted();
+    this.#recordedDelays.reset(this.#host.server.state.lockDelays());
     this.#sweeper.schedule();
   }
 
@@ -127,7 +141,8 @@ export class LeaderDuties implements ServerPart {
     this.#leading = false;
     this.sessions.clear();
     this.#deferred?.stop();
-    this.lockDelays.clear();
+    this.#lockDelays.clear();
+    this.#recordedDelays.reset([]);
     this.coordinates.clear();
     this.#reaper.stop();
     this.#sweeper.stop();
@@ -141,6 +156,7 @@ export class LeaderDuties implements ServerPart {
     this.#sweeper.schedule();
     let ended = false;
     for (const change of changes) {
+      if (change.table === "lockDelays" && change.before === null) this.#recordedDelays.add(change.after!);
       if (change.table !== "sessions") continue;
       this.#deferred?.changed();
       if (change.after !== null) this.sessions.renew(change.after);
@@ -149,6 +165,7 @@ export class LeaderDuties implements ServerPart {
         this.sessions.remove(change.before.ID);
       }
     }
-    if (ended) this.lockDelays.note(releasedLocks(changes), this.#host.platform.now());
+    if (ended && this.#host.server.state.level < lockDelays.level)
+      this.#lockDelays.note(releasedLocks(changes), this.#host.platform.now());
   }
 }

@@ -1,6 +1,4 @@
-// Lock delays (https://developer.hashicorp.com/consul/docs/automate/session). After a session loses its locks, they
-// cannot be acquired for a while, so that the old holder can notice. Delays use the leader's clock and are not
-// replicated.
+// The lock delays that start below format 6, where the store cannot record them. Only this leader knows them.
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { ReleasedLock } from "../../state/lock-delay-rules.ts";
 import { nsPerMs } from "../../util/duration.ts";

@@ -179,7 +179,7 @@ export interface KVWrite {
 export const KV_WRITE_FIELDS: Fields<KVWrite> = { key: text, value: bytes, flags: uint64 };
 
 /**
- * The state of a lock when the leader checked its in-memory lock delays. An entry applied between that check and this
+ * The state of a lock when the leader checked its lock delays. An entry applied between that check and this
  * command can start a new delay.
  */
 export interface LockSeen {

@@ -31,3 +31,4 @@ export { countAbsenceCommand } from "./token-purpose.ts";
 export { levelSetCommand, tombstoneReapCommand } from "./upkeep.ts";
 export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";
 export { idempotencyAnswerCommand, idempotencyExpireCommand } from "./idempotency.ts";
+export { lockDelayCheckpointCommand } from "./lock-delay.ts";

@@ -1,6 +1,5 @@
 // Creates and invalidates sessions (https://developer.hashicorp.com/consul/docs/automate/session). In the same apply,
-// invalidation releases or deletes the session's keys, removes its queries and updates checks of type "session". The
-// leader enforces lock delay, using `releasedLocks` in change.ts.
+// invalidation releases or deletes the session's keys, removes its queries and updates checks of type "session".
 
 import type { HealthCheck, Session, Unindexed } from "../../types/records.ts";
 import { text } from "../../util/shape-check.ts";

@@ -32,3 +32,4 @@ export { datacenterFacts } from "./datacenter-facts.ts";
 export { retirements } from "./retirements.ts";
 export { idempotencyKeys } from "./idempotency-keys.ts";
 export { idempotencyFloor } from "./idempotency-floor.ts";
+export { lockDelays } from "./lock-delays.ts";

@@ -1,6 +1,6 @@
 // Checks session TTLs and lock delays against the committed log. As in Consul, a session lasts at least its TTL after a
-// renewal, and then expires. When a holder's session ends, its lock cannot be acquired during the lock delay. The delay
-// is kept in the leader's memory, so it holds only until the leader changes.
+// renewal, and then expires. When a holder's session ends, its lock cannot be acquired during the lock delay. Below
+// format 6 the delay is kept in the leader's memory, so it holds only until the leader changes.
 import type { Checker, Sim } from "../types.ts";
 import { raftOf, type Reference } from "./reference.ts";
 
@@ -23,7 +23,8 @@ interface Life {
 
 interface Delay {
   untilMs: number;
-  term: number;
+  /** The only term in which it holds, or null for all. */
+  term: number | null;
 }
 
 export class SessionLives implements Checker {
@@ -49,7 +50,10 @@ export class SessionLives implements Checker {
         const after = change.after?.Session;
         const delayMs = before === undefined ? undefined : ended.get(before);
         if (delayMs !== undefined && delayMs > 0)
-          this.#delays.set(change.key, { untilMs: atMs + delayMs / DRIFT, term: entry.term });
+          this.#delays.set(change.key, {
+            untilMs: atMs + delayMs / DRIFT,
+            term: reference.state.level >= 6 ? null : entry.term,
+          });
         if (after !== undefined && after !== before) this.#taken(sim, change.key, after, entry.term, atMs);
         if (change.after === null) this.#delays.delete(change.key);
       }
@@ -89,7 +93,7 @@ export class SessionLives implements Checker {
   #taken(sim: Sim, key: string, session: string, term: number, atMs: number): void {
     const delay = this.#delays.get(key);
     this.#delays.delete(key);
-    if (delay === undefined || delay.term !== term) return;
+    if (delay === undefined || (delay.term ?? term) !== term) return;
     if (atMs < delay.untilMs)
       sim.fail(
         "lock delay",

@@ -86,6 +86,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "kv.expire": { type: "kv.expire", limit: 9 },
   "idempotency.answer": { type: "idempotency.answer", answer: true },
   "idempotency.expire": { type: "idempotency.expire", limit: 9 },
+  "lock-delay.checkpoint": { type: "lock-delay.checkpoint", delays: [{ id: "6.0", remainingMs: 9 }] },
   "catalog.register": register(n1, { service: { ...web, Port: 81 }, checks: [c1, held] }),
   "catalog.deregister": { type: "catalog.deregister", node: "n1", serviceId: "web", checkId: "c1" },
   "session.create": { type: "session.create", session: session("s2", "n1", { Name: "leader", ...bound }) },
@@ -161,6 +162,10 @@ function commandsBefore({ type }: Command): readonly Command[] {
       { type: "level.set", level: 5 },
       { ...VALID["idempotency.answer"], idempotency },
     ];
+  }
+  if (type === "lock-delay.checkpoint") {
+    const holder: Command = { type: "session.create", session: session("s1", "n1", { LockDelay: 15e9 }) };
+    return [{ type: "level.set", level: 6 }, register(n1), holder, kv.lock("locked", "s1"), VALID["session.destroy"]];
   }
   if (type === "ca.set") return [VALID["level.set"]];
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];

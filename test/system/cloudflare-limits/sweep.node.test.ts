@@ -198,3 +198,26 @@ test("the alarm drops the result of an idempotency key, and later writes cost wh
   assert.deepEqual([seen.keyed!.rows.idempotencyKeys, seen["before last"]!.rows.idempotencyKeys], [1, undefined]);
   assert.equal(used(seen, "before last", "last", "rowsWritten"), used(seen, "before first", "first", "rowsWritten"));
 });
+
+test("the delay of a thousand locks takes one row, outlasts sleep and eviction, and one alarm removes it", async () => {
+  const lock = (at: number): TimedStep => put(2000 + at, `kv/${at}?acquire=<holder>`);
+  const steps: TimedStep[] = [
+    { ...put(1000, "session/create", { LockDelay: "60s" }), as: "holder" },
+    { ...put(1001, "session/create", {}), as: "next" },
+    ...times(1000, lock),
+    { ...put(15_000, "session/destroy/<holder>"), as: "ended" },
+    { atMs: 40_000, evicts: true },
+    { ...put(74_900, "kv/7?acquire=<next>"), as: "early" },
+    { ...put(75_100, "kv/7?acquire=<next>"), as: "late" },
+    { atMs: 80_100, as: "swept" },
+  ];
+  const options = { variables: { CONFIG: "min_format_version = 6" }, limits: FREE_PLAN, sleepsAfterMs: 0 };
+  const seen: Seen = await runStage(await bundle(), options, "playTimeline", {
+    steps: [{ atMs: 0, path: "status/leader" }, ...steps],
+  });
+  assert.deepEqual([seen.early!.body.trim(), seen.late!.body.trim()], ["false", "true"]);
+  assert.deepEqual([seen.ended!.rows.lockDelays, seen.ended!.rows["lock-delays"]], [1, undefined]);
+  assert.equal(seen.swept!.rows.lockDelays, undefined);
+  assert.equal(used(seen, "ended", "early", "rowsWritten"), 0);
+  assert.deepEqual([used(seen, "ended", "swept", "alarms"), used(seen, "late", "swept", "rowsWritten")], [1, 4]);
+});

@@ -74,6 +74,9 @@ const BOOKKEEPING: ReadonlySet<string> = new Set([
   "tokenPurposes",
   "datacenterFacts",
   "retirements",
+  "idempotencyKeys",
+  "idempotencyFloor",
+  "lockDelays",
 ]);
 
 /** Fields that an older Consul ignores, with the minor version that introduced them. */

@@ -1,0 +1,64 @@
+// Records lock delays and counts them down. See "Lock delays" in ../DESIGN.md.
+
+import { nsPerMs } from "../../util/duration.ts";
+import { integer, list, record, text } from "../../util/shape-check.ts";
+import { releasedLocks } from "../lock-delay-rules.ts";
+import { type DelayedKeys, lockDelays } from "../tables/lock-delays.ts";
+import type { CommandDescriptor } from "./descriptor.ts";
+import type { Transaction } from "./in-progress.ts";
+
+/** A row takes no further key once its keys have this many characters, because storage limits a row's size. */
+const ROW_LENGTH = 16_384;
+
+/** Starts the delays of the locks that this apply has taken from their sessions. */
+export function startLockDelays(tx: Transaction): void {
+  const released = releasedLocks(tx.changes);
+  if (released.length === 0) return;
+  const rows: Omit<DelayedKeys, "ID">[] = [];
+  const filling = new Map<number, { Keys: string[]; length: number }>();
+  for (const { key, lockDelayNs } of released) {
+    const RemainingMs = Math.ceil(lockDelayNs / nsPerMs);
+    let row = filling.get(RemainingMs);
+    if (row === undefined || row.length >= ROW_LENGTH) {
+      filling.set(RemainingMs, (row = { Keys: [], length: 0 }));
+      rows.push({ Keys: row.Keys, RemainingMs, AtMs: Math.floor(tx.atMs) });
+    }
+    row.Keys.push(key);
+    row.length += key.length;
+  }
+  addLockDelays(tx, rows);
+}
+
+/** Writes rows under new IDs. */
+export function addLockDelays(tx: Transaction, rows: readonly Omit<DelayedKeys, "ID">[]): void {
+  let count = 0;
+  for (const row of rows) {
+    // A restored store may have rows of this index already.
+    while (tx.tables.lockDelays.records.has(`${tx.index}.${count}`)) count++;
+    const ID = `${tx.index}.${count}`;
+    tx.write({ table: "lockDelays", key: ID, before: null, after: { ...row, ID } });
+  }
+}
+
+interface LockDelayCheckpoint {
+  type: "lock-delay.checkpoint";
+  delays: readonly { id: string; remainingMs: number }[];
+}
+
+/** Writes what is left of some delays, and removes those that are over. */
+export const lockDelayCheckpointCommand: CommandDescriptor<LockDelayCheckpoint, true> = {
+  type: "lock-delay.checkpoint",
+  level: lockDelays.level,
+  ignoresFreeze: true,
+  metric: ["lock_delay", "checkpoint"],
+  fields: { delays: list(record({ id: text, remainingMs: integer })) },
+  apply(tx, { delays }) {
+    for (const { id, remainingMs } of delays) {
+      const before = tx.tables.lockDelays.records.get(id);
+      if (before === undefined) continue;
+      const after = remainingMs > 0 ? { ...before, RemainingMs: remainingMs, AtMs: Math.floor(tx.atMs) } : null;
+      tx.write({ table: "lockDelays", key: id, before, after });
+    }
+    return true;
+  },
+};
