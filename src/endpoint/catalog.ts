@@ -15,7 +15,7 @@ import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
 import { filtered, sorted, type Work } from "../util/interruptible-work.ts";
-import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-permissions.ts";
+import { deregisterNeeds, nodeNeeds, refuseDeregister, registerNeeds } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./filter-and-sort.ts";
 import { nodeServiceShape, serviceNodeShape } from "./api-format.ts";
@@ -31,12 +31,20 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   isSheddable: () => true,
   isBatchable: true,
   replay: written,
-  needs: registerNeeds,
+  // As in Consul, anybody may resend an unchanged node. But only its owner's request reaches the log.
+  needs(request, state) {
+    const needs = registerNeeds(request, state);
+    return needs.length > 0 ? needs : nodeNeeds(state, request.node);
+  },
+  denied(rights, request, state) {
+    const missing = registerNeeds(request, state).find((need) => !rights.meets(need));
+    if (missing !== undefined) throw rights.refusal(missing);
+    checkRegistration(request);
+    return true;
+  },
   prepare(context, request): Prepared<true> {
     const { node, service, checks, skipNodeUpdate } = request;
-    checkNode(node.Node, node.ID);
-    if (node.Address === "" && !skipNodeUpdate) throw refused("Must provide address if SkipNodeUpdate is not set");
-    if (service !== null) checkService(service.ID, service.Service, service.Address);
+    checkRegistration(request);
     // Copy the fields one by one: a forwarded request could carry command fields that only the leader may set.
     const command: CatalogRegister = {
       type: "catalog.register",
@@ -48,6 +56,12 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
     return { command, reply: written };
   },
 };
+
+function checkRegistration({ node, service, skipNodeUpdate }: CatalogRegister): void {
+  checkNode(node.Node, node.ID);
+  if (node.Address === "" && !skipNodeUpdate) throw refused("Must provide address if SkipNodeUpdate is not set");
+  if (service !== null) checkService(service.ID, service.Service, service.Address);
+}
 
 function written(result: CommandResult): true {
   if (!result.ok) throw refused(result.error.message);

@@ -59,7 +59,9 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
       denied: (rights, call, state) => {
         // The plain endpoint's answer would say that nothing was written.
         if (firstOf(state, call) !== undefined) throw new OperationalError("permission-denied", "Permission denied");
-        return ignored(denied(rights, call.args, state));
+        const value = denied(rights, call.args, state);
+        // A success without rights has changed nothing, and neither will its repeats.
+        return value === true ? { verdict: "honoured", value } : ignored(value);
       },
     }),
     ...(visible && {

@@ -26,6 +26,9 @@ export const queryCreate: CommandEndpoint<QueryDraft, string> = {
   prepare(context, draft): Prepared<string> {
     if (draft.ID !== "") throw refused("ID must be empty when creating a new prepared query");
     checkQuery(draft);
+    // A query without a name needs no permission, so a made-up session must not reach the log.
+    if (draft.Name === "" && draft.Session !== "" && context.state.session(draft.Session).value === null)
+      throw refused(`raft apply failed: invalid session ${JSON.stringify(draft.Session)}`);
     return setting({ ...draft, ID: context.newId() });
   },
 };
