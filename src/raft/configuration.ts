@@ -13,16 +13,16 @@ const plain = ({ id, address, voter, witness }: Server): Server =>
   witness === true ? { id, address, voter, witness } : { id, address, voter };
 
 /** Sorts the servers by id. @throws AssertionError if an id is empty or duplicated. */
-export function makeConfiguration(servers: readonly Server[]): Configuration {
+export function makeConfiguration(servers: readonly Server[], cluster?: string): Configuration {
   const sorted = servers.map(plain);
   sorted.sort((a, b) => (a.id < b.id ? -1 : 1));
   sorted.forEach((server, i) => assert(server.id !== "" && server.id !== sorted[i - 1]?.id, "server ids must differ"));
-  return { servers: sorted };
+  return cluster === undefined ? { servers: sorted } : { servers: sorted, cluster };
 }
 
 /** Encodes the data of a `config` entry, deterministically. */
-export function encodeConfiguration(configuration: Configuration): Uint8Array<ArrayBuffer> {
-  return utf8(JSON.stringify({ servers: configuration.servers.map(plain) }));
+export function encodeConfiguration({ servers, cluster }: Configuration): Uint8Array<ArrayBuffer> {
+  return utf8(JSON.stringify({ servers: servers.map(plain), cluster }));
 }
 
 /** The inverse of `encodeConfiguration`. Returns null if the bytes are malformed. */
@@ -33,14 +33,15 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | null {
   } catch {
     return null;
   }
-  return isConfiguration(value) ? makeConfiguration(value.servers) : null;
+  return isConfiguration(value) ? makeConfiguration(value.servers, value.cluster) : null;
 }
 
 /** True if an untrusted value is a configuration with at least one voter. */
 export function isConfiguration(value: unknown): value is Configuration {
   if (typeof value !== "object" || value === null) return false;
-  const { servers } = value as { servers?: unknown };
-  if (!Array.isArray(servers)) return false;
+  const { servers, cluster } = value as { servers?: unknown; cluster?: unknown };
+  if (!Array.isArray(servers) || cluster === "" || !(cluster === undefined || typeof cluster === "string"))
+    return false;
   const ids = new Set<string>();
   let voters = 0;
   for (const server of servers as unknown[]) {
@@ -71,11 +72,11 @@ export function isWitness(configuration: Configuration, id: string): boolean {
 
 /** Applies one change. Returns null if it has no effect, or leaves no voter other than witnesses. */
 export function applyChange(configuration: Configuration, change: ConfigurationChange): Configuration | null {
-  const { servers } = configuration;
+  const { servers, cluster } = configuration;
   const server = findServer(configuration, change.id);
   const others = servers.filter((other) => other !== server);
   const changed = (next: readonly Server[]): Configuration | null =>
-    next.some((one) => one.voter && one.witness !== true) ? makeConfiguration(next) : null;
+    next.some((one) => one.voter && one.witness !== true) ? makeConfiguration(next, cluster) : null;
   switch (change.kind) {
     case "add":
       if (change.id === "" || server?.address === change.address) return null;
@@ -87,6 +88,8 @@ export function applyChange(configuration: Configuration, change: ConfigurationC
       return server === undefined || !server.voter ? null : changed([...others, { ...server, voter: false }]);
     case "remove":
       return server === undefined ? null : changed(others);
+    case "name":
+      return cluster !== undefined || change.id === "" ? null : makeConfiguration(servers, change.id);
     default:
       return null;
   }

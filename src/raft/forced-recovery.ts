@@ -16,7 +16,7 @@ export function onRecover(core: RaftCore, configuration: Configuration, term: nu
   if (!isAlone || leadsOthers || core.log.lastIndex === 0 || !Number.isSafeInteger(term) || term < 0)
     return core.drop("unexpected");
   becomeFollower(core, Math.max(term, core.term) + 1, null);
-  const next = makeConfiguration(configuration.servers);
+  const next = makeConfiguration(configuration.servers, core.configuration.cluster);
   const index = core.log.lastIndex + 1;
   core.append({ index, term: core.term, kind: "config", data: encodeConfiguration(next) });
   core.members.append(next, index);

@@ -146,7 +146,7 @@ export class Raft {
   #bootstrap(configuration: Configuration): void {
     const core = this.#core;
     if (core.log.lastIndex !== 0 || !isConfiguration(configuration)) return core.drop("unexpected");
-    const first = makeConfiguration(configuration.servers);
+    const first = makeConfiguration(configuration.servers, configuration.cluster);
     if (core.term < BOOTSTRAP_TERM) becomeFollower(core, BOOTSTRAP_TERM, null);
     core.append({ index: 1, term: BOOTSTRAP_TERM, kind: "config", data: encodeConfiguration(first) });
     core.members.append(first, 1);

@@ -34,6 +34,8 @@ export interface Server {
 /** The group's servers, sorted by unique id. Empty before bootstrap. */
 export interface Configuration {
   readonly servers: readonly Server[];
+  /** The group's ID. Every later configuration copies it. Raft only stores it, and the transport compares it. */
+  readonly cluster?: string;
 }
 
 /** A snapshot's position in the log. It includes the configuration, whose entry may be compacted. */
@@ -194,7 +196,9 @@ export type ConfigurationChange =
   | { kind: "add"; id: string; address: string; witness?: true }
   | { kind: "promote"; id: string }
   | { kind: "demote"; id: string }
-  | { kind: "remove"; id: string };
+  | { kind: "remove"; id: string }
+  /** Gives its ID to a group that has none. */
+  | { kind: "name"; id: string };
 
 export type RaftInput =
   /**
