@@ -63,11 +63,12 @@ export class AcceptedClusters {
     const { datacenter, id, cluster, rebuiltMs } = applicant;
     const known = this.#of(datacenter);
     if (known === undefined) return this.#judgeFirst(applicant);
-    if (known.servers.includes(id) || (cluster !== "" && cluster === known.cluster))
-      return this.#accept(applicant, known);
+    // A node ID can outlast its data, so it counts only while a cluster ID is unknown.
+    const canCompare = cluster !== "" && known.cluster !== "";
+    if (canCompare ? cluster === known.cluster : known.servers.includes(id)) return this.#accept(applicant, known);
     const servers = await this.#host.serversOf(datacenter);
     if (this.#of(datacenter) !== known) return this.judge(applicant);
-    if (servers?.includes(id)) return this.#accept(applicant, { ...known, servers });
+    if (!canCompare && servers?.includes(id)) return this.#accept(applicant, { ...known, servers });
     if (rebuiltMs > known.rebuiltMs) {
       if (servers === null) {
         this.#accept(applicant);
@@ -76,7 +77,7 @@ export class AcceptedClusters {
       // The original has outlived this rebuild, which must not take over during a later outage.
       this.#put({ ...known, rebuiltMs });
     }
-    return servers === null && (cluster === "" || known.cluster === "") ? "unconfirmed" : this.#refuse(applicant);
+    return servers === null && !canCompare ? "unconfirmed" : this.#refuse(applicant);
   }
 
   async #judgeFirst(applicant: Applicant): Promise<Verdict> {
