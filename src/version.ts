@@ -20,12 +20,13 @@ export interface Levels {
 }
 
 /**
- * The levels of this build. A level defines the content of log entries and snapshots (docs/operating/upgrading.md).
- * Version 0.1.0 uses level 1. Level 2 adds ACLs and the CA, and level 3 invitations, alerts and
- * autopilot's Enterprise settings. For later ones, see the constants below. A group stays at the `usual` level unless
- * its leader's configuration needs more, so that it can still be downgraded. Only tests write to this object.
+ * The levels that this build reads. A level defines the content of log entries and snapshots
+ * (docs/operating/upgrading.md). Only tests write to this object.
  */
-export const LEVELS: Levels & { usual: number } = { min: 1, max: 6, usual: 1 };
+export const LEVELS: Levels = { min: 1, max: 6 };
+
+/** Every supported release reads this level, so a leader moves its group there before it serves. */
+export const FLOOR_LEVEL = 5;
 
 /** From this level, the facts of `state/before-level-4.ts` have records of their own. */
 export const RECORDS_LEVEL = 4;
@@ -41,9 +42,6 @@ export const OUTLIVING_LEVEL = 5;
 
 /** From this level, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here. */
 export const CLUSTER_ID_LEVEL = 6;
-
-/** Builds that support this level know read replicas. The group itself need not be at that level. */
-export const READ_REPLICA_LEVEL = 3;
 
 /** Formats `LEVELS` for display and for tags: "1" or "1-2". */
 export const levelsText = (): string =>

@@ -9,8 +9,8 @@ export interface CoreOptions {
   config: AgentConfig;
   platform: Platform;
   /**
-   * The servers of a new group, including this one. Every server must get the same list. By default the agent's
-   * configuration decides.
+   * The servers of a new group, including this one. Every server must get the same list, and should get the same random
+   * `cluster`, by which a later group of the same servers is told apart. By default the agent's configuration decides.
    */
   bootstrap?: Configuration;
   /** Called when the agent has stopped by itself. The process should exit with `exitCode`. */

@@ -2,7 +2,7 @@
 import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
-import { LEVELS } from "../version.ts";
+import { FLOOR_LEVEL, LEVELS } from "../version.ts";
 import { hidden } from "./definitions/definition-display.ts";
 import { anchorRules } from "./join-by-url.ts";
 import { connectRules } from "./ca-settings.ts";
@@ -40,24 +40,16 @@ export function validateConfig(config: AgentConfig, reader: SettingReader, warni
   }
 }
 
-/** A server must not start with a protection that its own hold would keep switched off. */
 function formatVersion(config: AgentConfig, errors: string[], warnings: string[]): void {
   const { maxFormatVersion: limit, minFormatVersion: least } = config;
   if (least < 0 || least > LEVELS.max) errors.push(`min_format_version must be between 0 and ${LEVELS.max}`);
-  if (least > 0 && !config.server)
-    warnings.push("min_format_version has no effect on a client agent: set it on the servers");
   if (limit < 0) errors.push("max_format_version cannot be negative");
   if (limit <= 0) return;
-  if (!config.server)
-    return void warnings.push("max_format_version has no effect on a client agent: set it on the servers");
-  const needs = [
-    ["acl.enabled", config.acl.enabled, 2],
-    ["backup", config.backup !== null, 2],
-    ["min_format_version", least > 0, least],
-    ["alerts.receivers", (config.alerts?.receivers.length ?? 0) > 0, 3],
-  ] as const;
-  for (const [key, isSet, level] of needs)
-    if (isSet && limit < level) errors.push(`${key} needs format version ${level}, but max_format_version is ${limit}`);
+  if (!config.server) warnings.push("max_format_version has no effect on a client agent: set it on the servers");
+  else if (limit < FLOOR_LEVEL)
+    warnings.push(
+      `max_format_version = ${limit} counts as ${FLOOR_LEVEL}, the oldest format version that servers write`,
+    );
 }
 
 /** Returns an error message if the name is empty or has invalid characters, otherwise null. */

@@ -31,6 +31,7 @@ import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
 import { routes } from "./route-checks.ts";
 import { speed } from "./speed-check.ts";
+import { formatVersion } from "./format-check.ts";
 import { strayServers } from "./stray-servers.ts";
 
 /** The output of `doctor -format=json`. */
@@ -81,6 +82,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "read-replicas": readReplicas,
   "server-count": serverCount,
   versions,
+  "format-version": formatVersion,
   "mesh-rules": meshRules,
 };
 

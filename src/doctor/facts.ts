@@ -119,6 +119,14 @@ export interface StrayServer {
   From: string;
 }
 
+/** A server or witness that keeps its datacenter from the newest format version. */
+export interface FormatHoldUp {
+  Name: string;
+  Witness: boolean;
+  /** It runs an older version, has `max_format_version`, or does not answer. */
+  Cause: "version" | "setting" | "silent";
+}
+
 /** An address of the agent that its machine does not have. */
 export interface LostAddress {
   Address: string;
@@ -214,6 +222,8 @@ export interface AgentFacts {
   /** Absent from older agents, and without gossip. */
   Reach?: Reach;
   Strays?: StrayServer[];
+  /** Empty at the newest format version. Absent if the leader could not be asked. */
+  FormatHoldUps?: FormatHoldUp[];
   LostAddress?: LostAddress;
   /** Only from a server, and absent if there is none. At most 16. */
   LostDatacenters?: LostDatacenter[];

@@ -91,8 +91,6 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   readonly isForPrimary?: true;
   /** The command waits for at most one log entry, so a follower can batch it with others without delaying them. */
   readonly isBatchable?: true;
-  /** For a command whose first use raises the group's level. `feature` names it if a server prevents that. */
-  readonly raisesLevel?: { to(args: A): number; readonly feature: string };
   /** For a command whose result can grow with the store. */
   readonly wide?: {
     /** False if the result for these arguments is always small. The rest is then not used. */
@@ -132,10 +130,6 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
 /** Whether a command may share a call with others. It must neither delay them nor make their reply large. */
 export const mayBatch = <A>({ isBatchable, wide }: CommandEndpoint<A, unknown>, args: A): boolean =>
   isBatchable === true && wide?.applies(args) !== true;
-
-/** True if the command must first wait for the group's level to rise. */
-export const awaitsLevel = <A>({ raisesLevel }: CommandEndpoint<A, unknown>, args: A, level: number): boolean =>
-  raisesLevel !== undefined && raisesLevel.to(args) > level;
 
 /** A command to propose with the function that reads its result, or an answer that needs no log entry. */
 export type Prepared<R> =

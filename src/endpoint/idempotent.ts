@@ -11,8 +11,7 @@ import type { StateStore } from "../state/store.ts";
 import type { KeptWrite } from "../state/tables/idempotency-keys.ts";
 import { type ErrorCode, invalid, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
-import { IDEMPOTENCY_LEVEL } from "../version.ts";
-import { awaitsLevel, type CommandEndpoint, type Prepared } from "./endpoint.ts";
+import type { CommandEndpoint, Prepared } from "./endpoint.ts";
 import type { CommandChecks } from "./gateway-checks.ts";
 import { refuseDuringMigration } from "./kv-expiring.ts";
 
@@ -53,7 +52,6 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
     gateway: gatewayOf(plain.gateway),
     ...(plain.isBatchable && { isBatchable: true }),
     isSheddable: ({ args }) => plain.isSheddable?.(args) === true,
-    raisesLevel: { to: (call) => (isStrict(call) ? IDEMPOTENCY_LEVEL : 1), feature: "Idempotency keys" },
     needs: (call, state) => firstOf(state, call)?.Needs ?? plain.needs(call.args, state),
     ...(denied && {
       denied: (rights, call, state) => {
@@ -83,18 +81,10 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
       if (first !== undefined) return { answer: answerOf(plain, { verdict: "replayed", result: first.Result }) };
       if (state.held?.isFillingUp === true) return { answer: { verdict: "full" } };
       refuseDuringMigration(state);
-      const prepared = plain.prepare(context, call.args, request);
-      if (state.level >= IDEMPOTENCY_LEVEL || isStrict(call)) return withKey(plain, call, state, prepared);
-      // The agent then calls the plain endpoint, which raises the level for its own feature.
-      if (awaitsLevel(plain, call.args, state.level)) throw new OperationalError("unsupported", "the level is too low");
-      if ("answer" in prepared) return { answer: andThen(prepared.answer, ignored) };
-      return { command: prepared.command, reply: (result) => ignored(prepared.reply(result)) };
+      return withKey(plain, call, state, plain.prepare(context, call.args, request));
     },
   };
 }
-
-/** The call may be malformed. */
-const isStrict = (call: Keyed<unknown>): boolean => typeof call?.key?.startMs === "number";
 
 /** The write that a call repeats. @throws OperationalError if it has no valid key. */
 function firstOf(state: StateStore, call: Keyed<unknown>): KeptWrite | undefined {

@@ -4,7 +4,6 @@ import { toWrite } from "../acl/rights.ts";
 import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
-import { EXPIRY_LEVEL } from "../version.ts";
 import type { CommandEndpoint, Prepared } from "./endpoint.ts";
 import { oneValue } from "./gateway-checks.ts";
 import { type KvPutArgs, refuseCopy } from "./kv.ts";
@@ -21,7 +20,6 @@ export const kvPutExpiring: CommandEndpoint<KvPutExpiringArgs, number | false> =
   gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: oneValue },
   isSheddable: () => true,
   isBatchable: true,
-  raisesLevel: { to: () => EXPIRY_LEVEL, feature: "Expiring keys" },
   replay: deadlineOf,
   needs: ({ key }) => [toWrite("key", key)],
   prepare({ state }, { key, value, flags, cas, ttlMs }): Prepared<number | false> {

@@ -18,8 +18,6 @@ export interface ServerHealth {
   readonly witness: boolean;
   /** It runs with `read_replica`. It may still be a voter, until autopilot can demote it. */
   readonly readReplica?: boolean;
-  /** Its version does not know read replicas, so it would promote them if it led. */
-  readonly outdated?: boolean;
   readonly leader: boolean;
   /** Milliseconds since the leader last heard from it, or Infinity if it never has. */
   readonly lastContactMs: number;

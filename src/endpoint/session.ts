@@ -6,7 +6,6 @@ import { checkIds } from "../state/tables/sessions.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Session, Unindexed } from "../types/records.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
-import { OUTLIVING_LEVEL } from "../version.ts";
 import { nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { itself } from "./gateway-checks.ts";
@@ -47,7 +46,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
       // The delay is shown as given. `releasedLocks` limits its effect to a minute.
       LockDelay: Math.min(Math.max(0, draft.LockDelay), Number.MAX_SAFE_INTEGER),
     };
-    const outlives = OutlivesNode === true && context.state.level >= OUTLIVING_LEVEL && endsOnlyByTtl(session);
+    const outlives = OutlivesNode === true && endsOnlyByTtl(session);
     return {
       command: { type: "session.create", session: outlives ? { ...session, OutlivesNode } : session },
       reply: createdId,

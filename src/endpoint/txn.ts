@@ -1,7 +1,7 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
 import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
-import { type TxnError, txnLevel, type TxnOperation, type TxnOutcome } from "../state/commands/txn.ts";
+import { type TxnError, type TxnOperation, type TxnOutcome } from "../state/commands/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import { ADDED_KV_VERBS, isAddedVerb } from "../types/txn-verbs.ts";
 import type { Work } from "../util/interruptible-work.ts";
@@ -84,7 +84,6 @@ export const txnApply: CommandEndpoint<TxnOperation[], TxnOutcome> = {
   gateway: { route: "/v1/txn", isWrite: true, values: (args) => (Array.isArray(args) ? args : [args]) },
   isSheddable: (operations) => !operations.some(({ verb }) => verb === "unlock" || verb.startsWith("delete")),
   isBatchable: true,
-  raisesLevel: { to: txnLevel, feature: "Expiring keys and counters" },
   list: "Results",
   replay: outcomeOf,
   ...txnWriteGuard,

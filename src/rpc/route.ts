@@ -214,7 +214,7 @@ export class Route {
       return { ...answer, consistency: "stale", ageMs: answer.lastContactMs };
     };
     // Before the server has caught up, there is no older answer to fall back on.
-    if (!this.#server.reads.catchUp.isDone) return question.ask(options);
+    if (!this.#server.reads.catchUp.isDone || this.#server.fence) return question.ask(options);
     if (!this.#server.leading && this.#options.upstream.peer === null) return stale();
     const answer = question.ask(options);
     if (!(answer instanceof Promise)) return answer;
@@ -392,6 +392,7 @@ export class Route {
   #deliver<Q extends AnyRequest, T>(request: Q, handling: Handling<Q, T>): Promise<T> {
     const options = this.#options;
     const { server, router, client } = options;
+    if (server?.fence) return Promise.reject(server.fence);
     const isRemote = this.#isRemote(request);
     if (isRemote && router !== null) return this.#deliverRemote(router, request, handling);
     const { isWrite, here, call } = handling;

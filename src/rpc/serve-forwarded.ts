@@ -2,7 +2,7 @@
 // and is then routed like one of this agent's own.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { decode, encode } from "../codec/value.ts";
-import { awaitsLevel, mayBatch, noToken } from "../endpoint/endpoint.ts";
+import { mayBatch, noToken } from "../endpoint/endpoint.ts";
 import { valueForm } from "../endpoint/endpoint-list.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
@@ -193,7 +193,6 @@ function answerBatch(
       if (!host.endpoints.has(name) && host.loadRest()?.catch(() => {}) !== undefined) return null;
       const request = requestOf(host, { name, args, token, write, address, agent });
       if (request.endpoint.kind !== "command" || !mayBatch(request.endpoint, request.args)) return null;
-      if (awaitsLevel(request.endpoint, request.args, server.state?.level ?? Infinity)) return null;
       // Fetching a token from another datacenter would delay the whole batch.
       const loading = gate.load(request);
       loading?.catch(() => {});

@@ -16,13 +16,24 @@ export interface Affiliation extends Peer {
   /** "" if it has none yet. */
   readonly cluster: string;
   /** The servers of its Raft configuration. */
-  readonly servers: readonly Peer[];
+  readonly servers: readonly (Peer & { readonly voter?: boolean })[];
   readonly isLeading?: boolean;
+  /** Version 0.7.0 says neither this nor the next. */
+  readonly hasLeader?: boolean;
+  /** As `RaftCluster.isInLog`. */
+  readonly isInLog?: boolean;
 }
 
 /** True if the first server's Raft configuration has the second one's node ID or address. */
 export const countsOn = ({ servers }: Affiliation, { id, address }: Peer): boolean =>
   servers.some((each) => each.id === id || each.address === address);
+
+/**
+ * Of two servers of different clusters, true if the first is to give up its data: the other counts on it, and it has
+ * not got a working cluster that counts on the other in turn.
+ */
+export const isStrayFrom = (server: Affiliation, other: Affiliation): boolean =>
+  countsOn(other, server) && (!countsOn(server, other) || (other.hasLeader === true && server.hasLeader !== true));
 
 /** Validates a received `Affiliation`. */
 export function isAffiliation(value: unknown): value is Affiliation {

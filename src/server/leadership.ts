@@ -1,11 +1,18 @@
 // Tracks which server leads. A newly elected server counts as leading only after it has applied an entry of its own
-// term, because then it has applied all earlier entries too.
+// term, because then it has applied all earlier entries too. If its group's level is too low, it first raises that, so
+// no request ever waits for a level.
+import type { Timer } from "../host/timers.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Role } from "../raft/types.ts";
 import { ChangeSignal } from "../rpc/change-signal.ts";
+import type { Command } from "../state/command.ts";
+import type { OperationalError } from "../types/error.ts";
+import { CLUSTER_ID_LEVEL, FLOOR_LEVEL } from "../version.ts";
 import type { ServerPart } from "./server-part.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
+
+const RAISE_AGAIN_MS = 1000;
 
 /** The server whose leadership is tracked. */
 export interface LeadershipHost extends Pick<ServerOptions, "timers" | "log"> {
@@ -14,6 +21,8 @@ export interface LeadershipHost extends Pick<ServerOptions, "timers" | "log"> {
     readonly appliedIndex: number;
     readonly reads: { readonly catchUp: { check(): void } };
     readonly writes: { readonly isReadOnly: boolean };
+    readonly state: { readonly level: number };
+    write(command: Command): Promise<unknown>;
   };
   readonly parts: readonly ServerPart[];
   readonly instruments: ServerInstruments;
@@ -28,6 +37,12 @@ export class ServerLeadership {
   #leader: string | null = null;
   #term = 0;
   #isLeading = false;
+  /** The last term in which this server began to raise the level. */
+  #raisedTerm = 0;
+  #isRaising = false;
+  #isStopped = false;
+  #timer: Timer | null = null;
+  #fence: OperationalError | null = null;
 
   constructor(host: LeadershipHost) {
     this.#host = host;
@@ -40,7 +55,19 @@ export class ServerLeadership {
 
   /** The leader's id, or null if none is known. */
   get leader(): string | null {
-    return this.#leader;
+    return this.#fence === null ? this.#leader : null;
+  }
+
+  get fence(): OperationalError | null {
+    return this.#fence;
+  }
+
+  /** While it is set, this server acts as if its group had no leader. */
+  setFence(why: OperationalError | null): void {
+    this.#fence = why;
+    if (why === null) this.establish();
+    else this.end();
+    for (const part of this.#host.parts) part.leaderChanged?.(this.leader !== null);
   }
 
   /** Takes a report from the Raft machine. */
@@ -61,14 +88,42 @@ export class ServerLeadership {
 
   /** Starts to lead if this server is elected and has caught up. */
   establish(): void {
-    if (this.#role !== "leader" || this.#isLeading) return;
+    if (this.#role !== "leader" || this.#isLeading || this.#isRaising || this.#fence !== null) return;
     const { raft, appliedIndex, reads, writes } = this.#host.server;
     if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;
+    if (this.#isLevelLow && !writes.isReadOnly && this.#raisedTerm !== raft.term) return void this.#raise();
     this.#isLeading = true;
     this.#host.instruments.established();
     reads.catchUp.check();
     if (!writes.isReadOnly) for (const part of this.#host.parts) part.led?.();
     this.changes.tell();
+  }
+
+  get #leastLevel(): number {
+    return this.#host.server.raft.configuration.cluster === undefined ? FLOOR_LEVEL : CLUSTER_ID_LEVEL;
+  }
+
+  get #isLevelLow(): boolean {
+    return this.#host.server.state.level < this.#leastLevel;
+  }
+
+  /** A leader that cannot write, as on a full disk, still answers reads. It tries again meanwhile. */
+  async #raise(): Promise<void> {
+    const { server, timers } = this.#host;
+    this.#raisedTerm = this.#term;
+    this.#isRaising = true;
+    await server.write({ type: "level.set", level: this.#leastLevel }).catch(() => {});
+    this.#isRaising = false;
+    if (this.#isStopped) return;
+    this.establish();
+    if (!this.#isLevelLow) return;
+    this.#timer = timers.after(RAISE_AGAIN_MS, () => void (this.#isLeading && this.#raise()));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#host.timers.cancel(this.#timer);
+    this.end();
   }
 
   /** Stops leading. */

@@ -23,8 +23,6 @@ export interface ServerSettings {
   primaryDatacenter: string;
   /** `kv_replication`. */
   kvReplication: readonly KVRuleInput[];
-  /** The configuration for the first run. Null if the server joins a group or is bootstrapped later. */
-  bootstrap: Configuration | null;
   timings: RaftTimings;
   sessionTtlMinMs: number;
   acl: AclConfig;
@@ -41,6 +39,8 @@ export interface ServerSettings {
 /** A server's settings and dependencies. The caller supplies group membership and addresses. */
 export interface ServerOptions extends ServerSettings {
   platform: Platform;
+  /** Called if the server has no data. Null if it joins a group or is bootstrapped later. */
+  bootstrap(): Configuration | null;
   timers: Timers;
   /** Sends replication requests to other datacenters. Used only by the leader. */
   remote(): Remote;
@@ -58,8 +58,6 @@ export interface ServerOptions extends ServerSettings {
   member(id: string): ServerMember | null;
   /** The other live servers of the LAN pool, whether the group has them or not. */
   others?(): readonly Peer[];
-  /** Runs before each call of Raft. @throws OperationalError if its sender may be of another cluster. */
-  guard?(from: Peer): void;
   /** Why no leader can be elected, if the other servers' replies show that. Otherwise "". */
   whyLeaderless?(): string;
   /** Where the server's metrics go. */

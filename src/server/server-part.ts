@@ -6,8 +6,6 @@ import type { Change } from "../state/change.ts";
 export interface ServerPart {
   /** Registers the calls that it takes from other agents. */
   serve?(dispatcher: PeerDispatcher): void;
-  /** The server has no log. It has not bootstrapped yet, and `started` follows. */
-  foundEmpty?(): void;
   /** The log and the store are loaded. */
   started?(): void;
   /** This server leads, and has applied everything from earlier terms. */

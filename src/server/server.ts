@@ -10,6 +10,7 @@ import type { Peer } from "../rpc/peer-calls.ts";
 import type { CommandValue } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/topic-waiters.ts";
+import type { OperationalError } from "../types/error.ts";
 import { Random, seedOf } from "../util/random.ts";
 import { AccessHold } from "./acl/access-hold.ts";
 import { AclDuties } from "./acl/initialize-and-reap-tokens.ts";
@@ -103,10 +104,7 @@ export class Server implements LocalServer {
       consensus: () => this.#consensus,
       address: addressOf,
       committed: (logIndex) => store.leaderCommitted(logIndex),
-      guard(from) {
-        group.recovery.guard(from);
-        options.guard?.(from);
-      },
+      guard: (from) => group.recovery.guard(from),
       refreshSnapshot: () => snapshots.refresh(),
     });
     this.reads = new Reads({ ...host, blocking: this.#answers.blocking });
@@ -156,6 +154,15 @@ export class Server implements LocalServer {
     return this.#leadership.leader;
   }
 
+  /** See `LocalServer.fence`. */
+  get fence(): OperationalError | null {
+    return this.#leadership.fence;
+  }
+
+  set fence(why: OperationalError | null) {
+    this.#leadership.setFence(why);
+  }
+
   /** Null if this server leads, or if the leader or its address is unknown. */
   get leaderPeer(): Peer | null {
     const id = this.leader;
@@ -180,6 +187,11 @@ export class Server implements LocalServer {
   /** True if nothing is stored here and no group has made contact. */
   get isVirgin(): boolean {
     return this.#consensus?.isVirgin ?? true;
+  }
+
+  /** True once the stored data is loaded. */
+  get isOpen(): boolean {
+    return this.#consensus !== null;
   }
 
   /** How many blocking queries are waiting. */
@@ -230,8 +242,7 @@ export class Server implements LocalServer {
       leadership: this.#leadership,
       failed: (error) => this.#fail(error),
     });
-    if (this.#consensus.isVirgin) for (const part of this.parts) part.foundEmpty?.();
-    this.#consensus.start(this.#options.bootstrap, this.store.isResumable);
+    this.#consensus.start(this.isVirgin ? this.#options.bootstrap() : null, this.store.isResumable);
     for (const part of this.parts) part.started?.();
   }
 
@@ -251,7 +262,7 @@ export class Server implements LocalServer {
   /** Ends all work in progress. The log stays as it is. */
   stop(): void {
     for (const part of this.parts) part.stop?.();
-    this.#leadership.end();
+    this.#leadership.stop();
     this.#consensus?.stop();
   }
 

@@ -2,7 +2,7 @@
 import type { Rights } from "../acl/rights.ts";
 import { encodeForLog } from "../codec/value-encoder.ts";
 import type { AclView } from "../endpoint/acl/server-view.ts";
-import { awaitsLevel, type PrepareContext } from "../endpoint/endpoint.ts";
+import type { PrepareContext } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
 import { soon } from "../host/inline-or-in-turns.ts";
 import { turnsOf } from "../host/long-work-turns.ts";
@@ -11,7 +11,7 @@ import { notLeader, READ_ONLY } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import type { CatalogDeregister } from "../state/commands/catalog.ts";
 import { checkCommand } from "../state/commands/form.ts";
-import type { Author, Command, CommandResult } from "../state/command.ts";
+import type { Author, CommandResult } from "../state/command.ts";
 import { FENCED } from "../state/commands/source-of-truth-fence.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
@@ -55,8 +55,6 @@ const isNodeRemoval = (command: LoggedCommand): command is LoggedCommand & Catal
 export class Writes {
   /** Refuses every write. */
   isReadOnly = false;
-  /** Set by the agent, which knows the other servers' versions. @throws OperationalError if one prevents it. */
-  reachLevel: ((level: number, feature: string, accessor: string) => Promise<void>) | null = null;
   readonly #host: WritesHost;
   readonly #watchdog: CommitWatchdog;
   readonly #context: PrepareContext;
@@ -114,12 +112,6 @@ export class Writes {
       sample?.add(platform.now() - startedMs);
       return prepared.answer;
     }
-    if (awaitsLevel(endpoint, args, store.state.level) && this.reachLevel !== null && !this.isReadOnly) {
-      const { to, feature } = endpoint.raisesLevel!;
-      // A malformed command must not end downgrades.
-      checkCommand(prepared.command, to(args));
-      return this.reachLevel(to(args), feature, accessor).then(() => this.run(request, accessor));
-    }
     if (prepared.command.type === "coordinate.update" && this.#host.duties.coordinates.takes(prepared.command, source))
       return prepared.reply({ ok: true, value: true });
     const command = write === null ? prepared.command : { ...prepared.command, once: write };
@@ -160,10 +152,7 @@ export class Writes {
         this.#propose(command, by, startedMs, sample),
       );
     if (!changesAccess(command.type)) return this.#propose(command, by, startedMs, sample);
-    const { accessHold } = this.#host;
-    // The leader's own writes give a reason.
-    const preparing = typeof by === "string" ? null : accessHold.prepare(command as Command);
-    return andThen(preparing, () => accessHold.admit(() => this.#propose(command, by, startedMs, sample)));
+    return this.#host.accessHold.admit(() => this.#propose(command, by, startedMs, sample));
   }
 
   #propose(
@@ -186,7 +175,6 @@ export class Writes {
     return pending.outcome();
   }
 
-  /** Version 0.1.0 ignores these fields, except that it also uses `atMs` to resolve conflicts between datacenters. */
   #stamped(command: LoggedCommand, by: Author | undefined): LoggedCommand {
     const atMs = this.#host.platform.wall();
     return Object.assign({}, command, by === undefined ? { atMs } : { atMs, by });

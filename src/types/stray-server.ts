@@ -9,3 +9,7 @@ export const strayRemedy = (name: string): string =>
 /** The log line of an agent that has found one. */
 export const strayWarning = (name: string): string =>
   `the server ${name} now belongs to another cluster, so it is not used. ${strayRemedy(name)}`;
+
+/** What the stray server itself says. */
+export const claimedWarning = (name: string): string =>
+  `another cluster counts on this server, which no longer has its data. ${strayRemedy(name)}`;

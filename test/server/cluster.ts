@@ -110,9 +110,17 @@ export class Cluster {
   static async start(size: number, options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options);
     for (let i = 0; i < size; i += 1) cluster.nodes.push(new Node(cluster, i));
-    const group = makeConfiguration(cluster.nodes.map(({ id, address }) => ({ id, address, voter: true })));
+    const group = cluster.#groupOf(cluster.nodes);
     for (const node of cluster.nodes) await node.start(group);
     return cluster;
+  }
+
+  /** It starts in the newest format, unless a server is held or may run another release. */
+  #groupOf(nodes: Node[]): Configuration {
+    const { config, configOf, makerOf } = this.options;
+    const isHeld = nodes.some((node) => ({ ...config, ...configOf?.(node) }).maxFormatVersion);
+    const servers = nodes.map(({ id, address }) => ({ id, address, voter: true }));
+    return makeConfiguration(servers, isHeld || makerOf ? undefined : nodes[0]!.id);
   }
 
   /** Starts one group of `size` servers per datacenter, and waits until all servers know each other. */
@@ -128,7 +136,7 @@ export class Cluster {
   async start(datacenter: string, size: number): Promise<void> {
     for (let i = 0; i < size; i += 1) this.nodes.push(new Node(this, this.nodes.length, "server", datacenter));
     const own = this.serversOf(datacenter);
-    const group = makeConfiguration(own.map(({ id, address }) => ({ id, address, voter: true })));
+    const group = this.#groupOf(own);
     for (const node of own) await node.start(group);
   }
 

@@ -2,7 +2,6 @@
 // pass the checks on its clients' histories. The same scenario always gives the same run.
 import { setImmediate } from "node:timers/promises";
 import { RAFT_DEFAULTS } from "../../src/raft/options.ts";
-import { LEVELS } from "../../src/version.ts";
 import { federationProblem } from "./check/federation.ts";
 import { membersProblem } from "./check/members.ts";
 import { hasRoles } from "./check/read-replicas.ts";
@@ -108,7 +107,6 @@ export async function simulate(scenario: Scenario, options: SimulateOptions): Pr
   const startedAt = performance.now();
   if (scenario.upgradeTo !== undefined) await prepareReleased();
   if (scenario.oldAgent !== undefined) await prepareReleased(BEFORE_KEYS);
-  LEVELS.usual = scenario.upgradeTo ?? 1;
   const restorePki = scenario.setup === true ? await useModelPki() : undefined;
   const run = new Run(scenario, options);
   const violation = await run.toEnd().finally(restorePki);

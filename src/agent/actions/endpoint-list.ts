@@ -13,7 +13,7 @@ import type { AnyEndpoint } from "../../rpc/request.ts";
 import { tokenResolve } from "../acl/token-calls.ts";
 import { keyringInAllPools, keyringInLanPool } from "../keys/keyring-calls.ts";
 import { queryFailover } from "../serving/failover-call.ts";
-import { autopilotAllow } from "./autopilot-level.ts";
+import { autopilotAllow } from "./autopilot-allow.ts";
 import { datacenterList } from "./datacenters.ts";
 import { staleProbe, writeProbe } from "./readiness.ts";
 import { eventFire } from "./events.ts";

@@ -1,7 +1,4 @@
-// The cluster id stops two clusters with the same datacenter name from merging. It is random, stored in the data
-// directory and advertised in a tag. A server without one adopts its group's id. A group without one gets it from its
-// leader.
-import type { Configuration } from "../../raft/types.ts";
+// The file that holds an agent's cluster ID, which stops two clusters with the same datacenter name from merging.
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 
@@ -39,21 +36,6 @@ export class ClusterId {
     const kept = await this.#options.blobs.read(CLUSTER_ID_BLOB);
     if (kept !== null) this.#value = text(kept).trim();
     return kept !== null;
-  }
-
-  /**
-   * Called on the leader. Whichever server leads first must choose the same id: the one on which the founders agreed.
-   * Founders up to 0.6.0, and those that a program gives their configuration, take their smallest server id.
-   */
-  leading({ servers }: Configuration, agreed: string): void {
-    // A witness's id never becomes the cluster id.
-    const [first] = servers.flatMap(({ id, witness }) => (witness === true ? [] : [id])).sort();
-    if (this.#value === "" && first !== undefined) this.take(agreed || first);
-  }
-
-  /** Adopts the id reported by another server in the group. On a conflict, the smaller id wins. */
-  heard(value: string): void {
-    if (value !== "" && (this.#value === "" || value < this.#value)) this.take(value);
   }
 
   /** Sets and persists the id; "" clears it. */

@@ -111,6 +111,8 @@ export class GossipPool {
   remembered: PoolMemory["members"] = [];
   /** The agent left in its last run, so it does not return to the saved members. */
   staysOut = false;
+  /** It neither calls nor answers, so the others take it for failed. */
+  isMuted = false;
   #forgetting: Timer | null = null;
   #times = { member: 0, event: 0 };
 
@@ -358,7 +360,7 @@ export class GossipPool {
     }
     const message = opened === null ? null : decodeRequest(opened);
     if (message === null) return { type: "refused", reason: "malformed", text: "malformed request" };
-    if (!this.#isStarted || this.#host.stopped)
+    if (!this.#isStarted || this.#host.stopped || this.isMuted)
       return { type: "refused", reason: "left", text: `'${this.#gossip.name}' is not in the pool` };
     if (this.#open.size >= OPEN_REQUESTS_MAX) return { type: "refused", reason: "left", text: "too many requests" };
     const isJoin = message.type === "push-pull" && message.join;
@@ -455,7 +457,8 @@ export class GossipPool {
   }
 
   async #call(effect: GossipEffect & { type: "call" }): Promise<void> {
-    this.#dispatch(await this.#calls.call(effect));
+    const muted = { type: "failed", id: effect.id, reason: "unreachable" } as const;
+    this.#dispatch(await (this.isMuted ? muted : this.#calls.call(effect)));
   }
 
   get #isInCompany(): boolean {

@@ -5,25 +5,24 @@
 // bootstraps, and the others adopt its configuration. An empty server that a running group lists as a voter has lost
 // its disk, unless it saw all the others empty (founding-servers.ts). It gets no configuration and waits for an
 // operator.
-// A read replica founds nothing, and joins once every voter knows what it is.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../rpc/peer-calls.ts";
-import type { Affiliation } from "../../rpc/which-cluster.ts";
 import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { emptiedAdvice, type EmptiedVoters } from "../../types/emptied-voters.ts";
 import { OperationalError } from "../../types/error.ts";
 import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
-import { BUILD, LEVELS } from "../../version.ts";
-import type { ClusterId } from "../pool/cluster-id.ts";
+import { BUILD, CLUSTER_ID_LEVEL, LEVELS } from "../../version.ts";
 import { emptiedVoters } from "./emptied-voters.ts";
 import { agreedFounders, agreedId, counted, nextPledge, type Prospect, whyWaiting } from "./founding-rule.ts";
 import type { Founders } from "./founding-servers.ts";
-import { type GroupLevel, spokenLevels, type SpokenLevels } from "./group-level.ts";
-import { type Hello, isHello, isReadReplica, unwrapped, type WireHello } from "./server-hello.ts";
+import type { GroupLevel } from "./group-level.ts";
+import type { ServerCluster } from "./server-cluster.ts";
+import { type Hello, isHello, isReadReplica, unwrapped } from "./server-hello.ts";
+import type { StrayServers } from "./stray-servers.ts";
 
 /** The path by which servers introduce themselves. */
 const HELLO_PATH = "/rpc/1/hello";
@@ -32,26 +31,20 @@ const TIMEOUT_MS = 2000;
 /** Poll intervals before and after the group has formed. */
 const FORMING_MS = 250;
 const FORMED_MS = 5000;
-/** A new leader that needs a higher level polls this many times at the faster rate, because requests wait for it. */
-const QUICK_ROUNDS = 8;
 /** How often an empty server checks whether it has a new reason to wait. An ordinary start is over sooner. */
 const WAITING_MS = 5000;
 
-const OUTDATED = "a read replica cannot join while a voter runs version 0.2.0 or older: upgrade all servers";
 const LEFT_OUT = `a server was not added, because a recovery left its node ID out. Remove node_id from its settings and flags, ${JOIN_AS_NEW}`;
 
 /** Dependencies of `BootstrapDirectory`. */
 export interface BootstrapDirectoryOptions {
   readonly server: Server;
-  readonly cluster: ClusterId;
-  /** As `StrayServers.accepts`. */
-  accepts(other: Affiliation): boolean;
+  readonly cluster: ServerCluster;
+  readonly strays: Pick<StrayServers, "accepts" | "check">;
   /** Returns a random UUID. */
   newId(): string;
   readonly founders: Founders;
   readonly level: GroupLevel;
-  /** Called after `level` has handled a round of polling. */
-  levelsHeard?(): void;
   readonly client: PeerClient;
   readonly timers: Timers;
   /** This server, and the address on which it accepts calls. */
@@ -76,7 +69,6 @@ export class BootstrapDirectory {
   /** Ids of the servers for which a refusal has already been logged. */
   readonly #refusals = new Set<string>();
   #timer: Timer | null = null;
-  #quickRounds = 0;
   #stopped = true;
   #isAsking = false;
   #changing = false;
@@ -97,7 +89,7 @@ export class BootstrapDirectory {
   serve(dispatcher: PeerDispatcher): void {
     dispatcher.serve(HELLO_PATH, (_from, body) => {
       this.#note(unwrapped(decode(body)));
-      return encode(this.#hello());
+      return encode(this.#description());
     });
   }
 
@@ -121,10 +113,9 @@ export class BootstrapDirectory {
 
   /** Called on becoming leader. A lone server does not poll, so it must check here whether its address changed. */
   led(): void {
-    if (!this.#stopped) void this.#change(new Map());
-    if (!this.#options.level.isDue || this.#options.peers().length === 0) return;
-    this.#quickRounds = QUICK_ROUNDS;
-    this.memberChanged();
+    if (this.#stopped) return;
+    void this.#change(new Map());
+    if (!this.#options.cluster.isInLog && this.#options.peers().length > 0) this.memberChanged();
   }
 
   /** Client agents use a new server only once it has the cluster's ID, so it asks as soon as it has been added. */
@@ -142,17 +133,17 @@ export class BootstrapDirectory {
 
   async #round(): Promise<void> {
     const { peers, client, timers, server } = this.#options;
-    const hello = encode(this.#hello());
+    const hello = encode(this.#description());
     const asked = peers();
     const ids = new Set(asked.map(({ id }) => id));
     for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
     for (const id of this.#reached) if (!ids.has(id)) this.#reached.delete(id);
-    const levels = new Map<string, SpokenLevels>();
+    const answers = new Map<string, Hello>();
     const ask = async (peer: Peer): Promise<void> => {
       try {
         const answer = unwrapped(decode(await client.call(peer, HELLO_PATH, hello, TIMEOUT_MS)));
         if (!this.#note(answer)) return void this.#reached.delete(peer.id);
-        levels.set(answer.member.id, spokenLevels(answer.levels));
+        answers.set(answer.member.id, answer);
         this.#reached.add(answer.member.id);
       } catch (error) {
         // The next round tries again.
@@ -162,22 +153,15 @@ export class BootstrapDirectory {
     };
     this.#isAsking = true;
     await Promise.all(asked.map(ask));
-    this.#silent = asked.filter(({ id }) => !levels.has(id));
+    this.#silent = asked.filter(({ id }) => !answers.has(id));
     await this.#found();
     this.#sayIfEmptied();
     this.#isAsking = false;
+    if (this.#stopped) return;
+    void this.#change(answers);
     // A lone server needs no timer: `memberChanged` restarts polling.
-    if (this.#stopped || peers().length === 0) return;
-    void this.#change(levels);
-    const isUrgent = server.isVirgin || (this.#options.level.isDue && this.#quickRounds-- > 0);
-    this.#timer = timers.after(isUrgent ? FORMING_MS : FORMED_MS, () => void this.#round());
-  }
-
-  #hello(): WireHello {
-    const hello = this.#description();
-    return isReadReplica(hello.member) && !isVoter(hello.configuration, hello.member.id)
-      ? { readReplica: hello }
-      : hello;
+    if (peers().length > 0)
+      this.#timer = timers.after(server.isVirgin ? FORMING_MS : FORMED_MS, () => void this.#round());
   }
 
   #description(): Hello {
@@ -188,7 +172,7 @@ export class BootstrapDirectory {
     return {
       member,
       address,
-      expect: expect === 0 && server.isVirgin ? this.#othersExpect : expect,
+      expect,
       ownExpect: expect,
       state,
       configuration: raft.configuration,
@@ -207,38 +191,29 @@ export class BootstrapDirectory {
     return [...this.#known.values()].map(({ hello }) => hello);
   }
 
-  /** The `bootstrap_expect` of a server that counts only those with the same value; 0 if there is none. */
-  get #othersExpect(): number {
-    return this.#hellos.find(({ ownExpect, expect }) => ownExpect === undefined && expect > 1)?.expect ?? 0;
-  }
-
   #prospect(): Prospect {
     const own = this.#description();
     const all = [own, ...this.#hellos];
     const empty = all.filter(
       ({ state, member, isDev }) => state === "empty" && (isDev === true || !isReadReplica(member)),
     );
-    const isOutdated = ({ ownExpect, expect }: Hello): boolean => ownExpect === undefined && expect < 2;
     const { pledge } = this.#options.founders;
-    const candidates = empty
-      .filter((hello) => !isOutdated(hello))
-      .map(({ member: { id, name }, address, expect, ownExpect, knows, reached, proposal, isDev }) => ({
-        id,
-        name,
-        address,
-        expect: ownExpect ?? expect,
-        pledged: knows,
-        reached,
-        proposal,
-        isDev,
-      }));
+    const candidates = empty.map(({ member: { id, name }, address, ownExpect, knows, reached, proposal, isDev }) => ({
+      id,
+      name,
+      address,
+      expect: ownExpect,
+      pledged: knows,
+      reached,
+      proposal,
+      isDev,
+    }));
     return {
       ownId: own.member.id,
       pledge,
       candidates: counted(candidates, pledge),
       started: all.filter(({ state }) => state !== "empty").map(({ member }) => member.name),
       silent: this.#silent.filter((peer) => peer.isReadReplica !== true).map(({ address }) => address),
-      outdated: empty.filter(isOutdated).map(({ member }) => member.name),
       isDev: own.isDev === true,
     };
   }
@@ -274,12 +249,9 @@ export class BootstrapDirectory {
 
   /** Logs a refusal once per server, since it will repeat until an operator intervenes. */
   #unanswered({ id, address }: Peer, error: unknown): void {
-    if (!(error instanceof OperationalError) || this.#refusals.has(id)) return;
-    const isOutdated = error.code === "invalid-request" && isReadReplica(this.#options.self());
-    if (error.code !== "refused" && !isOutdated) return;
+    if (!(error instanceof OperationalError) || error.code !== "refused" || this.#refusals.has(id)) return;
     this.#refusals.add(id);
-    if (isOutdated) this.#options.log("warn", OUTDATED, { address });
-    else this.#options.log("warn", "another server refused this server's call", { address, error });
+    this.#options.log("warn", "another server refused this server's call", { address, error });
   }
 
   /** Returns false for a server of another cluster. */
@@ -287,24 +259,25 @@ export class BootstrapDirectory {
     if (!isHello(hello)) throw new OperationalError("invalid-request", "a server's introduction is malformed");
     const { member, address, cluster, configuration } = hello;
     if (member.id === this.#options.self().id) return true;
+    const { strays } = this.#options;
+    const { servers, cluster: inLog } = configuration;
     if (
-      !this.#options.accepts({ id: member.id, name: member.name, address, cluster, servers: configuration.servers })
+      !strays.accepts({ id: member.id, name: member.name, address, cluster, servers, isInLog: inLog !== undefined })
     ) {
+      void strays.check({ address });
       this.#known.delete(member.id);
       return false;
     }
     if (!this.#known.has(member.id) && this.#known.size >= KNOWN_MAX)
       throw new OperationalError("refused", `there are ${KNOWN_MAX} servers already`);
     this.#known.set(member.id, { hello });
-    this.#options.level.note(spokenLevels(hello.levels));
     this.#sayIfLost(hello);
     this.#sayIfOutdated(hello);
     return true;
   }
 
   /** Logs an error if this version cannot read the group's log and snapshots. */
-  #sayIfOutdated({ levels, address }: Hello): void {
-    const { group } = spokenLevels(levels);
+  #sayIfOutdated({ levels: { group }, address }: Hello): void {
     if (this.#saidOutdated || group <= LEVELS.max) return;
     this.#saidOutdated = true;
     this.#options.log(
@@ -332,13 +305,13 @@ export class BootstrapDirectory {
   }
 
   /** Logs an error if this server lost its data. A server is never promoted to voter with an empty log. */
-  #sayIfLost(hello: Hello): void {
-    const { state, configuration, address } = hello;
-    const { server, self, log } = this.#options;
+  #sayIfLost({ state, configuration, first, address }: Hello): void {
+    const { server, self, founders, log } = this.#options;
     const { id } = self();
     if (this.#saidLost || state !== "working" || !server.isVirgin) return;
-    const first = this.#firstOf(hello);
-    if (!isVoter(configuration, id) || first === null || this.#isYounger(first)) return;
+    // A server that joined later does not know the first configuration, so a founder must tell.
+    const mayBeYounger = first === null ? founders.pledge.length > 0 : this.#isYounger(first);
+    if (!isVoter(configuration, id) || mayBeYounger) return;
     this.#saidLost = true;
     log(
       "error",
@@ -363,32 +336,29 @@ export class BootstrapDirectory {
     return isVoter(first, own) && first.servers.every(({ id, voter }) => voter && (id === own || wasEarly(id)));
   }
 
-  /** The first configuration of a server's group. Null if it joined later, so that a founder must tell. */
-  #firstOf({ first, configuration: { servers } }: Hello): Configuration | null {
-    const { server, founders } = this.#options;
-    if (first || (first === null && founders.pledge.length > 0)) return first;
-    // Versions up to 0.4.0 keep none. Read replicas joined after the bootstrap.
-    return { servers: servers.filter(({ id, voter }) => voter || founders.has(id) || !server.group.isReadReplica(id)) };
-  }
-
   async #bootstrap(): Promise<void> {
     const {
       self,
       founders: { pledge },
     } = this.#options;
-    for (const hello of this.#hellos) {
-      const { member, configuration, cluster, proposal = "" } = hello;
+    for (const { member, configuration, first, cluster, proposal } of this.#hellos) {
       // A server that was replaced in the pledge may have begun a group that the others have given up.
       if (pledge.length > 0 && !pledge.some(({ id }) => id === member.id)) continue;
-      const first = isVoter(configuration, self().id) ? this.#firstOf(hello) : null;
-      if (first !== null && this.#isYounger(first))
+      if (first !== null && isVoter(configuration, self().id) && this.#isYounger(first))
         return this.#begin(first, cluster || proposal, "taking over the first configuration of the group", {
           from: member.name,
         });
     }
     const agreed = agreedFounders(this.#prospect())?.filter(({ isDev }) => isDev !== true) ?? [];
     if (!agreed.some(({ id }) => id === self().id)) return;
-    const first = makeConfiguration(agreed.map(({ id, address }) => ({ id, address, voter: true })));
+    const reports = [
+      this.#description(),
+      ...this.#hellos.filter(({ member }) => pledge.some(({ id }) => id === member.id)),
+    ];
+    const first = makeConfiguration(
+      agreed.map(({ id, address }) => ({ id, address, voter: true })),
+      reports.every(({ levels }) => levels.max >= CLUSTER_ID_LEVEL) ? agreedId(agreed) : undefined,
+    );
     const peers = agreed.flatMap(({ id, address }) => (id === self().id ? [] : [address])).join();
     return this.#begin(first, agreedId(agreed), "found expected number of peers, attempting bootstrap", { peers });
   }
@@ -399,24 +369,23 @@ export class BootstrapDirectory {
     message: string,
     fields: Record<string, unknown>,
   ): Promise<void> {
-    const { server, founders, log } = this.#options;
+    const { server, founders, cluster, log } = this.#options;
     await founders.keep({ first, proposal });
-    if (this.#stopped) return;
+    if (this.#stopped || !server.isVirgin) return;
     log("info", message, fields);
-    server.bootstrap(first);
+    server.bootstrap(cluster.founding(first, proposal, first.cluster !== undefined));
   }
 
   /**
    * On the leader, adds new servers as non-voters for autopilot to promote (server/group/autopilot.ts). Also updates
    * changed addresses, including the leader's own, since followers forward requests to it.
    */
-  async #change(levels: ReadonlyMap<string, SpokenLevels>): Promise<void> {
-    const { server, self, address, level, log } = this.#options;
+  async #change(answers: ReadonlyMap<string, Hello>): Promise<void> {
+    const { server, self, address, level, cluster, log } = this.#options;
     if (this.#changing) return;
     this.#changing = true;
     try {
-      await level.heard(levels);
-      this.#options.levelsHeard?.();
+      await level.heard(answers);
       if (!server.leading) return;
       const { raft, group } = server;
       const configured = new Map(raft.configuration.servers.map((each) => [each.id, each]));
@@ -427,11 +396,13 @@ export class BootstrapDirectory {
         const known = configured.get(id);
         if (group.recovery.isDropped(id) && hello.state === "empty") this.#turnAway(hello, LEFT_OUT);
         if (group.recovery.isDropped(id) || group.recovery.isUnchecked(id)) continue;
-        const { max, unheld = max } = spokenLevels(hello.levels);
+        const { max, unheld = max } = hello.levels;
         if (known === undefined && unheld < level.needed) this.#turnAway(hello);
-        else if (known === undefined && isReadReplica(hello.member) && group.hasOutdatedVoter)
-          this.#turnAway(hello, OUTDATED);
-        else if (known === undefined && (hello.state === "empty" || this.#isOfThisGroup(hello))) {
+        // One that was removed while it was away has an older log of this cluster.
+        else if (
+          known === undefined &&
+          (hello.state === "empty" || (hello.cluster !== "" && hello.cluster === cluster.value))
+        ) {
           log("info", "adding server to the group", { id, address: hello.address });
           await group.change({ kind: "add", id, address: hello.address });
         } else if (known !== undefined && known.address !== hello.address) {
@@ -453,14 +424,5 @@ export class BootstrapDirectory {
     this.#refusals.add(id);
     const { level, log } = this.#options;
     log("warn", why, { name, address, level: level.needed });
-  }
-
-  /**
-   * Reports whether a server holds an older log of this group, as when it was removed while away. A server with another
-   * group's log is not added, since that log would be discarded.
-   */
-  #isOfThisGroup({ configuration }: Hello): boolean {
-    const { servers } = this.#options.server.raft.configuration;
-    return configuration.servers.some(({ id }) => servers.some((server) => server.id === id));
   }
 }

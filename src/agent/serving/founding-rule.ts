@@ -16,10 +16,10 @@ export interface Candidate extends Founder {
   readonly expect: number;
   /** The sorted ids in its pledge. */
   readonly pledged: readonly string[];
-  /** The ids of the servers that answer its calls. Versions up to 0.5.0 do not say. */
+  /** The ids of the servers that answer its calls. */
   readonly reached?: readonly string[] | undefined;
-  /** The cluster ID that it proposes, once it has pledged. Versions up to 0.6.0 do not say. */
-  readonly proposal?: string | undefined;
+  /** The cluster ID that it proposes, once it has pledged. */
+  readonly proposal: string;
   /** It runs with `-dev`. It pledges like the others, but gets no place in the first configuration. */
   readonly isDev?: boolean | undefined;
 }
@@ -34,8 +34,6 @@ export interface Prospect {
   readonly started: readonly string[];
   /** The addresses of live servers that did not answer. They may have a log. */
   readonly silent: readonly string[];
-  /** The names of empty servers that cannot found a group, because they are old and have no `bootstrap_expect`. */
-  readonly outdated: readonly string[];
   /** This server runs with `-dev`, and founds a group of its own if it finds none. */
   readonly isDev?: boolean;
 }
@@ -51,21 +49,18 @@ function enough(candidates: readonly Candidate[]): readonly Candidate[] {
   return content.some(({ expect }) => expect > 1) ? content : [];
 }
 
-/**
- * Leaves out the `-dev` servers unless they are needed or pledged, because a pledge must wait for one that vanishes.
- * Versions up to 0.6.0 never count them, so they would not agree.
- */
+/** Leaves out the `-dev` servers unless they are needed or pledged, because a pledge must wait for one that vanishes. */
 export function counted(candidates: readonly Candidate[], pledge: readonly Founder[]): readonly Candidate[] {
   const durable = candidates.filter(({ isDev }) => isDev !== true);
-  const areNeeded = enough(durable).length === 0 && durable.every(({ proposal }) => proposal !== undefined);
+  const areNeeded = enough(durable).length === 0;
   const isPledged = ({ id, name }: Candidate): boolean =>
     pledge.some((each) => each.name === name) || candidates.some(({ pledged }) => pledged.includes(id));
   return candidates.filter((each) => each.isDev !== true || areNeeded || isPledged(each));
 }
 
-/** The smallest proposal. It is "" if a founder has none, since that one would choose the ID in its own way. */
+/** The smallest proposal. */
 export const agreedId = (founders: readonly Candidate[]): string =>
-  founders.map(({ proposal = "" }) => proposal).sort()[0] ?? "";
+  founders.map(({ proposal }) => proposal).sort()[0] ?? "";
 
 /**
  * The candidates that this server can call, and the given one cannot. That one makes no pledge until it can, so a
@@ -103,7 +98,7 @@ export function agreedFounders(prospect: Prospect): Candidate[] | null {
 
 /** Says what an empty server waits for, or "" if it is about to take the next step. */
 export function whyWaiting(prospect: Prospect): string {
-  const { ownId, pledge, candidates, started, silent, outdated } = prospect;
+  const { ownId, pledge, candidates, started, silent } = prospect;
   if (started.length > 0) return `waiting for the leader of the existing cluster (${list(started)}) to add this server`;
   if (prospect.isDev === true && pledge.length === 0) return "";
   if (!has(candidates, ownId)) return "waiting for other servers to form a cluster, since this one is a read replica";
@@ -130,6 +125,5 @@ export function whyWaiting(prospect: Prospect): string {
   if (expecting.length === 0)
     return `waiting for a cluster to join, or for a server with bootstrap_expect: found only ${namesOf(candidates)}`;
   const values = list(expecting.map(({ name, expect }) => `${expect} on ${name}`));
-  const old = outdated.length > 0 ? `. To count ${list(outdated)}, upgrade them or set bootstrap_expect there` : "";
-  return `waiting for more servers: found ${candidates.length} (${namesOf(candidates)}), and bootstrap_expect is ${values}${old}`;
+  return `waiting for more servers: found ${candidates.length} (${namesOf(candidates)}), and bootstrap_expect is ${values}`;
 }

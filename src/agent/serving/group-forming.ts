@@ -1,34 +1,29 @@
 // Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its level and its witness.
 import type { AgentConfig } from "../../config/config-types.ts";
-import { notLeader } from "../../rpc/errors.ts";
+import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";
-import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
-import { IDEMPOTENCY_LEVEL } from "../../version.ts";
+import { CLUSTER_ID_LEVEL } from "../../version.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { ClusterId } from "../pool/cluster-id.ts";
-import { serversOf, serverWithId } from "../pool/known-servers.ts";
+import { serversOf } from "../pool/known-servers.ts";
 import { serverAddress, splitHostPort } from "../pool/member-address.ts";
 import { catalogMember } from "../pool/member-tags.ts";
 import { ServerSeeker } from "../pool/rejoin-without-server.ts";
 import { BootstrapDirectory } from "./bootstrap-polling.ts";
+import { groupOfOne, looksForGroup } from "./dev-founding.ts";
 import { Founders } from "./founding-servers.ts";
-import { GroupLevel, type LevelHold, type LevelNeed, type LevelObstacle, wantedLevel } from "./group-level.ts";
+import { GroupLevel } from "./group-level.ts";
+import { ServerCluster, smallestId } from "./server-cluster.ts";
 import { StrayServers } from "./stray-servers.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 
-const LEVEL_ROUND_MS = 200;
-const LEVEL_ROUNDS_MAX = 20;
-/** A log begins with the first configuration, and the first leader writes the next entry. */
-const FIRST_LEADERS_INDEX = 2;
-const RECOVER_ID_MS = 1000;
-
 /** The dependencies of `GroupForming`. */
-export interface GroupFormingOptions extends Pick<ServerOptions, "log" | "failed">, AgentBasics {
+export interface GroupFormingOptions extends Pick<ServerOptions, "log">, AgentBasics {
   readonly client: PeerClient;
   readonly lan: LanPools;
   readonly server: Server;
@@ -37,38 +32,40 @@ export interface GroupFormingOptions extends Pick<ServerOptions, "log" | "failed
 
 /** One server's part in that. */
 export class GroupForming implements ServerPart {
-  readonly cluster: ClusterId;
+  readonly cluster: ServerCluster;
   readonly directory: BootstrapDirectory;
   readonly strays: StrayServers;
   readonly witness: WitnessEnlistment;
+  readonly level: GroupLevel;
   readonly #options: GroupFormingOptions;
+  readonly #file: ClusterId;
   readonly #founders: Founders;
-  readonly #level: GroupLevel;
   readonly #seeker: ServerSeeker;
-  /** The warnings about holds that have been logged. */
-  readonly #warned = new Set<string>();
 
   constructor(options: GroupFormingOptions) {
-    const { config, platform, timers, server, lan, log } = options;
+    const { config, platform, timers, server, lan, client, log } = options;
+    const newId = (): string => uuid(platform.random(16));
     this.#options = options;
-    const cluster = (this.cluster = new ClusterId({
+    const file = (this.#file = new ClusterId({
       blobs: platform.blobs,
       changed: options.clusterIdChanged,
       failed: (error) => log("error", "failed to write the cluster's id", { error }),
     }));
+    const cluster = (this.cluster = new ServerCluster({ ...options, file }));
     const strays = (this.strays = new StrayServers({ ...options, cluster }));
-    options.client.cluster = () => cluster.value;
-    options.client.misdirected = (peer) => void (peer.address.includes("://") || strays.check(peer));
+    client.raft = cluster;
+    client.cluster = () => (server.fence === null ? cluster.value : "");
+    client.misdirected = (peer) => void strays.check(peer);
     this.#founders = new Founders(platform.raftFiles ?? platform.blobs);
-    this.#level = new GroupLevel(server, wantedLevel(config), uuid(platform.random(16)), log.bind(null, "info"));
-    this.#level.configure(config);
+    this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });
+    const witnessLevel = (address: string): Promise<number | null> => this.witness.level(address);
+    this.level = new GroupLevel({ ...options, cluster, bootId: newId(), witnessLevel });
     this.directory = new BootstrapDirectory({
       ...options,
       cluster,
-      accepts: (other) => strays.accepts(other),
-      newId: () => uuid(platform.random(16)),
-      level: this.#level,
-      levelsHeard: () => this.#warnOfHolds(),
+      strays,
+      newId,
+      level: this.level,
       founders: this.#founders,
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
@@ -76,7 +73,6 @@ export class GroupForming implements ServerPart {
       isDev: config.dev && !config.readReplica,
       peers: () => this.peers,
     });
-    this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });
     this.#seeker = new ServerSeeker({
       timers,
       isFound: () => this.#isWithLeader,
@@ -87,25 +83,35 @@ export class GroupForming implements ServerPart {
 
   /** Reads what is stored, before the server starts. */
   async load(): Promise<void> {
-    await this.cluster.load();
+    await this.#file.load();
     await this.#founders.load();
   }
 
-  /** Applies `min_format_version` and `max_format_version`. */
-  reload(config: AgentConfig): void {
-    if (!this.#level.configure(config)) return;
-    this.#warned.clear();
-    this.#warnOfHolds();
-    // After a failure, the leader's next pass over the members tries again.
-    this.raiseLevelIfAlone().catch(() => {});
+  /** Applies `max_format_version`. */
+  reload({ maxFormatVersion }: AgentConfig): void {
+    if (maxFormatVersion === this.level.limit) return;
+    this.level.limit = maxFormatVersion;
+    this.directory.memberChanged();
   }
 
-  foundEmpty(): void {
-    // The ID belongs to the log. A server that kept it could found another cluster under it.
-    if (this.cluster.value !== "") this.cluster.take("");
-    // No server can join a Durable Object, so the level keeps no older one out.
-    if (this.#options.platform.tables !== undefined && (this.#level.limit || Infinity) >= IDEMPOTENCY_LEVEL)
-      this.#level.want({ level: IDEMPOTENCY_LEVEL, feature: "a new Worker" });
+  /**
+   * The first configuration of a server that starts without a log, or null if it waits for others.
+   * @param given see `CoreOptions.bootstrap`
+   */
+  firstAtStart(given: Configuration | undefined): Configuration | null {
+    const { config } = this.#options;
+    this.cluster.forget();
+    if (given !== undefined) return given.servers.length === 0 ? null : this.first(given);
+    const isAlone = (config.dev && !looksForGroup(config)) || config.bootstrap || config.bootstrapExpect === 1;
+    return isAlone ? this.first(groupOfOne(config)) : null;
+  }
+
+  /** Gives an ID to a first configuration on which no servers have pledged. Several must all arrive at the same. */
+  first(given: Configuration): Configuration {
+    const isAlone = given.servers.length === 1;
+    const id = given.cluster ?? (isAlone ? uuid(this.#options.platform.random(16)) : smallestId(given));
+    const isRecorded = isAlone ? this.level.own.max >= CLUSTER_ID_LEVEL : given.cluster !== undefined;
+    return this.cluster.founding(given, id, isRecorded);
   }
 
   /** True from this server's pledge until it has a log. */
@@ -114,44 +120,17 @@ export class GroupForming implements ServerPart {
   }
 
   started(): void {
-    this.#nameIfAlone();
+    const { first, proposal } = this.#founders;
+    // A founder whose file is lost still knows the ID that was agreed.
+    if (first !== null && this.cluster.value === "" && !this.#options.server.isVirgin) this.cluster.adopt(proposal);
+    this.cluster.groupChanged();
     this.directory.start();
     // Until the others are up, a DNS name in `retry_join` may resolve to this server only.
     if (!this.#isWithLeader) this.seek();
   }
 
-  led(): void {
-    const { first, proposal } = this.#founders;
-    const { raft } = this.#options.server;
-    const agreed = first === null ? "" : proposal;
-    const isFirstLeader = raft.termAt(FIRST_LEADERS_INDEX) === raft.term;
-    this.#nameIfAlone();
-    if (agreed !== "" || isFirstLeader) this.cluster.leading(raft.configuration, agreed);
-    else void this.#recoverId(raft.term);
-  }
-
-  /** An earlier leader may have chosen an ID that this server lacks. A second ID would split the cluster. */
-  async #recoverId(term: number): Promise<void> {
-    const { server, timers, log } = this.#options;
-    const isWanted = (): boolean => this.cluster.value === "" && server.leading && server.raft.term === term;
-    while (isWanted()) {
-      const isUnnamed = await this.strays.isGroupUnnamed();
-      if (!isWanted()) return;
-      if (isUnnamed) {
-        this.cluster.leading(server.raft.configuration, "");
-        return log("warn", "no server has told this leader the cluster's ID, so it chooses a new one", {
-          cluster: this.cluster.value,
-        });
-      }
-      await timers.sleep(RECOVER_ID_MS);
-    }
-  }
-
-  /** A group of one has nobody to agree with, so it has its ID before it answers a call. */
-  #nameIfAlone(): void {
-    const { server, config, platform } = this.#options;
-    const isAlone = server.alone && server.group.servers[0]?.id === config.nodeId;
-    if (isAlone && this.cluster.value === "") this.cluster.take(uuid(platform.random(16)));
+  groupChanged(): void {
+    this.cluster.groupChanged();
   }
 
   stop(): void {
@@ -161,117 +140,6 @@ export class GroupForming implements ServerPart {
   /** Looks for the leader, which may be missing from the pool. */
   seek(): void {
     this.#seeker.lost();
-  }
-
-  /** A single server has no others to ask for their levels. */
-  async raiseLevelIfAlone(): Promise<void> {
-    if (this.#options.server.alone) await this.#level.heard(new Map());
-  }
-
-  /** Lets the level rise as soon as all servers support it, and does not wait for that. */
-  wantLevel(level: number, feature: string = "a datacenter from init"): Promise<void> {
-    this.#level.want({ level, feature });
-    this.#warnOfHolds();
-    return this.raiseLevelIfAlone();
-  }
-
-  /**
-   * Raises the group's level, as the leader.
-   * @param subject starts the refusal after which the level still rises as soon as it can.
-   * @throws OperationalError if a server is too old, does not answer, or holds the level.
-   */
-  async reachLevel(level: number, feature: string, subject: string = feature): Promise<void> {
-    const { server } = this.#options;
-    const need = { level, feature };
-    const earlier = this.#level.othersHold;
-    this.#level.want(need);
-    await this.raiseLevelIfAlone();
-    for (let round = 0; server.state.level < level; round++) {
-      const held = this.#whyHeld(need, earlier);
-      if (held !== null) {
-        // Otherwise the level would rise when the operator removes the setting, as they must before a downgrade.
-        this.#level.withdraw(need);
-        throw new OperationalError("refused", held);
-      }
-      if (round === LEVEL_ROUNDS_MAX)
-        throw new OperationalError(
-          "refused",
-          `${subject} cannot start until all servers are up and support format version ${level}: see "proconsul members -detailed"`,
-        );
-      this.directory.memberChanged();
-      await server.untilChange(LEVEL_ROUND_MS);
-    }
-  }
-
-  /**
-   * Like `reachLevel`, for a client's write. Clients come in numbers, so it gives up after the first round of polling
-   * that finds a server in the way. @throws OperationalError with status 503 and that server's name.
-   */
-  async reachLevelForWrite(level: number, feature: string, accessor: string = ""): Promise<void> {
-    const { server } = this.#options;
-    const earlier = this.#level.obstacle;
-    const earlierHold = this.#level.othersHold;
-    const need = { level, feature, ...(accessor !== "" && { accessor }) };
-    const giveUp = this.#level.ask(need);
-    try {
-      // Without a live server to ask, there is no round of polling.
-      if (server.alone || this.peers.length === 0) await this.#level.heard(new Map());
-      for (let round = 0; server.state.level < level; round++) {
-        if (!server.leading) throw notLeader();
-        const held = this.#whyHeld(need, earlierHold);
-        if (held !== null) throw new OperationalError("refused", held, { status: 503 });
-        const { obstacle } = this.#level;
-        if (round === LEVEL_ROUNDS_MAX || (obstacle !== null && obstacle !== earlier)) {
-          const needs = `${feature} cannot be used until all servers are up and support format version ${level}`;
-          throw new OperationalError("refused", `${needs}, but ${this.#describe(obstacle)}`, {
-            status: 503,
-            subcode: "not-yet-usable",
-          });
-        }
-        this.directory.memberChanged();
-        await server.untilChange(LEVEL_ROUND_MS);
-      }
-    } finally {
-      giveUp();
-    }
-  }
-
-  /** Null if no hold is in the way. @param stale was found before the request, and may have been lifted since. */
-  #whyHeld({ level, feature }: LevelNeed, stale: LevelHold | null): string | null {
-    const { ownHold, othersHold } = this.#level;
-    const hold = [ownHold, othersHold].find((each) => each !== null && each !== stale && each.level < level);
-    if (!hold) return null;
-    return (
-      `${feature}: format version ${level} is needed, but max_format_version on the server ${this.#nameOf(hold.id)} ` +
-      `allows only ${hold.level}. Raise or remove that setting once you no longer need to downgrade`
-    );
-  }
-
-  /** Logs what no request would report: a feature that waits in the background, and a limit that came too late. */
-  #warnOfHolds(): void {
-    const { server, log } = this.#options;
-    const { limit, waiting } = this.#level;
-    const warnings = server.leading ? waiting.map((need) => this.#whyHeld(need, null)) : [];
-    if (limit > 0 && limit < server.state.level)
-      warnings.push(
-        `max_format_version is ${limit}, but the servers already use format version ${server.state.level}, which never decreases`,
-      );
-    for (const warning of warnings) {
-      if (warning === null || this.#warned.has(warning)) continue;
-      this.#warned.add(warning);
-      log("warn", warning);
-    }
-  }
-
-  #nameOf(id: string): string {
-    const { config, lan } = this.#options;
-    return id === config.nodeId ? config.nodeName : (serverWithId(lan.serverMembers, id)?.name ?? id);
-  }
-
-  #describe(obstacle: LevelObstacle | null): string {
-    if (obstacle === null) return 'not all have confirmed that: see "proconsul members -detailed", and try again';
-    const name = this.#nameOf(obstacle.id);
-    return `the server ${name} ${obstacle.isOlder ? "runs an older version: upgrade it" : "does not answer: start or remove it"}`;
   }
 
   /** The other servers of the pool that can be called. */

@@ -3,44 +3,47 @@ import { isConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Member } from "../../server/leader/member-to-catalog.ts";
 import { isUuid } from "../../util/bytes.ts";
+import type { Levels } from "../../version.ts";
+
+/** The levels that a server reports. */
+export interface SpokenLevels extends Levels {
+  /** The boot ID, under the name that servers exchange. */
+  life: string;
+  /** The current level of its group. */
+  group: number;
+  /** Its build's highest level, if `max_format_version` has lowered `max`. */
+  unheld?: number;
+}
 
 /** A server's description of itself. */
 export interface Hello {
   member: Member;
   /** The `host:port` on which it accepts calls. */
   address: string;
-  /** Versions up to 0.4.0 count only servers with their own value, so a server without one repeats theirs. */
+  /** Its `bootstrap_expect`. Version 0.7.0 needs both fields. */
   expect: number;
-  /** Its `bootstrap_expect`. Versions up to 0.4.0 send neither this nor `first`. */
-  ownExpect?: number;
+  ownExpect: number;
   /** Its group's first configuration; null if it does not know that. */
-  first?: Configuration | null;
+  first: Configuration | null;
   /** "empty": no Raft state. "begun": only the first configuration, with no election yet. "working": anything more. */
   state: "empty" | "begun" | "working";
   configuration: Configuration;
-  /** The sorted ids in its pledge. Versions up to 0.4.0 send the empty servers that they see at the moment. */
+  /** The sorted ids in its pledge. */
   knows: readonly string[];
-  /** From an empty server: the ids of the servers that answer its calls. Versions up to 0.5.0 do not send it. */
+  /** From an empty server: the ids of the servers that answer its calls. */
   reached?: readonly string[];
   /** Its cluster id; "" if unknown. */
   cluster: string;
-  /** As `Founders.proposal`. Versions up to 0.6.0 send neither this nor the next two. */
-  proposal?: string;
+  /** As `Founders.proposal`. */
+  proposal: string;
   /** It runs with `-dev` and wants no vote, but counts towards `bootstrap_expect`. */
-  isDev?: boolean;
+  isDev: boolean;
   /** Its log has an entry from a leader. */
-  hasHadLeader?: boolean;
-  /** `SpokenLevels`. Version 0.1.0 does not send it. */
-  levels?: unknown;
+  hasHadLeader: boolean;
+  levels: SpokenLevels;
 }
 
-/**
- * A read replica without a vote wraps its description. Versions up to 0.2.0 then find it malformed, so they never add a
- * server that they would promote.
- */
-export type WireHello = Hello | { readReplica: Hello };
-
-/** Takes the description out of a `WireHello`, without validating it. */
+/** Takes a description out of the wrapper in which a read replica of 0.7.0 sends it, without validating it. */
 export const unwrapped = (said: unknown): Hello =>
   ((said as { readReplica?: Hello } | null)?.readReplica ?? said) as Hello;
 /** True if the server has `read_replica`. */
@@ -49,7 +52,7 @@ export const isReadReplica = ({ server }: Member): boolean => server?.meta["read
 /** Validates a received `Hello`. */
 export function isHello(hello: unknown): hello is Hello {
   if (typeof hello !== "object" || hello === null) return false;
-  const { member, address, state, configuration, knows, cluster, ownExpect, first, reached, proposal } =
+  const { member, address, state, configuration, knows, cluster, ownExpect, first, reached, proposal, levels } =
     hello as Record<string, unknown>;
   const isKnown = state === "empty" || state === "begun" || state === "working";
   // An empty server sends an empty configuration, which `isConfiguration` rejects.
@@ -60,13 +63,19 @@ export function isHello(hello: unknown): hello is Hello {
     isMember(member) &&
     typeof address === "string" &&
     typeof cluster === "string" &&
-    (proposal === undefined || typeof proposal === "string") &&
+    typeof proposal === "string" &&
+    isLevels(levels) &&
     (isEmpty || isConfiguration(configuration)) &&
-    (ownExpect === undefined || Number.isInteger(ownExpect)) &&
-    (first === undefined || first === null || isConfiguration(first)) &&
+    Number.isInteger(ownExpect) &&
+    (first === null || isConfiguration(first)) &&
     (reached === undefined || isIdList(reached)) &&
     isIdList(knows)
   );
+}
+
+function isLevels(said: unknown): boolean {
+  const { min, max, life, group, unheld = max } = (said ?? {}) as Partial<SpokenLevels>;
+  return [min, max, group, unheld].every((level) => Number.isSafeInteger(level)) && typeof life === "string";
 }
 
 const isIdList = (ids: unknown): boolean => Array.isArray(ids) && ids.every((id) => typeof id === "string");

@@ -20,10 +20,9 @@ import type { UserMap } from "../../types/records.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import type { Random } from "../../util/random.ts";
 import { userMap } from "../../util/user-map.ts";
-import { READ_REPLICA_LEVEL } from "../../version.ts";
 import { CLUSTER_TAG } from "../pool/cluster-id.ts";
 import { serverWithId } from "../pool/known-servers.ts";
-import { catalogMember, highestLevel, isReadReplica, memberTags } from "../pool/member-tags.ts";
+import { catalogMember, isReadReplica, memberTags } from "../pool/member-tags.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, type Role } from "../role.ts";
 import type { Logger, Logs } from "../telemetry/logger.ts";
@@ -107,7 +106,8 @@ export class ServerRole implements Role {
     });
     const server = (this.server = new Server({
       ...shared,
-      ...serverSettings(config, bootstrap),
+      ...serverSettings(config),
+      bootstrap: () => this.forming.firstAtStart(bootstrap),
       slowLink,
       dispatcher,
       gate,
@@ -116,9 +116,8 @@ export class ServerRole implements Role {
       address: (id) => this.forming.directory.addressOf(id),
       replicationToken: (to) => this.replicationToken(to),
       member: (id) => this.#serverMember(id),
-      guard: (from) => this.forming.strays.guard(from),
       others: () => this.forming.peers,
-      whyLeaderless: () => emptiedAdvice(this.forming.directory.emptied),
+      whyLeaderless: () => this.forming.strays.advice || emptiedAdvice(this.forming.directory.emptied),
     }));
     const forming = (this.forming = new GroupForming({
       ...shared,
@@ -126,13 +125,13 @@ export class ServerRole implements Role {
       server,
       clusterIdChanged: () => this.#retag(),
     }));
-    server.writes.reachLevel = (level, feature, accessor) => forming.reachLevelForWrite(level, feature, accessor);
     this.#reconciler = new MemberReconciler({
       ...shared,
       server,
       members: () => lan.pool.members.map(catalogMember),
       isLeftOut: (id) => server.group.recovery.isDropped(id),
-      passed: () => void forming.raiseLevelIfAlone().catch(() => {}),
+      // A lone server does not poll, so this repeats a rise that has failed.
+      passed: () => void (server.alone && forming.directory.led()),
     });
     this.failover = failoverOf({ router: this.wan.router, route: () => agent.route, timers, logger });
     const failed = (error: unknown): void => logger.error("failed to delete a staged backup", { error });
@@ -159,7 +158,13 @@ export class ServerRole implements Role {
     server.add((this.#devVote = new DevVote({ config, configuration, members, tagsChanged: () => this.#retag() })));
     if (looksForGroup(config))
       server.add(
-        devFounding({ ...shared, server, members: () => lan.pool.members, hasPledged: () => forming.hasPledged }),
+        devFounding({
+          ...shared,
+          server,
+          members: () => lan.pool.members,
+          hasPledged: () => forming.hasPledged,
+          first: (given) => forming.first(given),
+        }),
       );
   }
 
@@ -263,7 +268,7 @@ export class ServerRole implements Role {
       source?.agentName ?? config.nodeName,
     ] as const;
     const { restores, parts } = this.server;
-    await restores.write(snapshot, (level) => this.forming.reachLevel(level, "restoring this snapshot"), by, rewrite, {
+    await restores.write(snapshot, by, rewrite, {
       memory: platform.host,
       isForced: options.isForced,
     });
@@ -362,7 +367,6 @@ export class ServerRole implements Role {
       version: server?.meta["version"] ?? "",
       meta: isOwn ? config.nodeMeta : NO_META,
       readReplica: isReadReplica(view.tags),
-      outdated: highestLevel(view.tags) < READ_REPLICA_LEVEL,
     };
   }
 }

@@ -5,7 +5,9 @@ import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/peer-calls.ts";
 import type { Server } from "../../server/server.ts";
-import { type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
+import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
+import { OperationalError } from "../../types/error.ts";
+import { FLOOR_LEVEL } from "../../version.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 
 /** Dependencies of `WitnessEnlistment`. */
@@ -21,6 +23,7 @@ export interface WitnessKeeperOptions {
 
 const CHECK_INTERVAL_MS = 2000;
 const TIMEOUT_MS = 5000;
+const TOO_OLD = "the witness runs a version that lacks this datacenter's format version: deploy its Worker again";
 
 /** Keeps the witness in the group while this server is the leader. */
 export class WitnessEnlistment {
@@ -80,24 +83,33 @@ export class WitnessEnlistment {
       const counted = servers.filter(({ id }) => !group.isReadReplica(id));
       const isPair = counted.length === 2 && counted.every(({ voter }) => voter);
       if (!isPair) return;
-      const id = await this.#enlist(address);
+      const { id } = await this.#enlist(address);
       this.#options.log("info", "adding the witness to the group", { id, address });
       await group.change({ kind: "add", id, address, witness: true });
       return;
     }
     const isFine = group.health.servers.some(({ id, healthy }) => id === known.id && healthy);
     if (isFine && known.address === address) return;
-    const id = await this.#enlist(address);
+    const { id } = await this.#enlist(address);
     if (id === known.id && known.address === address) return;
     this.#options.log("warn", "the witness has changed: replacing the old one", { id: known.id, by: id });
     if (id === known.id) await group.change({ kind: "add", id, address });
     else await group.change({ kind: "remove", id: known.id });
   }
 
-  async #enlist(address: string): Promise<string> {
+  /** The highest level that the group's witness supports, or null if it does not answer. */
+  async level(address: string): Promise<number | null> {
+    const answer = await this.#enlist(address).catch(() => null);
+    return answer === null ? null : (answer.level ?? FLOOR_LEVEL);
+  }
+
+  async #enlist(address: string): Promise<Extract<WitnessAnswer, { id: string }>> {
     const { client, cluster } = this.#options;
     const order: WitnessOrder = { type: "enlist", cluster: cluster.value };
-    const answer = await client.call({ id: "", address }, WITNESS_PATH, encode(order), TIMEOUT_MS);
-    return (decode(answer) as { id: string }).id;
+    try {
+      return decode(await client.call({ id: "", address }, WITNESS_PATH, encode(order), TIMEOUT_MS)) as { id: string };
+    } catch (error) {
+      throw (error as OperationalError).code === "unsupported" ? new OperationalError("refused", TOO_OLD) : error;
+    }
   }
 }

@@ -19,13 +19,10 @@ export class ServerRows {
   readReplica: Row<boolean> = bool("read_replica", { default: false, shown });
   /**
    * [Holds the format version](../operating/upgrading.md#hold-the-format-version) at or below this number, so that you
-   * can still downgrade. 0 sets no limit.
+   * can still downgrade. 0 sets no limit, and 1 to 4 count as 5.
    */
   maxFormatVersion: Row<number> = int("max_format_version", { default: 0, reload });
-  /**
-   * On the leader, raises the [format version](../operating/upgrading.md#format-versions-can-i-downgrade) to this number once all
-   * servers support it. That cannot be undone.
-   */
+  /** Accepted, and has no effect: the format version rises by itself. */
   minFormatVersion: Row<number> = int("min_format_version", { default: 0, reload });
   /** Accepted for compatibility. It must be 2 or 3. */
   protocolVersion: Row<number> = int("protocol", { default: 2, shown: "RPCProtocol" });

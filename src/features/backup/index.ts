@@ -28,7 +28,7 @@ export const backup: Feature<BackupOptions> = {
 };
 
 async function ship(agent: Agent, config: BackupConfig): Promise<FeaturePart> {
-  const { platform, timers, datacenter, server, metrics, logs, network, serverRole } = agent;
+  const { platform, timers, datacenter, server, metrics, logs, network } = agent;
   const { ContinuousBackup } = await loadContinuousBackup();
   const opened = await ContinuousBackup.open({
     platform,
@@ -39,7 +39,6 @@ async function ship(agent: Agent, config: BackupConfig): Promise<FeaturePart> {
     client: network.client,
     meter: metrics,
     log: (level, message, fields) => logs.log(level, "agent.server.backup", message, fields),
-    reachLevel: (level) => serverRole.forming.reachLevel(level, "backups"),
   });
   continuousBackups.set(agent, opened);
   server.add(opened);

@@ -199,8 +199,7 @@ export class ServerCa {
   }
 
   async #create(settings: CaSettings): Promise<Unindexed<CaRecord>> {
-    const { platform, serverRole } = this.#agent;
-    await serverRole.forming.reachLevel(2, "the service CA");
+    const { platform } = this.#agent;
     const ClusterID = settings.clusterId || this.#derivedId || uuid(platform.random(16));
     const { root, key } = await newRoot(platform, ClusterID, settings);
     const Key = await this.#secrets.wrap(root.ID, key, null);

@@ -48,10 +48,9 @@ export async function conversionBytes(timers: Timers, state: Uint8Array): Promis
 export async function convertConsulState(
   timers: Timers,
   state: Uint8Array,
-  level: number,
 ): Promise<{ snapshot: AsyncIterable<Uint8Array>; leftOut: LeftOut[] }> {
   const pause: Pause = () => ownTurn(timers);
-  const { index, rows, leftOut } = await readConsulState(state, pause, level);
+  const { index, rows, leftOut } = await readConsulState(state, pause);
   // A restore ignores the log position.
   const point = { index, term: 1, configuration: { servers: [] }, configurationIndex: 0 };
   return { snapshot: encodeSnapshot(timers, point, { records: () => rows.records(index) }), leftOut };

@@ -1,5 +1,4 @@
 // Restores a snapshot that Consul wrote.
-import { commonLevel } from "../../agent/actions/autopilot-level.ts";
 import type { Agent } from "../../agent/agent.ts";
 import type { Origin } from "../../rpc/request.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
@@ -19,7 +18,7 @@ export async function restoreConsulState(
   // A tiny key of Consul takes more than `isTight` expects.
   if (options.isForced !== true && isTight(platform.host, 2 * state.length))
     checkRoom(platform.host, { bytes: await conversionBytes(timers, state) });
-  const { snapshot, leftOut } = await convertConsulState(timers, state, commonLevel(agent));
+  const { snapshot, leftOut } = await convertConsulState(timers, state);
   const Access = await serverRole.restore(snapshot, origin, options);
   // Consul's own command line ignores the reply.
   for (const { What, Count } of options.isDryRun === true ? [] : leftOut)

@@ -2,6 +2,7 @@
 import type { Api } from "../../http/feature.ts";
 import { serverPace } from "./doctor/ask-paces.ts";
 import { quotaRoutes, quotaUsage } from "./doctor/quotas.ts";
+import { formatHoldUps } from "./doctor/ask-format.ts";
 import { doctorRoutes, serverClock } from "./doctor/routes.ts";
 import { serverSettings } from "./doctor/server-settings.ts";
 import {
@@ -28,6 +29,7 @@ export const setupApi: Api = {
     invitationUse,
     replicationTokenShare,
     serverClock,
+    formatHoldUps,
     serverSettings,
     serverPace,
     quotaUsage,

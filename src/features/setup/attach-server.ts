@@ -10,7 +10,7 @@ import { inviters } from "./endpoints.ts";
 import { FILES, readOwn } from "./init-files.ts";
 import { endingTokens } from "./end-removed-nodes-tokens.ts";
 import { learningReplicationTokens } from "./learn-replication-tokens.ts";
-import { beforeEdit, reachingLevel4 } from "./reach-level-4.ts";
+import { identifyingDatacenter } from "./identify-datacenter.ts";
 import { storedReplicationToken } from "./replication-token.ts";
 import { founding } from "./first-server-bootstrap.ts";
 import { GlobalDnsToken } from "./global-dns-token.ts";
@@ -45,7 +45,6 @@ export async function attachServer(agent: Agent): Promise<Part> {
     return call === null ? (other?.(bytes, from) ?? null) : reception.answer(call, from);
   });
   agent.serverRole.isFromInit = true;
-  server.accessHold.prepare = (command) => beforeEdit(agent, command);
   server.federation.storedToken = storedReplicationToken(agent);
   const dnsToken = new GlobalDnsToken(agent);
   agent.gate.standInFor = (...asked) => dnsToken.standInFor(...asked);
@@ -58,7 +57,7 @@ export async function attachServer(agent: Agent): Promise<Part> {
   if (watchToken !== null) agent.tokens.forWatch = (watch) => secretFor(watch, watchToken, agent.datacenter);
   const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
   if (isNew) server.add(await founding(agent, watchToken));
-  server.add(reachingLevel4(agent, isNew));
+  server.add(identifyingDatacenter(agent));
   recoveryIssuers.set(agent, async () =>
     (await import("./rebuild/issue-recovery-file.ts")).recoveryIssuer(agent, signer),
   );

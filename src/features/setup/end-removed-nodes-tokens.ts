@@ -8,7 +8,6 @@ import { ABSENCE, describedPurpose } from "../../state/before-level-4.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
 import { adoptedTokensOf } from "./adopt/adopted-tokens.ts";
 import { machineTokens } from "./machine-tokens.ts";
 
@@ -28,9 +27,9 @@ export function countAbsences(state: StateStore, datacenter: string, today: stri
     const isReplaced = byHolder
       .get(`${Purpose} ${Node}`)!
       .some((other) => other.CreateIndex > token.CreateIndex && other.CreateTime > token.CreateTime);
-    if (!isReplaced && state.nodeNamed(Node) !== null) return CountedOn === "" ? [] : counted(state, token, 0, "");
+    if (!isReplaced && state.nodeNamed(Node) !== null) return CountedOn === "" ? [] : counted(token, 0, "");
     if (today === null || today === CountedOn) return [];
-    if (AbsentDays < GRACE_DAYS) return counted(state, token, AbsentDays + 1, today);
+    if (AbsentDays < GRACE_DAYS) return counted(token, AbsentDays + 1, today);
     // A node that is still there may be the adopted machine itself, with new tokens.
     const adopted = Purpose === "agent" && state.nodeNamed(Node) === null ? adoptedTokensOf(state, Node) : [];
     return [token, ...adopted].map(({ AccessorID: id }) => ({ type: "acl.token-delete", id }));
@@ -38,14 +37,14 @@ export function countAbsences(state: StateStore, datacenter: string, today: stri
 }
 
 /** The description shows the count, unless an operator has written it. */
-function counted(state: StateStore, stored: AclToken, days: number, countedOn: string): Command[] {
+function counted(stored: AclToken, days: number, countedOn: string): Command[] {
   const { CreateIndex: _created, ModifyIndex: _modified, ...old } = stored;
   const shown = days === 0 ? "" : `; node gone: day ${days} of ${GRACE_DAYS} on ${countedOn}`;
   const token = { ...old, Description: old.Description.replace(ABSENCE, "") + shown };
   const commands: Command[] = [];
   if (describedPurpose(old) !== null)
     commands.push({ type: "acl.token-set", token: { ...token, Hash: tokenHash(token) }, isNew: false });
-  if (state.level >= RECORDS_LEVEL) commands.push({ type: "setup.count-absence", id: old.AccessorID, days, countedOn });
+  commands.push({ type: "setup.count-absence", id: old.AccessorID, days, countedOn });
   return commands;
 }
 

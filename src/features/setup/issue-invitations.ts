@@ -21,7 +21,6 @@ import { digestOf, formatInvitation, SECRET_BYTES } from "./invitation-text.ts";
 import { newToken } from "./machine-tokens.ts";
 import { inviteWorker } from "./worker/invite-worker.ts";
 
-const INVITATION_LEVEL = 3;
 const DAY_MS = 24 * 3_600_000;
 const CLIENT_DAYS_MAX = 365;
 /** Each use rewrites the invitation's row. */
@@ -63,10 +62,9 @@ export class ServerInviter implements Inviter {
   }
 
   async create(request: InvitationRequest, CreatedBy: string): Promise<{ invitation: Invitation; text: string }> {
-    const { config, platform, server, serverRole, lan, datacenter } = this.#agent;
+    const { config, platform, server, lan, datacenter } = this.#agent;
     this.#check(request);
     this.#signer.refuseWhileClosed("conflict");
-    await serverRole.forming.reachLevel(INVITATION_LEVEL, "invitations");
     const { Server, Datacenter, Node, Uses, ttlMs } = request;
     const secret = platform.random(SECRET_BYTES);
     const CreateTime = Math.floor(platform.wall());

@@ -1,5 +1,5 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
-import { autopilotAllow } from "../../agent/actions/autopilot-level.ts";
+import { autopilotAllow } from "../../agent/actions/autopilot-allow.ts";
 import { keyringChange, keyringList } from "../../agent/actions/keyring.ts";
 import { recoveryPlan, recoveryRun } from "../../agent/actions/recover-quorum.ts";
 import type { KeyringOperation } from "../../agent/keys/keyring-pool.ts";

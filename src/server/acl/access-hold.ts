@@ -1,6 +1,6 @@
 // Makes changes to access wait while a restore carries the present tokens over. Otherwise a token that is deleted in
 // that moment would return.
-import type { Command, CommandResult } from "../../state/command.ts";
+import type { CommandResult } from "../../state/command.ts";
 
 type Outcome = CommandResult | Promise<CommandResult>;
 
@@ -10,8 +10,6 @@ export const changesAccess = (type: string): boolean =>
 
 /** The hold of one server. */
 export class AccessHold {
-  /** Set by a feature. Returns what an operator's change must wait for, or null. */
-  prepare: (command: Command) => Promise<void> | null = () => null;
   readonly #proposed = new Set<Promise<unknown>>();
   #held: Promise<void> | null = null;
   #release = (): void => {};

@@ -43,8 +43,7 @@ function demotion(servers: readonly ServerHealth[], { minQuorum }: MembershipSet
   const wanted = voters.filter(({ readReplica, memberStatus }) => readReplica && memberStatus === "alive");
   // The leader goes last, which saves elections.
   const chosen = wanted.find(({ leader }) => !leader) ?? wanted[0];
-  // An outdated leader would promote it again.
-  if (chosen === undefined || voters.some(({ outdated }) => outdated) || voters.length - 1 < minQuorum) return null;
+  if (chosen === undefined || voters.length - 1 < minQuorum) return null;
   const healthy = voters.filter((server) => server !== chosen && server.healthy);
   const hasHeir = healthy.some(({ readReplica, witness }) => !readReplica && !witness);
   return hasHeir && healthy.length > (voters.length - 1) / 2 ? { kind: "demote", id: chosen.id } : null;

@@ -165,11 +165,6 @@ export class RaftMembers implements ServerGroup, ServerPart {
     return !isVoter(this.#host.consensus().raft.configuration, id) && this.#host.member(id)?.readReplica === true;
   }
 
-  /** True if a voter is known to run a version that would promote read replicas. */
-  get hasOutdatedVoter(): boolean {
-    return this.servers.some(({ id, voter }) => voter && this.#host.member(id)?.outdated === true);
-  }
-
   nameOf(id: string): string {
     return isWitness(this.#host.consensus().raft.configuration, id)
       ? WITNESS_NAME

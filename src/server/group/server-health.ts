@@ -37,7 +37,6 @@ export interface ServerMember {
   meta: UserMap;
   /** See `ServerHealth`. */
   readReplica: boolean;
-  outdated: boolean;
 }
 
 export interface AutopilotHost {
@@ -58,7 +57,7 @@ export interface AutopilotHost {
 }
 
 const NO_META: UserMap = Object.freeze(userMap<string>()) as UserMap;
-const NO_MEMBER = { version: "", meta: NO_META, readReplica: false, outdated: false };
+const NO_MEMBER = { version: "", meta: NO_META, readReplica: false };
 
 /** Checks server health periodically and keeps the latest result. */
 export class HealthMonitor {

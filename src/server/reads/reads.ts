@@ -31,6 +31,7 @@ export interface ReadsHost extends Omit<FollowerReadsHost, "leaderPeer" | "appli
     /** It is the only server in its group. */
     readonly alone: boolean;
     readonly leader: string | null;
+    readonly fence?: Error | null;
     readonly leaderPeer: ReturnType<FollowerReadsHost["leaderPeer"]>;
     readonly appliedIndex: number;
     readonly state: StateStore;
@@ -153,6 +154,7 @@ export class Reads implements ServerPart {
   /** Milliseconds since this server heard from the leader. */
   get lastContactMs(): number {
     const { server, consensus, platform } = this.#host;
+    if (server.fence) return NEVER_MS;
     return server.leading ? 0 : Math.min(NEVER_MS, consensus().raft.lastContact(platform.now()));
   }
 

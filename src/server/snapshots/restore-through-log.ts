@@ -31,7 +31,7 @@ export interface RestorePart extends Pick<Command, "atMs" | "by"> {
   data: Uint8Array;
 }
 
-/** True for the entry at which staged tables replace the store. Versions 0.1.0 and 0.2.0 read it as a cancellation. */
+/** True for the entry at which staged tables replace the store. */
 export const isStagedRestore = ({ isLast, data }: RestorePart): boolean => isLast && data.length === 0;
 
 /** The payload of a log entry. */
@@ -138,14 +138,12 @@ export class RestoreWriter {
   /**
    * Replaces the store on every server with the state in a snapshot file.
    * @param snapshot a stream is gathered in memory, unless it has a `length` and can be read twice.
-   * @param reachLevel raises the group's level if the snapshot needs that.
    * @param rewrite changes the snapshot's tokens and other access on the way.
    * @throws OperationalError if the file is damaged or does not fit in memory (nothing is written then), or if the
    * restore does not complete.
    */
   async write(
     snapshot: Chunks,
-    reachLevel?: (level: number) => Promise<void>,
     by?: Author,
     rewrite?: AccessRewrite,
     { memory, isForced }: { memory?: MemoryFacts; isForced?: boolean | undefined } = {},
@@ -162,7 +160,7 @@ export class RestoreWriter {
         const { level, records } = await validateSnapshot(timers, bytes, (record) => {
           if (savesMemory) borrowValue(record, this.#host.state);
         });
-        await this.#needLevel(level, reachLevel);
+        this.#needLevel(level);
         const partBytes = bytes.length / records < LARGE_RECORD_BYTES ? PART_BYTES : LARGE_PART_BYTES;
         const logged = rewrite ? rewritten(timers, whole(bytes), rewrite) : whole(bytes);
         await this.#writeParts(savesMemory ? partsByFrame(logged) : partsOf(logged, partBytes), by, rewrite);
@@ -171,7 +169,7 @@ export class RestoreWriter {
           timers,
           snapshot,
           async (level) => {
-            await this.#needLevel(level, reachLevel);
+            this.#needLevel(level);
             await this.#writePart(0, true, new Uint8Array(0), by);
           },
           rewrite,
@@ -182,13 +180,12 @@ export class RestoreWriter {
     }
   }
 
-  async #needLevel(level: number, reachLevel?: (level: number) => Promise<void>): Promise<void> {
-    if (level > this.#host.state.level) await reachLevel?.(level);
+  #needLevel(level: number): void {
     if (level > this.#host.state.level)
       throw new OperationalError(
         "refused",
         `the snapshot has format version ${level} and this datacenter's servers use format version ${this.#host.state.level}: ` +
-          "upgrade all of them first",
+          'run "proconsul doctor" to see what holds them back',
       );
   }
 

@@ -12,10 +12,13 @@ import { reconcileLog } from "../../raft/options.ts";
 import type { Message, RequestVote, SnapshotPoint, VoteResponse } from "../../raft/types.ts";
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 import { type Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
+import { isOwnCluster } from "../../rpc/raft-cluster.ts";
+import { wrongServer } from "../../rpc/errors.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import { seedOf } from "../../util/random.ts";
+import { LEVELS } from "../../version.ts";
 import { Consensus } from "../consensus/consensus.ts";
 import { WitnessOutbox } from "./witness-outbox.ts";
 import { RECOVERY_PATH } from "../group/quorum-recovery.ts";
@@ -166,6 +169,7 @@ export class Witness {
 
   #serve(): void {
     const dispatcher = this.#dispatcher;
+    dispatcher.admitRaft = (_from, named) => this.#requireCluster(named);
     dispatcher.serve(MESSAGE_PATH, async (from, body) => {
       const messages = decodeBatch(body);
       if (messages === null) throw new OperationalError("invalid-request", "a batch of Raft messages is malformed");
@@ -218,7 +222,7 @@ export class Witness {
   async #obey(from: Peer, order: WitnessOrder): Promise<WitnessAnswer> {
     switch (order.type) {
       case "enlist":
-        return { id: await this.#enlist(from, order.cluster) };
+        return { id: await this.#enlist(order.cluster), level: LEVELS.max };
       case "wanted":
         this.#finish(from.id);
         return { snapshot: this.#wanting.has(from.id) ? await newestSnapshot(this.#options.platform.blobs) : null };
@@ -229,16 +233,19 @@ export class Witness {
     }
   }
 
-  async #enlist(from: Peer, cluster: string): Promise<string> {
+  #requireCluster(named: string | null): void {
+    const { cluster: id } = this.#identity;
+    if (id === "" || isOwnCluster(named, { id, isInLog: this.raft.configuration.cluster !== undefined })) return;
+    throw wrongServer(
+      `this witness belongs to another cluster (${id}) with a datacenter of the same name: reset it first with a DELETE request to its address`,
+    );
+  }
+
+  async #enlist(cluster: string): Promise<string> {
     const { id, cluster: own } = this.#identity;
-    const isFellow = this.raft.configuration.servers.some((server) => server.id === from.id);
     if (typeof cluster !== "string" || cluster === "")
       throw new OperationalError("invalid-request", "enlisting a witness requires a cluster id");
-    if (own !== "" && own !== cluster && !isFellow)
-      throw new OperationalError(
-        "refused",
-        `this witness belongs to another cluster (${own}) with a datacenter of the same name: reset it first with a DELETE request to its address`,
-      );
+    this.#requireCluster(cluster);
     if (own !== cluster) {
       await this.#options.platform.blobs.write(BLOB, encode({ id, cluster } satisfies Identity));
       this.#identity.cluster = cluster;

@@ -100,7 +100,7 @@ const operationForm = oneOf<TxnOperation, "kind">("kind", {
 });
 
 /** The level that a transaction needs. The operations may be malformed. */
-export const txnLevel = (operations: readonly TxnOperation[]): number =>
+const txnLevel = (operations: readonly TxnOperation[]): number =>
   Array.isArray(operations) && operations.some((each) => each?.kind === "kv" && isAddedVerb(each.verb))
     ? EXPIRY_LEVEL
     : 1;

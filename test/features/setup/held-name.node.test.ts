@@ -7,7 +7,6 @@ import { datacenter } from "./secured.ts";
 test("a held name says how long it is held, and what deleting the invitation costs", async (t) => {
   const { agent } = (await datacenter(t, "init")).agent.running;
   const Time = Math.floor(agent.platform.wall());
-  await agent.serverRole.forming.reachLevel(3, "invitations");
   const free = (node: string, minutes: number) =>
     freeName(agent, { node, keyHash: "b", nowMs: Time + minutes * 60_000 });
   for (const [Node, Uses] of [

@@ -1,16 +1,14 @@
 // Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
 // from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
-import { goneMsIn, RETIRED, retiredBy } from "../../../state/before-level-4.ts";
+import { goneMsIn, retiredBy } from "../../../state/before-level-4.ts";
 import type { Change } from "../../../state/change.ts";
-import type { Command } from "../../../state/command.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
-import { RECORDS_LEVEL } from "../../../version.ts";
 import { type Finding, plain, wantedBy } from "./finding.ts";
 import { SUBJECTS_MAX } from "./machine.ts";
 import { nameMatcher } from "./name-patterns.ts";
@@ -57,24 +55,6 @@ export function lapsesAtMs(alert: StoredAlert, receivers: readonly ReceiverConfi
   const lapses = (each: ReceiverConfig): boolean =>
     !isNamed(each, alert.Name) && alert.Told.some(({ Receiver }) => Receiver === each.name);
   return goneMsOf(alert) > 0 && receivers.some(lapses) ? goneMsOf(alert) + DAY_MS : Infinity;
-}
-
-/** Tells every server that a service is retired. Below level 4, that takes a row which is written and deleted. */
-export function retirementOf(service: string, ID: string, wallMs: number, level: number): Command {
-  if (level >= RECORDS_LEVEL) return { type: "alert.retire", service, nowMs: Math.floor(wallMs) };
-  const Summary = plain(`${service} was retired.`);
-  const facts = { ID, Kind: "datacenter", Name: RETIRED + service, Severity: "warning", Summary } as const;
-  const row = {
-    ...facts,
-    Headline: Summary,
-    Since: Math.floor(wallMs),
-    Change: "",
-    Output: "",
-    Instances: [],
-    Told: [],
-  };
-  const Told = [{ Receiver: "", Severity: "warning", Message: "", Attempts: 0, Error: "" }] as const;
-  return { type: "alert.record", alerts: [{ ...row, Told }, row], messages: [] };
 }
 
 /** The recent lives of services, as one server knows them. */
@@ -158,8 +138,7 @@ export class Absences {
       const Headline = plain(`${Name} has no instance left.`);
       const word = /^\w[\w.-]*$/.test(Name) ? Name : `-- '${Name.replaceAll("'", "'\\''")}'`;
       const Summary = plain(`${Headline} If that is on purpose, run: proconsul alerts retire ${word}`);
-      const gone =
-        state.level >= RECORDS_LEVEL ? { Instances: [], GoneMs: goneMs } : { Instances: [["", "", String(goneMs)]] };
+      const gone = { Instances: [], GoneMs: goneMs };
       found.set(`service/${key}`, { Kind: "service", Name, Summary, Headline, ...gone, wanted, causes: ["outage"] });
     }
     return found;

@@ -7,13 +7,12 @@ import { wakingOf } from "../../../host/waking.ts";
 import type { PeerDispatcher } from "../../../rpc/peer-calls.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
-import { alertKey, alerts as alertsTable } from "../../../state/tables/alerts.ts";
+import { alertKey } from "../../../state/tables/alerts.ts";
 import type { AlertRetirement, AlertTest } from "../../../types/alerts.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uuid } from "../../../util/bytes.ts";
-import { messageOf } from "../../../util/error-reason.ts";
 import type { Counter, GaugeSource } from "../../../util/metric-instruments.ts";
-import { Absences, retirementOf } from "../logic/absences.ts";
+import { Absences } from "../logic/absences.ts";
 import { postOf } from "../logic/formats.ts";
 import type { AlertHost } from "./host.ts";
 import { Leading } from "./leading.ts";
@@ -22,10 +21,9 @@ import { send } from "./send.ts";
 import { type LeaderStatus, statusOf } from "./status.ts";
 import { Unrecorded } from "./unrecorded.ts";
 
-const { level: LEVEL } = alertsTable;
 const MINUTE_MS = 60_000;
 const POLL_MS = 2000;
-const LEVEL_RETRY_MS = 10_000;
+const BEAT_RETRY_MS = 10_000;
 const DISK_MS = 10_000;
 /** With less than this, the log cannot grow. */
 const FREE_BYTES_MIN = 1 << 20;
@@ -39,15 +37,12 @@ export class Alerting implements ServerPart {
   readonly #timers: { beat?: Timer; poll?: Timer } = {};
   #leading: Leading | null = null;
   /** Set while this server leads, but the group's level has no alerts yet. */
-  #waiting: { reason: string } | null = null;
   /** Sends what the log cannot take. */
   #unrecorded: Unrecorded | null = null;
   #lacksSpace = false;
   #diskAtMs = -Infinity;
   #isStarted = false;
   #hadThree = false;
-  /** How long this server has followed a leader that has not started alerts. */
-  #unusedMs = 0;
   #beatAtMs = -Infinity;
   /** The last beat was left out, because alerts were blocked. */
   #isBeatOwed = false;
@@ -98,14 +93,12 @@ export class Alerting implements ServerPart {
     const { agent, settings } = this.#host;
     if (agent.server.writes.isReadOnly) return;
     this.#planBeat();
-    if (settings.receivers.length === 0 || this.#leading !== null || this.#waiting !== null) return;
-    if (agent.server.state.level >= LEVEL) this.#leading = new Leading(this.#host, () => this.#hadThree);
-    else void this.#reachLevel();
+    if (settings.receivers.length > 0) this.#leading ??= new Leading(this.#host, () => this.#hadThree);
   }
 
   lost(): void {
     this.#leading?.stop();
-    this.#leading = this.#waiting = null;
+    this.#leading = null;
     this.#host.agent.timers.cancel(this.#timers.beat ?? null);
   }
 
@@ -175,7 +168,7 @@ export class Alerting implements ServerPart {
     const wasMissed =
       this.#host.absences.remembers(service) ||
       server.state.alerts().some((alert) => alertKey(alert) === alertKey({ Kind: "service", Name: service }));
-    await server.write(retirementOf(service, uuid(platform.random(16)), platform.wall(), server.state.level), "alerts");
+    await server.write({ type: "alert.retire", service, nowMs: Math.floor(platform.wall()) }, "alerts");
     const Instances = server.state.countInstances(service, false);
     return { Service: service, Instances, Known: wasMissed || Instances > 0 };
   }
@@ -203,25 +196,7 @@ export class Alerting implements ServerPart {
   /** Why the leader cannot open or close alerts, or "". */
   get #blocked(): string {
     const failure = this.#leading?.dispatcher.failure;
-    return this.#waiting?.reason ?? (failure ? `The leader cannot record alerts: ${failure}` : this.#storageTrouble);
-  }
-
-  async #reachLevel(): Promise<void> {
-    const { timers, serverRole } = this.#host.agent;
-    const waiting = (this.#waiting = { reason: "The leader is checking that all servers support alerts." });
-    // A part may not write while an entry is applied.
-    await timers.sleep(0, this.#stopping.signal);
-    while (this.#waiting === waiting) {
-      const failure = await serverRole.forming.reachLevel(LEVEL, "Alerts").then(() => "", messageOf);
-      if (this.#waiting !== waiting) return;
-      if (failure === "") {
-        this.#waiting = null;
-        return this.led();
-      }
-      if (waiting.reason !== `${failure}.`) this.#host.log.warn("no alerts are sent", { reason: failure });
-      waiting.reason = `${failure}.`;
-      await timers.sleep(LEVEL_RETRY_MS, this.#stopping.signal);
-    }
+    return failure ? `The leader cannot record alerts: ${failure}` : this.#storageTrouble;
   }
 
   get #nextBeatAtMs(): number {
@@ -235,7 +210,7 @@ export class Alerting implements ServerPart {
     const { timers } = agent;
     const beat = async (): Promise<void> => {
       this.#isBeatOwed = this.#blocked !== "";
-      this.#beatAtMs = timers.now + (this.#isBeatOwed ? LEVEL_RETRY_MS : MINUTE_MS);
+      this.#beatAtMs = timers.now + (this.#isBeatOwed ? BEAT_RETRY_MS : MINUTE_MS);
       this.#minutes?.take(timers.now);
       this.#planBeat();
       // Its silence must reveal that alerts do not work.
@@ -258,12 +233,6 @@ export class Alerting implements ServerPart {
     void this.#checkDisk();
     if (settings.receivers.length === 0) return;
     this.#hadThree ||= votersOf(server) >= 3;
-    const isUnused = server.leader !== null && !server.leading && server.state.level < LEVEL;
-    this.#unusedMs = isUnused ? this.#unusedMs + POLL_MS : 0;
-    if (this.#unusedMs === MINUTE_MS)
-      this.#host.log.warn("no alerts are sent", {
-        reason: "the leader has no receivers, or a server is down or too old",
-      });
     // A new server that waits for the others has never had a leader.
     const isAdrift = server.leader === null && !server.isVirgin;
     (this.#unrecorded ??= new Unrecorded(this.#host)).report(isAdrift, this.#storageTrouble);

@@ -23,8 +23,6 @@ import { Upkeep } from "./archive-upkeep.ts";
 export interface ContinuousBackupOptions extends BackupHost {
   readonly datacenter: string;
   readonly meter: Meter;
-  /** Raises the group's level. @throws OperationalError if it cannot rise yet. */
-  reachLevel(level: number): Promise<void>;
 }
 
 /** The state of one leadership. */
@@ -41,7 +39,6 @@ interface Tenure {
   timer: Timer | null;
 }
 
-const TIMELINE_LEVEL = 2;
 const WATCH_MS = 5000;
 const RETRY_MS = 1000;
 const LAG_MS_MAX = 60_000;
@@ -207,10 +204,9 @@ export class ContinuousBackup implements ServerPart {
   }
 
   async #lead(tenure: Tenure): Promise<void> {
-    const { server, platform, reachLevel } = this.#options;
+    const { server, platform } = this.#options;
     while (!server.state.timeline?.ID) {
       try {
-        await reachLevel(TIMELINE_LEVEL);
         await server.write({ type: "timeline.start", id: hex(platform.random(6)) });
       } catch (error) {
         tenure.error = messageOf(error);

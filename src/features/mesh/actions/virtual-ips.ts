@@ -1,4 +1,4 @@
-// Starts virtual IPs when one is first asked for. Until then the group can stay at level 1, and can be downgraded.
+// Starts virtual IPs when one is first asked for.
 import { toRead, toWrite } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 
@@ -10,9 +10,8 @@ export const virtualIpEnsure: AgentAction<string, void> = {
   name: "virtual-ip.ensure",
   gateway: { route: null, values: null },
   needs: (service) => [{ ...toWrite("mesh"), or: toRead("service", service) }],
-  async run({ config: { connect, advertiseAddress }, server, serverRole }, service) {
+  async run({ config: { connect, advertiseAddress }, server }, service) {
     if (!connect.enabled || !server.state.awaitsVirtualIp(service).value) return;
-    await serverRole.forming.reachLevel(2, "assigning virtual IPs");
     const cidr = advertiseAddress.includes(":") ? connect.virtualIpCidrV6 : connect.virtualIpCidrV4;
     await server.write({ type: "virtual-ip.start", cidr });
   },

@@ -3,14 +3,13 @@ import { GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
 import { loadPatterns } from "../../../filter/regex.ts";
 import { isKeyPart } from "../../../state/row-key.ts";
 import { type RowOf, TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
-import { ENTERPRISE_LEVEL, enterpriseSettings } from "../../../state/tables/autopilot.ts";
+import { enterpriseSettings } from "../../../state/tables/autopilot.ts";
 import { isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import type { Indexed } from "../../../types/records.ts";
 import { isUtf8 } from "../../../util/bytes.ts";
 import { decode, DecodeError, type Decoder, list, object, string } from "../../../util/decode-json.ts";
 import { isObject } from "../../../util/is-object.ts";
 import type { Pause } from "../../../util/interruptible-work.ts";
-import { LEVELS } from "../../../version.ts";
 import { authMethodRow, bindingRuleRow, policyRow, roleRow, tokenRow } from "./acl-rows.ts";
 import { entryRow, unpackEntry } from "./config-entries.ts";
 import { isEmpty, lostFields, raftIndex } from "./go-types.ts";
@@ -113,17 +112,12 @@ function whyForeign(fields: Fields): string | null {
 
 /**
  * Converts `state.bin`.
- * @param level the highest level of the servers that get the rows. Fields that need more are left out.
  * @throws OperationalError `invalid-request` if it is malformed.
  */
-export async function readConsulState(
-  state: Uint8Array,
-  pause?: Pause,
-  level: number = LEVELS.max,
-): Promise<ConsulState> {
+export async function readConsulState(state: Uint8Array, pause?: Pause): Promise<ConsulState> {
   // Query templates are tried out.
   await loadPatterns();
-  const reader = new ConsulReader(level);
+  const reader = new ConsulReader();
   return reader.finish(await visitRecords(state, (record) => reader.take(record), pause));
 }
 
@@ -134,12 +128,7 @@ class ConsulReader {
   readonly #foreign: Uint8Array[] = [];
   readonly #foreignWrites = new Map<string, number>();
   readonly #tableIndexes = new Map<string, number>();
-  readonly #level: number;
   #index = 0;
-
-  constructor(level: number) {
-    this.#level = level;
-  }
 
   take(record: ConsulRecord): void {
     const { type, value } = record;
@@ -160,8 +149,7 @@ class ConsulReader {
     if (type === TYPE.Intention) return this.#intentions.add(fields);
     if (type === TYPE.Index) return this.#tableIndex(fields);
     const [table, row] = PLAIN.get(type)!;
-    const mayHoldMore = type === TYPE.Autopilot && this.#level >= ENTERPRISE_LEVEL;
-    const more = mayHoldMore ? enterpriseSettings(decode(autopilotEnterprise, fields)) : null;
+    const more = type === TYPE.Autopilot ? enterpriseSettings(decode(autopilotEnterprise, fields)) : null;
     this.#add(table, Object.assign(decode(row, fields), more), fields);
   }
 

@@ -1,7 +1,6 @@
 // Carries Consul's autopilot settings over. The new servers keep their own values where nobody chose one in Consul.
-import { allowEnterpriseSettings } from "../../../agent/actions/autopilot-level.ts";
 import { sameRecord } from "../../../state/deep-equal.ts";
-import { ENTERPRISE_LEVEL, enterpriseSettings } from "../../../state/tables/autopilot.ts";
+import { enterpriseSettings } from "../../../state/tables/autopilot.ts";
 import type { AutopilotConfig, Unindexed } from "../../../types/records.ts";
 import { nsPerMs } from "../../../util/duration.ts";
 import type { Rows } from "./compare-rows.ts";
@@ -27,7 +26,6 @@ export async function copyAutopilot(task: Task, { autopilot: [theirs] }: Rows): 
     names.map((name) => [name, (wasSetByApi || theirs[name] !== CONSUL_DEFAULTS[name] ? theirs : ours)[name]]),
   ) as unknown as Settings;
   const enterprise = enterpriseSettings(theirs) ?? (wasSetByApi ? null : enterpriseSettings(ours));
-  if (enterprise !== null) await allowEnterpriseSettings(task.agent);
-  if (task.agent.server.state.level >= ENTERPRISE_LEVEL) Object.assign(config, enterprise);
+  Object.assign(config, enterprise);
   if (ours === theirs || !sameRecord(config, ours)) await task.write({ type: "autopilot.set", config, cas: null });
 }

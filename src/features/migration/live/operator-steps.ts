@@ -66,7 +66,6 @@ const GOALS: Partial<Record<MigrationStep, MigrationPhase>> = {
 };
 /** Records that Consul creates by itself. Proconsul creates its own, or needs none. */
 const GENERATED = /^(?:Connect CA|virtual IP|bound-api-gateway)/;
-const MIGRATION_LEVEL = 2;
 const READ_BACK_RETRY_MS = 200;
 
 /** Ends a hold whose step has failed or lost its leader. The source of truth stays where it was. */
@@ -146,7 +145,6 @@ export class Step {
       )
     )
       return;
-    await task.agent.serverRole.forming.reachLevel(MIGRATION_LEVEL, "the migration");
     await task.set({ ...NO_MIGRATION, Phase: "copy" });
     await writeCopy(task, this.#host.acls, survey, await planCopy(task, survey));
   }

@@ -3,20 +3,20 @@ import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { serverTags } from "../../../agent/pool/member-tags.ts";
 import type { StrayServer } from "../../../doctor/facts.ts";
-import { type Affiliation, askCluster, countsOn } from "../../../rpc/which-cluster.ts";
+import { type Affiliation, askCluster, isStrayFrom } from "../../../rpc/which-cluster.ts";
 
 const SERVERS_MAX = 32;
 
 /** Those that do not. If another cluster counts on a server of this one, that server is the stray one. */
 export async function askClusters(agent: Agent): Promise<StrayServer[]> {
   const { config, lan, role, network } = agent;
+  const forming = config.server ? agent.serverRole.forming : null;
   const cluster = network.client.cluster();
-  if (lan.gossip === null || cluster === "") return [];
-  const strays = config.server ? agent.serverRole.forming.strays : null;
+  if (lan.gossip === null || (role.server?.isVirgin ?? cluster === "")) return [];
   const known = [
     ...(role.server?.group.servers.filter(({ witness }) => witness !== true) ?? []),
     ...lan.serverMembers.map((member) => (member.status === "left" ? null : serverTags(member))),
-    strays?.claimant,
+    forming?.strays.claimant,
   ];
   const asked = new Set(config.server ? [serverAddress(config)] : []);
   const ask = async (addresses: readonly string[]): Promise<Affiliation[]> => {
@@ -27,14 +27,15 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
   };
   const remembered = role.rememberedServers ?? [];
   const all = await ask([...remembered, ...known.flatMap((each) => each?.address ?? [])]);
-  const own = strays === null ? all.filter((said) => said.cluster === cluster) : [strays.own];
+  const own = forming === null ? all.filter((said) => said.cluster === cluster) : [forming.cluster.own];
   // A client agent that has restarted may not know all servers of the group.
   all.push(...(await ask(own.flatMap(({ servers }) => servers.map(({ address }) => address)))));
-  const isForeign = (said: Affiliation): boolean => strays?.isForeign(said) ?? ![cluster, ""].includes(said.cluster);
+  const isForeign = (said: Affiliation): boolean =>
+    forming?.cluster.isForeign(said) ?? ![cluster, ""].includes(said.cluster);
   const found = new Map<string, StrayServer>();
   for (const other of all.filter(isForeign)) {
-    const claimed = own.find((each) => countsOn(other, each) && !countsOn(each, other));
-    const isOurs = remembered.includes(other.address) || own.some((each) => countsOn(each, other));
+    const claimed = own.find((each) => isStrayFrom(each, other));
+    const isOurs = remembered.includes(other.address) || own.some((each) => isStrayFrom(other, each));
     // The remedy sets a server's data aside, so one that merely belongs to another cluster is not named.
     if (claimed === undefined && !isOurs) continue;
     const { name: Name, address: Address } = claimed ?? other;

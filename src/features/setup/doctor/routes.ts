@@ -19,6 +19,7 @@ import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
 import { addressFacts } from "./address-facts.ts";
 import { askBrokenLinks } from "./ask-broken-links.ts";
+import { askFormat } from "./ask-format.ts";
 import { askLostEntries } from "./ask-lost-entries.ts";
 import { askPaces } from "./ask-paces.ts";
 import { askWorkers } from "./ask-workers.ts";
@@ -140,6 +141,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Workers,
       Paces,
       LostEntries,
+      FormatHoldUps,
     ] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
@@ -154,6 +156,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       askWorkers(agent),
       askPaces(agent, asker),
       askLostEntries(agent),
+      askFormat(agent, asker),
     ]);
     const SetUpFor = await firstDatacenter(agent);
     const CrowdedFolders = await crowdedFolders(agent, asker);
@@ -194,6 +197,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Paces,
       ...(Reach && { Reach }),
       ...(Strays.length > 0 && { Strays }),
+      ...(FormatHoldUps && { FormatHoldUps }),
       ...addresses,
       ...(LostDatacenters.length > 0 && { LostDatacenters }),
       ...(BrokenLinks && { BrokenLinks }),

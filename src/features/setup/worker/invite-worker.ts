@@ -3,7 +3,6 @@ import type { Agent } from "../../../agent/agent.ts";
 import { originFault } from "../../../config/remote-datacenters.ts";
 import { invalid } from "../../../types/error.ts";
 import { quote } from "../../../util/quote.ts";
-import { RECORDS_LEVEL } from "../../../version.ts";
 import type { WorkerRequest } from "../endpoints.ts";
 import { newToken, workerTokens } from "../machine-tokens.ts";
 import { formatWorkerInvitation } from "./invitation.ts";
@@ -18,7 +17,7 @@ export async function inviteWorker(
   agent: Agent,
   { Datacenter: datacenter, Address }: WorkerRequest,
 ): Promise<{ ID: string; Invitation: string }> {
-  const { server, serverRole, platform } = agent;
+  const { server, platform } = agent;
   const fault = originFault(
     "The Worker's address",
     URL.canParse(Address) && Address.length <= ADDRESS_CHARS_MAX ? Address : "",
@@ -34,7 +33,6 @@ export async function inviteWorker(
     throw invalid(
       `There are ${WORKERS_MAX} invitations for Workers already: remove one with "proconsul invite delete"`,
     );
-  await serverRole.forming.reachLevel(RECORDS_LEVEL, "A Worker's invitation");
   const token = newToken("replication", { node: "", datacenter, origin: `the invitation of ${address}` }, platform);
   await server.write({ type: "setup.invite-worker", token, datacenter, address }, "Worker invited");
   const { AccessorID, SecretID } = token;

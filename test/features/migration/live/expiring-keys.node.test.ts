@@ -91,7 +91,6 @@ test("a datacenter in a migration also refuses those that another one forwards",
   t.after(() => cluster.stop());
   const target = cluster.leaderOf("dc1")!;
   const origin = cluster.leaderOf("dc2")!;
-  await cluster.run(target.running!.agent.serverRole.forming.reachLevel(2, "the migration"));
   for (const [epoch, Phase] of (["copy", "front", "lead"] as const).entries()) {
     const record = { ...NO_MIGRATION, Phase, Epoch: epoch + 1 };
     const command = { type: "migration.set", epoch, record, minIndex: 0, raisesIndexes: false } as const;

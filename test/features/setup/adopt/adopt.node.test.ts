@@ -202,7 +202,6 @@ test("a first server makes its tokens although an open Consul's data has the ano
   const log = new MemoryLogStore();
   const open = await startTestAgent({ log });
   const { server, serverRole } = open.running.agent;
-  await serverRole.forming.wantLevel(2);
   await server.write({ type: "acl.initialize", policies: [], anonymous: anonymousToken(1), management: null });
   await open.stop();
   const dc = await datacenter(t, "init", { log });

@@ -1,0 +1,130 @@
+// Which cluster a server is in. From format version 6 the ID is part of Raft's configuration, and the file `cluster-id`
+// is only a copy. A log from before that has nothing but the file. src/agent/DESIGN.md has the rules.
+import { findServer } from "../../raft/configuration.ts";
+import type { Configuration } from "../../raft/types.ts";
+import { isOwnCluster, NO_LOG, type RaftCluster } from "../../rpc/raft-cluster.ts";
+import type { Peer } from "../../rpc/peer-calls.ts";
+import type { Affiliation } from "../../rpc/which-cluster.ts";
+import type { Server } from "../../server/server.ts";
+import { uuid } from "../../util/bytes.ts";
+import type { AgentBasics } from "../agent-options.ts";
+import type { LanPools } from "../pool/choose-lan-pool.ts";
+import { CLUSTER_TAG, type ClusterId } from "../pool/cluster-id.ts";
+import { serverWithId } from "../pool/known-servers.ts";
+import { serverAddress } from "../pool/member-address.ts";
+
+/** The dependencies of `ServerCluster`. */
+export interface ServerClusterOptions extends Pick<AgentBasics, "config" | "platform"> {
+  readonly lan: LanPools;
+  readonly server: Server;
+  readonly file: ClusterId;
+}
+
+const lists = (servers: readonly Peer[], id: string): boolean => servers.some((each) => each.id === id);
+
+/** For a group that has no agreed ID. Whichever of its servers chooses one must choose the same. */
+export const smallestId = ({ servers }: Configuration): string =>
+  servers.flatMap(({ id, witness }) => (witness === true ? [] : [id])).sort()[0] ?? "";
+
+/** One server's cluster ID. */
+export class ServerCluster implements RaftCluster {
+  readonly #options: ServerClusterOptions;
+  /** The ID of the group whose entries would be the first in this log. */
+  #offered = "";
+
+  constructor(options: ServerClusterOptions) {
+    this.#options = options;
+  }
+
+  /** "" if unknown. */
+  get value(): string {
+    return this.#inLog ?? this.#options.file.value;
+  }
+
+  get id(): string {
+    return this.#options.server.isVirgin ? NO_LOG : this.value;
+  }
+
+  get isInLog(): boolean {
+    return this.#inLog !== undefined;
+  }
+
+  get #inLog(): string | undefined {
+    const { server } = this.#options;
+    return server.isOpen ? server.raft.configuration.cluster : undefined;
+  }
+
+  /** What this server says of itself. */
+  get own(): Affiliation {
+    const { config, server } = this.#options;
+    return {
+      id: config.nodeId,
+      address: serverAddress(config),
+      name: config.nodeName,
+      // No agent's ID equals this one, so those that had adopted a fenced server give it up.
+      cluster: server.fence === null ? this.value : `fenced ${this.value}`,
+      servers: server.isVirgin ? [] : server.group.servers,
+      isLeading: server.leading,
+      hasLeader: server.leader !== null,
+      isInLog: this.isInLog,
+    };
+  }
+
+  /** A new group's first configuration. @param isRecorded all its servers allow format version 6. */
+  founding({ servers }: Configuration, id: string, isRecorded: boolean): Configuration {
+    this.#offered = id;
+    return isRecorded ? { servers, cluster: id } : { servers };
+  }
+
+  /** Sets the ID of a log that has none. */
+  adopt(id: string): void {
+    this.#offered = id;
+    this.groupChanged();
+  }
+
+  /** The ID belongs to the log. A server that kept it could found another cluster under it. */
+  forget(): void {
+    if (this.value !== "") this.#options.file.take("");
+  }
+
+  /** Brings the file and the tag up to date with the log. */
+  groupChanged(): void {
+    const { server, file, platform } = this.#options;
+    if (server.isVirgin) return;
+    // A group of one has nobody to agree with, so it has an ID before it answers a call.
+    const isAlone = server.alone && !this.#isJoining;
+    const id = this.value || this.#offered || (isAlone ? uuid(platform.random(16)) : "");
+    if (id !== file.value) file.take(id);
+  }
+
+  /** Its log is empty, or is being copied and has not reached the entry that adds it. */
+  get #isJoining(): boolean {
+    const { server, config } = this.#options;
+    return this.value === "" && findServer(server.raft.configuration, config.nodeId) === undefined;
+  }
+
+  /** Whether a call of Raft is taken. @param named null if it comes from 0.7.0 */
+  admits(from: Peer, named: string | null): boolean {
+    const { server, lan } = this.#options;
+    if (named === NO_LOG) return true;
+    if (this.#isJoining) this.adopt(named ?? "");
+    if (server.isVirgin) return true;
+    if (!isOwnCluster(named, this)) return false;
+    if (named !== null || this.value === "" || lists(server.group.servers, from.id)) return true;
+    return serverWithId(lan.serverMembers, from.id)?.tags[CLUSTER_TAG] === this.value;
+  }
+
+  /** Takes note of what a server says of itself. A log that has lost its file gets the ID from a server of its group. */
+  heard(other: Affiliation): void {
+    const { own } = this;
+    const isFellow = lists(own.servers, other.id) && lists(other.servers, own.id);
+    // Nobody lacked the ID when it went into the log, so this log may be from an earlier cluster.
+    if (this.value === "" && isFellow && other.isInLog !== true) this.adopt(other.cluster);
+  }
+
+  /** True if that server is known to be in another cluster. */
+  isForeign({ cluster, isInLog }: Affiliation): boolean {
+    if (cluster === "" || cluster === this.value) return false;
+    return this.value !== "" || (isInLog === true && !this.#isJoining);
+  }
+}

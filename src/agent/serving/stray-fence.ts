@@ -1,0 +1,100 @@
+// A voter that returns empty may found a cluster alone, where its callers would miss keys and get locks that are held.
+// So it serves nothing but explicitly stale reads while the leader of another cluster lists it as a voter. It asks that
+// leader itself, because anybody in the pool can make the claim.
+import type { Timer } from "../../host/timers.ts";
+import type { PeerClient } from "../../rpc/peer-calls.ts";
+import { type Affiliation, askCluster } from "../../rpc/which-cluster.ts";
+import type { ServerOptions } from "../../server/server-options.ts";
+import type { Server } from "../../server/server.ts";
+import { OperationalError } from "../../types/error.ts";
+import { claimedWarning } from "../../types/stray-server.ts";
+import type { AgentBasics } from "../agent-options.ts";
+import type { LanPools } from "../pool/choose-lan-pool.ts";
+import type { ServerCluster } from "./server-cluster.ts";
+
+const ASK_MS = 1000;
+/** A leader's word lasts this long, which covers an election in its cluster. */
+const LASTS_MS = 10_000;
+const ASKED_MAX = 16;
+
+/** The dependencies of `StrayFence`. */
+export interface StrayFenceOptions extends Pick<ServerOptions, "log">, Pick<AgentBasics, "config" | "timers"> {
+  readonly client: PeerClient;
+  readonly lan: LanPools;
+  readonly server: Server;
+  readonly cluster: ServerCluster;
+}
+
+/** The fence of one server. */
+export class StrayFence {
+  readonly #options: StrayFenceOptions;
+  /** The addresses of the other cluster's servers. Empty while nobody is asked. */
+  #addresses: readonly string[] = [];
+  #confirmedMs = -Infinity;
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(options: StrayFenceOptions) {
+    this.#options = options;
+  }
+
+  /** Called when a server of another cluster says that it counts on this one. */
+  claimedBy(other: Affiliation): void {
+    if (this.#addresses.length > 0 || !this.#mayBeStray) return;
+    this.#follow(other);
+    void this.#round();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#options.timers.cancel(this.#timer);
+  }
+
+  /** It founded its group alone, and nobody has joined since. A cluster that has had several voters is never fenced. */
+  get #mayBeStray(): boolean {
+    const { server } = this.#options;
+    return server.alone && server.raft.configurationIndex === 1;
+  }
+
+  #follow({ address, servers }: Affiliation): void {
+    const { own } = this.#options.cluster;
+    const all = new Set([address, ...servers.map((each) => each.address)]);
+    this.#addresses = [...all].filter((each) => each !== own.address && !each.includes("://")).slice(0, ASKED_MAX);
+  }
+
+  async #round(): Promise<void> {
+    const { client, cluster, timers } = this.#options;
+    const { id, address } = cluster.own;
+    const listsThis = ({ servers }: Affiliation): boolean =>
+      servers.some((each) => each.voter !== false && (each.id === id || each.address === address));
+    let claim: Affiliation | null = null;
+    const ask = async (at: string): Promise<void> => {
+      const said = await askCluster(client, at);
+      if (said === "silent" || !cluster.isForeign(said) || this.#isStopped) return;
+      if (listsThis(said)) claim = said;
+      if (said.isLeading !== true || said.servers.length < 2) return;
+      // A silent server must not delay the fence.
+      this.#confirmedMs = listsThis(said) ? timers.now : -Infinity;
+      this.#set();
+    };
+    await Promise.all(this.#addresses.map(ask));
+    if (this.#isStopped) return;
+    this.#set();
+    if (claim !== null) this.#follow(claim);
+    if (this.#mayBeStray && (claim !== null || this.#options.server.fence !== null))
+      this.#timer = timers.after(ASK_MS, () => void this.#round());
+    else this.#addresses = [];
+  }
+
+  #set(): void {
+    const { server, lan, config, timers, log } = this.#options;
+    const isFenced = this.#mayBeStray && timers.now - this.#confirmedMs < LASTS_MS;
+    if (isFenced === (server.fence !== null)) return;
+    if (isFenced) log("error", "this server serves only stale reads while another cluster lists it as a voter");
+    else log("info", "no other cluster's leader lists this server any more, so it serves again");
+    // Otherwise client agents would find it, and be kept from their cluster.
+    if (lan.gossip !== null) lan.gossip.isMuted = isFenced;
+    const why = `No cluster leader: ${claimedWarning(config.nodeName)}`;
+    server.fence = isFenced ? new OperationalError("no-leader", why, { status: 503 }) : null;
+  }
+}

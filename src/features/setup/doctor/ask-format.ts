@@ -1,0 +1,36 @@
+// Asks the leader who keeps the datacenter from the newest format version.
+import { toRead } from "../../../acl/rights.ts";
+import type { AgentAction } from "../../../agent/actions/action.ts";
+import type { Agent } from "../../../agent/agent.ts";
+import { highestLevel } from "../../../agent/pool/member-tags.ts";
+import type { FormatHoldUp } from "../../../doctor/facts.ts";
+import { askedBy, newRequest } from "../../../rpc/request.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { LEVELS } from "../../../version.ts";
+
+const ASK_MS = 3000;
+
+/** The leader's answer. */
+export const formatHoldUps: AgentAction<null, FormatHoldUp[]> = {
+  kind: "action",
+  at: "leader",
+  isWrite: false,
+  isClosedAtGateway: true,
+  name: "doctor.format",
+  gateway: { route: null, values: null },
+  needs: () => [toRead("operator")],
+  run: ({ serverRole }) => serverRole.forming.level.holdUps,
+};
+
+/** Undefined if the leader does not say. */
+export async function askFormat({ route, timers, lan }: Agent, asker: string): Promise<FormatHoldUp[] | undefined> {
+  try {
+    const asking = Promise.resolve(route.act(newRequest(formatHoldUps, null, askedBy(asker))));
+    return await timers.within(ASK_MS, asking, () => new OperationalError("timeout", "No answer from the leader"));
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    // A leader of 0.7.0 lacks the action, and is itself in the way.
+    const older = lan.serverMembers.filter(({ status, tags }) => status === "alive" && highestLevel(tags) < LEVELS.max);
+    return older.length === 0 ? undefined : older.map(({ name }) => ({ Name: name, Witness: false, Cause: "version" }));
+  }
+}
