@@ -24,7 +24,7 @@ import { installPackages, NODE_PACKAGE } from "./setup.mjs";
 const root = fileURLToPath(new URL("..", import.meta.url));
 /** What the build reads or the package holds, at the top of a clone. */
 const SOURCES =
-  /^(?:docs|examples|packaging|page|runtimes|scripts|src|tools|LICENSE|llms\.txt|.*\.md|package\.json|ts.*config\.\w+)$/;
+  /^(?:docs|examples|monitoring|packaging|page|runtimes|scripts|src|systemd|tools|LICENSE|llms\.txt|.*\.md|package\.json|ts.*config\.\w+)$/;
 /** Hidden files may hold secrets, such as an example's `.dev.vars`. */
 const LOCAL = /^(?:node_modules$|\.)/;
 const IS_NODE = !process.versions["bun"] && !process.versions["deno"];
@@ -32,7 +32,6 @@ const IS_NODE = !process.versions["bun"] && !process.versions["deno"];
 const STEP_NAMES = new Map([
   ["clean", "an empty folder"],
   ["page", "the web UI"],
-  ["copy-packaging", "the files for systemd and monitoring"],
   ["tsup", "the library, its types and the command (the longest step)"],
   ["agent-script", "the agent"],
   ["commonjs", "the client for CommonJS"],

@@ -51,12 +51,12 @@ function contents({ executable, licences }: Binary): Files {
     run(executable, ["--help"]).matchAll(/^ +(\S+) +(.+)$/gm),
     ([, name, about]) => `.TP\n.B ${name}\n${about}.`,
   );
-  const monitoring = globSync("monitoring/**/*.{json,yml}", { cwd: join(import.meta.dirname, "../packaging") });
+  const monitoring = globSync("monitoring/**/*.{json,yml}", { cwd: join(import.meta.dirname, "..") });
   return {
-    ...Object.fromEntries(monitoring.map((path) => [`usr/share/proconsul/${path}`, read(`packaging/${path}`)])),
+    ...Object.fromEntries(monitoring.map((path) => [`usr/share/proconsul/${path}`, read(path)])),
     "etc/proconsul.d/proconsul.hcl": read("packaging/debian/proconsul.hcl"),
     // The absolute path keeps an older npm install in /usr/local from being started instead.
-    "usr/lib/systemd/system/proconsul.service": read("packaging/systemd/proconsul.service")
+    "usr/lib/systemd/system/proconsul.service": read("systemd/proconsul.service")
       .replace("\nExecStart=", "$&/usr/bin/")
       .replace("\n[Unit]\n", "$&Documentation=man:proconsul(1)\n"),
     "usr/bin/proconsul": readFileSync(executable),

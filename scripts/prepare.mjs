@@ -48,8 +48,7 @@ function buildForNpm() {
 /** From git, Bun puts the sources into node_modules, without the build tools. In a clone, it installs tools/ itself. */
 function linkForBun() {
   if (existsSync("dist") || !process.cwd().split(sep).includes("node_modules")) return;
-  for (const script of ["link-sources", "copy-packaging"])
-    execFileSync(manager, [`scripts/${script}.ts`], { stdio: "inherit" });
+  execFileSync(manager, ["scripts/link-sources.ts"], { stdio: "inherit" });
 }
 
 /** That install runs this script again, which must then do nothing. */

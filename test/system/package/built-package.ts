@@ -67,7 +67,7 @@ export async function succeed(
 }
 
 /** The files that a build or an agent reads. */
-const SOURCES = /^(?:[^/]+|(?:docs|page|src|packaging|runtimes|scripts|tools|examples)\/.*)$/;
+const SOURCES = /^(?:[^/]+|(?:docs|page|src|monitoring|packaging|systemd|runtimes|scripts|tools|examples)\/.*)$/;
 
 /** Commits the working tree's sources to a new repository. @param change edits them first */
 export async function makeRepository(path: string, change: () => void = () => {}): Promise<void> {

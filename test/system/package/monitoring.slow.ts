@@ -1,4 +1,4 @@
-// The files in packaging/monitoring, evaluated by promtool. Its input is scraped from whole agents that go through
+// The files in monitoring, evaluated by promtool. Its input is scraped from whole agents that go through
 // faults on a virtual clock. Each scenario is one `dc`, so the rules must also keep datacenters apart.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -15,7 +15,7 @@ import { testConfig } from "../../support/agent.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { fakeHost } from "../../support/host.ts";
 
-const FOLDER = fileURLToPath(new URL("../../../packaging/monitoring/", import.meta.url));
+const FOLDER = fileURLToPath(new URL("../../../monitoring/", import.meta.url));
 const RULES = join(FOLDER, "alerts.yml");
 const STEP_MS = 30_000;
 const STEPS = 9;

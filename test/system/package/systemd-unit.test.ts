@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-const unit = readFileSync(new URL("../../../packaging/systemd/proconsul.service", import.meta.url), "utf8");
+const unit = readFileSync(new URL("../../../systemd/proconsul.service", import.meta.url), "utf8");
 
 /** For a unit with `User=`, these imply NoNewPrivileges (systemd.exec(5)), or hide what checks look at. */
 const BREAKS_CHECKS =

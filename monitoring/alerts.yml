@@ -63,8 +63,7 @@ groups:
         annotations:
           summary: "Replication from {{ $labels.source }} is failing. Run `proconsul operator replication`."
       - alert: ProconsulBackupBehind
-        # Version 0.2.0 does not report its limit.
-        expr: consul_backup_lag_ms > 60 * 1000 unless consul_backup_lag_ms <= consul_backup_lag_limit_ms
+        expr: consul_backup_lag_ms > 60 * 1000 and consul_backup_lag_ms > consul_backup_lag_limit_ms
         for: 2m
         labels: { severity: critical }
         annotations:
