@@ -1,6 +1,5 @@
 // `proconsul/unstorage-driver`: a folder of keys as a driver for unstorage 1 and 2, and so for Nitro and Nuxt
 // (https://unstorage.unjs.io/guide/custom-driver). It does not import unstorage.
-import type { Added } from "../../src/client/added.ts";
 import type { Client } from "../../src/client/app-client.ts";
 import { isEdgeRuntime } from "../../src/client/clock.ts";
 import { text } from "../../src/client/kv/codec.ts";
@@ -25,7 +24,7 @@ export interface DriverOptions extends DriverConnection {
 }
 
 /** An outage or a missing permission throws `ClientError`, and never looks like a missing item. */
-export interface UnstorageDriver extends Added<AddedToDriver> {
+export interface UnstorageDriver {
   readonly name: string;
   readonly options: DriverOptions;
   readonly flags: { ttl: boolean };
@@ -49,9 +48,6 @@ export interface UnstorageDriver extends Added<AddedToDriver> {
   watch?(listener: ItemListener): Promise<() => void>;
   /** Ends the watches, and closes a client that the driver made. */
   dispose(): Promise<void>;
-}
-
-interface AddedToDriver {
   /** Like `setItem`, in one request for up to 128 items. After an error, some of them may be written. */
   setItems(
     items: readonly { key: string; value: string; options?: { ttl?: number } }[],

@@ -1,5 +1,4 @@
 // Starts an agent that holds its data in memory and opens no port.
-import type { Added } from "../../src/client/added.ts";
 import { buildConfig } from "../../src/config/agent-config.ts";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
@@ -13,9 +12,7 @@ import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
 import { type SettledOptions, Settler } from "./settled.ts";
 
 /** An agent for tests. */
-export interface TestAgent extends InProcessAgent, Added<AddedToTestAgent> {}
-
-interface AddedToTestAgent {
+export interface TestAgent extends InProcessAgent {
   /**
    * Waits until new checks have run once, the catalog has all registrations, and every replica that reads from this
    * agent has the changes made so far.

@@ -96,7 +96,7 @@ function shapeOf(
   const bases: string[] = [];
   const members: ts.Node[] = [...node.members].filter(({ name }) => !name || !ts.isPrivateIdentifier(name));
   for (const base of node.heritageClauses?.flatMap(({ types }) => [...types]) ?? []) {
-    const [found] = resolve(node.getSourceFile(), base.getText().replace(/^Added<(\w+).*>$/, "$1"));
+    const [found] = resolve(node.getSourceFile(), base.getText());
     if (hasMembers(found) && !listed.has(found)) {
       const inherited = shapeOf(found, listed);
       bases.push(...inherited.bases);

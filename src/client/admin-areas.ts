@@ -1,5 +1,4 @@
 // The operator APIs of a client.
-import type { Added } from "./added.ts";
 import { aclArea, type AclArea } from "./api/acl.ts";
 import { agentAdminArea, type AgentAdminArea } from "./api/agent-admin.ts";
 import { agentArea, type AgentArea } from "./api/agent.ts";
@@ -17,7 +16,7 @@ import { snapshotArea, type SnapshotArea } from "./api/snapshot.ts";
 import type { Transport } from "./transport.ts";
 
 /** One member for each operator API. */
-export interface AdminAreas extends Added<AddedAreas> {
+export interface AdminAreas {
   readonly agent: AgentArea & AgentAdminArea;
   readonly query: QueryArea & QueryAdminArea;
   readonly event: EventArea;
@@ -25,9 +24,6 @@ export interface AdminAreas extends Added<AddedAreas> {
   readonly operator: OperatorArea;
   readonly snapshot: SnapshotArea;
   readonly coordinate: CoordinateArea;
-}
-
-interface AddedAreas {
   readonly acl: AclArea;
   readonly ca: CaArea;
   readonly changes: ChangesArea;

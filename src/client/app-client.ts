@@ -1,6 +1,5 @@
 // The application client, small enough for edge runtimes. It needs only `fetch`, and works with both Consul and
 // Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
-import type { Added } from "./added.ts";
 import { budgetOf } from "./budget/budget.ts";
 import { queueOf } from "./budget/queue.ts";
 import type { Clock } from "./clock.ts";
@@ -69,7 +68,7 @@ export interface ClientOptions<Token extends TokenSource = string> extends Trans
  * One member per area of the API. Reads return a `Read`, which holds the value and header metadata, or the bare value
  * if the endpoint has no such headers. All methods reject with `ClientError`, or with the signal's reason if aborted.
  */
-export interface Client extends AsyncDisposable, Added<AddedToClient> {
+export interface Client extends AsyncDisposable {
   /**
    * Service discovery with load balancing: tracks a service's healthy instances in memory. The same arguments return
    * the same object.
@@ -110,9 +109,6 @@ export interface Client extends AsyncDisposable, Added<AddedToClient> {
   readonly status: StatusArea;
   /** Gives access to endpoints that have no method of their own. */
   readonly transport: Transport;
-}
-
-interface AddedToClient {
   /**
    * Leader election: runs `work` whenever this process holds the lock at `key`. If leadership is lost or `work` throws,
    * it waits for the lock again. Resolves when `work` returns as the leader, the signal aborts or the client is closed.

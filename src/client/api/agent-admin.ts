@@ -1,6 +1,5 @@
 // Agent administration: https://developer.hashicorp.com/consul/api-docs/agent
 import type { XdsClient, XdsClientDetail, XdsServiceStatus } from "../../types/xds.ts";
-import type { Added } from "../added.ts";
 import { parseJson } from "../json.ts";
 import {
   ClientError,
@@ -13,7 +12,7 @@ import {
 import type { AgentMember, AgentServiceHealth, UserMap } from "../types.ts";
 
 /** The agent methods that only operators need. */
-export interface AgentAdminArea extends Added<AddedToAgent> {
+export interface AgentAdminArea {
   /** Returns the health of one local service, or null if it does not exist. */
   serviceHealth(id: string, options?: ReadOptions): Promise<AgentServiceHealth | null>;
   /** Returns the health of all local services with this name. The list may be empty. */
@@ -31,9 +30,6 @@ export interface AgentAdminArea extends Added<AddedToAgent> {
   setToken(kind: string, token: string, options?: RequestOptions): Promise<void>;
   /** Streams log lines until the signal is aborted. */
   monitor(options?: RequestOptions & { logLevel?: string; logJson?: boolean }): Promise<ReadableStream<Uint8Array>>;
-}
-
-interface AddedToAgent {
   /** Sets the maintenance mode of any node with an agent, or of one of its service instances. Not in Consul. */
   maintenanceAt(
     node: string,

@@ -1,6 +1,5 @@
 // Configuration entries: https://developer.hashicorp.com/consul/api-docs/config
 import type { ConfigEntry, Uint64 } from "../../types/records.ts";
-import type { Added } from "../added.ts";
 import type { ConfigEntryDefinition } from "../definitions.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "../transport.ts";
 
@@ -17,7 +16,7 @@ export interface ExportedService {
 }
 
 /** Configuration entries by kind and name. */
-export interface ConfigArea extends Added<AddedToConfig> {
+export interface ConfigArea {
   /** Null when there is no such entry. */
   get(kind: string, name: string, options?: ReadOptions): Promise<Read<ConfigEntry | null>>;
   list(kind: string, options?: ReadOptions): Promise<Read<ConfigEntry[]>>;
@@ -31,9 +30,6 @@ export interface ConfigArea extends Added<AddedToConfig> {
   ): Promise<boolean>;
   /** Returns false if the `cas` check fails. */
   delete(kind: string, name: string, options?: CasOptions): Promise<boolean>;
-}
-
-interface AddedToConfig {
   /** The services in the `exported-services` entry, with "*" expanded. */
   exportedServices(options?: ReadOptions): Promise<Read<ExportedService[]>>;
 }

@@ -2,7 +2,6 @@
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../../types/migration.ts";
 import type { AlertRetirement, AlertStatus, AlertTest } from "../../types/alerts.ts";
 import type { BackupStatus } from "../../types/backup.ts";
-import type { Added } from "../added.ts";
 import type { CasOptions } from "./config-entry.ts";
 import { parseJson } from "../json.ts";
 import type { Method, Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
@@ -25,7 +24,7 @@ export interface KeyringOptions extends RequestOptions {
   relayFactor?: number;
 }
 
-export interface OperatorArea extends Added<AddedToOperator> {
+export interface OperatorArea {
   raftConfiguration(options?: ReadOptions): Promise<Read<RaftConfiguration>>;
   /** Removes a server by its id or its `address:port`. */
   raftRemovePeer(peer: { id: string } | { address: string }, options?: RequestOptions): Promise<void>;
@@ -54,9 +53,6 @@ export interface OperatorArea extends Added<AddedToOperator> {
   /** Moves the primary. `force` overrides the plan's refusals. Proconsul only. */
   movePrimary(to: string, options?: RequestOptions & { force?: boolean }): Promise<PrimaryMove>;
   usage(options?: ReadOptions & { global?: boolean }): Promise<Read<{ Usage: UserMap<UserMap<unknown>> }>>;
-}
-
-interface AddedToOperator {
   /** The status of the migration from Consul. Proconsul only. */
   migration(options?: RequestOptions): Promise<MigrationStatus>;
   /**

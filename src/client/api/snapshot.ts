@@ -1,18 +1,14 @@
 // Snapshots of all replicated state, as streams: https://developer.hashicorp.com/consul/api-docs/snapshot
 import type { LeftOut } from "../../types/left-out.ts";
 import type { AccessMode, Restored } from "../../types/restore-access.ts";
-import type { Added } from "../added.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
 import { readMeta } from "../transport.ts";
 
-export interface SnapshotArea extends Added<AddedToSnapshot> {
+export interface SnapshotArea {
   /** Streams the archive, a gzipped tar file. The caller must verify its SHA256SUMS. */
   save(options?: ReadOptions): Promise<Read<ReadableStream<Uint8Array>>>;
   /** Replaces the cluster's whole state. For a snapshot of Consul, returns what could not be restored. */
   restore(archive: Uint8Array | ReadableStream<Uint8Array>, options?: RequestOptions): Promise<LeftOut[]>;
-}
-
-interface AddedToSnapshot {
   /** Like `restore`, but chooses and reports what happens to tokens. `Access` is null where none is in force. */
   restoreWith(
     archive: Uint8Array | ReadableStream<Uint8Array>,

@@ -1,6 +1,5 @@
 // Typed access to one key: get, set, check-and-set update, take and watch.
 import type { Uint64 } from "../../types/records.ts";
-import type { Added } from "../added.ts";
 import type { Codec } from "./codec.ts";
 import { serializable } from "../json.ts";
 import type { DeleteOptions, KvRequests, PutOptions } from "./requests.ts";
@@ -25,7 +24,7 @@ export interface KvValue<T> {
 }
 
 /** A key with a typed value. */
-export interface KvEntry<T> extends Added<AddedToEntry<T>> {
+export interface KvEntry<T> {
   readonly key: string;
   /** @throws the codec's error if the value cannot be decoded */
   get(options?: ReadOptions): Promise<KvValue<T>>;
@@ -49,9 +48,6 @@ export interface KvEntry<T> extends Added<AddedToEntry<T>> {
   ): Promise<T | null>;
   /** Yields the current value and then each change. Retries failed reads, and throws if decoding fails. */
   watch(options?: WatchOptions): AsyncGenerator<KvValue<T>, void, undefined>;
-}
-
-interface AddedToEntry<T> {
   /**
    * Deletes the key and returns its value, or null if it does not exist. Only one of several callers gets it.
    * @throws the codec's error if the value cannot be decoded. The key is gone even then.

@@ -1,5 +1,4 @@
 // The KV store for applications: its requests, typed entries, and replicas of keys.
-import type { Added } from "../added.ts";
 import { treeHiding } from "./hidden-tree.ts";
 import type { Codec } from "./codec.ts";
 import type { KvEntry } from "./entry.ts";
@@ -18,7 +17,7 @@ import type { ReadOptions, Transport } from "../transport.ts";
 import { plainKey } from "../transport.ts";
 
 /** KV methods, for raw bytes or for typed values through a codec. */
-export interface KvArea extends KvRequests, Added<KvVerbs> {
+export interface KvArea extends KvRequests, KvVerbs {
   /** Returns a typed handle for one key. */
   entry<T>(key: string, codec: Codec<T>): KvEntry<T>;
   /**
