@@ -3,9 +3,9 @@
 //   beat    0: no payload. The caller sends numbered ones, and the listener echoes them. Number 0 reports progress
 //   call    1: length of the path u8 · path · the whole body, or its last part
 //   answer  2: the whole body, or its last part
-//   part    3: part of a large answer, or on a paced stream of a large call; more follows
+//   part    3: part of a large call or answer; more follows
 //   failed  4: no payload. The call was not answered, and its outcome is unknown
-// Only on a paced stream, and without a payload:
+// These have no payload:
 //   mark    5: follows pieces, in either direction. Its id counts the marks (rpc/link/send-window.ts)
 //   echo    6: the id of the newest mark that has arrived
 //   cancel  7: the caller has given the call up
@@ -33,8 +33,6 @@ export const CANCEL = 7;
 export const CALL_BYTES_MAX: number = 1024 * 1024;
 /** See `CALL_BYTES_MAX`. */
 export const PACED_CALL_BYTES_MAX: number = 8 * 1024 * 1024;
-/** On a stream that is not paced, larger answers are split into parts, so that small ones can be interleaved. */
-export const PART_BYTES: number = 256 * 1024;
 /** Kind and id. */
 const HEAD_BYTES = 5;
 const LENGTH_BYTES = 4;

@@ -4,19 +4,7 @@ import { PacedQueue, SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
 import type { Carried } from "../src/rpc/link/send-window.ts";
 import { overlaps } from "../src/rpc/link/write-order.ts";
 import { type Cancel, realClock, type StreamClock } from "./peer-clock.ts";
-import {
-  ANSWER,
-  BEAT,
-  CALL,
-  CANCEL,
-  ECHO,
-  type Frame,
-  frameHead,
-  MARK,
-  PART,
-  PART_BYTES,
-  PeerFrameReader,
-} from "./peer-frames.ts";
+import { ANSWER, BEAT, CALL, CANCEL, ECHO, type Frame, frameHead, MARK, PART, PeerFrameReader } from "./peer-frames.ts";
 
 /** A link's output. Its creator must also call the link's `chunk`, `drained` and `close`. */
 export interface LinkSink {
@@ -38,14 +26,6 @@ export interface LinkEvents {
   sent?(id: number): void;
   /** Called when the other end has confirmed bytes that had to wait. */
   readonly carried?: Carried;
-}
-
-/** What the two ends have agreed on. */
-export interface LinkMode {
-  /** The other end echoes marks, and takes calls in pieces. Versions up to 0.5.0 do neither. */
-  readonly isPaced: boolean;
-  /** All calls arrive in their order. Otherwise small ones overtake large ones. */
-  readonly isOrdered?: boolean;
 }
 
 /** The stream is closed if its unsent small frames exceed this many bytes. */
@@ -71,15 +51,12 @@ const overlapping =
 
 /** One end of a stream. */
 export class PeerLink {
-  readonly isPaced: boolean;
   readonly #isOrdered: boolean;
   readonly #clock: StreamClock;
   readonly #sink: LinkSink;
   readonly #reader: PeerFrameReader;
   readonly #events: LinkEvents;
   readonly #queue: PacedQueue<Message>;
-  /** The large answers to an earlier version, and how much of each has left. */
-  #unpaced: { readonly message: Message; at: number }[] = [];
   #parts: Uint8Array[] = [];
   #bytes = 0;
   /** The newest mark and echo that have arrived since the last write, or 0. */
@@ -97,15 +74,10 @@ export class PeerLink {
   /** Counts writes, so that a caller can tell whether its frame has been sent. */
   writes = 0;
 
-  constructor(
-    sink: LinkSink,
-    events: LinkEvents,
-    { isPaced, isOrdered = false }: LinkMode,
-    clock: StreamClock = realClock,
-  ) {
+  /** @param isOrdered all calls arrive in their order. Otherwise small ones overtake large ones. */
+  constructor(sink: LinkSink, events: LinkEvents, isOrdered: boolean, clock: StreamClock = realClock) {
     this.#clock = clock;
     this.#quietSinceMs = clock.now();
-    this.isPaced = isPaced;
     this.#isOrdered = isOrdered;
     this.#sink = sink;
     this.#events = events;
@@ -143,7 +115,7 @@ export class PeerLink {
   call(id: number, path: Uint8Array, body: Uint8Array, subject?: string): boolean {
     const follows = subject === undefined || this.#queue.isEmpty ? undefined : overlapping(subject);
     const isBehind = follows !== undefined && this.#queue.has(follows);
-    const isQueued = this.isPaced && (this.#isOrdered || isBehind || body.length > SMALL_BYTES_MAX);
+    const isQueued = this.#isOrdered || isBehind || body.length > SMALL_BYTES_MAX;
     if (isQueued) this.#queue.add({ id, path, body, subject }, body.length, follows);
     else this.#frame(CALL, id, path, body);
     this.#arm();
@@ -151,9 +123,8 @@ export class PeerLink {
   }
 
   answer(id: number, body: Uint8Array): void {
-    if (body.length <= (this.isPaced ? SMALL_BYTES_MAX : PART_BYTES)) this.#frame(ANSWER, id, NOTHING, body);
-    else if (this.isPaced) this.#queue.add({ id, path: NOTHING, body }, body.length);
-    else this.#unpaced.push({ message: { id, path: NOTHING, body }, at: 0 });
+    if (body.length <= SMALL_BYTES_MAX) this.#frame(ANSWER, id, NOTHING, body);
+    else this.#queue.add({ id, path: NOTHING, body }, body.length);
     this.#arm();
   }
 
@@ -166,7 +137,7 @@ export class PeerLink {
   /** Makes both ends drop what they hold of a call and its answer. */
   cancel(id: number): void {
     this.#drop(id);
-    if (this.isPaced) this.say(CANCEL, id);
+    this.say(CANCEL, id);
   }
 
   /** Handles received bytes. */
@@ -191,7 +162,6 @@ export class PeerLink {
     if (this.isClosed) return;
     this.isClosed = true;
     this.#parts = [];
-    this.#unpaced = [];
     this.#queue.remove(() => true);
     this.#cancelPacing?.();
     this.#stopWatching?.();
@@ -240,7 +210,7 @@ export class PeerLink {
     if (this.#echo !== 0) this.#queue.echoed(this.#clock.now(), this.#echo, this.#events.carried);
     this.#mark = 0;
     this.#echo = 0;
-    const hasMore = this.isPaced ? !this.#queue.isEmpty && this.#addPaced() : this.#addUnpaced();
+    const hasMore = !this.#queue.isEmpty && this.#addPaced();
     if (this.#parts.length === 0) return;
     const parts = this.#parts;
     const bytes = this.#bytes;
@@ -265,17 +235,5 @@ export class PeerLink {
     this.#cancelPacing?.();
     if (waitMs !== null) this.#cancelPacing = this.#clock.after(waitMs, () => this.#arm());
     return false;
-  }
-
-  /** Adds one piece of each large answer. Returns true if more follow. */
-  #addUnpaced(): boolean {
-    if (this.#unpaced.length === 0) return false;
-    for (const each of this.#unpaced) {
-      const { message, at } = each;
-      each.at = Math.min(at + PART_BYTES, message.body.length);
-      this.#piece(message, at, each.at);
-    }
-    this.#unpaced = this.#unpaced.filter(({ at, message }) => at < message.body.length);
-    return this.#unpaced.length > 0;
   }
 }

@@ -8,7 +8,7 @@ import { concat, lengthOf } from "../src/util/bytes.ts";
 import { InFlight } from "../src/util/in-flight.ts";
 import { PEER_BODY_BYTES_MAX } from "./peer-call-limits.ts";
 import type { Cancel, StreamClock } from "./peer-clock.ts";
-import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, kept, PACED_CALL_BYTES_MAX, PART } from "./peer-frames.ts";
+import { ANSWER, BEAT, FAILED, type Frame, kept, PACED_CALL_BYTES_MAX, PART } from "./peer-frames.ts";
 import type { LinkEvents, PeerLink } from "./peer-link.ts";
 
 /** What a stream is opened with. */
@@ -75,6 +75,7 @@ function bytesOf(path: string): Uint8Array {
 /** A call that awaits its reply. */
 class Pending implements CallCarrier {
   readonly tracker: CallTracker | undefined;
+  readonly isConfirmed = true;
   readonly timeOut: () => void;
   readonly #link: PeerLink;
   resolve!: (answer: Uint8Array) => void;
@@ -100,10 +101,6 @@ class Pending implements CallCarrier {
 
   get quietMs(): number {
     return this.#link.quietMs;
-  }
-
-  get isConfirmed(): boolean {
-    return this.#link.isPaced;
   }
 }
 
@@ -150,8 +147,7 @@ export class Stream {
 
   /** Whether the stream is open, and can carry this call. */
   takes(body: Uint8Array): boolean {
-    if (this.#stream === null) return false;
-    return body.length <= (this.#stream.link.isPaced ? PACED_CALL_BYTES_MAX : CALL_BYTES_MAX);
+    return this.isOpen && body.length <= PACED_CALL_BYTES_MAX;
   }
 
   /** Resolves when the opening has succeeded or failed, or after `ms`. */
@@ -215,7 +211,7 @@ export class Stream {
     stream.hold(false);
     const { link } = stream;
     const { beatMs, silenceMs } = PULSES[this.#kind];
-    const limitMs = (): number => this.#meter?.silenceMs(silenceMs, link.isPaced ? 0 : undefined) ?? silenceMs;
+    const limitMs = (): number => this.#meter?.silenceMs(silenceMs, 0) ?? silenceMs;
     link.watch(beatMs, limitMs, () => this.#pulse(link));
   }
 
@@ -248,13 +244,12 @@ export class Stream {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     pending.writes = this.#stream!.link.writes;
-    // Versions up to 0.5.0 do not confirm pieces, so only a reply shows that the link has room for more.
-    if (pending.isConfirmed || this.#kind === "control") pending.tracker?.sent();
+    pending.tracker?.sent();
   }
 
   #take({ kind, id, payload, rest }: Frame): void {
     if (kind === BEAT) {
-      // Versions up to 0.5.0 echo no number, and a report of progress has none.
+      // A report of progress has no number.
       if (id !== 0 && id === this.#beat) this.#meter?.measured(this.#clock.now() - this.#beatMs);
       return;
     }

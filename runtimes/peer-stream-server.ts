@@ -12,7 +12,7 @@ import { type LinkSink, PeerLink } from "./peer-link.ts";
 export const STREAM_PATH = "/rpc/1/stream";
 /** The content type of both bodies. */
 export const STREAM_TYPE = "application/x-proconsul-frames";
-/** A stream is paced if both its request and its response have this header. */
+/** Requests and responses have this header, because 0.7.0 confirms no pieces without it. */
 export const PACED_HEADER = "X-Proconsul-Paced";
 
 /** Callers send a heartbeat every three seconds or more often. After this much silence, the caller is presumed gone. */
@@ -30,7 +30,6 @@ const decoder = new TextDecoder();
 export interface ServedStream {
   /** Its IP address. */
   readonly from: string;
-  readonly isPaced: boolean;
   /** Counts the calls that have not arrived whole, and so are not authenticated yet. */
   readonly budget: BodyBudget;
 }
@@ -49,7 +48,7 @@ const joinCall = (path: string, pieces: readonly Uint8Array[]): Uint8Array =>
 /** Serves one stream. Report received bytes, drains and closure to the returned link. */
 export function serveStream(
   handle: PeerHandle,
-  { from, isPaced, budget }: ServedStream,
+  { from, budget }: ServedStream,
   sink: LinkSink,
   clock: StreamClock = realClock,
 ): PeerLink {
@@ -104,8 +103,8 @@ export function serveStream(
     const { kind } = frame;
     if (kind === CALL) answer(frame);
     else if (kind === BEAT) link.say(BEAT, frame.id);
-    else if (kind === PART && isPaced) addPiece(frame);
-    else if (kind === CANCEL && isPaced) cancel(frame.id);
+    else if (kind === PART) addPiece(frame);
+    else if (kind === CANCEL) cancel(frame.id);
     else throw new Error(`a frame of kind ${kind}`);
   };
   const heard = (isPartial: boolean): void => {
@@ -116,7 +115,7 @@ export function serveStream(
   const ended = (): void => {
     for (const id of arriving.keys()) takePieces(id);
   };
-  const link: PeerLink = new PeerLink(sink, { take, heard, ended }, { isPaced }, clock);
+  const link: PeerLink = new PeerLink(sink, { take, heard, ended }, false, clock);
   link.watch(SILENCE_MS / 3, () => SILENCE_MS);
   return link;
 }

@@ -44,7 +44,7 @@ for (const [which, path, answer] of [
       bodies.push(body);
       return answer;
     };
-    const caller = { from: "10.0.0.2", isPaced: true, budget: new BodyBudget(Infinity) };
+    const caller = { from: "10.0.0.2", budget: new BodyBudget(Infinity) };
     const link = serveStream(handle, caller, { write: () => true, close() {} });
     const sent = [40_000, 40_000, 40_000].map(pattern);
     for (const [id, body] of sent.entries()) {

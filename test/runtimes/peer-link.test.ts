@@ -16,7 +16,7 @@ const KIB = 1024;
 const bytesOf = (length: number) => Uint8Array.from({ length }, (_, at) => at + (at >> 8) + length);
 
 /** Opens a stream to a listener that answers each call with its body. */
-async function open(t: TestContext, kind: CallKind, { isPaced = true, budgetBytes = 64 * KIB * KIB } = {}) {
+async function open(t: TestContext, kind: CallKind, { budgetBytes = 64 * KIB * KIB } = {}) {
   const wires: { to: () => PeerLink; bytes: Uint8Array }[] = [];
   const sinkTo = (to: () => PeerLink) => {
     const wire = { to, bytes: new Uint8Array(0) as Uint8Array };
@@ -29,7 +29,7 @@ async function open(t: TestContext, kind: CallKind, { isPaced = true, budgetByte
   const arrived: number[] = [];
   const echo = async (_path: string, body: Uint8Array) => (arrived.push(body.length), body);
   let link: PeerLink;
-  const caller = { from: "10.0.0.2", isPaced, budget: new BodyBudget(budgetBytes) };
+  const caller = { from: "10.0.0.2", budget: new BodyBudget(budgetBytes) };
   const served = serveStream(
     echo,
     caller,
@@ -40,7 +40,7 @@ async function open(t: TestContext, kind: CallKind, { isPaced = true, budgetByte
     link = new PeerLink(
       sinkTo(() => served),
       options,
-      { isPaced, isOrdered: options.isOrdered },
+      options.isOrdered,
     );
     return { link, hold() {} };
   });
@@ -66,13 +66,9 @@ async function open(t: TestContext, kind: CallKind, { isPaced = true, budgetByte
   return { start, step, until, arrived, served, budget: caller.budget, waiting: () => wires[1]!.bytes.length };
 }
 
-for (const [kind, isPaced] of [
-  ["request", true],
-  ["bulk", true],
-  ["bulk", false],
-] as const)
-  test(`${kind} calls of any size arrive whole in any chunks, on a stream that is ${isPaced ? "" : "not "}paced`, async (t) => {
-    const { start, until, arrived } = await open(t, kind, { isPaced });
+for (const kind of ["request", "bulk"] as const)
+  test(`${kind} calls of any size arrive whole in any chunks`, async (t) => {
+    const { start, until, arrived } = await open(t, kind);
     const random = new Random(7);
     const sizes = [900 * KIB, 0, 1, 8 * KIB, 8 * KIB + 1, ...Array.from({ length: 20 }, () => random.below(100 * KIB))];
     const bodies = sizes.map(bytesOf);

@@ -34,11 +34,11 @@ async function openStream(t: TestContext, kind: CallKind) {
     const link: PeerLink = new PeerLink(
       sinkTo(() => served),
       options,
-      { isPaced: true },
+      false,
     );
     const served = serveStream(
       nothing,
-      { from: "10.0.0.2", isPaced: true, budget: new BodyBudget(1024) },
+      { from: "10.0.0.2", budget: new BodyBudget(1024) },
       sinkTo(() => link),
     );
     t.after(() => [link, served].forEach((end) => end.close("the test is over")));

@@ -79,10 +79,10 @@ export function streamPair({
   };
   const open: OpenPeerStream = async (_address, options) => {
     await events.sleep(openMs);
-    const mode = { from: "10.0.0.2", isPaced: true, budget: new BodyBudget(Infinity) };
+    const mode = { from: "10.0.0.2", budget: new BodyBudget(Infinity) };
     const there = listener.sinkTo(() => served);
     const back = caller.sinkTo(() => link);
-    const link: PeerLink = new PeerLink(there, options, mode, caller);
+    const link: PeerLink = new PeerLink(there, options, false, caller);
     const served: PeerLink = serveStream(handle, mode, back, listener);
     return { link, hold() {} };
   };

@@ -12,7 +12,7 @@ import { HTTP_IGNORES_TCP_KEEP_ALIVE, SERVERS_IGNORE_HANDED_SOCKETS } from "../w
 
 /**
  * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
- * old ones linger. Versions up to 0.2.0 open one for each call until their stream is open.
+ * old ones linger.
  */
 const CONNECTIONS_MAX = 32_768;
 const BACKLOG = 1024;

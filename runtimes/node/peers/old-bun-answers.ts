@@ -21,8 +21,7 @@ export async function servePeer(
   if (isForeignPage(request.headers.get("origin"), request.headers.get("sec-fetch-site")))
     return new Response(null, { status: 403 });
   const path = new URL(request.url).pathname;
-  if (path === STREAM_PATH && request.body !== null)
-    return streamed(handle, request.body, from, request.headers.has(PACED_HEADER));
+  if (path === STREAM_PATH && request.body !== null) return streamed(handle, request.body, from);
   const call = { path, bytes: Number(request.headers.get("content-length") ?? Number.NaN), refuses };
   const answer = callBodies.refusal(call) ?? (await answerOf(request, call, (body) => handle(path, body, from)));
   if (typeof answer === "number") return new Response(null, { status: answer });
@@ -43,7 +42,7 @@ async function answerOf(
 const STREAM_BUFFER_BYTES = 64 * 1024;
 
 /** Serves a stream. Calls arrive in the request body, and replies go out in the response body. */
-function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from: string, isPaced: boolean): Response {
+function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from: string): Response {
   const reader = incoming.getReader();
   let outgoing: ReadableStreamDefaultController<Uint8Array> | null = null;
   const sink: LinkSink = {
@@ -60,7 +59,7 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
       }
     },
   };
-  const link: PeerLink = serveStream(handle, { from, isPaced, budget: callBodies.budget }, sink);
+  const link: PeerLink = serveStream(handle, { from, budget: callBodies.budget }, sink);
   const body = new ReadableStream<Uint8Array>(
     {
       start(controller) {
@@ -89,7 +88,7 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
     headers: {
       "Content-Type": STREAM_TYPE,
       "Cache-Control": "no-store, no-transform",
-      ...(isPaced && { [PACED_HEADER]: "1" }),
+      [PACED_HEADER]: "1",
     },
   });
 }

@@ -27,9 +27,7 @@ const LF = 10;
 const SEMICOLON = 59;
 const END_OF_HEAD = "\r\n\r\n";
 const STREAM_START: Buffer = Buffer.from(`POST ${STREAM_PATH} HTTP/1.1\r\n`);
-const PACED_LINE = `${PACED_HEADER}: 1\r\n`;
-const PACED = new RegExp(`\r\n${PACED_HEADER}:`, "i");
-const STREAM_HEADERS = `${BINDING_LINE}Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store, no-transform\r\nTransfer-Encoding: chunked\r\n`;
+const STREAM_HEADERS = `${PACED_HEADER}: 1\r\n${BINDING_LINE}Content-Type: ${STREAM_TYPE}\r\nCache-Control: no-store, no-transform\r\nTransfer-Encoding: chunked\r\n`;
 const REFUSED: Buffer = Buffer.from("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
 /** Decodes a chunked body. */
@@ -196,8 +194,7 @@ const startStream = (socket: Socket, address: string, options: StreamOptions): P
       clearTimeout(timer);
       socket.off("data", headCame).off("error", failed).off("close", closed);
       options.measured(performance.now() - startedMs);
-      const mode = { isPaced: PACED.test(said), isOrdered: options.isOrdered };
-      const link = new PeerLink(new ChunkSink(socket), options, mode);
+      const link = new PeerLink(new ChunkSink(socket), options, options.isOrdered);
       connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
       resolve({
         link,
@@ -206,7 +203,7 @@ const startStream = (socket: Socket, address: string, options: StreamOptions): P
       });
     };
     socket.on("data", headCame).on("error", failed).on("close", closed);
-    socket.write(`${STREAM_START.toString("latin1")}Host: ${address}\r\n${PACED_LINE}${STREAM_HEADERS}\r\n`);
+    socket.write(`${STREAM_START.toString("latin1")}Host: ${address}\r\n${STREAM_HEADERS}\r\n`);
     timer.unref();
   });
 
@@ -253,10 +250,9 @@ export function takeStreams(
       return;
     }
     socket.on("close", closed);
-    const isPaced = PACED.test(said);
-    socket.write(`HTTP/1.1 200 OK\r\n${isPaced ? PACED_LINE : ""}${STREAM_HEADERS}\r\n`, "latin1");
+    socket.write(`HTTP/1.1 200 OK\r\n${STREAM_HEADERS}\r\n`, "latin1");
     const serve = security === undefined ? handle : guarded(handle, socket, security, said);
-    const caller = { from: socket.remoteAddress ?? "", isPaced, budget: callBodies.budget };
+    const caller = { from: socket.remoteAddress ?? "", budget: callBodies.budget };
     const link = serveStream(serve, caller, new ChunkSink(socket));
     connectLink(socket, link, head.subarray(end + END_OF_HEAD.length));
   };

@@ -52,8 +52,8 @@ test("RPC transport: calls and replies of any size arrive, with their path", asy
     async (address) => {
       const peers = httpPeers();
       for (const size of [0, 1, 1000, 3_000_000]) {
-        const answer = await peers.call(address, "/rpc/1/call", new Uint8Array(size).fill(7), TIMEOUT_MS);
-        assert.deepEqual([...answer.subarray(0, 2)], size === 0 ? [11] : [11, 7]);
+        const answer = await peers.call(address, "/rpc/1/forward", new Uint8Array(size).fill(7), TIMEOUT_MS);
+        assert.deepEqual([...answer.subarray(0, 2)], size === 0 ? [14] : [14, 7]);
         assert.equal(answer.length, 1 + Math.min(4, size) + size);
       }
       const many = await Promise.all(
@@ -213,7 +213,9 @@ test("RPC transport: a stream carries calls and replies of any size, with the ca
       }
       assert.equal(heard.at(-1), "/rpc/1/other 127.0.0.1");
       const many = await Promise.all(
-        Array.from({ length: 500 }, (_, i) => peers.call(address, "/rpc/1/call", Uint8Array.of(i, i >> 8), TIMEOUT_MS)),
+        Array.from({ length: 500 }, (_, i) =>
+          peers.call(address, "/rpc/1/forward", Uint8Array.of(i, i >> 8), TIMEOUT_MS),
+        ),
       );
       assert.deepEqual(
         many.map((answer) => (answer[0] as number) | ((answer[1] as number) << 8)),
@@ -239,8 +241,8 @@ test("RPC transport: a slow call does not block its stream, and each kind of cal
       await untilOpen(peers, address);
       await untilOpen(peers, address, "control", 2);
       await untilOpen(peers, address, "bulk", 3);
-      const first = peers.call(address, "/rpc/1/call", Uint8Array.of(1), TIMEOUT_MS);
-      const second = await peers.call(address, "/rpc/1/call", Uint8Array.of(2), TIMEOUT_MS);
+      const first = peers.call(address, "/rpc/1/forward", Uint8Array.of(1), TIMEOUT_MS);
+      const second = await peers.call(address, "/rpc/1/forward", Uint8Array.of(2), TIMEOUT_MS);
       assert.deepEqual([...second], [2]);
       release();
       assert.deepEqual([...(await first)], [1]);
@@ -270,9 +272,9 @@ test("RPC transport: an unanswered call on a stream times out, and its late repl
     async (address) => {
       const peers = httpPeers();
       await untilOpen(peers, address);
-      await assert.rejects(peers.call(address, "/rpc/1/call", Uint8Array.of(1), 100), rejectsWith("timeout"));
+      await assert.rejects(peers.call(address, "/rpc/1/forward", Uint8Array.of(1), 100), rejectsWith("timeout"));
       for (const answer of answers) answer();
-      assert.deepEqual([...(await peers.call(address, "/rpc/1/call", Uint8Array.of(3), TIMEOUT_MS))], [2]);
+      assert.deepEqual([...(await peers.call(address, "/rpc/1/forward", Uint8Array.of(3), TIMEOUT_MS))], [2]);
     },
   );
 });
@@ -288,7 +290,7 @@ test("RPC transport: a closed stream gives pending calls an unknown outcome, and
   ({ port } = listener);
   const address = `127.0.0.1:${port}`;
   await untilOpen(peers, address);
-  const lost = [peers.call(address, "/rpc/1/call", Uint8Array.of(1), TIMEOUT_MS)];
+  const lost = [peers.call(address, "/rpc/1/forward", Uint8Array.of(1), TIMEOUT_MS)];
   const lostCalls = Promise.allSettled(lost);
   await eventually("the call has arrived", () => asked.length > 0);
   await listener.close();
@@ -296,7 +298,7 @@ test("RPC transport: a closed stream gives pending calls an unknown outcome, and
     assert.equal(outcome.status, "rejected");
     assert.equal((outcome as PromiseRejectedResult).reason.code, "outcome-unknown");
   }
-  await assert.rejects(peers.call(address, "/rpc/1/call", Uint8Array.of(2), TIMEOUT_MS), rejectsWith("unreachable"));
+  await assert.rejects(peers.call(address, "/rpc/1/forward", Uint8Array.of(2), TIMEOUT_MS), rejectsWith("unreachable"));
   const again = await listenPeers(async () => nothing, { address: "127.0.0.1", port });
   try {
     await untilOpen(peers, address);
@@ -318,7 +320,7 @@ test("RPC transport: calls fall back to plain requests if the peer has no stream
   const { port } = server.address() as { port: number };
   const peers = httpPeers();
   for (let i = 0; i < 20; i += 1)
-    assert.equal((await peers.call(`127.0.0.1:${port}`, "/rpc/1/call", Uint8Array.of(i), TIMEOUT_MS)).length, 1);
+    assert.equal((await peers.call(`127.0.0.1:${port}`, "/rpc/1/forward", Uint8Array.of(i), TIMEOUT_MS)).length, 1);
   assert.equal(peers.open, 0);
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));
@@ -331,7 +333,6 @@ const BROKEN: readonly (readonly [what: string, bytes: string])[] = [
   ["a frame of an unknown kind", "9\r\n\0\0\0\x05\x09\0\0\0\x01\r\n"],
   ["a reply in place of a call", "9\r\n\0\0\0\x05\x02\0\0\0\x01\r\n"],
   ["a path longer than its call", "a\r\n\0\0\0\x06\x01\0\0\0\x01\x7f\r\n"],
-  ["a piece of a call on a stream that is not paced", "9\r\n\0\0\0\x05\x03\0\0\0\x01\r\n"],
   ["a malformed chunk", "zz\r\nabc\r\n"],
   ["the last chunk", "0\r\n\r\n"],
 ];
@@ -357,7 +358,7 @@ for (const [what, bytes] of BROKEN) {
         socket.write(HEAD, "latin1");
         await ended;
         socket.destroy();
-        assert.equal((await httpPeers().call(address, "/rpc/1/call", nothing, TIMEOUT_MS)).length, 1);
+        assert.equal((await httpPeers().call(address, "/rpc/1/forward", nothing, TIMEOUT_MS)).length, 1);
       },
     );
   });

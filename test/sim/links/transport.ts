@@ -93,7 +93,7 @@ function open(network: Network, from: SimAgent, address: string, options: Stream
       const listener = (own.other = new SimSocket(network, to, from.host, true));
       listener.other = own;
       const answered = timed(() => {
-        own.link = new PeerLink(own, options, { isPaced: true, isOrdered: options.isOrdered }, clock);
+        own.link = new PeerLink(own, options, options.isOrdered, clock);
         resolve({ link: own.link, hold() {} });
       });
       own.send(() => {
@@ -126,5 +126,5 @@ function serve(network: Network, from: SimAgent, address: string, socket: SimSoc
       }),
     );
   const budget = new BodyBudget(PEER_BODY_BYTES_MAX);
-  return serveStream(handle, { from: from.host, isPaced: true, budget }, socket, clock);
+  return serveStream(handle, { from: from.host, budget }, socket, clock);
 }
