@@ -1,6 +1,5 @@
 // During a deployment, the Worker and its objects can disagree about whether ACLs are on. A sender with ACLs on leaves
-// authorization to the receiver, and marks each request to say so. The mark is a path prefix, because an older version
-// would ignore a header.
+// authorization to the receiver, and marks each request to say so. The mark is a path prefix.
 import { OBJECT_PREFIX } from "./object-protocol.ts";
 import type { ObjectStub } from "./object-state.ts";
 

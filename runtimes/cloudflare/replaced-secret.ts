@@ -4,7 +4,7 @@ import { codeHeader } from "../../src/types/error.ts";
 import { givenToken } from "./acl-mismatch.ts";
 import type { Environment } from "./worker-variables.ts";
 
-/** "true" or "false". Earlier versions do not send it. */
+/** "true" or "false". The Worker sends it while ACLs are on. */
 export const IS_SECRET_HEADER = "x-proconsul-is-secret";
 
 /** It takes the same time, however much of the secret matches. */

@@ -4,7 +4,7 @@ import { asFrames, type Encode, frameOf } from "../../../src/http/watch/packed.t
 import { EVENT_STREAM, eventOf } from "../../../src/http/watch/sse.ts";
 import { PACKED_HEADER, SETTLED } from "../object-protocol.ts";
 
-/** The Worker of 0.6.0 sends no such header, and compresses by itself. */
+/** The Worker sets the header for `?gzip`. */
 export const wantsFrames = ({ headers }: Request): boolean =>
   headers.has(PACKED_HEADER) && acceptsGzip({ header: (name) => headers.get(name) });
 

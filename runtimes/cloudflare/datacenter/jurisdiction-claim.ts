@@ -53,5 +53,8 @@ async function claim(environment: Environment, datacenter: string, jurisdiction:
   const reply = await objects.get(objects.idFromName(datacenter)).fetch(new Request(CLAIM_URL + jurisdiction));
   if (reply.status === 204) return jurisdiction;
   if (reply.status === CONFLICT) return reply.text();
-  throw new OperationalError("refused", "An object of an earlier version may have this datacenter: try again");
+  throw new OperationalError(
+    "refused",
+    "The object without a jurisdiction did not say whether it has this datacenter: try again",
+  );
 }

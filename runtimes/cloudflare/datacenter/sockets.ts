@@ -9,7 +9,7 @@ import { assert } from "../../../src/util/assert.ts";
 import { givenToken } from "../acl-mismatch.ts";
 import { PING, PONG } from "../object-protocol.ts";
 import type { AutoResponse, ObjectSocket, ObjectState } from "../object-state.ts";
-import { ClientMemory, type Share, callerClassOf, WATCHER_BYTES } from "./client-memory.ts";
+import { ClientMemory, type Share, callerClassOf } from "./client-memory.ts";
 
 // These globals are declared here alone, so that the package's types do not clash with Cloudflare's own.
 declare const WebSocketRequestResponsePair: new (request: string, response: string) => AutoResponse;
@@ -26,8 +26,6 @@ const OPENING_MS = 250;
 /** `WATCHER_BYTES` has room for this. */
 const SMALL_ANSWER_BYTES = 4096;
 const OPEN = 1;
-/** That of a socket which an earlier version accepted. */
-const UNCOUNTED: Share = { standing: "trusted", bytes: WATCHER_BYTES };
 
 /** The parts of the object that a handler can use. */
 export interface SocketContext {
@@ -107,13 +105,13 @@ export class ObjectSockets {
 
   /** Counts the size of the answer that a socket's client holds or awaits. */
   resize(socket: ObjectSocket, answerBytes: number): void {
-    const { share = UNCOUNTED } = attachmentOf<{ share?: Share }>(socket);
+    const { share } = attachmentOf<{ share: Share }>(socket);
     if (socket.readyState === OPEN) this.memory.set(socket, { ...share, bytes: share.bytes + answerBytes });
   }
 
   /** Like `resize`, unless there is no room for that answer. */
   reserve(socket: ObjectSocket, answerBytes: number, { agent }: RunningAgent): boolean {
-    const { share = UNCOUNTED } = attachmentOf<{ share?: Share }>(socket);
+    const { share } = attachmentOf<{ share: Share }>(socket);
     this.resize(socket, 0);
     const fits = answerBytes <= SMALL_ANSWER_BYTES || this.memory.fits(agent, { ...share, bytes: answerBytes });
     if (fits) this.resize(socket, answerBytes);

@@ -5,7 +5,6 @@ import { assert } from "../../../src/util/assert.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage } from "../object-state.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";
-import { DOWNGRADE_PART } from "./downgrade.ts";
 import { bytesOf, first, PART_BYTES } from "./schema.ts";
 
 type Storage = Pick<ObjectStorage, "sql" | "transactionSync">;
@@ -31,9 +30,13 @@ export class SqlBlobs implements Blobs {
     this.#storage = storage;
     this.#sql = storage.sql;
     const owners = "SELECT parts FROM blob WHERE parts IS NOT NULL";
-    const orphans = `FROM blob_part WHERE id > ${DOWNGRADE_PART} AND id NOT IN (${owners})`;
-    if (first(this.#sql, `SELECT 1 ${orphans} LIMIT 1`) !== undefined)
-      unlessOverQuota(() => this.#sql.exec(`DELETE ${orphans}`));
+    const orphans = `FROM blob_part WHERE id NOT IN (${owners})`;
+    if (first(this.#sql, `SELECT 1 ${orphans} LIMIT 1`) === undefined) return;
+    unlessOverQuota(() => {
+      // Versions up to 0.7.0 leave an orphan with this trigger, which would move all large values back into their rows.
+      this.#sql.exec("DROP TRIGGER IF EXISTS downgrade");
+      this.#sql.exec(`DELETE ${orphans}`);
+    });
   }
 
   async read(name: string): Promise<Uint8Array<ArrayBuffer> | null> {

@@ -1,7 +1,6 @@
 // The second shelf, on which a restore builds the next store while the present one serves. The two then swap names, so
 // no row is written twice. No table is ever dropped: SQLite refuses that while an abandoned cursor awaits collection.
 import type { SqlStorage } from "../object-state.ts";
-import { cancelDowngrade, prepareDowngrade } from "./downgrade.ts";
 import { createShelf, first, LIVE, readMeta, type Shelf, writeMeta } from "./schema.ts";
 
 /** Empty, except during a restore. */
@@ -28,7 +27,6 @@ export function discardStaged(sql: SqlStorage): void {
 export function commitStaged(sql: SqlStorage, names: readonly string[]): void {
   // A name that ends in "+" is the overflow of a table.
   const kept = tableNames(sql).filter((name) => !names.includes(name.replace(/\++$/, "")));
-  cancelDowngrade(sql);
   for (const kind of KINDS) {
     const live = LIVE[kind];
     const staged = STAGED[kind];
@@ -38,7 +36,6 @@ export function commitStaged(sql: SqlStorage, names: readonly string[]): void {
     sql.exec(`ALTER TABLE swapped RENAME TO ${staged}`);
   }
   discardStaged(sql);
-  prepareDowngrade(sql);
 }
 
 /** The tables that have rows. It seeks from one to the next, so their size does not matter. */

@@ -5,7 +5,6 @@ import type { StagedTables, StoredTable, TableStorage } from "../../../src/state
 import { concat, text, utf8 } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
 import { unlessOverQuota } from "../quota/quota-error.ts";
-import { prepareDowngrade } from "./downgrade.ts";
 import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf, writeMeta } from "./schema.ts";
 import { type Later, WriteBehindTable } from "./write-behind-table.ts";
 import { beginStaging, commitStaged, discardStaged, STAGED } from "./restore-staging.ts";
@@ -96,7 +95,6 @@ class OpenShelf {
 
   setLarge(table: string, key: Uint8Array, value: Uint8Array): void {
     this.#mayHaveLarge = true;
-    if (this.names === LIVE) prepareDowngrade(this.sql);
     this.sql.exec(
       `INSERT INTO ${this.names.large} (t, k, v) VALUES (?, ?, ?) ON CONFLICT (t, k) DO UPDATE SET v = excluded.v`,
       table,

@@ -227,10 +227,11 @@ export class LocalPersistence {
   }
 
   #rememberState({ check, spec, source }: LocalCheck): void {
-    // The state of a TTL check is persisted by `renewed`, with an expiry. An agent that sleeps has all states in
-    // kept-checks.ts, and saves them here for a rollback to a version without that.
     const { CheckID, Status, Output } = check;
-    if (spec?.kind === "ttl" && this.#platform.tables === undefined) {
+    // An agent that sleeps has all states in kept-checks.ts. One that an earlier version saved here is outdated now.
+    if (this.#platform.tables !== undefined) return this.#forget("checks/state/", CheckID);
+    // The state of a TTL check is persisted by `renewed`, with an expiry.
+    if (spec?.kind === "ttl") {
       // If the wall clock is set back, the last renewal would seem fresh, and a dead instance would pass again.
       if (Status === "critical" && Output.startsWith("TTL expired")) this.#forget("checks/state/", CheckID);
       return;

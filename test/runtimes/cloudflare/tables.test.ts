@@ -241,25 +241,17 @@ test("Worker: a large value is stored outside the lookup table, and removed when
   assert.deepEqual(sizes(), [[10, 0]]);
 });
 
-test("Worker: an older version can still read every large value, even after restores", () => {
+test("Worker: the trigger that versions up to 0.7.0 left for a rollback is dropped, and never fires", () => {
   const storage = fake();
+  const { sql } = storage;
   const large = new Uint8Array(INLINE_BYTES_MAX + 1).fill(7);
-  for (const restores of [0, 1, 2]) {
-    const tables = new SqlTables(storage);
-    for (const name of ["kv", "journal"]) tables.table(name).set("a", large, 1);
-    for (let count = 0; count < restores; count++) {
-      const staged = tables.stage();
-      staged.table("kv").set("a", large, 1);
-      staged.commit(["kv"]);
-    }
-    const values = (): unknown[] => Array.from(storage.sql.exec(`SELECT ${INLINE} FROM state`).raw(), ([size]) => size);
-    assert.ok(new SqlBlobs(storage));
-    assert.deepEqual(values(), [0, 0], "this version leaves them where they are");
-    // 0.1.0 and 0.2.0 run this when they start.
-    storage.sql.exec("DELETE FROM blob_part WHERE id NOT IN (SELECT parts FROM blob WHERE parts IS NOT NULL)");
-    assert.deepEqual(values(), [large.length, large.length]);
-    assert.deepEqual(new SqlTables(storage).table("kv").get("a"), large);
-  }
+  new SqlTables(storage).table("kv").set("a", large, 1);
+  sql.exec("CREATE TRIGGER downgrade AFTER DELETE ON blob_part WHEN old.id = 0 BEGIN DELETE FROM state_large; END");
+  sql.exec("INSERT INTO blob_part (id, part) VALUES (0, 0)");
+  assert.ok(new SqlBlobs(storage));
+  for (const rows of ["sqlite_master WHERE type = 'trigger'", "blob_part"])
+    assert.deepEqual([...sql.exec(`SELECT count(*) FROM ${rows}`).raw()], [[0]]);
+  assert.deepEqual(new SqlTables(storage).table("kv").get("a"), large);
 });
 
 test("Worker: a scan of large values keeps only a few in memory at a time", () => {

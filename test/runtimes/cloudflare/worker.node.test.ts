@@ -232,7 +232,7 @@ describe("the Worker: access control", () => {
   });
 
   test("a Worker that has a secret requires that secret on every request", async () => {
-    const paths = ["/v1/kv/a", "/v1/status/leader", "/dns-query?name=a.consul", "/rpc/1/call", "/v1/agent/self"];
+    const paths = ["/v1/kv/a", "/v1/status/leader", "/dns-query?name=a.consul", "/rpc/1/forward", "/v1/agent/self"];
     for (const path of paths) {
       assert.equal((await guarded.fetch(path)).status, 403, path);
       assert.equal((await guarded.fetch(path, { headers: { "X-Consul-Token": "wrong" } })).status, 403, path);
