@@ -44,7 +44,7 @@ const UNDONE = /^(refused|unsupported|not?-leader|not-primary|migrating|no-path-
 export function mayHaveWritten({ response: { status, headers }, text, isBorrowed }: Received): boolean {
   if (isBorrowed || status < 500) return !isBorrowed && status < 400;
   const code = headers?.get("X-Proconsul-Error");
-  // Consul and agents up to 0.4.0 send no code.
+  // Consul sends no code.
   return code ? !UNDONE.test(code) : !reachedNoLeader(text) && isOutage({ status, body: text });
 }
 

@@ -143,8 +143,8 @@ export const STREAM_AGAIN_MS = 60_000;
 export const STREAM_AGAIN_MAX_MS = 600_000;
 /** A stream carries at most this many watches. */
 export const STREAM_WATCHES_MAX = 256;
-/** Agents before 0.4.0 take only this many. */
-export const PLAIN_WATCHES_MAX = 16;
+/** A stream of up to this many is cheap to open again, and its URL is short. */
+export const SMALL_STREAM_WATCHES = 16;
 /** Their encoded names are at most this long in all. */
 export const STREAM_CHARS_MAX = 26_000;
 /** New watches take over a stream that has up to this many times as many. */

@@ -104,7 +104,7 @@ export class ClientError extends Error {
    * data.
    */
   declare readonly isStranger?: boolean;
-  /** What kind of error the agent reported, such as `permission-denied`. Consul and agents before 0.5.0 do not say. */
+  /** What kind of error the agent reported, such as `permission-denied`. Consul does not say. */
   declare code?: string | undefined;
   /** Tells apart errors of one code, such as `token-unknown`. */
   declare subcode?: string | undefined;
@@ -281,7 +281,7 @@ export class Transport {
     else if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
       error = new ClientError(status, text.trim());
     else if (isStranger) error = foreignReplyError(this.#nameOf(method, base + target, reply), status, text);
-    // Consul and version 0.1.0 ignore `at`, and answer for the present.
+    // Consul ignores `at`, and answers for the present.
     else if (at !== undefined && !response.headers.has("X-Proconsul-At"))
       error = new ClientError(501, "the agent does not support point-in-time reads");
     if (!error) {

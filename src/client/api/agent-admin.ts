@@ -71,8 +71,7 @@ export function agentAdminArea(transport: Transport): Required<AgentAdminArea> {
     members: (options) => transport.read("agent/members", options, { wan: options?.wan, segment: options?.segment }),
     maintenance: (enable, reason, options) => put("maintenance", options, { enable: String(enable), reason }),
     async maintenanceAt(node, enable, { serviceId, reason, ...options } = {}) {
-      // Older agents and Consul ignore `node` and would change their own mode. To detect them, first send an empty
-      // `node`, which only newer agents refuse.
+      // Consul ignores `node`, and would change its own mode. To detect it, first send an empty one, which we refuse.
       const probe = await transport.ask({
         method: "PUT",
         path: "agent/maintenance",
@@ -81,7 +80,7 @@ export function agentAdminArea(transport: Transport): Required<AgentAdminArea> {
         outcomes: [400],
       });
       if (!probe.text.startsWith("Missing node name"))
-        throw new ClientError(501, "Maintenance at another node needs an agent of Proconsul 0.2.0 or later");
+        throw new ClientError(501, "Maintenance at another node needs an agent of Proconsul");
       const path = serviceId === undefined ? "maintenance" : `service/maintenance/${segment(serviceId)}`;
       await put(path, options, { node: node || true, enable: String(enable), reason });
     },

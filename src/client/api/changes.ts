@@ -22,7 +22,7 @@ export interface WatchMessage<T = unknown> {
   Begins?: { Index: number; Time: string };
   Filtered?: boolean;
   Status?: number;
-  /** With `failed`: the error's code, and after a slash its subcode. Agents before 0.5.0 send none. */
+  /** With `failed`: the error's code, and after a slash its subcode. */
   Code?: string;
   Reason?: string;
 }

@@ -91,7 +91,7 @@ export function discover(
         await replica.ready({ ...lookup, isUrgent: !pool.instances().length } as ReadyOptions);
         if (!pool.instances().length) await feed.renew(lookup, Infinity);
         if (!pool.instances().length) {
-          const hint = (await feed.filteredByAcls()) ? RIGHTS : "";
+          const hint = feed.filteredByAcls() ? RIGHTS : "";
           throw new NoInstanceError(`no instance of ${name} is known${hint}`);
         }
         const isSafe = idempotent ?? IDEMPOTENT.test(method);

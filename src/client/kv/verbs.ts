@@ -1,5 +1,5 @@
-// The methods for expiring keys, counters and one-time values. Each is one transaction on one key. Consul and versions
-// before 0.4.0 refuse its new verbs, whereas they would ignore a new parameter of a PUT and keep the key for ever.
+// The methods for expiring keys, counters and one-time values. Each is one transaction on one key. Consul refuses its
+// new verbs, whereas it would ignore a new parameter of a PUT and keep the key for ever.
 import type { Uint64 } from "../../types/records.ts";
 import { systemClock, within } from "../clock.ts";
 import { warnOfIgnoredTtl } from "./ignored-ttl.ts";
@@ -52,7 +52,7 @@ const MISSING = /^key ".*" doesn't exist$/s;
 const STALE = /^failed to set key ".*", index is stale$/s;
 /** A write by path gets 403 for these. */
 const FORBIDDEN = /^(rpc error[^:]*: )*Permission denied|\(kv_replication\)$/;
-/** How Consul and older versions refuse a new field, and a new verb. */
+/** How Consul refuses a new field, and a new verb. */
 const UNKNOWN = /^(Failed to parse body: .*unknown field "(TTL|By)"|unknown KV operation)/;
 
 /** A TTL as the API takes it. @throws ClientError */
@@ -82,7 +82,7 @@ async function run(
     if (!(cause instanceof ClientError && UNKNOWN.test(cause.body))) throw cause;
     const lack =
       operations[0]?.Verb === "increment" ? "increment: count with kv.entry(key, json()).update" : "expiring keys";
-    const message = `The agent or its leader is Consul or older than 0.4.0, which have no ${lack}. Nothing was written.`;
+    const message = `The agent is Consul, which has no ${lack}. Nothing was written.`;
     throw new ClientError(501, cause.body, message, { cause });
   }
 }

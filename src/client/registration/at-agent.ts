@@ -2,7 +2,7 @@
 //
 // Instances of a service settle on their IDs without knowing of each other. Each marks its check with its own notes,
 // and sends a heartbeat only to a check that still has them. Proconsul tests that in the same request (`?if-notes`).
-// Consul and earlier versions ignore the parameter, so there the client looks first.
+// Consul ignores the parameter, so there the client looks first.
 import { parseJson, stringifyJson } from "../json.ts";
 import { inLane } from "../budget/budget.ts";
 import type { RegistrationTarget, RegisteredService } from "./place.ts";

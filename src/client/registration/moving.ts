@@ -163,7 +163,7 @@ async function isReady(agent: Asker, signal: AbortSignal): Promise<boolean> {
     const { text } = await agent
       .ask({ method: "GET", path: "status/ready", query: { notice: true }, options })
       .catch((error: ClientError) => {
-        // Consul and agents up to 0.6.0 lack the route, and a proxy may forbid it.
+        // Consul lacks the route, and a proxy may forbid it.
         if (error.status !== 404 && error.status !== 403) throw error;
         return agent.ask({ method: "GET", path: "status/leader", options });
       });

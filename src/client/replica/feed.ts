@@ -82,7 +82,7 @@ export interface Feed<W> extends BatchedFeed {
   /** Returns the value that the feed keeps for `key`. The first call makes it. */
   shared<T>(key: object, make: () => T): T;
   /** Whether ACLs removed rows from the answer. */
-  filteredByAcls(): boolean | Promise<boolean>;
+  filteredByAcls(): boolean;
   /** Whether the last read has failed, and the next one is not due yet. */
   isPausing(): boolean;
   /** Whether the last read has met an outage. */

@@ -60,7 +60,7 @@ export function batches(transport: Transport, now: () => number): Together {
         if (value.length === read.length && value.every((each) => each.Status)) return value;
         throw value;
       } catch (error) {
-        // Consul and earlier versions do not know the route. After any other failure, single reads tell its cause.
+        // Consul does not know the route. After any other failure, single reads tell its cause.
         if (!outer?.aborted)
           pausedUntil = now() + ((error as ClientError)?.status === 404 ? BATCH_UNKNOWN_MS : BATCH_PAUSE_MS);
         signal?.throwIfAborted();

@@ -63,8 +63,6 @@ export function openFeed<W>(
   /** Set while ACLs hide rows. */
   let hidden: Error | undefined;
   let isWithheld = false;
-  let filtered: boolean | Promise<boolean> = false;
-  let filteredAt = -Infinity;
   /** When the value was last known to be current, and when an answer last was. They differ while it is withheld. */
   let confirmedAt = initial?.confirmedAt ?? -Infinity;
   let answeredAt = -Infinity;
@@ -427,17 +425,7 @@ export function openFeed<W>(
     // From half of its time on. Feeds that began at different times then fall into step within one round.
     wants: (sinceMs) => !!answers.latest && usedAt >= sinceMs && isDue(freshMs / 2),
     ride,
-    filteredByAcls() {
-      // The stream of an earlier version does not tell, so ask. Only a failing call needs this.
-      if (isWatching() && !hidden && now() - filteredAt > timeoutMs) {
-        filteredAt = now();
-        filtered = inTime((signal) => target.read({ signal })).then(
-          (answer) => answer.filteredByAcls,
-          () => false,
-        );
-      }
-      return !!hidden || filtered;
-    },
+    filteredByAcls: () => !!hidden,
     isPausing,
     isAway,
     backAt: () => backAt,

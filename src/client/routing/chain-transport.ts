@@ -1,4 +1,4 @@
-// Reads discovery chains, also from an agent that has no mesh: version 0.1.0, or `connect.enabled = false`.
+// Reads discovery chains, also from an agent with `connect.enabled = false`.
 import type { DiscoveryChain } from "../../types/discovery-chain.ts";
 import type { Query, Read, ReadOptions, ReplicaReadOptions } from "../transport.ts";
 import { ClientError, Transport } from "../transport.ts";

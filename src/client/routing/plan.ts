@@ -21,7 +21,7 @@ import { retryRuleOf } from "./retry-rule.ts";
 
 /** A chain keeps at most this many warnings. */
 const WARNINGS_MAX = 100;
-const NEEDS_MESH = "cannot work without connect.enabled and agents of version 0.2.0 or later";
+const NEEDS_MESH = "cannot work without connect.enabled";
 
 /** Changes headers in place. */
 export type Edit = (headers: Headers) => void;

@@ -163,7 +163,7 @@ export class Router {
     if (unread[0]) throw unreadable(...unread[0]);
     const peer = split.targets.find(({ Peer }) => Peer);
     if (peer) throw new RoutingError(`${this.name} leads to the peer ${peer.Peer}, which this client cannot call`);
-    const hidden = await Promise.all(pools.map(async ({ feed }) => feed.filteredByAcls()));
+    const hidden = pools.map(({ feed }) => feed.filteredByAcls());
     const hint = hidden.includes(true) ? RIGHTS : "";
     throw new NoInstanceError(`no instance of ${own.map(({ ID }) => ID).join(" or ")} is known${hint}`);
   }
@@ -219,7 +219,7 @@ export class Router {
     const { source, value } = target.peek();
     if (target.wasAskedWhy || source !== "server" || value.length) return;
     target.wasAskedWhy = true;
-    if (await target.pool.feed.filteredByAcls()) this.#warn(`failing over, because ACLs hide ${given.ID}${RIGHTS}`);
+    if (target.pool.feed.filteredByAcls()) this.#warn(`failing over, because ACLs hide ${given.ID}${RIGHTS}`);
   }
 
   #warn(message: string): void {

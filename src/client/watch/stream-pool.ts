@@ -6,7 +6,7 @@ import { MOVED } from "../outage.ts";
 import {
   CONNECTIONS_MAX,
   MERGE_FACTOR,
-  PLAIN_WATCHES_MAX,
+  SMALL_STREAM_WATCHES,
   REFUSALS_MAX,
   STREAM_AGAIN_MAX_MS,
   STREAM_AGAIN_MS,
@@ -92,8 +92,8 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
   const failed = (error: unknown, { named, members, loading }: Stream): void => {
     const { status = 0 } = Object(error) as Partial<ClientError>;
     const isBadRequest = status >= 400 && status < 500 && ![404, 408, 429].includes(status);
-    wasTooLarge ||= status === 414 || status === 431 || (status === 400 && named.length > PLAIN_WATCHES_MAX);
-    // The URL may be too long, or name too many watches for an older agent, or name a bad one.
+    wasTooLarge ||= status === 414 || status === 431 || (status === 400 && named.length > SMALL_STREAM_WATCHES);
+    // The URL may be too long for a proxy, or name a bad watch.
     if (isBadRequest && named.length > 1) most = 2 ** Math.ceil(Math.log2(named.length) - 1);
     else if (isBadRequest && most > 1) members.forEach(refuse);
     else {
@@ -120,7 +120,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
   const nextMembers = (): Member[] => {
     for (const stream of [...streams].sort((one, other) => one.members.size - other.members.size)) {
       const { size } = stream.members;
-      const isSmall = size <= Math.max(PLAIN_WATCHES_MAX, pending.size * MERGE_FACTOR);
+      const isSmall = size <= Math.max(SMALL_STREAM_WATCHES, pending.size * MERGE_FACTOR);
       const all = [...pending, ...stream.members];
       if (isSmall && !stream.loading.size && fitting(all, most).length === all.length) dissolve(stream);
     }

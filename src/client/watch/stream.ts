@@ -1,7 +1,7 @@
 // One connection, which carries the streams of one watch or of several (docs/watching.md).
 import type { Sleep } from "../clock.ts";
 import { within } from "../clock.ts";
-import { FIRST_MS, PLAIN_WATCHES_MAX, SILENT_MS } from "../retries-and-timeouts.ts";
+import { FIRST_MS, SILENT_MS } from "../retries-and-timeouts.ts";
 import { ClientError, type Read, readMeta } from "../transport.ts";
 import { canUnpack, type ReadPiece } from "./frames.ts";
 import { ENDED, type Message, messagesOf } from "./watch-stream.ts";
@@ -17,8 +17,8 @@ export interface Member {
   /** It gets no stream for now, and must poll until its next `onAnswer`. */
   onRefused(): void;
   isPolling(): boolean;
-  /** See `quietResumes`. The watches of clients up to 0.6.0, which may share a stream with ours, lack it. */
-  readonly mayResume?: () => boolean;
+  /** See `quietResumes`. */
+  readonly mayResume: () => boolean;
 }
 
 /** One connection. */
@@ -75,7 +75,7 @@ export async function runStream(
       throw new ClientError(200, "the reply is not a stream");
     for await (const message of messagesOf(read)) {
       over.signal.throwIfAborted();
-      const { Event, Of = "", ID = "", LastContact } = message;
+      const { Event, Of = "", LastContact } = message;
       const place = named.length === 1 && Event ? 0 : (places.get(Of) ?? -1);
       const member = named[place];
       if (loading.has(member!)) {
@@ -85,19 +85,13 @@ export async function runStream(
       pieces = 0;
       // The token may have been replaced. If it has not, the next stream refuses this watch from the start.
       if (message.Status === 403 && members.has(member!) && !loading.has(member!)) return;
-      // Before 0.4.0, a watch that fails from the start may end the stream for all.
-      const isRefused = Event === "failed" || (Event === "end" && !!Of && loading.has(member!));
-      onMessage(isRefused && members.has(member!) ? member : undefined);
+      onMessage(Event === "failed" && members.has(member!) ? member : undefined);
       if (Event === "end") throw new Error(message.Reason);
       if (!member) {
         for (const each of members) if (!loading.has(each)) tell(each, { LastContact });
-      } else if (members.has(member)) {
-        // Before 0.4.0, each message has the IDs of all watches.
-        const own = ID.split(",")[place] ?? ID;
-        tell(member, { ...message, ID: own === "-" ? "" : own });
-      }
+      } else if (members.has(member)) tell(member, message);
     }
-    if (loading.size || ![...members].every((each) => each.mayResume?.())) throw new Error(ENDED);
+    if (loading.size || ![...members].every((each) => each.mayResume())) throw new Error(ENDED);
   } finally {
     // An error means that the connection is already closed.
     reader?.cancel().catch(() => {});
@@ -122,8 +116,8 @@ function request(members: readonly Member[], of: string[], signal: AbortSignal):
   const ids = members.map(({ rows: { since } }) => {
     if (!since) return "-";
     const [index, rest] = since.split(/\.(.*)/);
-    // An agent that takes this many watches also completes an index from the ID before it.
-    if (rest === lastRest && members.length > PLAIN_WATCHES_MAX) return index;
+    // The agent completes an index from the ID before it.
+    if (rest === lastRest) return index;
     lastRest = rest;
     return since;
   });

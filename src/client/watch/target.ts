@@ -56,9 +56,7 @@ export function watchTarget<T>(
     path,
     address: transport.identity(reads).base.slice(0, -"/v1/".length),
     name: path + queryString(query, { filter, nodeMeta, near }),
-    // Before 0.4.0, a key that ends in a slash means its tree in a stream of several watches.
-    group:
-      path.endsWith("/") && !query["recurse"] ? undefined : JSON.stringify([transport.identity(reads), consistency]),
+    group: JSON.stringify([transport.identity(reads), consistency]),
     reload,
     onProgress,
     read: (options) => get(path, { ...reads, ...options }, query, missing),

@@ -234,7 +234,7 @@ test("only a missing key makes take return null", async () => {
     await assert.rejects(answering(answer).client.kv.take("a"), { status });
 });
 
-test("the refusals of Consul and of older versions become 501, and nothing else is tried", async () => {
+test("the refusals of Consul become 501, and nothing else is tried", async () => {
   for (const answer of [
     { status: 400, body: 'Failed to parse body: json: unknown field "TTL"' },
     { status: 400, body: 'Failed to parse body: json: unknown field "By"' },
