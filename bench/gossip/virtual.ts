@@ -9,7 +9,6 @@
 // collection of a very large heap, but neither decoding nor sockets. scripted.ts measures a whole agent.
 import { parseArgs } from "node:util";
 import { lanRules } from "../../src/agent/pool/join-refusals.ts";
-import { DIGEST_TAG } from "../../src/agent/pool/member-tags.ts";
 import { encodeAnswer, encodeRequest } from "../../src/codec/gossip-message.ts";
 import { LAN_TIMINGS } from "../../src/gossip/options.ts";
 import { pushPullScale, suspicionTimeoutMs } from "../../src/gossip/scaling.ts";
@@ -77,7 +76,7 @@ class Pool {
   }
 
   add({ name, address, tags }: MemberRecord): Host {
-    return this.network.add(name, { address, tags, mergeRules: RULES, digestTag: DIGEST_TAG });
+    return this.network.add(name, { address, tags, mergeRules: RULES });
   }
 
   join(record: MemberRecord): void {

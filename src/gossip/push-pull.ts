@@ -43,9 +43,7 @@ export function onPushPullTimeout(core: GossipCore): void {
       state === "alive" && record.name !== core.name && !isLeaf(record) && (anchor === null || record.name === anchor),
   );
   if (member === undefined) return;
-  const { digestTag } = core.options;
-  const readsDigests = digestTag !== null && member.record.tags[digestTag] === "1";
-  if (readsDigests && core.table.size > LARGE_POOL) startDigest(core, member);
+  if (core.table.size > LARGE_POOL) startDigest(core, member);
   else exchangeAll(core, member.record.address);
 }
 

@@ -358,8 +358,6 @@ export interface GossipOptions {
   anchorTag: { tag: string; value: string } | null;
   /** The tag, if any, in which a member can override `reconnectTimeoutMs`, as a Go duration (`8h0m0s`). */
   reconnectTimeoutTag: string | null;
-  /** The tag, if any, that is "1" at members that understand `digest`. No other member is sent one. */
-  digestTag: string | null;
   /** The tag, if any, by which a member is recognised at a new address. It need not wait for `deadNodeReclaimMs`. */
   identityTag?: string;
   /** Enables network coordinates. */

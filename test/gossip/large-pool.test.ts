@@ -20,7 +20,6 @@ import { recordOf } from "./transcript.ts";
 
 type Call = GossipEffect & { type: "call" };
 
-const NEW = { digest: "1" };
 const OTHERS = Array.from({ length: 400 }, (_, at) => `m${at}`);
 /** Only push-pull's timer fires. */
 const NEVER_MS = 1e12;
@@ -42,7 +41,7 @@ class Member {
   now = 0;
 
   constructor(name: string, change: Partial<GossipOptions> = {}) {
-    this.gossip = new Gossip(optionsOf(name, { tags: NEW, timings: TIMINGS, ...change }));
+    this.gossip = new Gossip(optionsOf(name, { timings: TIMINGS, ...change }));
     this.gossip.step(0, { type: "start" });
   }
 
@@ -90,11 +89,11 @@ class Member {
 }
 
 /** Two members that know each other and the same others. */
-function pair(others = OTHERS, tags: Record<string, string> = NEW): [Member, Member] {
+function pair(others = OTHERS): [Member, Member] {
   const a = new Member("a");
-  const b = new Member("b", { tags });
-  a.merge([{ ...recordOf("b"), tags }, ...others.map(leaf)]);
-  b.merge([...others.map(leaf).reverse(), { ...recordOf("a"), tags: NEW }]);
+  const b = new Member("b");
+  a.merge([recordOf("b"), ...others.map(leaf)]);
+  b.merge([...others.map(leaf).reverse(), recordOf("a")]);
   return [a, b];
 }
 
@@ -104,10 +103,11 @@ const listed = ({ gossip }: Member): string[] => gossip.members.map((m) => `${m.
 test("gossip: in-sync members of a large pool exchange a digest 40 times smaller than their full state", () => {
   const [a, b] = pair();
   const digest = a.exchange(b);
-  const [c, old] = pair(OTHERS, {});
-  const whole = c.exchange(old);
-  assert.deepEqual([digest.types, whole.types], [["digest"], ["push-pull"]]);
-  assert.ok(digest.bytes < whole.bytes / 40, `${digest.bytes} of ${whole.bytes} bytes`);
+  assert.deepEqual(digest.types, ["digest"]);
+  // A push-pull carries the whole state in each direction.
+  const state = { members: [], time: 0, eventTime: 0, events: [] };
+  const whole = 2 * encodeAnswer(b.answer({ type: "push-pull", from: "a", join: false, state })).length;
+  assert.ok(digest.bytes < whole / 40, `${digest.bytes} of ${whole} bytes`);
 });
 
 test("gossip: the reply to a join leaves out the large state that came with it", () => {
@@ -176,7 +176,7 @@ test("gossip: departed members that only one side knows do not cause a digest mi
 test("gossip: a digest exchange makes a restarted member refute its outdated tags", () => {
   for (const stale of [0, 1]) {
     const both = [new Member("a"), new Member("b")] as const;
-    const tagsOf = (at: number): Record<string, string> => (at === stale ? { ...NEW, run: "earlier" } : NEW);
+    const tagsOf = (at: number): Record<string, string> => (at === stale ? { run: "earlier" } : {});
     both[0].merge([{ ...recordOf("b"), tags: tagsOf(1) }, ...OTHERS.map(leaf)]);
     both[1].merge([{ ...recordOf("a"), tags: tagsOf(0) }, ...OTHERS.map(leaf)]);
     both[0].exchange(both[1]);

@@ -40,7 +40,6 @@ export function optionsOf(name: string, change: Partial<GossipOptions> = {}): Go
     allowedNetworks: null,
     anchorTag: null,
     reconnectTimeoutTag: null,
-    digestTag: "digest",
     coordinates: true,
     ...change,
   };

@@ -7,7 +7,7 @@ import { assert } from "../../util/assert.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { PoolKind } from "./datacenter-label.ts";
 import { lanRules, SERVER_TAG, WAN_RULES } from "./join-refusals.ts";
-import { DIGEST_TAG, MEMBER_VERSIONS, memberTags, RECONNECT_TIMEOUT_TAG } from "./member-tags.ts";
+import { MEMBER_VERSIONS, memberTags, RECONNECT_TIMEOUT_TAG } from "./member-tags.ts";
 
 /** The pool settings that come from the configuration. */
 export interface PoolSettings {
@@ -51,7 +51,6 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
       // Leaves use servers as anchors, since servers are long-lived.
       anchorTag: kind === "lan" ? SERVER_TAG : null,
       reconnectTimeoutTag: kind === "lan" ? RECONNECT_TIMEOUT_TAG : null,
-      digestTag: DIGEST_TAG,
       identityTag: "id",
       coordinates: !config.disableCoordinates,
     },

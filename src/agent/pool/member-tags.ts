@@ -34,10 +34,10 @@ export const MEMBER_VERSIONS: Versions = {
 /** The tag in which an agent sets how long it stays in the pool after failing. */
 export const RECONNECT_TIMEOUT_TAG = "rc_tm";
 
-/** The tag that says that an agent understands gossip's digests. Versions 0.1.0 and 0.2.0 do not. */
-export const DIGEST_TAG = "ft_digest";
+/** Without this tag, agents of 0.7.0 send their whole state instead of a digest. */
+const DIGEST_TAG = "ft_digest";
 
-/** The tag in which a `-dev` server says where it keeps its log. Versions up to 0.5.0 do not. */
+/** The tag in which a `-dev` server says where it keeps its log. */
 export const DEV_TAG = "dev";
 
 /** The tags of a server that wants no vote. */
