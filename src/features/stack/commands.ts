@@ -33,12 +33,11 @@ const stackFlags: readonly FlagSpec[] = [
   { name: "take-over", type: "bool", usage: "Take over the stack of this name, even if another folder applied it." },
 ];
 
-const waiversOf = ({ flags }: Invocation, isAsked: boolean, saved?: Waivers): Waivers => ({
+const waiversOf = ({ flags }: Invocation, saved?: Waivers): Waivers => ({
   overwrite: flags.bool("overwrite") || !!saved?.overwrite,
   deleteAll: flags.bool("delete-all") || !!saved?.deleteAll,
   switchEnv: flags.bool("switch-env") || !!saved?.switchEnv,
   takeOver: flags.bool("take-over") || !!saved?.takeOver,
-  isAsked,
 });
 
 /** If the folder cannot be written, its records have to show next time that it is the stack. */
@@ -84,7 +83,7 @@ stop. See docs/plan-apply.md.
     if (format === undefined) throw new UsageError(`Unknown format ${quote(given)}: use "text", "markdown" or "json"`);
     return running(call, async (run) => {
       const stack = await stackIn(call, dir, call.flags.bool("without-secrets"));
-      const waivers = waiversOf(call, false);
+      const waivers = waiversOf(call);
       run.hideSecretsOf(stack);
       const planned = await makePlan({ ...run, api: (await call.client()).transport }, stack, waivers);
       run.pause();
@@ -134,7 +133,7 @@ applied. If it is stopped, the same command finishes the work. A plan from
       const canMark = (await io.stat(dir))?.isDirectory && (await io.stat(`${dir}/${ID_FILE}`)) === null;
       const stack = canMark && read.marks ? { ...read, marks: { ...read.marks, spareId } } : read;
       run.hideSecretsOf(stack);
-      const waivers = waiversOf(call, saved === null && !flags.bool("yes"), saved?.waivers);
+      const waivers = waiversOf(call, saved?.waivers);
       const lockWaitMs = flags.has("lock-wait") ? flags.number("lock-wait") / 1e6 : LOCK_WAIT_MS;
       const applier = { ...run, api: (await call.client()).transport, clock: io, lockWaitMs };
       let review = saved?.review;

@@ -106,8 +106,6 @@ export interface Waivers {
   readonly deleteAll: boolean;
   readonly takeOver?: boolean;
   readonly switchEnv?: boolean;
-  /** Somebody is shown the plan, and asked. */
-  readonly isAsked?: boolean;
 }
 
 /** What a plan does to one record. Both bodies are as a server reads them back. */

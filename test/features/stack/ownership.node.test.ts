@@ -347,13 +347,14 @@ test("a folder that has moved passes while it writes nothing, and does not becom
   assert.equal(await type("kv export"), before);
 });
 
-test("-overwrite does not switch the environment unnoticed", async (t) => {
+test("-overwrite does not switch the environment", async (t) => {
   const { type, stops, state } = await site(t, { "env/live/keys/a": "live", "env/test/keys/a": "test" });
   await type("apply ./infra -env live -yes");
   await stops("apply ./infra -env test -yes -overwrite", /was applied with -env "live".*add -switch-env/);
   await stops("plan ./infra -env test -overwrite -out ./saved", /add -switch-env/);
   state.answer = async () => true;
-  assert.match(await type("apply ./infra -env test -overwrite"), /now has -env "test"\. It is switched/);
+  await stops("apply ./infra -env test -overwrite", /add -switch-env/);
+  assert.match(await type("apply ./infra -env test -switch-env"), /now has -env "test"\. It is switched/);
   await type("kv put a by-hand");
   await stops("apply ./infra -env live -overwrite", /add -switch-env/);
   await stops("apply ./infra -env live -yes -switch-env", /Changed by hand/);
