@@ -1,7 +1,6 @@
 // Types and checks for incoming calls from other agents, shared by all runtimes.
 import type { TlsConnection } from "../src/platform.ts";
 import { FORWARD_PATH } from "../src/rpc/forward-request.ts";
-import { LEGACY_CALLS, LEGACY_LEADER_PATH } from "../src/rpc/legacy-calls.ts";
 import { MESSAGE_PATH } from "../src/rpc/raft-message-sender.ts";
 import { ENROLL_PATH } from "../src/rpc/tls-policy.ts";
 
@@ -26,12 +25,7 @@ const ENROLL_BYTES_MAX = 256 * 1024;
  * The paths of restores and of writes. A value is as large as the settings of the agent that accepted it allow, and a
  * server that refused a log entry would never catch up.
  */
-const LARGE_PATHS: ReadonlySet<string> = new Set([
-  FORWARD_PATH,
-  LEGACY_LEADER_PATH,
-  MESSAGE_PATH,
-  ...LEGACY_CALLS.filter(({ name }) => name === "snapshot.restore").map(({ path }) => path),
-]);
+const LARGE_PATHS: ReadonlySet<string> = new Set([FORWARD_PATH, MESSAGE_PATH]);
 
 /** Maximum size of a call to this path. */
 export const callBytesMax = (path: string): number =>

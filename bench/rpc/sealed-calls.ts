@@ -10,7 +10,7 @@ import { type CallHandler, SealedDispatcher, SealedPeers } from "../../src/rpc/s
 
 const SIZES = [200, 2048, 16_384, 65_536, 1_048_576];
 const RUN_MS = 500;
-const PATH = "/rpc/1/call";
+const PATH = "/rpc/1/forward";
 const answer = new Uint8Array(100);
 
 const source = {

@@ -22,9 +22,8 @@ export class Changed extends Error {
 const singularOf = (kind: Kind): string => NOUNS[kind].replace(" ", "-");
 const pathOf = (kind: Kind, id = ""): string => `acl/${singularOf(kind)}${id && `/${encodeURIComponent(id)}`}`;
 
-/** Consul and older agents lack the page's routes. An older server behind a newer agent lacks their endpoints. */
-export const isUnsupported = (error: unknown): boolean =>
-  [404, 405].includes(statusOf(error)) || errorMeans(error, "endpoint-unknown");
+/** Consul lacks the page's routes. */
+export const isUnsupported = (error: unknown): boolean => [404, 405].includes(statusOf(error));
 
 /** The primary datacenter, or "" if it is this one. */
 export const readPrimary = async (): Promise<string> =>

@@ -8,7 +8,7 @@ import { recall, remember } from "./settings.ts";
 /** The reply of /v1/internal/ui/self. */
 interface Self {
   Datacenter: string;
-  /** The agent's own node. Older agents do not say, and those with ACLs only with `?rights`. */
+  /** The agent's own node. With ACLs, it needs `?rights`. */
   Node?: string;
   Domain: string;
   ACLs: boolean;

@@ -21,7 +21,6 @@ const lockFeed = new Feed<Lock>({
 export function useLocks(folder: string): { entries: FeedState<Lock>; isTooLarge: boolean } {
   const isConsul = agent.value?.isConsul === true;
   const listed = useFeed(lockFeed, !isConsul);
-  // An older server behind this agent cannot list locks either.
   const mustSearch = isConsul || listed.error !== undefined;
   const names = useNames("", mustSearch, true);
   const isTooLarge = mustSearch && folder === "" && (!names.isWhole || names.rows.size > SEARCHED_KEYS_MAX);

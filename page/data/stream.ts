@@ -22,7 +22,7 @@ export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal)
   while (!stop.aborted) {
     const silence = new AbortController();
     try {
-      // Older agents compress no stream, and a proxy may hold one back, so the states come in an ordinary reply first.
+      // A proxy may hold a stream back, so the states come in an ordinary reply first.
       if ((await read(feeds, stop, silence, true)) || (await read(feeds, stop, silence, false))) {
         silence.abort();
         // The agent has answered, so this is no outage. Asking a Worker again would keep waking it.

@@ -113,7 +113,6 @@ export function conflictText({ key, before }: KeyEdit, reason: string, nowMs: nu
 
 /** The words for a datacenter that cannot take a TTL now. Null if the server's error is about something else. */
 export function ttlRefusal(error: string, code?: string): string | null {
-  if (textMeans(error, "ttl-unknown"))
-    return "Keys cannot expire here: this is Consul, or an agent is older than Proconsul 0.4.0.";
+  if (textMeans(error, "ttl-unknown")) return "Keys cannot expire here, because this is Consul.";
   return means(code, error, "not-yet-usable") ? `${error.trim()}.` : null;
 }

@@ -129,7 +129,6 @@ export function proxiesOf({ Agents, NotAsked }: XdsServiceStatus) {
     problems: [...problems.values()].sort((a, b) => byName(a.Effect, b.Effect)),
     gaps: sentences(
       gap("no-answer", "the agent did not answer"),
-      gap("too-old", "the agent is too old to report them"),
       NotAsked && `The datacenter is too large to ask ${numbers(NotAsked)} more of its agents.`,
     ),
   };

@@ -32,7 +32,7 @@ export function Alerts() {
         {reading.refresh}
       </Head>
       {statusOf(error) === 404 ? (
-        <Empty>This agent has no alerts. It is Consul, or an older version of Proconsul.</Empty>
+        <Empty>This agent has no alerts. It may be Consul.</Empty>
       ) : !status ? (
         <Missing of={reading} what="alerts" />
       ) : (

@@ -39,13 +39,13 @@ const FAILING_MAX = 10;
 
 type InstanceName = Pick<Instance, "node" | "id">;
 
-const TOO_OLD = "This agent keeps no history of availability. That needs a newer Proconsul.";
+const NO_HISTORY = "This agent keeps no history of availability.";
 
 /** A text says why there is no history. Asking again soon would not help. */
 async function readAvailability(service: string, instance?: InstanceName): Promise<Availability | string> {
   if (agent.value?.isConsul) return "Consul keeps no history.";
   const query = { node: instance?.node, id: instance?.id };
-  return get<Availability | string>(`history/availability/${encodeURIComponent(service)}`, query, TOO_OLD).catch(
+  return get<Availability | string>(`history/availability/${encodeURIComponent(service)}`, query, NO_HISTORY).catch(
     (error) => {
       if (statusOf(error) === 501) return `${messageOf(error)}.`;
       throw error;

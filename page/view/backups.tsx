@@ -19,7 +19,7 @@ export function Backups() {
         {reading.refresh}
       </ClusterHead>
       {statusOf(error) === 404 ? (
-        <Empty>This agent has no continuous backups. It is Consul, or an older version of Proconsul.</Empty>
+        <Empty>This agent has no continuous backups. It may be Consul.</Empty>
       ) : error !== undefined || value === undefined ? (
         <Missing of={reading} what="the state of backups" rule='operator = "read"' />
       ) : (

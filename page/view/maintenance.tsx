@@ -69,7 +69,7 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
       verb: "Start maintenance",
       run: change,
     });
-  // Consul and Proconsul 0.1.0 (both `isConsul`) ignore `?node=`, and would put their own node into maintenance.
+  // Consul ignores `?node=`, and would put its own node into maintenance.
   const canForward = !agent.value?.isConsul && datacenter.value === agent.value?.Datacenter;
   return (
     <Button shortcut="m" run={canForward ? (current ? change : start) : showCommand}>

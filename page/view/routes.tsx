@@ -79,7 +79,7 @@ function Sections(props: InView & { name: string; value?: DiscoveryChain | null;
           {status ? (
             <Proxies of={status} isCurrent={isCurrent} />
           ) : status === null ? (
-            <p class="dim">Consul and older versions of Proconsul do not report which of them have these routes.</p>
+            <p class="dim">Consul does not report which of them have these routes.</p>
           ) : (
             <Missing of={failure} what="their status" />
           )}

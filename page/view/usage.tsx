@@ -39,7 +39,7 @@ export function Usage() {
         {reading.refresh}
       </ClusterHead>
       {statusOf(error) === 404 ? (
-        <Empty>This datacenter counts nothing. It is not on Cloudflare, or it runs an older version.</Empty>
+        <Empty>This datacenter counts nothing, because it is not on Cloudflare.</Empty>
       ) : error !== undefined || value === undefined ? (
         <Missing of={reading} what="the datacenter's usage" rule='operator = "read"' />
       ) : (

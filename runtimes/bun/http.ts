@@ -39,7 +39,7 @@ export async function listenHttp(handle: Handle, options: HttpListenerOptions): 
   await addCompressionStreams();
   if (needsSockets(options)) return listenHttpOnSockets(handle, options);
   if (http.createServer().listenerCount("connection") === 0) return listenNative(handle, options);
-  // Released versions allowed any number of connections here, and Bun's own `fetch` opens 256.
+  // Clients may open any number of connections here: Bun's own `fetch` opens 256.
   return listenWithHeldLimit(handle, options);
 }
 

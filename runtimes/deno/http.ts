@@ -9,7 +9,7 @@ const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|localhost)$/;
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
   const { address, connectionsPerClientMax, room } = options;
-  // Released versions allowed any number of connections on loopback, unless one client could exhaust the descriptors.
+  // A client on loopback may open any number of connections, unless it could exhaust the descriptors.
   const isTight = room !== undefined && room.complaint(connectionsPerClientMax) !== null;
   const isLenient = LOOPBACK.test(address) && !isTight && !needsSockets(options);
   return (isLenient ? listenWithHeldLimit : listenHttpOnSockets)(handle, options);

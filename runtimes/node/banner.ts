@@ -5,7 +5,7 @@ import { joinHostPort } from "../../src/util/ip-address.ts";
 import { BUILD, CONSUL_VERSION, levelsText } from "../../src/version.ts";
 
 /** Formats the summary in Consul's layout. */
-export function banner(config: AgentConfig, runtime: string, isTerminal: boolean): string {
+export function banner(config: AgentConfig, runtime: string): string {
   const wanPort = config.server ? config.gossipWan?.port : undefined;
   const rows: [string, string][] = [
     ["Version", `'${BUILD}' (level ${levelsText()}, Consul ${CONSUL_VERSION}, ${runtime})`],
@@ -21,7 +21,7 @@ export function banner(config: AgentConfig, runtime: string, isTerminal: boolean
     ...(tlsSettingInUse(config) === null ? [] : tlsRows(config)),
     ["ACL Enabled", String(config.acl.enabled)],
     ["ACL Default Policy", config.acl.defaultPolicy],
-    ...pageRows(config, isTerminal),
+    ...pageRows(config),
   ];
   const width = Math.max(...rows.map(([name]) => name.length)) + 6;
   return `${rows.map(([name, value]) => `${name.padStart(width)}: ${value}`).join("\n")}\n\n==> Log data will now stream in as it occurs:\n`;
@@ -58,15 +58,14 @@ function portList(ports: Record<string, number | undefined>): string {
   return open.length === 0 ? "" : ` (${open.map(([name, port]) => `${name}: ${port}`).join(", ")})`;
 }
 
-function pageRows({ uiConfig, addresses }: AgentConfig, isTerminal: boolean): [string, string][] {
+function pageRows({ uiConfig, addresses }: AgentConfig): [string, string][] {
   const plain = tcp(addresses.http);
   const at = plain ?? tcp(addresses.https);
   if (at === undefined || !(uiConfig.enabled || uiConfig.dir !== "")) return [];
   // A browser cannot open a wildcard address.
   const host = at.host === "0.0.0.0" ? "127.0.0.1" : at.host === "::" ? "::1" : at.host;
   const url = `${plain ? "http" : "https"}://${joinHostPort(host, at.port)}${uiConfig.contentPath}`;
-  // Scripts that were written for 0.3.0 or earlier look for the second label.
-  return (isTerminal ? ["Web UI"] : ["Web UI", "Web Page"]).map((label) => [label, url]);
+  return [["Web UI", url]];
 }
 
 function tlsRows({ tls: { https, internalRpc: rpc, verifyGossip } }: AgentConfig): [string, string][] {

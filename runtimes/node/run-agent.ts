@@ -21,7 +21,7 @@ import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
 import { LateCluster, mayStartAfresh } from "./late-cluster.ts";
-import { isTerminal, print } from "./telemetry/log-output.ts";
+import { print } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
 import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "./workarounds.ts";
 
@@ -63,8 +63,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   }
   const { promise: ended, resolve: end } = deferred<number>();
   const starting = (config: AgentConfig, advice: string | null): void => {
-    if (backupStore === undefined)
-      print(`==> Starting Proconsul agent...\n${banner(config, runtime.name, isTerminal)}\n`);
+    if (backupStore === undefined) print(`==> Starting Proconsul agent...\n${banner(config, runtime.name)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);
   };
   const isAlone = backupStore !== undefined;

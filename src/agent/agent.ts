@@ -218,8 +218,8 @@ export class Agent implements Topology {
   }
 
   /**
-   * Reloads the configuration files. The runtime sets it. It is a field and not an option, because programs with their
-   * own platform have assigned it since 0.1.0. @throws OperationalError if the files are invalid.
+   * Reloads the configuration files. The runtime sets it. So do programs with their own platform.
+   * @throws OperationalError if the files are invalid.
    */
   onReload: () => void = () => {
     throw new OperationalError("unsupported", "This agent was configured by a program and has no files to reload");

@@ -5,7 +5,6 @@ import { CallDrain } from "../rpc/drain-forwarded.ts";
 import { serveAction } from "../rpc/serve-forwarded.ts";
 import { SNAPSHOT_PART_PATH } from "../rpc/forward-request.ts";
 import { type GatewayCaller, GatewayDispatcher } from "../rpc/gateway-incoming.ts";
-import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/deduplicate-commands.ts";
 import type { AnyEndpoint } from "../rpc/request.ts";
@@ -24,12 +23,6 @@ export interface PeerNetworkOptions extends AgentBasics {
   /** Answers a call on the path of a gossip pool. Returns null for any other path. */
   answerGossip(path: string, bytes: Uint8Array, from: string, isSealed: boolean): Promise<Uint8Array> | null;
 }
-
-/** The paths that a gateway serves, besides forwarded requests and pings. */
-const GATEWAY_PATHS = [
-  SNAPSHOT_PART_PATH,
-  ...LEGACY_CALLS.flatMap(({ path, isAtGateway }) => (isAtGateway ? [path] : [])),
-];
 
 /** Both directions of one agent's calls. */
 export class PeerNetwork implements Part {
@@ -107,7 +100,7 @@ export class PeerNetwork implements Part {
     this.gateway = new GatewayDispatcher({
       dispatchers: this.behindGateway,
       token: config.gatewayToken,
-      paths: GATEWAY_PATHS,
+      paths: [SNAPSHOT_PART_PATH],
       refusals,
     });
   }

@@ -32,7 +32,7 @@ export async function protectionOf(call: Invocation, { snapshot }: Client): Prom
 
 const whyUnknown = (error: ClientError): string =>
   error.status === 404 || error.status === 501
-    ? "the agent or its leader is Consul or an older version, whose restores replace all tokens. Upgrade it first"
+    ? "the agent is Consul, whose restores replace all tokens"
     : errorText(error);
 
 /** Prints what a restore of the file would do to access, and returns that. @throws ClientError */

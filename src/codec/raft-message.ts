@@ -13,8 +13,6 @@ const TYPES: readonly Message["type"][] = [
   "append-response",
   "timeout-now",
 ];
-/** Reserved. Versions up to 0.2.0 define them for reads that a follower forwards. A batch is decoded without them. */
-const RESERVED_TYPES: readonly number[] = [5, 6];
 const KINDS: readonly EntryKind[] = ["command", "noop", "config"];
 
 const TWO_32 = 0x1_0000_0000;
@@ -77,7 +75,6 @@ export function decodeBatch(bytes: Uint8Array): Message[] | null {
   while (reader.left > 0) {
     const part = reader.part(reader.length());
     if (reader.isShort) return null;
-    if (RESERVED_TYPES.includes(part.peek())) continue;
     const message = readWhole(part);
     if (message === null) return null;
     messages.push(message);

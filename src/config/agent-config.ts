@@ -65,7 +65,7 @@ export function buildConfig(input: ConfigInput): ConfigResult {
     config.bootstrapExpect = 0;
     warnings.push("BootstrapExpect is set to 1; this is the same as Bootstrap mode.");
   }
-  // Earlier versions ignored the key, so these combinations must still start.
+  // A configuration that several agents share may have the key, so these combinations start.
   if (config.readReplica && (!config.server || dev || config.bootstrap)) {
     config.readReplica = false;
     warnings.push(

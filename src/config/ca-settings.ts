@@ -128,8 +128,7 @@ export function connectRules(
   try {
     if (enabled) caSettings(caProvider, caConfig);
   } catch (error) {
-    // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the CA are
-    // refused.
+    // The agent still starts. Only requests that need the CA are refused.
     warnings.push(`connect: no service CA can be created: ${(error as Error).message}`);
   }
 }

@@ -1,4 +1,4 @@
-// Decides whether a gRPC port may open. Earlier versions ignored these settings, so nothing here is an error, and a
+// Decides whether a gRPC port may open. The agent is of use without it, so nothing here is an error, and a
 // port that is on only by default never lets in a client that the HTTP API keeps out.
 import type { AgentConfig, ListenAddress } from "./config-types.ts";
 

@@ -30,7 +30,6 @@ export function syslogConfig({ reader, warnings }: RowContext): SyslogConfig | n
 function facilityOf(name: string, warnings: string[]): number {
   if (/^LOCAL[0-7]$/.test(name)) return LOCAL0 + Number(name.at(-1));
   if (FACILITIES.includes(name)) return FACILITIES.indexOf(name);
-  // This is not an error, because version 0.1.0 started with any facility.
   warnings.push(`syslog_facility: ${quote(name)} is unknown, so LOCAL0 is used`);
   return LOCAL0;
 }

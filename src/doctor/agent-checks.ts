@@ -60,7 +60,7 @@ export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
 
 function token(kind: "agent" | "dns", state: TokenState, harm: string, agent: AgentFacts): Verdict {
   // A Worker has no files.
-  const isKept = agent.KeepsTokens === true || agent.Exposure === null;
+  const isKept = agent.KeepsTokens || agent.Exposure === null;
   const name = kind === "dns" ? "DNS token" : "agent token";
   if (state === "good" || state === "unused") return [];
   if (state === "unknown") return [new Unknown(`No server could resolve the ${name}`)];
@@ -87,9 +87,8 @@ export const agentToken = (agent: AgentFacts): Verdict =>
 export const dnsToken = (agent: AgentFacts): Verdict => token("dns", agent.Tokens.DNS, "DNS finds no services", agent);
 
 /** Services and checks whose changes do not reach the catalog. */
-export function registrations({ Unsynced, NotLoaded, Node, Exposure }: AgentFacts): Verdict {
+export function registrations({ Unsynced = [], NotLoaded, Node, Exposure }: AgentFacts): Verdict {
   if (NotLoaded === true) return [notLoaded(Node)];
-  if (Unsynced === undefined) return [new Unknown("This version of the agent does not report refused registrations")];
   const [first] = Unsynced;
   if (first === undefined) return [];
   const names = some(Unsynced.map(({ Kind, ID }) => `${Kind} ${ID}`));

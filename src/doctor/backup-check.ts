@@ -1,6 +1,5 @@
 // The check of continuous backups.
 import type { BackupStatus } from "../types/backup.ts";
-import { textMeans } from "../types/error-phrases.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict, WRANGLER_ENV } from "./finding.ts";
 
@@ -55,7 +54,7 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
       {
         Severity: "critical",
         Problem: `The backup to ${backup.To} is failing: ${backup.Reason}.`,
-        ...((backup.SettingsDiffer ?? textMeans(backup.Reason, "backup-settings-differ"))
+        ...(backup.SettingsDiffer
           ? { Remedy: `${copyFrom("the leader")} All must reach the same storage.`, Commands: [RESTART] }
           : {
               Remedy: `Make sure that ${known?.OnWorkers ? "the Worker" : "every server"} can write to the storage. Then check the archive, ${WHERE}.`,

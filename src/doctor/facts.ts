@@ -25,7 +25,7 @@ export interface ServerClock {
   RoundTripMs: number;
   /** Why the server did not say, or "". */
   Error: string;
-  /** The error's full code. Agents before 0.5.0 do not say. */
+  /** The error's full code. */
   Code?: string;
 }
 
@@ -46,7 +46,7 @@ export interface ServerSettings {
   Settings: SharedSettings | null;
   /** Why not, or "". */
   Error: string;
-  /** The error's full code. Agents before 0.5.0 do not say. */
+  /** The error's full code. */
   Code?: string;
 }
 
@@ -194,8 +194,8 @@ export interface AgentFacts {
   Server: boolean;
   /** The agent's clock, in epoch milliseconds. */
   TimeMs: number;
-  /** When the agent started, which a Durable Object does at each wake-up. Older agents do not say. */
-  StartedMs?: number;
+  /** When the agent started, which a Durable Object does at each wake-up. */
+  StartedMs: number;
   /** `init` set this agent up. */
   Managed: boolean;
   /** The datacenter's server is a Durable Object. */
@@ -206,20 +206,19 @@ export interface AgentFacts {
   /** A warning for each setting that would keep somebody out, but has no effect. Absent if there is none. */
   IdleSettings?: string[];
   Tokens: { Agent: TokenState; DNS: TokenState };
-  /** The first 100 services and checks that the agent cannot update in the catalog. Older agents do not say. */
+  /** The first 100 services and checks that the agent cannot update in the catalog. */
   Unsynced?: { Kind: "service" | "check"; ID: string; Reason: string }[];
   /** Set instead of `Unsynced` if the agent's services and checks do not fit in memory. */
   NotLoaded?: boolean;
   /** `File` is empty for a certificate that renews itself. */
   Certificates: { Kind: "cert" | "ca"; File: string; ExpiresMs: number }[];
-  /** Absent before version 0.3.0, and before the first lock-out. */
+  /** Absent before the first lock-out. */
   LockOut?: LockOutFacts;
   Clocks: ServerClock[];
-  /** Older agents do not say. */
-  Servers?: ServerSettings[];
-  /** The agent itself, and the servers that it believes to be alive. Agents before 0.6.0 do not say. */
-  Paces?: AgentPace[];
-  /** Absent from older agents, and without gossip. */
+  Servers: ServerSettings[];
+  /** The agent itself, and the servers that it believes to be alive. */
+  Paces: AgentPace[];
+  /** Absent without gossip. */
   Reach?: Reach;
   Strays?: StrayServer[];
   /** Empty at the newest format version. Absent if the leader could not be asked. */
@@ -239,10 +238,10 @@ export interface AgentFacts {
   LostLog?: boolean;
   /** Set on a voter if its leader says that it lacks entries that it has acknowledged. */
   LostEntries?: boolean;
-  /** From a server without a leader. Agents before 0.6.0 do not say. */
+  /** From a server without a leader. */
   Emptied?: EmptiedVoters;
-  /** `acl.enable_token_persistence`. Older agents do not say. */
-  KeepsTokens?: boolean;
+  /** `acl.enable_token_persistence`. */
+  KeepsTokens: boolean;
   /** The folder of init.hcl, if there is one. */
   ConfigDir?: string;
   /** The requests that the agent has shed in an overload, which ended this long ago. */
@@ -250,7 +249,7 @@ export interface AgentFacts {
   OpenFilesMax: number | null;
   /** In bytes. */
   Heap: Fill | null;
-  /** The bytes of the process, and of its machine or container. Older agents do not say. */
+  /** The bytes of the process, and of its machine or container, if the runtime tells them. */
   Resident?: Fill;
   /** Only from a datacenter that accounts for its memory. */
   Held?: HeldMemory;
@@ -273,14 +272,11 @@ export interface GroupFacts {
   Servers: { Name: string; Address: string; Voter: boolean; Healthy: boolean; Reason?: string }[];
 }
 
-/** The agent CA's two names in `Changed`. Scripts that were written for 0.3.0 look for the former one. */
-export const CHANGED_CA = { name: "the agent CA", formerName: "the authority" } as const;
-
 /** The reply of GET /v1/operator/recovery-file, which Consul does not have. */
 export interface RecoveryFileFacts {
   /** When it was saved last, in epoch milliseconds. Null if never. */
   SavedMs: number | null;
-  /** What has changed since, in words. "the agent CA" is also listed by its former name, "the authority". */
+  /** What has changed since, in words. */
   Changed: string[];
   /** The saved file has a backup or a key that the leader lacks, so a new file could not open that archive. */
   LosesBackup?: boolean;

@@ -66,11 +66,8 @@ export async function gather(
       if (!isLate && !(error instanceof ClientError)) return strange;
       const { status = 0, body } = error as ClientError;
       if (status >= 200 && status < 300) return strange;
-      if (status === 404 && !errorMeans(error, "server-too-old"))
-        return new Unknown(
-          `The agent has no /v1/${route}: it is Consul, or an older version`,
-          "unsupported/route-unknown",
-        );
+      if (status === 404)
+        return new Unknown(`The agent has no /v1/${route}: it may be Consul`, "unsupported/route-unknown");
       if (status > 0)
         return new Unknown(body.slice(0, REASON_CHARS_MAX) || `Status ${status}`, fullCodeOf(error as ClientError));
       const why = isLate ? `No answer in ${GATHER_MS / 1000} s` : describe(error);
@@ -95,7 +92,7 @@ export async function gather(
     const alive = value.filter(({ Status }) => Status === ALIVE);
     const replicas = value.filter(({ Tags }) => Tags.read_replica === "1" || Tags.nonvoter === "1");
     return {
-      alive: alive.map(({ Name, Tags }) => ({ name: Name, build: buildOf(Tags) })),
+      alive: alive.map(({ Name, Tags }) => ({ name: Name, build: Tags["build"] ?? "" })),
       readReplicas: replicas.map(({ Name }) => Name),
       failedReadReplicas: replicas.filter(({ Status }) => Status === FAILED).map(({ Name }) => Name),
       troubled: alive.filter(({ Tags }) => Tags.trouble !== undefined).map(({ Name }) => Name),
@@ -138,9 +135,4 @@ export async function gather(
     (await transport.read<QuotaReport>("operator/quotas", options)).value;
   const usage = await ask("operator/quotas", readUsage, ({ Days }) => Array.isArray(Days));
   return { agent, group, members, backup, mesh, routes, usage };
-}
-
-/** Some builds after 0.2.0 still had its number. Only their levels tell them apart. */
-function buildOf({ build = "", levels }: Readonly<Record<string, string | undefined>>): string {
-  return build.endsWith("-0.2.0") && levels === "1-3" ? `${build} with level 3` : build;
 }

@@ -23,7 +23,7 @@ export function crowdedHistory({ CrowdedFolders, OnWorkers }: AgentFacts): Verdi
 
 /** Null unless something is wrong. */
 export function history(agent: AgentFacts): Verdict | null {
-  const missing = (agent.Paces ?? []).flatMap(({ Node, Pace }): Finding[] => {
+  const missing = agent.Paces.flatMap(({ Node, Pace }): Finding[] => {
     if (Pace?.MissingHistory === undefined) return [];
     const { Index, Error } = Pace.MissingHistory;
     const Problem = `${Node} keeps failing to fetch the history before index ${Index} from the other servers, so it cannot read or restore that past. Its error: ${Error}`;

@@ -26,7 +26,7 @@ export function ownLostLog({ Node, DataDir, LostLog, LostEntries }: AgentFacts):
   };
 }
 
-/** The findings for other servers. Null if there are none, which is no pass: leaders up to 0.6.0 do not say. */
+/** The findings for other servers. Null if there are none. */
 export function lostLogs(facts: Facts): Verdict | null {
   const findings = namedByLeader(facts).map((name): Finding => ({
     Severity: "critical",

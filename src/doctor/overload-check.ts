@@ -2,7 +2,7 @@
 import type { AgentFacts } from "./facts.ts";
 import type { Verdict } from "./finding.ts";
 
-/** Null if it has shed none, or is too old to say. */
+/** Null if it has shed none. */
 export function overload({ Shed }: AgentFacts): Verdict | null {
   if (Shed === undefined) return null;
   const { DNS, Abandoned, Memory, AgoMs } = Shed;

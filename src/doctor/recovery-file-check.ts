@@ -1,5 +1,5 @@
 // The check that a datacenter from `init` could be rebuilt.
-import { CHANGED_CA, type RecoveryFileFacts, Unknown } from "./facts.ts";
+import { type RecoveryFileFacts, Unknown } from "./facts.ts";
 import { RESTART, type Verdict } from "./finding.ts";
 
 /** Null unless `init` set the agent up. */
@@ -21,11 +21,12 @@ export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): Ve
         },
       },
     ];
-  const changed = new Set(facts.Changed.map((part) => (part === CHANGED_CA.formerName ? CHANGED_CA.name : part)));
+  // A leader of 0.7.0 lists the agent CA under this name too.
+  const changed = facts.Changed.filter((part) => part !== "the authority");
   const Problem =
     facts.SavedMs === null
       ? "No recovery file has been saved. If every server is lost, a backup alone cannot bring the datacenter back."
-      : `The recovery file is outdated. This has changed: ${[...changed].join(", ")}.`;
+      : `The recovery file is outdated. This has changed: ${changed.join(", ")}.`;
   const Remedy = "Save it, and move it away from the servers. It holds the datacenter's keys.";
   return [{ Severity: "warning", Problem, Remedy, Commands: ["proconsul recovery-file save proconsul.recovery"] }];
 }

@@ -20,7 +20,7 @@ const LINKS_MAX = 8;
 
 type Measured = Pace & { readonly Node: string };
 
-const measured = ({ Paces = [] }: AgentFacts): Measured[] =>
+const measured = ({ Paces }: AgentFacts): Measured[] =>
   Paces.flatMap(({ Node, Pace }) => (Pace === null ? [] : [{ Node, ...Pace }]));
 
 const isStarved = ({ Stalls }: Pace): boolean =>
@@ -41,7 +41,7 @@ function slowLinks(agent: AgentFacts): LinkFigures[] {
   const all = measured(agent);
   const starved = new Set(all.filter(isStarved).flatMap(({ Node }) => [Node, `${Node}.${agent.Datacenter}`]));
   const isSilent = (name: string): boolean =>
-    agent.Paces!.some(({ Node, Pace, Code }) => Node === name && Pace === null && Code === "timeout");
+    agent.Paces.some(({ Node, Pace, Code }) => Node === name && Pace === null && Code === "timeout");
   const byEnds = new Map<string, LinkFigures>();
   for (const link of all.flatMap(({ Links }) => Links)) {
     // A server that has not answered may be starved too, which looks like distance.
@@ -128,9 +128,8 @@ function ofLink(link: LinkFigures): Finding {
   };
 }
 
-/** Null for an agent before version 0.6.0, and without a finding for a Worker, which can measure little. */
+/** Null without a finding for a Worker, which can measure little. */
 export function speed(agent: AgentFacts): Verdict | null {
-  if (agent.Paces === undefined) return null;
   const all = measured(agent);
   const silent = agent.Paces.filter(({ Pace }) => Pace === null);
   const verdict = [

@@ -9,7 +9,7 @@ export const uninvitedWorker = (name: string, address: string): Finding => ({
   Problem: `The Worker ${name} is cut off, because it lacks this invitation. Tokens that were deleted here may still work there.`,
   Remedy:
     "If a lock-out has cut it off, first replace its PROCONSUL_TOKEN, and delete its other local tokens and its auth methods. " +
-    `Then invite it from the primary. It needs version 0.4.0 or later, and a PROCONSUL_TOKEN. ${WRANGLER_ENV}`,
+    `Then invite it from the primary. It needs a PROCONSUL_TOKEN. ${WRANGLER_ENV}`,
   Commands: [
     `proconsul invite create -datacenter=${forShell(name)} -worker ${forShell(address)} | npx wrangler secret put PROCONSUL_INVITATION`,
     "npx wrangler deploy",

@@ -24,7 +24,7 @@ export interface LinkStatus {
   lastSuccessMs: number | null;
   lastErrorMs: number | null;
   lastError: string;
-  /** Its full code. Servers before 0.5.0 do not say. */
+  /** Its full code. */
   lastErrorCode?: string;
   nextAttemptMs: number | null;
 }
@@ -37,7 +37,7 @@ export interface FederationStatus {
   configured: string;
   /** The other known datacenters. */
   known: string[];
-  /** Those that are invited Workers. Absent if there is none, and up to version 0.4.0. */
+  /** Those that are invited Workers. Absent if there is none. */
   workers?: string[];
   links: LinkStatus[];
   /** Absent while ACLs are off. `hasAllTokens` is false until the first copy of the global tokens is complete. */

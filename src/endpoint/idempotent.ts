@@ -1,5 +1,4 @@
-// Derives the endpoint for writes with an idempotency key from the plain one. It has a name of its own, so that an
-// older server on the way refuses it, and cannot drop the key.
+// Derives the endpoint for writes with an idempotency key from the plain one.
 import type { Command, CommandResult } from "../state/command.ts";
 import {
   type IdempotencyKey,

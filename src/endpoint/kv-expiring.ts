@@ -1,5 +1,4 @@
-// Writes of expiring keys. They have an endpoint of their own, because an older server would ignore a new argument of
-// `kv.put`, and keep the key for ever.
+// Writes of expiring keys.
 import { toWrite } from "../acl/rights.ts";
 import type { CommandResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";

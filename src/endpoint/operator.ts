@@ -198,8 +198,7 @@ const serverShape = (server: ServerHealth): Record<string, unknown> => ({
   Healthy: server.healthy,
   ...reason(server),
   StableSince: second(server.stableSinceMs),
-  // A leader of an older version does not send this field.
-  ReadReplica: server.readReplica === true,
+  ReadReplica: server.readReplica,
   Status: server.leader ? "leader" : server.voter ? "voter" : "non-voter",
   Meta: server.meta,
   NodeType: server.witness ? "witness" : server.readReplica ? "read-replica" : "voter",

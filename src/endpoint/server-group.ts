@@ -26,7 +26,7 @@ export interface ServerHealth {
   readonly healthy: boolean;
   /** Its state was found to differ from the group's. */
   readonly diverged: boolean;
-  /** What is wrong with its log, if no other field shows that. Leaders up to 0.6.0 do not say. */
+  /** What is wrong with its log, if no other field shows that. */
   readonly fault?: string;
   /** When `healthy` last changed, in epoch milliseconds. */
   readonly stableSinceMs: number;

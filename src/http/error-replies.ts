@@ -1,5 +1,5 @@
 // Converts errors to replies in Consul's format: the error code selects the status, and the message is the body.
-import { ERROR_HEADER, type ErrorCode, fullCodeOf, OperationalError, subcodeOf } from "../types/error.ts";
+import { ERROR_HEADER, type ErrorCode, fullCodeOf, OperationalError } from "../types/error.ts";
 import { type Reply, textReply } from "./reply.ts";
 
 /** The codes that have a specific status. All others get 500, like most errors in Consul. */
@@ -24,7 +24,7 @@ export class HttpError extends OperationalError {
   constructor(error: OperationalError, headers: readonly string[]) {
     super(error.code, error.message, {
       cause: error,
-      subcode: subcodeOf(error),
+      subcode: error.subcode,
       ...(error.status === undefined ? {} : { status: error.status }),
     });
     this.headers = headers;
@@ -33,16 +33,6 @@ export class HttpError extends OperationalError {
 
 /** The HTTP status for an error. */
 export const statusOf = (error: OperationalError): number => error.status ?? STATUS[error.code] ?? 500;
-
-/** Rewords the refusal of a server that does not know an endpoint. Returns any other error as it is. */
-export function explainOldServer(error: unknown, feature: string): unknown {
-  if (!(error instanceof OperationalError) || error.code !== "unsupported" || error.status !== undefined) return error;
-  return new OperationalError(
-    "unsupported",
-    `The server that answered is too old for ${feature}: upgrade the servers`,
-    { cause: error, subcode: subcodeOf(error), status: 501 },
-  );
-}
 
 /** The reply for anything that a handler throws. Unexpected errors get a 500 and are passed to `report`. */
 export function errorReply(error: unknown, report: (error: unknown) => void): Reply {

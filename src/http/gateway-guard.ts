@@ -20,8 +20,7 @@ type Checks = GatewayRoute & Partial<ActionChecks> & { readonly isWrite?: boolea
 /** The default of `max_header_bytes`. A call also carries its URL, and the defaults that its route added. */
 const HEAD_BYTES = 1024 * 1024;
 
-/** A program written for 0.4.0 or earlier may have put an endpoint without the field into `agent.endpoints`. */
-const checksOf = (endpoint: AnyEndpoint): Checks => endpoint.gateway ?? { route: null };
+const checksOf = (endpoint: AnyEndpoint): Checks => endpoint.gateway;
 
 /** The route of a call, which may end in `*`. Null if it has none. */
 export function routeOf(endpoint: AnyEndpoint, args: unknown): string | null {

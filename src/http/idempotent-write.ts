@@ -13,7 +13,7 @@ import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { tokenOf } from "./request-token.ts";
 
-/** Takes the place of `/v1/` in the strict form. Consul and older agents know no such path, so they refuse it. */
+/** Takes the place of `/v1/` in the strict form. Consul knows no such path, so it refuses it. */
 export const STRICT_PREFIX = "/v1/once/";
 
 const VERDICT_HEADER = "X-Proconsul-Idempotency";

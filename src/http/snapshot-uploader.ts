@@ -1,7 +1,7 @@
 // Sends a snapshot to the leader in parts. `agent/actions/snapshot-upload.ts` is the other end.
 import { snapshotUpload, type UploadResult, type UploadStep } from "../agent/actions/snapshot-upload.ts";
 import { nextPartBytes, PART_BYTES_MIN } from "../rpc/link/part-size.ts";
-import { type ErrorCode, OperationalError, subcodeOf } from "../types/error.ts";
+import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { concat, hex } from "../util/bytes.ts";
 import { type Chunks, slicesOf } from "../util/chunks.ts";
 import type { Context } from "./handler-context.ts";
@@ -66,7 +66,7 @@ export class SnapshotUploader {
       this.cancel();
       if (!(error instanceof OperationalError) || !LOST.has(error.code)) throw error;
       const message = `${error.message}. The upload to the leader broke off after ${this.#offset} bytes, so nothing was restored`;
-      throw new OperationalError(error.code, message, { cause: error, subcode: subcodeOf(error) });
+      throw new OperationalError(error.code, message, { cause: error, subcode: error.subcode });
     }
     return this.#send(this.#settings.access === undefined ? "restore" : "restore-access");
   }

@@ -10,7 +10,7 @@ import type { Read } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import { type SharedRead, unshared } from "./answer.ts";
-import { malformedCall } from "./legacy-calls.ts";
+import { malformedCall } from "./errors.ts";
 import type { ActionRequest, AnyRequest, QueryRequest, RpcRequest } from "./request.ts";
 
 /**

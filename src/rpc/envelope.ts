@@ -4,7 +4,6 @@
 //   request  'P' version · datacenter, from, address, to, path: each a length byte and UTF-8 · body
 //   reply    'P' version · 0 and the body, or 1 and an encoded { code, message, status, subcode, offsetMs }
 import { decode, encode } from "../codec/value.ts";
-import { subcodeOfEarlierVersion } from "../types/error-phrases.ts";
 import { type ErrorCode, type ErrorSubcode, OperationalError } from "../types/error.ts";
 import { concat, isUtf8, text, utf8 } from "../util/bytes.ts";
 import { allocate } from "../util/byte-pool.ts";
@@ -108,7 +107,7 @@ export function encodeAnswer(body: Uint8Array): Uint8Array {
 type SentError = Pick<OperationalError, "code" | "message" | "status" | "offsetMs"> & { subcode: ErrorSubcode };
 
 /** Encodes an error reply. */
-export function encodeError({ code, message, status, rawSubcode: subcode, offsetMs }: OperationalError): Uint8Array {
+export function encodeError({ code, message, status, subcode, offsetMs }: OperationalError): Uint8Array {
   return concat([Uint8Array.of(MAGIC, PROTOCOL_VERSION, ERROR), encode({ code, message, status, subcode, offsetMs })]);
 }
 
@@ -131,7 +130,7 @@ function readError(bytes: Uint8Array): OperationalError | null {
   return new OperationalError(code, message, {
     isAnswer: true,
     offsetMs: Number.isFinite(offsetMs) ? offsetMs : undefined,
-    subcode: typeof subcode === "string" ? subcode : subcodeOfEarlierVersion(code, message),
+    subcode: typeof subcode === "string" ? subcode : undefined,
     ...(typeof status === "number" ? { status } : {}),
   });
 }

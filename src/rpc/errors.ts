@@ -1,11 +1,15 @@
-// The errors of routing that clients match on. Their texts are Consul's.
+// The errors of routing. Those that clients match on have Consul's texts.
 import { type ErrorSubcode, OperationalError } from "../types/error.ts";
+
+/** The error for a call that no agent would send. */
+export const malformedCall = (): OperationalError =>
+  new OperationalError("invalid-request", "a call between agents is malformed");
 
 /** @param advice why there is no leader and what to do, if that is known. */
 export const noLeader = (advice = "", subcode?: ErrorSubcode): OperationalError =>
   new OperationalError("no-leader", advice === "" ? "No cluster leader" : `No cluster leader: ${advice}`, { subcode });
 
-/** A server cannot use its store yet. The code makes agents of every version try another server. */
+/** A server cannot use its store yet. The code makes its caller try another server. */
 export const notCaughtUp = (): OperationalError =>
   new OperationalError("unreachable", "No cluster leader: the server has not caught up since its start", {
     subcode: "not-caught-up",

@@ -12,7 +12,7 @@ import type { Work } from "../util/interruptible-work.ts";
 import { rowsWorth } from "./answer-weight.ts";
 import { allRows, type Rest } from "./answer.ts";
 import { readable } from "./envelope.ts";
-import { malformedCall } from "./legacy-calls.ts";
+import { malformedCall } from "./errors.ts";
 import { RowVersions, type Versions } from "./row-versions.ts";
 
 /** The name of a call that reads a page of an open answer, or closes it. */

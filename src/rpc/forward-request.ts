@@ -14,7 +14,6 @@ import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-i
 import { decodeReply, readable } from "./envelope.ts";
 import { HANG_UP, hangUp, type OnGone, onGoneIfLong } from "./hang-up.ts";
 import type { KnownLists, ListBase } from "./known-lists.ts";
-import { legacyCallOf } from "./legacy-calls.ts";
 import type { CallTerms } from "./link/liveness.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
@@ -27,7 +26,7 @@ export const FORWARD_PATH = "/rpc/1/forward";
 const QUERY_TIMEOUT_MS = 10_000;
 /** A query about the past may have to read all that the server has kept. */
 const SEARCH_TIMEOUT_MS = 60_000;
-/** Added to the name of a query with `at`. An older server then refuses it, instead of answering for the present. */
+/** Added to the name of a query with `at`. */
 export const PAST_SUFFIX = "@past";
 /** How long a server may be silent on a command. A leader that lives but cannot commit returns an error itself. */
 const COMMAND_TIMEOUT_MS = 15_000;
@@ -70,7 +69,7 @@ export interface WireRequest {
   hops?: number;
   leaderOnly?: boolean;
   onlyIf?: Freshness;
-  /** The highest level that the caller supports. The default is 1. */
+  /** The highest level that the caller supports. */
   level?: number;
   /** Set on a command or an action that only reads. Any server may answer it. */
   local?: boolean;
@@ -90,7 +89,7 @@ export interface WireRequest {
   known?: Versions;
   /** As `QueryOptions.onlyNews`. */
   onlyNews?: true;
-  /** The time until the deadline of a DNS lookup. Servers up to 0.6.0 ignore it. */
+  /** The time until the deadline of a DNS lookup. */
   leftMs?: number;
 }
 
@@ -271,20 +270,15 @@ export type BatchOutcome = { readonly value: unknown } | Uint8Array | null;
 export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest): Uint8Array =>
   encode([endpoint.name, args, asker, write, source?.remoteAddress ?? null, source?.agentName ?? null]);
 
-/** Has the leader run several writes. Returns null if it does not support batches. @throws as `PeerClient.call`. */
-export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {
+/** Has the leader run several writes. @throws as `PeerClient.call`. */
+export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[]> {
   const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
-  try {
-    const bytes = await send(target, call, { ...termsOf(target, COMMAND_TIMEOUT_MS), subject: "" });
-    return readable(() => {
-      const outcomes = decode(bytes);
-      assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");
-      return outcomes as BatchOutcome[];
-    });
-  } catch (error) {
-    if (isUnknownEndpoint(error, BATCH)) return null;
-    throw error;
-  }
+  const bytes = await send(target, call, { ...termsOf(target, COMMAND_TIMEOUT_MS), subject: "" });
+  return readable(() => {
+    const outcomes = decode(bytes);
+    assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");
+    return outcomes as BatchOutcome[];
+  });
 }
 
 /** The result of one write in a batch. @throws OperationalError if that write failed. */
@@ -293,28 +287,18 @@ export const batchResult = (outcome: NonNullable<BatchOutcome>): unknown =>
 
 /** Has another server run an action. @throws as `PeerClient.call`. */
 export async function callAction<A, R>(target: CallTarget, request: ActionRequest<A, R>): Promise<R> {
-  const { name, isWrite, wire, isUnlimited = false, timeoutMs = COMMAND_TIMEOUT_MS } = request.endpoint;
+  const { isWrite, wire, isUnlimited = false, timeoutMs = COMMAND_TIMEOUT_MS } = request.endpoint;
   const call = onWire(target, request);
   if (isWrite) call.id = target.client.requestIds.next();
   else call.local = true;
-  let value: unknown;
-  try {
-    const onGone = onGoneIfLong(request as AnyRequest, target.timers);
-    const terms: CallTerms = { kind: "request", workMs: timeoutMs + target.holdMs, isUnlimited };
-    const bytes = await sendRead(target, call, terms, onGone);
-    value = readable(() => (decode(bytes) as WireReply).value);
-  } catch (error) {
-    const legacy = isUnknownEndpoint(error, name) ? legacyCallOf(name, target.leaderOnly) : undefined;
-    if (legacy === undefined) throw error;
-    const bytes = await target.client.call(target.peer, legacy.path, legacy.write(request), timeoutMs);
-    value = bytes.length === 0 ? null : readable(() => decode(bytes));
-  }
+  const onGone = onGoneIfLong(request as AnyRequest, target.timers);
+  const terms: CallTerms = { kind: "request", workMs: timeoutMs + target.holdMs, isUnlimited };
+  const bytes = await sendRead(target, call, terms, onGone);
+  const value = readable(() => (decode(bytes) as WireReply).value);
   return wire === undefined ? (value as R) : readable(() => wire.unpack(value, target));
 }
 
-/**
- * The reply to a call whose endpoint this agent lacks. Callers match on the text, which is the same in version 0.1.0.
- */
+/** The reply to a call whose endpoint this agent lacks. Callers match on the text, also those of 0.7.0. */
 export const unknownEndpoint = (name: string): OperationalError =>
   new OperationalError("unsupported", `servers of this version know no ${name}`, { subcode: "endpoint-unknown" });
 
@@ -335,7 +319,7 @@ function onWire(
     call.datacenter = datacenter;
     call.hops = hops;
   }
-  if (LEVELS.max > 1) call.level = LEVELS.max;
+  call.level = LEVELS.max;
   return call;
 }
 

@@ -1,6 +1,6 @@
 // Ends a forwarded read whose caller has left. Calls share a connection, so the server cannot notice that by
 // itself. The query carries an id, and a second call names the ids that are no longer wanted. That call is only a hint:
-// if it is lost, or the server is too old for it, the query runs to its end, or to that of its slice (`route.ts`).
+// if it is lost, the query runs to its end, or to that of its slice (`route.ts`).
 import type { Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
 import { InFlight } from "../util/in-flight.ts";

@@ -6,7 +6,6 @@ import { decode, encode } from "../codec/value.ts";
 import { keyOf } from "../endpoint/endpoint.ts";
 import { valueForm } from "../endpoint/endpoint-list.ts";
 import type { Timer, Timers } from "../host/timers.ts";
-import { OperationalError } from "../types/error.ts";
 import type { KeyFields } from "../types/key-fields.ts";
 import { listIn } from "../util/list-in-answer.ts";
 import { type Answer, asReplaced, decidingIndex } from "./answer.ts";
@@ -29,8 +28,6 @@ const RENEWAL_MS = 10_000;
 /** How long an unused answer is kept. A client agent changes its server every few minutes, and comes back. */
 const KEPT_MS = 3_600_000;
 const TIMEOUT_MS = 10_000;
-/** How soon a server that lacks the call is asked again. It may have been upgraded. */
-const UNSUPPORTED_MS = 600_000;
 /** Limits the encoded queries and answers that are kept for one link. */
 const BYTES_MAX = 2 * 1024 * 1024;
 
@@ -73,7 +70,7 @@ export class IdleQueries {
   /** The shared call in flight. */
   #callId: RequestId | null = null;
   #resumedMs = 0;
-  #offUntilMs = -Infinity;
+  #isStopped = false;
 
   constructor(options: IdleQueriesOptions) {
     this.#options = options;
@@ -117,7 +114,7 @@ export class IdleQueries {
   }
 
   stop(): void {
-    this.#offUntilMs = Infinity;
+    this.#isStopped = true;
     this.#options.timers.cancel(this.#timer);
     for (const entry of this.#entries.values()) this.#drop(entry);
   }
@@ -143,7 +140,7 @@ export class IdleQueries {
     const { timers } = this.#options;
     const { name, list } = endpoint;
     const { fingerprint, read: result } = answer.shared;
-    if (timers.now < this.#offUntilMs || !answer.knownLeader || result.rest !== undefined) return;
+    if (this.#isStopped || !answer.knownLeader || result.rest !== undefined) return;
     // A key is absent from its deadline on, which is before its index rises.
     if ((listIn(result.value, list) ?? [result.value]).some(expires)) return;
     const index = Math.max(read.index, answer.index);
@@ -208,9 +205,8 @@ export class IdleQueries {
       const positions = new Map(decode(reply) as EndedQuery[]);
       for (const [at, entry] of entries.entries()) entry.isReplaced ||= positions.get(at) === true;
       ended = entries.filter((_entry, at) => positions.has(at));
-    } catch (error) {
-      if (error instanceof OperationalError && error.code === "unsupported")
-        this.#offUntilMs = Math.max(this.#offUntilMs, timers.now + UNSUPPORTED_MS);
+    } catch {
+      // Each query is forwarded again, and then meets the error itself.
     }
     if (this.#callId !== id) return;
     this.#callId = null;

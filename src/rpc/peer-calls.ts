@@ -1,7 +1,7 @@
 // Calls between agents. `PeerDispatcher` dispatches incoming calls by path, and `PeerClient` makes outgoing calls.
 import type { Timers } from "../host/timers.ts";
 import type { Peers } from "../platform.ts";
-import { OperationalError, subcodeOf } from "../types/error.ts";
+import { OperationalError } from "../types/error.ts";
 import { concat, lengthOf } from "../util/bytes.ts";
 import { join, listOf, type Pieces } from "../util/pieces.ts";
 import { borrow, giveBack } from "../util/spare-buffers.ts";
@@ -188,7 +188,7 @@ export class PeerClient {
       giveBack(request);
       return answer;
     } catch (error) {
-      const isWrong = error instanceof OperationalError && subcodeOf(error) === "wrong-server";
+      const isWrong = error instanceof OperationalError && error.subcode === "wrong-server";
       if (isWrong && peer.datacenter === undefined) this.misdirected(peer);
       throw error;
     } finally {

@@ -1,16 +1,16 @@
 // Asks a server whether it is there, and whether it can serve.
-import { OperationalError, subcodeOf } from "../types/error.ts";
+import { OperationalError } from "../types/error.ts";
 import type { CallTerms } from "./link/liveness.ts";
 import type { Peer, PeerClient } from "./peer-calls.ts";
 
-/** A server replies to this path at once, with one of the bytes below. Earlier versions may send an empty body. */
+/** A server replies to this path at once, with one of the bytes below. */
 export const PING_PATH = "/rpc/1/ping";
-/** The server is a Worker. Version 0.4.0 neither sends nor reads this. */
+/** The server is a Worker. */
 export const BILLED = 1;
-/** The server leads or knows its leader, or it does not. Versions up to 0.5.0 neither send nor read these. */
+/** The server leads or knows its leader, or it does not. */
 export const HAS_LEADER = 2;
 export const NO_LEADER = 3;
-/** A second byte, if the server is short of CPU. Versions up to 0.6.0 neither send nor read it. */
+/** A second byte, if the server is short of CPU. */
 export const STARVED = 1;
 
 const NOTHING = new Uint8Array(0);
@@ -33,8 +33,7 @@ export async function ping(client: Pick<PeerClient, "call" | "linkTo">, peer: Pe
       const [said] = await pingOnce(client, peer);
       return said === HAS_LEADER ? true : said === NO_LEADER ? false : null;
     } catch (error) {
-      const isLate =
-        error instanceof OperationalError && (error.code === "timeout" || subcodeOf(error) === "no-answer");
+      const isLate = error instanceof OperationalError && (error.code === "timeout" || error.subcode === "no-answer");
       if (!isLate || link.heardMs === heardMs) throw error;
     }
   }

@@ -2,8 +2,7 @@
 //
 // The proof is a probe (sealed-peers.ts) whose body is the connection's channel binding, and a sealed reply that
 // repeats it. No other connection has that binding, so a proof cannot be replayed, nor relayed by somebody who has only
-// a certificate. An agent that cannot read the binding, or a release up to 0.5.0, answers it as any other probe, and
-// calls stay sealed.
+// a certificate. An agent that cannot read the binding answers it as any other probe, and calls stay sealed.
 import type { OutgoingConnection, TlsConnection } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";

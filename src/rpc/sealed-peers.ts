@@ -9,7 +9,7 @@
 //
 // On a TLS connection that has proved the key, calls need no seal (proven-connections.ts).
 import type { CallTracker, Peers, Platform, TlsConnection } from "../platform.ts";
-import { type ErrorSubcode, OperationalError, subcodeOf } from "../types/error.ts";
+import { type ErrorSubcode, OperationalError } from "../types/error.ts";
 import { equal } from "../util/bytes.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import { decodeReply, encodeError } from "./envelope.ts";
@@ -192,7 +192,7 @@ export class SealedPeers implements Peers {
           if (lateMs > 0 && lateMs - tookMs < CLOCK_SKEW_MS / 2) return tooLate(address, name, tookMs);
           this.#options.refusals.note(address, error.message);
           return new OperationalError(error.code, `${address} (${name}): ${error.message}`, {
-            subcode: subcodeOf(error),
+            subcode: error.subcode,
             offsetMs: error.offsetMs,
           });
         }

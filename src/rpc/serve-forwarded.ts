@@ -21,10 +21,9 @@ import {
   type WireReply,
   type WireRequest,
 } from "./forward-request.ts";
-import { notLeader } from "./errors.ts";
+import { malformedCall, notLeader } from "./errors.ts";
 import type { Gate } from "./acl-gate.ts";
 import { HANG_UP, type OnGone, OpenQueries } from "./hang-up.ts";
-import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
 import type { CallTerms } from "./link/liveness.ts";
 import { SMALL_BYTES_MAX } from "./link/paced-queue.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "./peer-calls.ts";
@@ -49,7 +48,6 @@ import { requireCluster } from "./which-cluster.ts";
 /** A call with a larger body may have been sent in pieces, once its envelope and seal are added. */
 const LARGE_BYTES = SMALL_BYTES_MAX / 2;
 const PAGE_CALL: CallTerms = { kind: "bulk", workMs: 10_000, isOpenEnded: true };
-const PROBE_CALL: CallTerms = { kind: "request" };
 
 /** Runs requests. */
 export interface Answerer {
@@ -103,15 +101,10 @@ export function serveCalls(dispatcher: PeerDispatcher, host: CallServer): void {
       open.hangUp(from.id, call.args);
       return encode({ value: null });
     }
-    const answer = (onGone?: OnGone): Promise<Uint8Array> => answerCall(host, call, encode, from.id, onGone, isLarge);
+    const answer = (onGone?: OnGone): Promise<Uint8Array> => answerCall(host, call, from.id, onGone, isLarge);
     const id = call.options === undefined ? call.readId : call.id;
     return isRequestId(id) ? open.run(from.id, id, answer) : answer();
   });
-  dispatcher.serve(LEGACY_LEADER_PATH, (_from, body) =>
-    answerCall(host, { ...readCall(body), leaderOnly: true }, encode),
-  );
-  for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
-    dispatcher.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
 }
 
 const idleQueryHost = (host: CallServer, open: OpenQueries): IdleQueryHost => ({
@@ -138,18 +131,11 @@ function answerPage(
   from: string,
 ): Uint8Array | Promise<Uint8Array> {
   if (others !== undefined && Array.isArray(args)) {
-    const ask = (peer: Peer, page: unknown, terms: CallTerms): Promise<Uint8Array> =>
-      others.client.call(peer, FORWARD_PATH, encode({ name: PAGE, args: page, token, agent: from }), terms);
-    // A server that knows pages refuses this id. A released one says that the call is unsupported.
-    const knowsPages = (peer: Peer): Promise<boolean> =>
-      ask(peer, [""], PROBE_CALL).then(
-        () => false,
-        (error: OperationalError) => error.isAnswer && error.code === "refused",
-      );
-    if (args.length === 0)
-      return Promise.all(others.servers().map(knowsPages)).then((all) => encode({ value: all.every(Boolean) }));
+    // The caller asks whether its pages can be read at any server behind the gateway's address.
+    if (args.length === 0) return encode({ value: true });
     const holder = others.servers().find(({ id }) => typeof args[0] === "string" && args[0].startsWith(`${id}/`));
-    if (holder !== undefined) return ask(holder, args, PAGE_CALL);
+    if (holder !== undefined)
+      return others.client.call(holder, FORWARD_PATH, encode({ name: PAGE, args, token, agent: from }), PAGE_CALL);
   }
   return answers.page(args, {
     agentId: admits === undefined && typeof agent === "string" ? agent : from,
@@ -226,15 +212,12 @@ function fieldsOf(item: unknown): unknown[] {
   }
 }
 
-const legacyReply = ({ value }: WireReply): Uint8Array => (value === null ? new Uint8Array(0) : encode(value));
-
 async function answerCall(
   host: CallServer,
   call: WireRequest,
-  write: (reply: WireReply) => Uint8Array,
-  agentId: string = "",
-  onGone?: OnGone,
-  isLarge = false,
+  agentId: string,
+  onGone: OnGone | undefined,
+  isLarge: boolean,
 ): Promise<Uint8Array> {
   const { route, server, outcomes, drain } = host;
   const { name, id } = call;
@@ -254,17 +237,19 @@ async function answerCall(
     const act = (): unknown => route.act(admitted() as ActionRequest<unknown, unknown>);
     if (!isRequestId(id)) drain.admit();
     const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act), callerOf(host, request)) : act());
-    return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
+    return encode({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
   }
   const { pack } = valueForm(endpoint.name);
   const reader = { agentId, asker: call.token ?? "" };
   if (endpoint.kind === "command") {
     const run = (): unknown => drain.run(() => answerer.command(admitted() as CommandRequest<unknown, unknown>));
-    if (call.local === true) return write({ value: pack(await run()) });
+    if (call.local === true) return encode({ value: pack(await run()) });
     if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
     const value = pack(await outcomes.once(id, run, callerOf(host, request), isLarge && request.write !== null));
     // A write cannot be repeated if a page is lost, so its result travels in one reply.
-    return endpoint.list === undefined ? write({ value }) : host.answers.reply({ value }, endpoint.list, reader, false);
+    return endpoint.list === undefined
+      ? encode({ value })
+      : host.answers.reply({ value }, endpoint.list, reader, false);
   }
   drain.admit();
   route.limits.admit(request);
@@ -279,11 +264,11 @@ async function answerCall(
   if (waits !== undefined) reply.waits = [waits.quiet, waits.held, waits.arriving];
   if (isUnchanged) {
     rest?.close();
-    return write({ ...reply, unchanged: true });
+    return encode({ ...reply, unchanged: true });
   }
   if (rest instanceof PageReader) return host.answers.relay(reply, endpoint.list, reader, rest);
   const changes = call.known && endpoint.recordOf && host.answers.changes(reply.value, endpoint.recordOf, call.known);
-  if (changes) return write({ ...reply, ...changes });
+  if (changes) return encode({ ...reply, ...changes });
   return host.answers.reply(reply, endpoint.list, reader, call.pages ?? false);
 }
 

@@ -6,10 +6,10 @@ import { type Answer, decidingIndex } from "./answer.ts";
 import { isRequestId } from "./deduplicate-commands.ts";
 import type { WireRequest } from "./forward-request.ts";
 import type { OnGone, OpenQueries } from "./hang-up.ts";
-import { malformedCall } from "./legacy-calls.ts";
+import { malformedCall } from "./errors.ts";
 import { alreadyGone, type QueryRequest } from "./request.ts";
 
-/** The name of the call. Version 0.4.0 lacks it. */
+/** The name of the call. */
 export const IDLE_QUERIES = "idle-queries";
 /** The most queries in one call. */
 export const IDLE_QUERIES_MAX = 512;

@@ -1,6 +1,5 @@
 // A follower collects the writes from one turn of the event loop and forwards them to its leader in one call. Each
-// write keeps its own name, asker and result. A leader of version 0.1.0 does not support batches, so it gets the writes
-// one by one.
+// write keeps its own name, asker and result.
 import { mayBatch } from "../endpoint/endpoint.ts";
 import {
   batchItem,
@@ -34,21 +33,16 @@ interface Batch {
 export class WriteBatcher {
   readonly #host: UpstreamHost;
   #open: Batch | null = null;
-  #isLeaderOld = false;
 
   constructor(host: UpstreamHost) {
     this.#host = host;
-    host.upstream.onChange(() => {
-      this.#isLeaderOld = false;
-    });
   }
 
   /** Forwards a named write to the leader. @throws as `callCommand` and `whileUpstream`. */
   send<A, R>(target: CallTarget, request: CommandRequest<A, R>): Promise<R> {
     const { endpoint, args } = request;
     // A renewal must not wait behind the large values of a batch.
-    if (this.#isLeaderOld || endpoint.isRepeatable === true || !mayBatch(endpoint, args))
-      return this.#sendAlone(target, request);
+    if (endpoint.isRepeatable === true || !mayBatch(endpoint, args)) return this.#sendAlone(target, request);
     const bytes = batchItem(request);
     let batch = this.#open;
     if (batch === null || batch.target.peer.id !== target.peer.id || batch.bytes + bytes.length > BATCH_BYTES_MAX)
@@ -74,7 +68,6 @@ export class WriteBatcher {
       if (writes.length > 1) {
         const items = writes.map(({ bytes }) => bytes);
         outcomes = await this.#call(target, () => callBatch(target, items));
-        this.#isLeaderOld = outcomes === null;
       }
     } catch (error) {
       for (const { reject } of writes) reject(error);

@@ -28,9 +28,9 @@ export interface KeyRange {
 
 /** The metadata that the leader adds to a command. */
 interface CommandMetadata {
-  /** The leader's clock at proposal, in epoch milliseconds. Version 0.1.0 sets it only if keys are stamped. */
+  /** The leader's clock at proposal, in epoch milliseconds. Version 0.1.0 stored it only if keys are stamped. */
   atMs?: number;
-  /** For the journal. The store ignores it, as does version 0.1.0. */
+  /** For the journal. The store ignores it. */
   by?: Author;
   /** The keys whose old values the journal must forget. From level 5, kept results forget them too. */
   forget?: KeyRange;

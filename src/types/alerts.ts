@@ -67,7 +67,7 @@ export interface AlertStatus {
   Alerts: OpenAlert[];
   /** How many more the token may see. */
   More: number;
-  /** Null if the token lacks `operator = "read"`, or if the leader is too old to have any. */
+  /** Null if the token lacks `operator = "read"`. */
   Receivers: AlertReceiver[] | null;
 }
 

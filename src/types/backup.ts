@@ -5,7 +5,7 @@ export interface BackupStatus {
   Healthy: boolean;
   /** Why it is not healthy, or "". */
   Reason: string;
-  /** Set if it is not healthy: whether a server lacks the leader's archive or key. Absent before 0.5.0. */
+  /** Set if it is not healthy: whether a server lacks the leader's archive or key. */
   readonly SettingsDiffer?: boolean;
   /** The archive's URL, without secrets. */
   To: string;
@@ -23,6 +23,6 @@ export interface BackupStatus {
   ProvenAgeMs: number | null;
   /** Failures since this server became the leader. */
   Failures: number;
-  /** The newest of those, even if it is over. A leader of version 0.2.0 leaves it out. */
+  /** The newest of those, even if it is over. */
   LastFailure?: { Message: string; AgeMs: number };
 }

@@ -8,7 +8,7 @@ export interface BrokenLink {
   /** When it last worked. Null if it has not under this leader. */
   WorkedMs: number | null;
   Error: string;
-  /** The error's full code. Agents before 0.5.0 do not say. */
+  /** The error's full code. */
   Code?: string;
 }
 

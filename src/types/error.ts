@@ -32,7 +32,7 @@ export type ErrorCode =
   | "outcome-unknown"
   | "shutting-down";
 
-/** Tells apart errors of one code. A new code would not do, because agents of earlier versions act on the old one. */
+/** Tells apart errors of one code. Unlike a new code, a new subcode changes nothing for agents that lack it. */
 export type ErrorSubcode =
   /** With `permission-denied`: nobody could look the token up, so the refusal says nothing about it. */
   | "token-unresolved"
@@ -78,13 +78,11 @@ export type ErrorSubcode =
   | "kind-unknown"
   /** With `unsupported`: the server's version lacks the endpoint. */
   | "endpoint-unknown"
-  /** With `not-found`: the agent has the route, but a server cannot answer it. */
-  | "server-too-old"
   /** With `refused` or `unsupported`: an upgrade or a migration must finish first. */
   | "not-yet-usable"
   /** With `refused`: the restore can be tried again. */
   | "restore-interrupted"
-  /** With `unsupported`: `doctor` asked Consul or an earlier version for a route that it lacks. */
+  /** With `unsupported`: `doctor` asked Consul for a route that it lacks. */
   | "route-unknown"
   /** With `unsupported`: a check of `doctor` has no meaning on this runtime. */
   | "not-applicable"
@@ -113,10 +111,10 @@ export const ERROR_HEADER = "X-Proconsul-Error";
 export const codeHeader = (code: FullCode): Record<string, string> => ({ [ERROR_HEADER]: code });
 
 /** An `OperationalError` or a `ClientError`. */
-export type Coded = Partial<Record<"code" | "subcode" | "rawSubcode", string | undefined>>;
+export type Coded = Partial<Record<"code" | "subcode", string | undefined>>;
 
 /** Joins an error's code and subcode. They may come from a peer, so this drops what a header cannot hold. */
-export const fullCodeOf = ({ code = "", rawSubcode, subcode = rawSubcode }: Coded): string =>
+export const fullCodeOf = ({ code = "", subcode }: Coded): string =>
   (subcode ? `${code}/${subcode}` : code).slice(0, 100).replace(/[^\w/-]/g, "");
 
 export interface ErrorOptions {
@@ -135,21 +133,11 @@ export interface ErrorOptions {
   offsetMs?: number | undefined;
 }
 
-const FIRST_SUBCODES = ["token-unresolved", "hung-up", "not-caught-up", "redirected", "quota"] as const;
-
-type LaterSubcode = "wrong-server" | "overloaded";
-const isLater = (subcode: unknown): subcode is LaterSubcode => subcode === "wrong-server" || subcode === "overloaded";
-
 export class OperationalError extends Error {
   override readonly name: string = "OperationalError";
   readonly code: ErrorCode;
-  // Optional, so that the errors of released versions still fit this type.
   /** Tells this error from others of its code. Later versions add values. */
-  readonly rawSubcode?: string | undefined;
-  /** The same, but only if version 0.6.0 had it: that released this field with a closed type. */
-  readonly anySubcode?: Exclude<ErrorSubcode, LaterSubcode> | undefined;
-  /** Likewise for version 0.4.0. */
-  readonly subcode?: (typeof FIRST_SUBCODES)[number] | undefined;
+  readonly subcode?: ErrorSubcode | undefined;
   readonly retryAfterS?: number | undefined;
   readonly offsetMs?: number | undefined;
   readonly status: number | undefined;
@@ -158,9 +146,7 @@ export class OperationalError extends Error {
   constructor(code: ErrorCode, message: string, options: ErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
-    this.rawSubcode = options.subcode;
-    this.anySubcode = isLater(options.subcode) ? undefined : options.subcode;
-    this.subcode = FIRST_SUBCODES.find((each) => each === options.subcode);
+    this.subcode = options.subcode;
     this.retryAfterS = options.retryAfterS;
     this.offsetMs = options.offsetMs;
     this.status = options.status;
@@ -168,10 +154,6 @@ export class OperationalError extends Error {
     this.isAnswer = options.isAnswer === true;
   }
 }
-
-/** An error's subcode, with the type of this version. */
-export const subcodeOf = (error: OperationalError): ErrorSubcode | undefined =>
-  error.rawSubcode as ErrorSubcode | undefined;
 
 /** True if the storage refused a call because a quota is used up. */
 export const isOverQuota = (error: unknown): error is OperationalError =>

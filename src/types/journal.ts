@@ -68,7 +68,7 @@ export interface History {
   Begins: { Index: number; Time: string };
   /** The `until` of the next page, or null if this is the last. */
   Next: number | null;
-  /** The journal has dropped changes that may belong on this page. Agents up to 0.6.0 leave this field out. */
+  /** The journal has dropped changes that may belong on this page. */
   Thinned?: true;
 }
 

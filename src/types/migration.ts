@@ -79,7 +79,7 @@ export interface MigrationTransfer {
 export interface MigrationOutcome extends MigrationStatus {
   /** Why the step is refused unless it is forced. */
   Obstacles: string[];
-  /** For each obstacle, the name of the check that found it. A server of version 0.2.0 omits this. */
+  /** For each obstacle, the name of the check that found it. */
   Checks?: string[];
   Keys: number;
   Locks: number;

@@ -14,7 +14,7 @@ export interface RouteProblem {
    * - `off`: the servers store the entries, but do not have `connect.enabled`.
    */
   State: "failing" | "failover" | "planned" | "unchecked" | "off";
-  /** With `unchecked`: ACLs hide its health from this token. Servers before 0.5.0 do not say. */
+  /** With `unchecked`: ACLs hide its health from this token. */
   Hidden?: boolean;
   /** Completes a sentence that begins with `Service`: "has no instance in the subset v2". */
   Cause: string;

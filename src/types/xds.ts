@@ -47,7 +47,7 @@ export interface XdsClient extends XdsClientSummary {
   Resources: XdsSubscription[];
   /** The services whose discovery chains it follows, and whether it has accepted their current routes. */
   Chains: { Service: string; State: XdsState }[];
-  /** The services whose instances it follows. Earlier versions leave it out. */
+  /** The services whose instances it follows. */
   InstancesOf?: string[];
   Problems: XdsProblem[];
 }
@@ -72,7 +72,7 @@ export interface XdsServiceClient extends XdsClientSummary {
 /** One agent in `XdsServiceStatus`. */
 export interface XdsAgentStatus {
   Node: string;
-  /** "too-old" if its version has no xDS. Only "answered" means that `Clients` is known. */
+  /** Only "answered" means that `Clients` is known. No agent sends "too-old". */
   Status: "answered" | "no-answer" | "too-old";
   /** Why there is no answer, or "". */
   Error: string;

@@ -5,9 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RouteRow } from "../../src/http/route-table.ts";
 import { callableEndpoints, routes } from "../../scripts/whole-api.ts";
-import { FORWARD_PATH } from "../../src/rpc/forward-request.ts";
 import { notLeader } from "../../src/rpc/errors.ts";
-import { LEGACY_CALLS, LEGACY_LEADER_PATH } from "../../src/rpc/legacy-calls.ts";
 import type { AnyRequest } from "../../src/rpc/request.ts";
 import type { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
@@ -153,16 +151,10 @@ const failure = (error: OperationalError): string =>
 async function callFaults(dc: FilledDatacenter, token: string, known: Map<string, unknown>): Promise<string[]> {
   const faults: string[] = [];
   for (const { name, kind } of callableEndpoints.values())
-    for (const [path, local] of [
-      [FORWARD_PATH, false],
-      [FORWARD_PATH, true],
-      [LEGACY_LEADER_PATH, false],
-    ] as const) {
+    for (const local of [false, true]) {
       const args = known.has(name) ? known.get(name) : {};
       const call = async (asker: string): Promise<string> => {
-        const reply = await dc
-          .call({ name, args, local, token: asker }, path)
-          .then((value) => stringifyJson(value), failure);
+        const reply = await dc.call({ name, args, local, token: asker }).then((value) => stringifyJson(value), failure);
         return name === "query.execute" ? instancesOf(reply) : reply;
       };
       const reply = await call(token);
@@ -170,12 +162,6 @@ async function callFaults(dc: FilledDatacenter, token: string, known: Map<string
       const isFiltered = async (): Promise<boolean> => kind !== "command" && PROTECTED.test(await call(ROOT));
       if (leaks(reply) || !(PUBLIC_ENDPOINTS.has(name) || (await isFiltered()))) faults.push(`${name}: ${reply}`);
     }
-  for (const { path, name, write } of LEGACY_CALLS) {
-    const reply = await dc
-      .peer(path, write({ args: known.get(name) ?? {}, datacenter: "" }))
-      .then(() => "answered", failure);
-    if (reply !== "Permission denied" && !PUBLIC_ENDPOINTS.has(name)) faults.push(`${path}: ${reply}`);
-  }
   return [...new Set(faults)];
 }
 

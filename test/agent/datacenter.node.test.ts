@@ -1,5 +1,6 @@
 // Servers and client agents on virtual time: membership, its effect on the catalog, and request forwarding.
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { snapshotSave } from "../../src/agent/actions/snapshots.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
@@ -310,8 +311,9 @@ test("a client agent saves and restores snapshots", async () => {
 test("an abandoned snapshot download leaves nothing on the server", async () => {
   await withDatacenter(1, 44, async (cluster, [client]) => {
     assert.ok(client?.running);
-    // Enough data for several chunks.
-    for (let at = 0; at < 9; at += 1) await cluster.run(client.fetch("PUT", `/v1/kv/${at}`, "x".repeat(500_000)));
+    // Enough data for several chunks, even when it is compressed.
+    for (let at = 0; at < 9; at += 1)
+      await cluster.run(client.fetch("PUT", `/v1/kv/${at}`, randomBytes(375_000).toString("base64")));
     /** The number of open snapshot readers. */
     let open = 0;
     let isFaulty = false;
@@ -334,7 +336,7 @@ test("an abandoned snapshot download leaves nothing on the server", async () => 
       }
     }
     const { route } = client.running.agent;
-    const save = async () => route.act(newRequest(snapshotSave, { stale: false }, askedBy("")));
+    const save = async () => route.act(newRequest(snapshotSave, { stale: false, packed: true }, askedBy("")));
 
     const givenUp = (await cluster.run(save())).tar();
     await cluster.run(givenUp.next());

@@ -56,8 +56,8 @@ test("a bad TTL or step sends nothing", async () => {
 test("against Consul, both commands fail and say why", async () => {
   const answer = { "PUT /v1/txn": { status: 400, body: 'Failed to parse body: json: unknown field "TTL"' } };
   for (const [line, message] of [
-    ["kv put -ttl=1h a x", /have no expiring keys/],
-    ["kv increment -ttl=1h a", /have no increment: count with "kv get/],
+    ["kv put -ttl=1h a x", /has no expiring keys/],
+    ["kv increment -ttl=1h a", /has no increment: count with "kv get/],
   ] as const) {
     const { code, err, lines } = await run(line, answer);
     assert.deepEqual([code, lines], [1, ["PUT /v1/txn"]]);

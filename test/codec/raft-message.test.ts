@@ -44,11 +44,9 @@ test("raft message: a batch keeps its order, and may be empty", () => {
   assert.deepEqual(decodeBatch(encodeBatch([])), []);
 });
 
-test("raft message: decoding a batch skips only the forwarded reads of version 0.2.0", () => {
-  const request = new Uint8Array(17).fill(5, 0, 1);
-  const response = new Uint8Array(26).fill(6, 0, 1);
-  assert.deepEqual(decodeBatch(encodeBatch([request, encodeMessage(append), response])), [append]);
-  assert.equal(decodeBatch(encodeBatch([new Uint8Array(17).fill(7, 0, 1)])), null);
+test("raft message: a batch with a message of an unknown type is malformed", () => {
+  for (const type of [5, 7])
+    assert.equal(decodeBatch(encodeBatch([encodeMessage(append), new Uint8Array(17).fill(type, 0, 1)])), null);
 });
 
 test("raft message: entries are encoded once for all peers", () => {

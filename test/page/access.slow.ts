@@ -347,7 +347,7 @@ test("web page: it filters many tokens on the server, and asks first if an agent
   await visitor.click("button", "Edit");
   await visitor.page.getByLabel("Description").fill("unchecked");
   await visitor.click("button", "Save token");
-  await visitor.sees("could not check who gains or loses access. Consul and older versions", "dialog");
+  await visitor.sees("could not check who gains or loses access. Consul cannot tell", "dialog");
   await visitor.click("button", "Save anyway");
   await visitor.sees("Saved the token unchecked");
 });

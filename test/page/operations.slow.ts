@@ -129,7 +129,7 @@ test("backups: the page shows a proven backup, and then the storage's error", as
   for (const [status, body, text] of [
     [200, JSON.stringify({ ...real, ProvenAgeMs: null }), "No backup has passed a test restore"],
     [429, JSON.stringify({ ...real, Healthy: false, Reason: HOSTILE }), `Backups are failing${HOSTILE}`],
-    [404, "", "It is Consul, or an older version"],
+    [404, "", "It may be Consul"],
     [500, "No cluster leader", "Cannot read the state of backups. No cluster leader"],
   ] as const) {
     await visitor.goTo("cluster");

@@ -114,12 +114,12 @@ test("web page: the status is read only while it is in view, and what is unknown
   let reply: object = { status: 404 };
   await page.route(STATUS, (route) => (reads++, route.fulfill(reply)));
   await reopen("services/api");
-  await visitor.sees("Consul and older versions of Proconsul do not report", CLIENTS);
+  await visitor.sees("Consul does not report", CLIENTS);
   const agent = (Node: string, Status: string, Clients: object[] = []) => ({ Node, Status, Clients, Omitted: 0 });
-  const Agents = [agent("app-17", "no-answer"), agent("app-18", "too-old")];
+  const Agents = [agent("app-17", "no-answer")];
   reply = { json: { Agents, Asked: 3, NotAsked: 0 } };
   await page.clock.fastForward(30_000);
-  await visitor.sees(/app-17 are unknown, because the agent did not answer.*app-18 .* too old/, CLIENTS);
+  await visitor.sees(/app-17 are unknown, because the agent did not answer/, CLIENTS);
   assert.doesNotMatch(await page.innerText(CLIENTS), /None/);
 
   await page.setViewportSize({ width: 390, height: 200 });

@@ -202,7 +202,7 @@ test("web page: a strip shows availability, and leads to the past by pointer and
   await visitor.goTo("services/web?at=2001-01-01T00:00:00Z");
   await visitor.sees("The journal begins at");
   for (const [status, body, text] of [
-    [404, "", "That needs a newer Proconsul"],
+    [404, "", "keeps no history of availability"],
     [501, "The journal is off", "There is no history of the last day and week. The journal is off."],
   ] as const) {
     await page.route("**/v1/history/availability/**", (route) => route.fulfill({ status, body }));

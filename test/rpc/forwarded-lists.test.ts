@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { decode } from "../../src/codec/value.ts";
 import { PAGE } from "../../src/rpc/forward-in-pages.ts";
-import { FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/forward-request.ts";
-import { decodeRequest, encodeError } from "../../src/rpc/envelope.ts";
+import { FORWARD_PATH, type WireRequest } from "../../src/rpc/forward-request.ts";
+import { decodeRequest } from "../../src/rpc/envelope.ts";
 import { text } from "../../src/util/bytes.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
 
@@ -20,8 +20,6 @@ describe("forwarded lists", () => {
   let farClient: Node;
   /** The last row that a page was asked for. */
   let askedTo = 0;
-  /** A server that answers like one of version 0.2.0. */
-  let released: Node | undefined;
 
   const open = async (node: Node, path: string): Promise<Response> => {
     askedTo = 0;
@@ -49,24 +47,22 @@ describe("forwarded lists", () => {
     const servers = cluster.serversOf("dc1");
     [server, farServer] = [servers[0], cluster.serversOf("dc2")[0]];
     [client, farClient] = [await cluster.join("client", "dc1"), await cluster.join("client", "dc2")];
-    const note = (bytes: Uint8Array): boolean => {
+    const note = (bytes: Uint8Array): void => {
       const { name, args } = decode(decodeRequest(bytes).body) as WireRequest;
       if (name === PAGE) askedTo = Math.max(askedTo, (args as number[])[2] ?? 0);
-      return name === PAGE;
     };
     const carry = cluster.carry.bind(cluster);
     const fetch = cluster.fetch.bind(cluster);
-    cluster.carry = async (sender, address, path, bytes, timeoutMs) =>
-      path === FORWARD_PATH && note(bytes) && address.startsWith(`${released?.host}:`)
-        ? encodeError(unknownEndpoint(PAGE))
-        : carry(sender, address, path, bytes, timeoutMs);
+    cluster.carry = async (sender, address, path, bytes, timeoutMs) => {
+      if (path === FORWARD_PATH) note(bytes);
+      return carry(sender, address, path, bytes, timeoutMs);
+    };
     // The gateway's address leads to each server in turn.
     let calls = 0;
     cluster.fetch = async (sender, request) => {
       const bytes = new Uint8Array(await request.clone().arrayBuffer());
       const target = servers[calls++ % servers.length]!;
-      if (request.url.endsWith(FORWARD_PATH) && note(bytes) && target === released)
-        return new Response(encodeError(unknownEndpoint(PAGE)).slice());
+      if (request.url.endsWith(FORWARD_PATH)) note(bytes);
       cluster.gateways.set(EDGE, target);
       return fetch(sender, request);
     };
@@ -93,12 +89,6 @@ describe("forwarded lists", () => {
         assert.ok(askedTo >= ROWS);
       }
     }
-  });
-
-  test("a list arrives whole if the server behind the gateway runs an older version", async () => {
-    const expected = await read(server!, "catalog/nodes");
-    for (released of cluster.serversOf("dc1")) assert.equal(await read(farClient!, "catalog/nodes"), expected);
-    released = undefined;
   });
 
   test("a watch fetches both its initial state and its changes in pages", async () => {

@@ -12,14 +12,14 @@ import { readReply, TestRequest } from "../support/agent.ts";
 
 const openAt = (server: Node): number => server.running!.agent.role.server!.blocked;
 
-/** Counts the hang-ups. With `isOld`, servers refuse them as released versions do. */
-function watchHangUps(cluster: Cluster, isOld = false): { calls: number } {
+/** Counts the hang-ups. With `isRefused`, servers refuse them. */
+function watchHangUps(cluster: Cluster, isRefused = false): { calls: number } {
   const seen = { calls: 0 };
   const carry = cluster.carry.bind(cluster);
   cluster.carry = (sender, address, path, bytes, timeoutMs) => {
     const isHangUp = path === FORWARD_PATH && (decode(decodeRequest(bytes).body) as WireRequest).name === HANG_UP;
     if (isHangUp) seen.calls += 1;
-    if (isHangUp && isOld) return Promise.resolve(encodeError(unknownEndpoint(HANG_UP)));
+    if (isHangUp && isRefused) return Promise.resolve(encodeError(unknownEndpoint(HANG_UP)));
     return carry(sender, address, path, bytes, timeoutMs);
   };
   return seen;

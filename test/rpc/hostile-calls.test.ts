@@ -12,11 +12,11 @@ import { crc32c } from "../../src/util/crc32c.ts";
 import { Random } from "../../src/util/random.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 
-const CALL = "/rpc/1/call";
+const CALL = "/rpc/1/forward";
 const HELLO = "/rpc/1/hello";
 const MESSAGE = "/raft/1/message";
 const SNAPSHOT = "/raft/1/snapshot";
-const PATHS = [CALL, HELLO, MESSAGE, SNAPSHOT, "/rpc/1/restore", "/", "/rpc/1/nothing"];
+const PATHS = [CALL, HELLO, MESSAGE, SNAPSHOT, "/", "/rpc/1/nothing"];
 
 // An empty snapshot chunk, whose first frame has yet to arrive.
 const data = new Uint8Array(0);

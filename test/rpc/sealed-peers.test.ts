@@ -208,7 +208,7 @@ for (const [name, offMs, passes] of [
     else {
       const [theirs, ours] = [START_MS + offMs, START_MS].map((ms) => new Date(ms).toISOString());
       await assert.rejects(call, refusedWith("refused", new RegExp(`clocks differ .*${theirs} .*${ours}`)));
-      await assert.rejects(call, { anySubcode: "clock-skew", offsetMs: -offMs });
+      await assert.rejects(call, { subcode: "clock-skew", offsetMs: -offMs });
       assert.equal(b.handled.length, 0);
       assert.match(String(b.logs[0]?.fields.reason), /^from a: the clocks differ/);
     }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode } from "../../src/codec/value.ts";
-import { BATCH, FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/forward-request.ts";
+import { BATCH, FORWARD_PATH, type WireRequest } from "../../src/rpc/forward-request.ts";
 import { decodeRequest, encodeError } from "../../src/rpc/envelope.ts";
 import { notLeader } from "../../src/rpc/errors.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -65,13 +65,6 @@ test("random writes give the same results with and without batching, even with d
   assert.ok(!alone.calls.includes(BATCH));
   await together.cluster.stop();
   await alone.cluster.stop();
-});
-
-test("batched writes: an agent falls back to single writes for a leader without batch support", async () => {
-  const { cluster, calls, send } = await group(2, async () => encodeError(unknownEndpoint(BATCH)));
-  assert.deepEqual([await send(creates("a")), await send(creates("b"))], [ALL_TRUE, ALL_TRUE]);
-  assert.deepEqual(calls, [BATCH, ...Array(6).fill("kv.put")]);
-  await cluster.stop();
 });
 
 test("batched writes: retrying an already applied batch returns the original results", async () => {

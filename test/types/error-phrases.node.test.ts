@@ -3,29 +3,24 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { faultOf } from "../../src/features/setup/doctor/call-fault.ts";
 import { decodeReply, encodeError } from "../../src/rpc/envelope.ts";
-import { means, offsetMsOfEarlierVersion } from "../../src/types/error-phrases.ts";
+import { means } from "../../src/types/error-phrases.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
-test("a subcode decides, and without one the released phrase does", () => {
+test("a subcode decides, and without one Consul's phrase does", () => {
   assert.ok(means("permission-denied/token-unknown", "reworded", "token-unknown"));
   assert.ok(means("no-leader/token-unchecked", "reworded", "no-leader"));
   assert.ok(!means("permission-denied/right-missing", 'on "ACL not found"', "token-unknown"));
   assert.ok(means(undefined, "rpc error: ACL not found", "token-unknown"));
-  // A new agent in front of an older server.
+  // An agent in front of Consul.
   assert.ok(means("permission-denied", "ACL not found", "token-unknown"));
   assert.ok(!means("permission-denied", "reworded", "token-unknown"));
 });
 
-test("a clock's offset travels as a number, and is read from the text of an earlier version", () => {
+test("a clock's offset travels as a number", () => {
   const fields = { subcode: "clock-skew", offsetMs: -90_000 } as const;
   const error = new OperationalError("refused", "reworded", fields);
-  assert.throws(() => decodeReply(encodeError(error)), { anySubcode: "clock-skew", offsetMs: -90_000 });
+  assert.throws(() => decodeReply(encodeError(error)), { subcode: "clock-skew", offsetMs: -90_000 });
   assert.equal(faultOf(new OperationalError("unreachable", "wrapped", { cause: error })), "clock");
-  const released =
-    "the clocks differ by more than 60 s, or the call was held up or replayed: " +
-    "it was sealed at 2026-01-01T00:01:30.000Z and arrived at 2026-01-01T00:00:00.000Z";
-  assert.equal(faultOf(new OperationalError("refused", released)), "clock");
-  assert.equal(offsetMsOfEarlierVersion(released), -90_000);
 });
 
 /** A search for two words in a row, as a string or as a regular expression. */

@@ -20,7 +20,7 @@ export function useSettled(text: string): string {
 }
 
 export const whyUnchecked = (error: unknown): string =>
-  `The web UI could not check who gains or loses access. ${isUnsupported(error) ? "Consul and older versions of Proconsul cannot tell." : messageOf(error)}`;
+  `The web UI could not check who gains or loses access. ${isUnsupported(error) ? "Consul cannot tell." : messageOf(error)}`;
 
 const Changes = ({ title, of: { Changes: changes, ChangeCount } }: { title: string; of: PermissionChanges }) => (
   <div>

@@ -6,7 +6,7 @@ import type { FileSystem } from "./file-system.ts";
 /** With the ending, it fits the 255 bytes of a file's name. */
 const STEM_LENGTH_MAX = 220;
 
-/** The name under which a blob's file is written. It ends in `.tmp`, so versions up to 0.6.0 remove it too. */
+/** The name under which a blob's file is written. */
 export const temporaryName = (file: string, number: number): string =>
   `${file.slice(0, STEM_LENGTH_MAX)}.${number}.proconsul.tmp`;
 

@@ -17,7 +17,7 @@ export interface Holder {
   /** Unique to this acquisition of the lock. */
   token: string;
   released: boolean;
-  /** The device and inode that it has locked in the kernel. Absent if it could not, or is an earlier version. */
+  /** The device and inode that it has locked in the kernel. Absent if it could not, and in old lock files. */
   locked?: string | undefined;
 }
 

@@ -25,7 +25,7 @@ export interface LogSinkOptions {
 
 const STDOUT = 1;
 /** Whether standard output is a terminal. */
-export const isTerminal: boolean = isatty(STDOUT);
+const isTerminal: boolean = isatty(STDOUT);
 /** Deno for Windows cannot describe a console or a pipe. */
 const stdoutStats = ifAvailable(() => fstatSync(STDOUT));
 const isStdoutStream = stdoutStats === null || stdoutStats.isFIFO() || stdoutStats.isSocket() || isTerminal;

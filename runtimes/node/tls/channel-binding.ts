@@ -2,7 +2,7 @@
 //
 // Deno exports keying material (RFC 8446, section 7.5) only under a label of its own. It says so in the head of a
 // stream, and the other end then uses that label too. A forged header gains nothing, since either value belongs to this
-// connection alone. Releases up to 0.6.0 ignore the header, so the values differ and calls stay sealed.
+// connection alone.
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { EXPORTS_KEYS_ONLY_AS_FINISHED } from "../workarounds.ts";

@@ -2,7 +2,6 @@
 import { aclNotFound } from "../../acl/permission-denied.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
-import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
 import { newRequest, READ_NOW } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import type { TokenResolver } from "./resolver.ts";
@@ -38,11 +37,5 @@ export const tokenResolve: ActionEndpoint<null, ResolvedToken | null, { readonly
 /** Has a server resolve a token. Null if ACLs are not active there. @throws OperationalError */
 export async function fetchToken(route: Route, asker: string, datacenter: string): Promise<ResolvedToken | null> {
   const read = { ...READ_NOW, holdMs: RESOLVE_HOLD_MS };
-  try {
-    return await route.act(newRequest(tokenResolve, null, { asker, datacenter }, read));
-  } catch (error) {
-    // Version 0.1.0 has no ACLs.
-    if (isUnknownEndpoint(error, tokenResolve.name)) return null;
-    throw error;
-  }
+  return await route.act(newRequest(tokenResolve, null, { asker, datacenter }, read));
 }

@@ -6,7 +6,6 @@ import { unlessLost } from "../../rpc/retry-loop.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import { type AgentAction, LOCAL_READ } from "./action.ts";
-import { groupStatus } from "./datacenters.ts";
 
 /** Covers a transfer of leadership, so that the other agents stay ready during it. */
 const HOLD_MS = 500;
@@ -68,14 +67,7 @@ export const readiness: AgentAction<{ readonly isStale: boolean; readonly wantsN
 
 async function probe({ route }: Agent, isStale: boolean): Promise<boolean> {
   const anybody = askedBy("");
-  try {
-    return await route.act(
-      newRequest(isStale ? staleProbe : writeProbe, null, anybody, { ...READ_NOW, holdMs: HOLD_MS }),
-    );
-  } catch (error) {
-    if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
-    // Servers up to 0.6.0 know no probes. One has answered, and it can say whether it has a leader.
-    if (isStale || (await route.act(newRequest(groupStatus, null, anybody))).leader !== "") return true;
-    throw noLeader();
-  }
+  return await route.act(
+    newRequest(isStale ? staleProbe : writeProbe, null, anybody, { ...READ_NOW, holdMs: HOLD_MS }),
+  );
 }

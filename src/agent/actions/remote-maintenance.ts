@@ -3,7 +3,7 @@
 // ACLs off.
 import { type Need, toWrite } from "../../acl/rights.ts";
 import { callAction } from "../../rpc/forward-request.ts";
-import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import type { Peer } from "../../rpc/peer-calls.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import { fold } from "../../state/row-key.ts";

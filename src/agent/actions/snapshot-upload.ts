@@ -5,7 +5,7 @@ import { ownTurn } from "../../host/async-turns.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { BlobWriter } from "../../platform.ts";
 import { unknownEndpoint } from "../../rpc/forward-request.ts";
-import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import { type OpenSnapshotFile, openSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { checkRoomToConvert } from "../../server/snapshots/restore-memory.ts";
 import { STAGED_PREFIX } from "../../server/snapshots/staged-snapshot.ts";
@@ -21,12 +21,11 @@ export interface UploadStep {
   readonly id: string;
   readonly offset: number;
   readonly step: "start" | Uint8Array | "restore" | "restore-access" | "cancel";
-  /** For "restore-access", which an older leader refuses instead of ignoring them. */
+  /** For "restore-access". */
   readonly access?: AccessMode | "";
   readonly isDryRun?: boolean;
-  /** Leaders up to 0.6.0 ignore it, and refuse nothing for its size. */
   readonly isForced?: boolean;
-  /** The parts are those of the file. The leader confirms that at the start, unless it runs version 0.5.0 or older. */
+  /** The parts are those of the file. The leader confirms that at the start. */
   readonly isFile?: boolean;
 }
 
@@ -45,7 +44,7 @@ const UPLOADS_MAX = 4;
 /** Each agent's uploads, by their ids. */
 const uploads = new WeakMap<object, Map<string, Upload>>();
 
-/** A Worker refuses it like a released version, and then gets the snapshot in one call. */
+/** A Worker refuses it, and then gets the snapshot in one call. */
 export const snapshotUpload: AgentAction<UploadStep, UploadResult> = {
   kind: "action",
   at: "leader",

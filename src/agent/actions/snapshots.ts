@@ -1,7 +1,7 @@
 // Actions that save and restore the whole store: https://developer.hashicorp.com/consul/api-docs/snapshot
 // Both need `acl:write`, because a snapshot holds the secrets of tokens.
 import { toWrite } from "../../acl/rights.ts";
-import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import type { LeftOut } from "../../types/left-out.ts";
 import {
   ACCESS_MODES,
@@ -28,11 +28,8 @@ export function modeIn(access: unknown): AccessMode | undefined {
   return mode;
 }
 
-/**
- * Stages a snapshot on a server. With `stale`, that server's store need not be current. With `packed`, it compresses
- * the snapshot, unless it runs version 0.5.0 or older.
- */
-export const snapshotSave: AgentAction<{ stale: boolean; packed?: boolean }, SnapshotDownload> = {
+/** Stages a snapshot on a server. With `stale`, its store need not be current. 0.7.0 compresses only if `packed`. */
+export const snapshotSave: AgentAction<{ stale: boolean; packed: true }, SnapshotDownload> = {
   kind: "action",
   at: "server",
   isWrite: false,
@@ -45,7 +42,7 @@ export const snapshotSave: AgentAction<{ stale: boolean; packed?: boolean }, Sna
     pack: (snapshot, { serverRole }) => serverRole.downloads.offer(snapshot),
     unpack: (offer, from) => pulledSnapshot(offer as DownloadOffer, from),
   },
-  run: ({ serverRole }, { stale, packed }) => serverRole.downloads.open(stale === true, packed === true),
+  run: ({ serverRole }, { stale }) => serverRole.downloads.open(stale === true),
 };
 
 /**
@@ -67,7 +64,7 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
   },
 };
 
-/** Like `snapshotRestore`, with a say in access. It has its own name, so that an older leader refuses it. */
+/** Like `snapshotRestore`, with a say in access. */
 export const snapshotRestoreAccess: AgentAction<
   { state: Chunks; access: AccessMode | ""; isDryRun: boolean; isForced?: boolean },
   Restored

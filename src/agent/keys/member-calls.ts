@@ -9,7 +9,7 @@ import { openAnswer, openQuery, queryHead, sealAnswer } from "../pool/datacenter
 import { LAN_PATH } from "../pool/lan-pool.ts";
 import type { Encryption } from "./encryption.ts";
 
-/** The first byte of a call and of its reply. No encoded value starts with it, so version 0.1.0 refuses the query. */
+/** The first byte of a call and of its reply. A query of the keyring is an encoded value, and never starts so. */
 const MARK = 0xc1;
 const marked = (bytes: Uint8Array): Uint8Array => concat([Uint8Array.of(MARK), bytes]);
 
@@ -19,7 +19,9 @@ export const memberPeers = (encryption: Encryption, datacenter: string): Peers =
     const query = concat([queryHead({ kind: "lan", datacenter }), marked(body)]);
     const reply = openAnswer(await encryption.sealed.call(address, LAN_PATH, query, timeoutMs));
     if (reply?.[0] !== MARK)
-      throw new OperationalError("unsupported", "it runs a version before 0.2.0", { subcode: "no-member-calls" });
+      throw new OperationalError("unsupported", "what listens there takes no calls of members", {
+        subcode: "no-member-calls",
+      });
     return reply.subarray(1);
   },
 });

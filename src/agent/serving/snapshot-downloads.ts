@@ -16,16 +16,14 @@ import { gzipChunks } from "../../server/snapshots/gzip-chunks.ts";
 import { type StagedSnapshot, stageSnapshot } from "../../server/snapshots/staged-snapshot.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat, uuid } from "../../util/bytes.ts";
-import { type Chunks, slicesOf } from "../../util/chunks.ts";
+import { slicesOf } from "../../util/chunks.ts";
 
 /** A snapshot that is ready to be read. */
 export interface SnapshotDownload {
   readonly index: number;
   readonly knownLeader: boolean;
   readonly lastContactMs: number;
-  /** The tar is compressed with gzip. */
-  readonly isPacked?: boolean;
-  /** It can be read once. */
+  /** Compressed with gzip. It can be read once. */
   tar(): AsyncGenerator<Uint8Array>;
   /** Deletes the staged data. Always call it, even if reading fails. */
   discard(): Promise<void>;
@@ -34,6 +32,8 @@ export interface SnapshotDownload {
 /** A snapshot that waits on a server to be pulled. */
 export interface DownloadOffer extends Omit<SnapshotDownload, "tar" | "discard"> {
   readonly id: string;
+  /** Without this, an agent of 0.7.0 would compress the tar again. */
+  readonly isPacked: true;
 }
 
 /** A snapshot is discarded if it is not pulled for this long, or for as long as its last part may be on its way. */
@@ -60,10 +60,10 @@ interface Pulled {
   askedMs: number;
 }
 
-/** Asks for about `bytes` more of a snapshot, or discards it with 0. Versions up to 0.5.0 send only the id. */
+/** Asks for about `bytes` more of a snapshot, or discards it with 0. */
 interface PartRequest {
   readonly id: string;
-  readonly bytes?: number;
+  readonly bytes: number;
 }
 
 /** The snapshot downloads of one server. */
@@ -81,7 +81,7 @@ export class SnapshotDownloads {
   }
 
   /** Stages a snapshot. @throws OperationalError `no-leader` if it must be current and that cannot be confirmed. */
-  async open(stale: boolean, isPacked: boolean): Promise<SnapshotDownload> {
+  async open(stale: boolean): Promise<SnapshotDownload> {
     const { server, platform, holdMs } = this.#options;
     if (!stale && !(await server.reads.untilCurrent(holdMs))) throw noLeader();
     // In front of Consul the store is an old copy, which must not pass for a snapshot.
@@ -104,8 +104,7 @@ export class SnapshotDownloads {
       index: point.index,
       knownLeader: server.leader !== null,
       lastContactMs: server.leading ? 0 : server.raft.lastContact(platform.now()),
-      isPacked,
-      tar: () => (isPacked ? packed(platform, staged.tar()) : staged.tar()),
+      tar: () => platform.gzipStreams?.compress(staged.tar()) ?? gzipChunks(staged.tar()),
       discard: () => staged.discard(),
     };
   }
@@ -121,7 +120,7 @@ export class SnapshotDownloads {
     }
     const id = uuid(platform.random(16));
     this.#keep(id, tar(), discard);
-    return { id, ...head };
+    return { id, isPacked: true, ...head };
   }
 
   #keep(id: string, tar: AsyncGenerator<Uint8Array>, discard: () => Promise<void>): void {
@@ -139,7 +138,7 @@ export class SnapshotDownloads {
   }
 
   /** The next part. It is empty at the end. */
-  async #part({ id, bytes: wanted = PART_BYTES_MAX }: PartRequest): Promise<Uint8Array> {
+  async #part({ id, bytes: wanted }: PartRequest): Promise<Uint8Array> {
     const pulled = this.#pulled.get(id);
     if (pulled === undefined)
       throw new OperationalError("not-found", "the snapshot was discarded because it was not fetched for a minute");
@@ -160,16 +159,12 @@ export class SnapshotDownloads {
       throw error;
     }
     // An empty part would pass for the end, although the snapshot was discarded meanwhile.
-    if (!this.#pulled.has(id)) return this.#part({ id });
+    if (!this.#pulled.has(id)) return this.#part({ id, bytes });
     if (bytes === 0) pulled.end();
     else pulled.timer = timers.after(Math.max(IDLE_MS, bytes / UNSEEN_BYTES_PER_MS), pulled.end);
     return concat(pieces);
   }
 }
-
-/** Compresses a tar. */
-export const packed = ({ gzipStreams }: Pick<Platform, "gzipStreams">, tar: Chunks): AsyncGenerator<Uint8Array> =>
-  gzipStreams?.compress(tar) ?? gzipChunks(tar);
 
 /** Reads a snapshot that another server has offered. That server also discards it when it is no longer pulled. */
 export function pulledSnapshot(offer: DownloadOffer, from: Callee): SnapshotDownload {
@@ -177,7 +172,7 @@ export function pulledSnapshot(offer: DownloadOffer, from: Callee): SnapshotDown
   return { ...head, tar: () => pull(from, offer), discard: () => Promise.resolve() };
 }
 
-async function* pull({ client, peer }: Callee, { id, isPacked }: DownloadOffer): AsyncGenerator<Uint8Array> {
+async function* pull({ client, peer }: Callee, { id }: DownloadOffer): AsyncGenerator<Uint8Array> {
   const ask = (bytes: number): Promise<Uint8Array> =>
     client.call(peer, SNAPSHOT_PART_PATH, encode({ id, bytes } satisfies PartRequest), PART_CALL);
   let isUnread = false;
@@ -192,7 +187,7 @@ async function* pull({ client, peer }: Callee, { id, isPacked }: DownloadOffer):
       bytes = nextPartBytes(bytes, client.now - startedMs, client.linkTo(peer).roundTripMs ?? 0);
     }
   } finally {
-    // The reader has left. A server that does not compress is of an earlier version, and would send another part.
-    if (isUnread && isPacked === true) ask(0).catch(() => {});
+    // The reader has left.
+    if (isUnread) ask(0).catch(() => {});
   }
 }

@@ -3,7 +3,6 @@ import type { KeyValue } from "../../client/types.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import type { Command, Invocation } from "../command.ts";
-import { HiddenExpiry } from "../hidden-expiry.ts";
 import { readTree } from "../kv-tree.ts";
 import { printable } from "../escape-control-characters.ts";
 import { withoutSlash } from "./kv-get.ts";
@@ -25,11 +24,8 @@ that expire are left out, because an import would keep them for ever.
   async run(call) {
     let before = "[";
     let expiring = 0;
-    const hidden = new HiddenExpiry((await call.client()).transport, call.reads);
     for await (const all of readTree(call, withoutSlash(call.args[0] ?? ""))) {
-      const listed = all.filter(({ ExpiresAt }) => ExpiresAt === undefined);
-      const leftOut = await hidden.among(listed.map(({ Key }) => Key));
-      const entries = listed.filter(({ Key }) => !leftOut.has(Key));
+      const entries = all.filter(({ ExpiresAt }) => ExpiresAt === undefined);
       expiring += all.length - entries.length;
       if (entries.length === 0) continue;
       call.io.stdout(printable(`${before}\n${entries.map(entryText).join(",\n")}`));
@@ -38,7 +34,6 @@ that expire are left out, because an import would keep them for ever.
     // Only a complete export gets its closing bracket, so `kv import` refuses any other.
     call.print(before === "[" ? "[]" : "\n]");
     warnOfExpiring(call, expiring);
-    if (hidden.warning !== null) call.warn(hidden.warning);
     return 0;
   },
 };

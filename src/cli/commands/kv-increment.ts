@@ -37,10 +37,7 @@ To count within a minute from the first time:
       // The client's own advice is for programs.
       if (cause.status !== NOT_IMPLEMENTED || cause.cause === undefined) throw cause;
       const advice = 'count with "kv get -detailed" and "kv put -cas"';
-      throw new CliError(
-        `Error! The agent or its leader is Consul or older than 0.4.0, which have no increment: ${advice}`,
-        { cause },
-      );
+      throw new CliError(`Error! The agent is Consul, which has no increment: ${advice}`, { cause });
     });
     call.print(String(value));
     return 0;

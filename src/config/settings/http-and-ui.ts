@@ -44,7 +44,8 @@ class HttpConfigRows {
   allowWriteHttpFrom: Row<IpNetwork[]> = cidrs("http_config.allow_write_http_from", { shown: "AllowWriteHTTPFrom" });
   /**
    * More names under which a browser may open the agent, such as `consul.example.com` or `*.example.com`. Once set,
-   * [other names are refused](../../SECURITY.md#dns-rebinding-and-browsers) from every address. `["*"]` allows all. Not in Consul.
+   * [other names are refused](../../SECURITY.md#dns-rebinding-and-browsers) from every address. `["*"]` allows all.
+   * Not in Consul.
    */
   allowedHosts: Row<string[]> = strings("http_config.allowed_hosts", { map: hostNames });
   /** Headers added to every reply, for example for [CORS](../client.md#use-it-in-a-browser-cors). */

@@ -85,12 +85,14 @@ class RequestLimitRows {
     map: oneOf(["disabled", "permissive", "enforcing"], "limits.request_limits.mode: invalid mode:"),
   });
   /**
-   * The reads or writes per second that a server [accepts](../operating/single-agent.md#rate-limits-and-connection-limits). -1 means no
+   * The reads or writes per second that a server
+   * [accepts](../operating/single-agent.md#rate-limits-and-connection-limits). -1 means no
    * limit.
    */
   readRate: Row<number> = rate("limits.request_limits.read_rate", { default: -1, reload, shown });
   /**
-   * The reads or writes per second that a server [accepts](../operating/single-agent.md#rate-limits-and-connection-limits). -1 means no
+   * The reads or writes per second that a server
+   * [accepts](../operating/single-agent.md#rate-limits-and-connection-limits). -1 means no
    * limit.
    */
   writeRate: Row<number> = rate("limits.request_limits.write_rate", { default: -1, reload, shown });

@@ -5,8 +5,6 @@ import { seesAlert } from "../../endpoint/acl-filter.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { itself } from "../../endpoint/gateway-checks.ts";
 import type { Api } from "../../http/feature.ts";
-import type { Context } from "../../http/handler-context.ts";
-import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
 import type { AlertRetirement, AlertStatus, AlertTest } from "../../types/alerts.ts";
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
@@ -75,16 +73,6 @@ const alertsRetire: AgentAction<string, AlertRetirement> = {
   },
 };
 
-async function statusAt(c: Context): Promise<LeaderStatus> {
-  try {
-    return await c.act(alertsStatus, null);
-  } catch (error) {
-    if (!isUnknownEndpoint(error, alertsStatus.name)) throw error;
-    const Reason = "The leader runs a version without alerts. They start when all servers have been upgraded.";
-    return { State: "blocked", Reason, Alerts: [], Receivers: null };
-  }
-}
-
 /** Listed in features/on-demand-api.ts. */
 export const alertsApi: Api = {
   endpoints: [alertsStatus, alertsTest, alertsRetire],
@@ -95,7 +83,7 @@ export const alertsApi: Api = {
       params: [],
       summary: "Lists the open alerts, their deliveries and the receivers; not in Consul",
       async handle(c) {
-        const { State, Reason, Alerts: all, Receivers } = await statusAt(c);
+        const { State, Reason, Alerts: all, Receivers } = await c.act(alertsStatus, null);
         const Alerts = all.slice(0, SHOWN_MAX).map(({ Headline: _headline, ...alert }) => alert);
         return c.reply({ State, Reason, Alerts, More: all.length - Alerts.length, Receivers } satisfies AlertStatus);
       },

@@ -29,8 +29,7 @@ export function showTag({ lan, moreTags }: Agent, tag: string, value: string): v
 async function reachesServer({ lan, network }: Agent): Promise<boolean> {
   for (const peer of lan.servers) {
     const ping = network.client.call(peer, PING_PATH, new Uint8Array(0), PING_MS);
-    const failure = await ping.then(() => null).catch((error: unknown) => error);
-    if (failure === null || (failure instanceof OperationalError && failure.code === "unsupported")) return true;
+    if ((await ping.catch(() => null)) !== null) return true;
   }
   return false;
 }

@@ -6,7 +6,7 @@ import { serverTags } from "../../agent/pool/member-tags.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
-import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -2,7 +2,7 @@
 import { toWrite } from "../../acl/rights.ts";
 import type { AgentAction } from "../../agent/actions/action.ts";
 import { modeIn, RESTORE_TIMEOUT_MS } from "../../agent/actions/snapshots.ts";
-import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import { CONFIG_TOPIC } from "../../state/tables/config.ts";
 import type { AccessMode } from "../../types/restore-access.ts";
 import type { Journal } from "./journal/journal.ts";

@@ -1,7 +1,6 @@
 // Answers the DNS names below `.ingress` and `.virtual`.
 import type { Agent } from "../../agent/agent.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
-import { OperationalError } from "../../types/error.ts";
 import { virtualIpEnsure } from "./actions/virtual-ips.ts";
 import { healthIngress } from "./endpoints/gateways.ts";
 import { virtualIpGet } from "./endpoints/virtual-ip.ts";
@@ -10,18 +9,12 @@ import { virtualIpGet } from "./endpoints/virtual-ip.ts";
 export function addLookups({ dns: { extra }, route, tokens }: Agent): void {
   extra.ingress = healthIngress;
   extra.virtualAddress = async (service, { ask, inTime }) => {
-    try {
-      const found = await ask(virtualIpGet, service, "", (value) => ({ ...value }));
-      if (!found.isAwaited) return found;
-      const origin = askedBy(tokens.dns);
-      await inTime(Promise.resolve(route.act(newRequest(virtualIpEnsure, service, origin))));
-      // Ask the leader, because this server may not have the new address yet.
-      const { shared } = await inTime(Promise.resolve(route.query(newRequest(virtualIpGet, service, origin))));
-      return shared.read.value;
-    } catch (error) {
-      // Servers of version 0.1.0 have no virtual IPs.
-      if (error instanceof OperationalError && error.code === "unsupported") return { address: "" };
-      throw error;
-    }
+    const found = await ask(virtualIpGet, service, "", (value) => ({ ...value }));
+    if (!found.isAwaited) return found;
+    const origin = askedBy(tokens.dns);
+    await inTime(Promise.resolve(route.act(newRequest(virtualIpEnsure, service, origin))));
+    // Ask the leader, because this server may not have the new address yet.
+    const { shared } = await inTime(Promise.resolve(route.query(newRequest(virtualIpGet, service, origin))));
+    return shared.read.value;
   };
 }

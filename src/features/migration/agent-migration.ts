@@ -1,9 +1,7 @@
 // The agent's link to src/features/migration/live. That code is loaded only once a migration from Consul needs it.
-import type { Rights } from "../../acl/rights.ts";
 import type { Agent } from "../../agent/agent.ts";
-import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
-import type { CommandRequest, Origin, QueryRequest, RpcRequest } from "../../rpc/request.ts";
+import type { CommandRequest, Origin, QueryRequest } from "../../rpc/request.ts";
 import type { Detour } from "../../rpc/route.ts";
 import { MIGRATION_TOPIC } from "../../state/tables/migration.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -31,8 +29,8 @@ export interface StepArgs {
   readonly step: MigrationStep;
   /** Overrides every safety check. */
   readonly force: boolean;
-  /** The names of the checks to override. An agent of version 0.2.0 omits this. */
-  readonly ignore?: readonly string[];
+  /** The names of the checks to override. */
+  readonly ignore: readonly string[];
   readonly dryRun: boolean;
   /** For how long writes may be held. */
   readonly holdMs: number;
@@ -62,19 +60,11 @@ export interface MigrationServer {
   stop(): void;
 }
 
-/** A query without `gateway`. With that field, a `MigrationLoader` typed by version 0.2.0 would no longer compile. */
-interface DetouredQuery<A, R> extends Omit<QueryEndpoint<A, R>, "gateway" | "sourceFor"> {
-  sourceFor?(rights: Rights): DetouredQuery<A, R>;
-}
-
 /** What src/features/migration/live does on any agent. */
 export interface MigrationCode extends Detour {
   /** Null on a client agent. */
   readonly server: MigrationServer | null;
-  query<A, R>(
-    request: RpcRequest<DetouredQuery<A, R>, A>,
-    here: () => Answer<R> | Promise<Answer<R>>,
-  ): Answer<R> | Promise<Answer<R>>;
+  query<A, R>(request: QueryRequest<A, R>, here: () => Answer<R> | Promise<Answer<R>>): Answer<R> | Promise<Answer<R>>;
   serve<T>(request: FrontRequest<T>): Promise<T>;
 }
 

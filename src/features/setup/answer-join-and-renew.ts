@@ -6,7 +6,7 @@ import type { Agent } from "../../agent/agent.ts";
 import { serverTags } from "../../agent/pool/member-tags.ts";
 import { decode, encode } from "../../codec/value.ts";
 import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
-import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import { OperationalError, refused } from "../../types/error.ts";
 import { joinHostPort, plainAddress } from "../../util/ip-address.ts";

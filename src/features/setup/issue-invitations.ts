@@ -2,7 +2,7 @@
 import type { Agent } from "../../agent/agent.ts";
 import { serversOf } from "../../agent/pool/known-servers.ts";
 import { serverAddress } from "../../agent/pool/member-address.ts";
-import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import { refused } from "../../server/consensus/proposal-errors.ts";
 import { isRefusal } from "../../state/commands/descriptor.ts";
 import { admission } from "../../state/commands/invitation.ts";

@@ -47,9 +47,9 @@ export interface Welcome {
   readonly certificate: SignedCertificate | null;
   /** Absent before the first lock-out. */
   readonly rotation?: Rotation;
-  /** The server's `connect.enabled`, on which all servers must agree. Earlier versions leave it out. */
-  readonly hasMesh?: boolean;
-  /** The server's `ports.grpc`, if it is open. Earlier versions neither send nor read it. */
+  /** The server's `connect.enabled`, on which all servers must agree. */
+  readonly hasMesh: boolean;
+  /** The server's `ports.grpc`, if it is open. */
   readonly grpcPort?: number;
 }
 

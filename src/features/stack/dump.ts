@@ -1,7 +1,6 @@
 // Turns a running datacenter into the records of a folder.
 import { toRead } from "../../acl/rights.ts";
 import { count } from "../../causes/words.ts";
-import { HiddenExpiry } from "../../cli/hidden-expiry.ts";
 import type { Transport } from "../../client/transport.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { quote } from "../../util/quote.ts";
@@ -45,10 +44,7 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
     isGlobal(each) &&
     !listed.has(idOf(each)) &&
     !owners.rivalFor(each);
-  const read = [...(await readState(api, null, tick)).values()];
-  const expiry = new HiddenExpiry(api);
-  const unmarked = await expiry.among(read.filter(({ kind }) => kind === "key").map(({ name }) => name));
-  const found = read.filter(({ kind, name }) => kind !== "key" || !unmarked.has(name));
+  const found = [...(await readState(api, null, tick)).values()];
   const all = found.filter((each) => !isUnchecked(each)).map((each) => withSecrets(each, owners.secretIn(each)));
   const settings = all.filter(({ objection }) => objection === undefined);
   const records = settings.map((present) => recordOf(present, seeds.has(idOf(present))));
@@ -56,9 +52,8 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
   const warnings = leftOut.slice(0, NAMED_MAX).map((each) => `Left out ${idOf(each)}: ${each.objection}.`);
   if (leftOut.length > NAMED_MAX) warnings.push(`Left out ${leftOut.length - NAMED_MAX} more like these.`);
   // Their names may be secrets.
-  const expiring = all.filter(isExpiring).length + unmarked.size;
+  const expiring = all.filter(isExpiring).length;
   if (expiring > 0) warnings.push(`Left out ${count(expiring, "expiring key")}.`);
-  if (expiry.warning !== null) warnings.push(expiry.warning);
   for (const other of new Set(owned.map((owner) => owner.stack)))
     warnings.push(
       other === stack

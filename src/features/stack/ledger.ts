@@ -101,7 +101,7 @@ function pageOf({ Key, Value, ModifyIndex }: WireKeyValue): Page {
   return { heading: { ...page, Env: String(page.Env) }, entries: new Map(entries), key };
 }
 
-/** Released entries stand apart, because version 0.3.0 would take them for owned, and delete their records. */
+/** Released entries stand apart from the owned ones. */
 function pageText({ Stack, Env, ID, Location, Primary }: Heading, ids: readonly string[], entries: Entries): string {
   const listed = (isReleased: boolean): [string, Entry][] =>
     ids

@@ -43,7 +43,7 @@ export async function lackedRights(api: Transport, needs: readonly Need[]): Prom
   const lacked = await mapReads(batches, ask).then(
     (lists) => lists.flat(),
     (error: unknown) => {
-      // Version 0.1.0 has neither ACLs nor this route.
+      // An old Consul lacks this route.
       if (isAclOff(error) || (error instanceof ClientError && [404, 501].includes(error.status))) return [];
       throw error;
     },

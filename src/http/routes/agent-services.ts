@@ -17,7 +17,6 @@ import { OperationalError } from "../../types/error.ts";
 import { raw } from "../../util/decode-json.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { Context } from "../handler-context.ts";
-import { explainOldServer } from "../error-replies.ts";
 import { filteredMap } from "./agent-filter.ts";
 import { requireEnable } from "../query-values.ts";
 import { localWaitOf } from "../blocking-and-consistency.ts";
@@ -103,11 +102,7 @@ export async function setMaintenance(c: Context, id: string): Promise<Reply> {
   const { nodeName, datacenter } = c.agent.config;
   if (node === null || (node === nodeName && (c.datacenter || datacenter) === datacenter))
     return c.replyOf(localMaintenance, args);
-  try {
-    await c.act(nodeMaintenance, { ...args, node });
-  } catch (error) {
-    throw explainOldServer(error, "maintenance at another node");
-  }
+  await c.act(nodeMaintenance, { ...args, node });
   return emptyReply();
 }
 

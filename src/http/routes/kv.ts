@@ -8,7 +8,6 @@ import type { KVEntry } from "../../types/records.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { parseTtl, TTL_HINT } from "../../util/ttl.ts";
-import { explainOldServer } from "../error-replies.ts";
 import type { Context } from "../handler-context.ts";
 import { type Encoding, jsonEncoding } from "../json-encoding.ts";
 import { parseUint64 } from "../query-values.ts";
@@ -92,12 +91,7 @@ async function putKey(c: Context): Promise<Reply> {
 
 async function putExpiring(c: Context, args: KvPutArgs, ttl: string, warning: string | null): Promise<Reply> {
   const ttlMs = ttlOf(ttl);
-  let deadlineMs: number | false;
-  try {
-    deadlineMs = await c.command(kvPutExpiring, { ...args, value: await valueOf(c), ttlMs });
-  } catch (error) {
-    throw explainOldServer(error, "expiring keys");
-  }
+  const deadlineMs = await c.command(kvPutExpiring, { ...args, value: await valueOf(c), ttlMs });
   const headers = deadlineMs === false ? [] : [EXPIRES_AT, expiresAt(deadlineMs)];
   if (warning !== null) headers.push(WARNING, warning);
   return jsonReply(String(deadlineMs !== false), headers);

@@ -221,12 +221,7 @@ async function setAutopilot(c: Context): Promise<Reply> {
   };
   const given = c.query.get("cas");
   const cas = given === null ? null : casOf(given);
-  try {
-    if (enterprise !== null) await c.act(autopilotAllow, cas);
-  } catch (error) {
-    // An older leader takes the other settings.
-    if ((error as OperationalError).code !== "unsupported") throw error;
-  }
+  if (enterprise !== null) await c.act(autopilotAllow, cas);
   const written = await c.command(autopilotSet, { config, cas });
   return cas === null ? TRUE : c.reply(written);
 }

@@ -131,7 +131,7 @@ async function defaultNode(c: Context): Promise<string> {
   const args = { service: "consul", tags: [], connect: false, passing: true, nodeMeta: [], filter: "", near: "" };
   const { shared } = await c.ask(healthService, args, READ_NOW);
   const [server] = shared.read.value;
-  // If ACLs hide the servers, return "" so that the leader picks the node. Version 0.1.0 does not support that.
+  // If ACLs hide the servers, return "" so that the leader picks the node.
   if (server === undefined && shared.isFiltered === true) return "";
   if (server === undefined)
     throw new OperationalError("refused", `no server of datacenter '${c.datacenter}' is healthy`);

@@ -8,7 +8,6 @@ import {
   snapshotRestoreAccess,
   snapshotSave,
 } from "../../agent/actions/snapshots.ts";
-import { packed } from "../../agent/serving/snapshot-downloads.ts";
 import { ownTurn } from "../../host/async-turns.ts";
 import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
 import { PART_BYTES_MIN } from "../../rpc/link/part-size.ts";
@@ -18,7 +17,6 @@ import { openSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
 import { ACCESS_MODES, type AccessMode } from "../../types/restore-access.ts";
 import { type Chunks, readUpTo, slicesOf } from "../../util/chunks.ts";
-import { explainOldServer } from "../error-replies.ts";
 import type { Context } from "../handler-context.ts";
 import { emptyReply, readable, reply, type Reply } from "../reply.ts";
 import type { RouteRow } from "../route-table.ts";
@@ -70,7 +68,7 @@ async function save(c: Context): Promise<Reply> {
   ];
   async function* file(): AsyncGenerator<Uint8Array> {
     try {
-      yield* snapshot.isPacked === true ? snapshot.tar() : packed(c.agent.platform, snapshot.tar());
+      yield* snapshot.tar();
     } catch (error) {
       // The caller sees only a reply that breaks off.
       c.agent.log.warn("failed to read a snapshot that was being saved", { error });
@@ -83,7 +81,7 @@ async function save(c: Context): Promise<Reply> {
   return reply(200, headers, tar);
 }
 
-/** A caller's say in access. It has its own route, because an older agent would ignore `dry-run`, and restore. */
+/** A caller's say in access. It has its own route, because Consul would ignore `dry-run`, and restore. */
 interface Choice {
   readonly access: AccessMode | "";
   readonly isDryRun: boolean;
@@ -102,21 +100,12 @@ export function accessIn(c: Context): AccessMode | "" {
 }
 
 const inOneCall = async (c: Context, state: Chunks, choice: Choice | null): Promise<object | void> =>
-  choice === null ? c.act(snapshotRestore, state) : withChoice(c, state, choice);
-
-async function withChoice(c: Context, state: Chunks, choice: Choice): Promise<object> {
-  try {
-    return await c.act(snapshotRestoreAccess, { state, ...choice });
-  } catch (error) {
-    throw isUnknownEndpoint(error, snapshotRestoreAccess.name)
-      ? explainOldServer(error, "this kind of restore")
-      : error;
-  }
-}
+  choice === null ? c.act(snapshotRestore, state) : c.act(snapshotRestoreAccess, { state, ...choice });
 
 async function restore(c: Context, choice: Choice | null): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
-  await checkMayRestore(c);
+  // This refuses an asker before its file is read and unpacked. The restore itself is authorized again.
+  await c.act(snapshotMayRestore, null);
   const restoreFile = async (file: Chunks): Promise<Reply> => {
     try {
       const report = await (c.agent.platform.tables === undefined
@@ -194,21 +183,11 @@ async function restoreState(c: Context, file: Chunks, choice: Choice | null): Pr
   const { size, isConsul, state, whole } = await openSnapshotFile(file, () => ownTurn(timers), platform.gzipStreams);
   if (isConsul && isHere(c) && c.agent.route.isLeading && !isForced(c)) checkRoomToConvert(platform.host, size);
   const atOnce = async (): Promise<object | void> => inOneCall(c, (await whole()).state, choice);
-  // Another datacenter's gateway may lead each part to a server of another version.
+  // Another datacenter's gateway may lead each part to another server.
   if (size <= SMALL_STATE_BYTES || isConsul || !isHere(c)) return atOnce();
   const upload = new SnapshotUploader(c, { ...choice });
   if ((await upload.start()) === "unsupported") return atOnce();
   // The checksums are right if the stream ends without an error.
   const Access = await upload.restore(state);
   return choice === null ? undefined : { LeftOut: [], Access };
-}
-
-/** Refuses an asker before its file is read and unpacked. The restore itself is authorized again. */
-async function checkMayRestore(c: Context): Promise<void> {
-  try {
-    await c.act(snapshotMayRestore, null);
-  } catch (error) {
-    // Version 0.1.0 has no ACLs.
-    if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
-  }
 }

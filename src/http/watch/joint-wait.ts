@@ -135,7 +135,7 @@ export class JointWait {
   /** A refusal may concern one key, whose watch then fails alone. If none does, the servers do not take this query. */
   #failed(error: unknown): void {
     if (isRefusal(error)) {
-      this.#isOn = error.code !== "unsupported" && this.#refused !== this.#entries.size;
+      this.#isOn = this.#refused !== this.#entries.size;
       this.#refused = this.#entries.size;
     } else for (const entry of this.#entries.values()) entry.tell?.(Promise.reject(error));
     this.#reset();
@@ -151,7 +151,7 @@ export class JointWait {
 
 const isRefusal = (error: unknown): error is OperationalError =>
   error instanceof OperationalError &&
-  ["permission-denied", "unsupported", "refused", "invalid-request", "payload-too-large"].includes(error.code);
+  ["permission-denied", "refused", "invalid-request", "payload-too-large"].includes(error.code);
 
 /** What a watch's own query would have answered at the end of its wait. */
 function unchanged({ shared, knownLeader, lastContactMs }: Answer<KVTouched>, index: number): Answer<KVSince> {

@@ -6,7 +6,6 @@ import { noLeader } from "../../rpc/errors.ts";
 import { onAbort } from "../../rpc/request.ts";
 import type { FeedPosition } from "./feed.ts";
 import type { Context } from "../handler-context.ts";
-import { explainOldServer } from "../error-replies.ts";
 
 /** How often an idle stream sends a progress message. Up to 1/16 is added as jitter. */
 export const PROGRESS_MS = 25_000;
@@ -52,12 +51,7 @@ export class Querier {
       onGone: onAbort(signal),
       ...needs,
     };
-    let answer: Answer<R>;
-    try {
-      answer = await this.#context.ask(endpoint, args, read);
-    } catch (error) {
-      throw explainOldServer(error, "this watch");
-    }
+    const answer = await this.#context.ask(endpoint, args, read);
     this.lastContactMs = answer.lastContactMs;
     if (endpoint.needs !== noToken) this.#fingerprint = answer.shared.fingerprint;
     return answer;

@@ -1,5 +1,5 @@
 // Rewrites a snapshot on its way into a restore, so that it has the access that the datacenter is to have afterwards.
-// Only the leader does this. The log gets an ordinary snapshot, which servers of every version apply alike, and there
+// Only the leader does this. The log gets an ordinary snapshot, which all servers apply alike, and there
 // is no moment at which the snapshot's own access counts.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";

@@ -20,7 +20,7 @@ export interface CommandDescriptor<C extends { type: string }, Value> {
   readonly importsRows?: true;
   /** The metric `fsm.<name>` measures the apply, under the label `op` if there is one. */
   readonly metric: readonly [name: string, op?: string];
-  /** The form of each field. A field added in a later version must be `optional`: older agents do not send it. */
+  /** The form of each field. A field added in a later version must be `optional`: stored logs lack it. */
   readonly fields: Fields<Omit<C, "type">>;
   /** Must not throw for a command that has this form. After a refusal, its writes are rolled back. */
   apply(tx: Transaction, command: C, topics: IndexTable): Value | Refusal;

@@ -126,7 +126,7 @@ test("the gossip key never appears in logs or in API replies other than the keyr
 test("an agent without a gossip key answers an encrypted call with a missing-key error", async () => {
   await withAgent({ flags: ["-dev"] }, async (agent) => {
     const sealed = Uint8Array.of(0xf5, 0x50, 0x43, 0x53, 1, 1, 2, 3);
-    const reply = await agent.running.peer("/rpc/1/call", sealed, "192.0.2.1");
+    const reply = await agent.running.peer("/rpc/1/forward", sealed, "192.0.2.1");
     assert.ok(isSealed(reply));
     assert.equal(reply.length, 7);
   });
@@ -149,7 +149,7 @@ test("encrypt_verify_incoming rejects plaintext calls, and encrypt_verify_outgoi
     await withAgent(options, async ({ agent, running }) => {
       await agent.encryption.peers.call("x:1", "/p", Uint8Array.of(1), 1000).catch(() => {});
       assert.equal(isSealed(sent[0] as Uint8Array), outgoing);
-      const reply = text(await running.peer("/rpc/1/call", Uint8Array.of(0x50, 1, 0), "192.0.2.1"));
+      const reply = text(await running.peer("/rpc/1/forward", Uint8Array.of(0x50, 1, 0), "192.0.2.1"));
       assert.equal(reply.includes("takes encrypted calls only"), incoming);
       // If plaintext is accepted, the call is parsed and rejected as malformed.
       assert.equal(agent.encryption.refused, incoming ? 2 : 1);

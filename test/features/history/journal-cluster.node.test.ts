@@ -134,7 +134,7 @@ test("a client agent reads another datacenter's journal, and sets maintenance mo
   await cluster.stop();
 });
 
-test("maintenanceAt fails with 501 if the agent is too old to set maintenance on another node", async () => {
+test("maintenanceAt fails with 501 at Consul, which cannot set maintenance on another node", async () => {
   const { agent } = createClient({
     fetch: async (url) =>
       url.includes("enable") ? new Response() : new Response("Missing value for enable", { status: 400 }),

@@ -102,7 +102,7 @@ test("raw JSON goes into the bootstrap, if the agent vouches for it", async () =
   const plain = await run("-proxy-id=p");
   const old = await run("-proxy-id=p", configured(Config));
   assert.equal(old.out, plain.out);
-  assert.match(old.err, /^Warning: the agent is too old for envoy_tracing_json/);
+  assert.match(old.err, /^Warning: the agent does not report envoy_tracing_json/);
   assert.equal((await run("-proxy-id=p -no-central-config", withRaw(Config))).out, plain.out);
 });
 

@@ -328,11 +328,11 @@ test("`config write`, `config delete` and `doctor` tell of requests that lead no
       },
     );
 
-    const older: TestAgent["running"]["fetch"] = async (request, from) =>
+    const consul: TestAgent["running"]["fetch"] = async (request, from) =>
       request.url.includes("/routes/") ? new Response(null, { status: 404 }) : agent.running.fetch(request, from);
-    assert.equal((await cli(agent, "config write entry.json", redirect("aip"), older)).err, "");
-    const report = JSON.parse((await cli(agent, "doctor -format=json", undefined, older)).out);
-    assert.match(report.Unchecked.find(({ Check }) => Check === "routes").Reason, /an older version/);
+    assert.equal((await cli(agent, "config write entry.json", redirect("aip"), consul)).err, "");
+    const report = JSON.parse((await cli(agent, "doctor -format=json", undefined, consul)).out);
+    assert.match(report.Unchecked.find(({ Check }) => Check === "routes").Reason, /it may be Consul/);
   }));
 
 test("without connect.enabled, the reply, `config write` and `doctor` say that an entry has no effect", () =>

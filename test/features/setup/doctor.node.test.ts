@@ -370,7 +370,7 @@ test("`doctor` reports mixed versions among live members, even if the agent lack
   finding(mixed.report, "versions", /0\.1\.0 \(n1\), 0\.2\.0 \(n0\)/);
   const { code, report } = await ask(["1.22.0:proconsul-0.2.0", 1], ["1.22.0:proconsul-0.1.0", 3]);
   assert.deepEqual([mixed.code, code, report.Findings, report.Passed], [2, 1, [], ["versions"]]);
-  assert.match(report.Unchecked[0]!.Reason, /Consul, or an older version/);
+  assert.match(report.Unchecked[0]!.Reason, /it may be Consul/);
 });
 
 test("`doctor` reports that Consul has no leader, without commands that Consul lacks", () => {
@@ -380,17 +380,15 @@ test("`doctor` reports that Consul has no leader, without commands that Consul l
   assert.deepEqual(finding(report, "quorum", /no leader/).Commands, []);
 });
 
-test("`doctor` tells builds apart by version, commit and level, but not by an unknown commit", async () => {
+test("`doctor` tells builds apart by version and commit, but not by an unknown commit", async () => {
   const problems = async (...builds: string[]) => {
-    const listed = builds.map((text, at) => {
-      const [version, levels = "1-3"] = text.split(" ");
-      return { Name: `n${at}`, Status: 1, Tags: { build: `1.22.0:proconsul-${version}`, levels } };
+    const listed = builds.map((version, at) => {
+      return { Name: `n${at}`, Status: 1, Tags: { build: `1.22.0:proconsul-${version}` } };
     });
     const { out } = await run("doctor -format=json", { "GET /v1/agent/members": listed });
     return (JSON.parse(out) as Report).Findings.map(({ Problem }) => Problem).join();
   };
-  assert.match(await problems("0.2.0", "0.3.0-dev+1a2b3c4d"), /level 3 \(n0\), 0\.3\.0-dev\+1a2b3c4d \(n1\)/);
-  assert.match(await problems("0.2.0 1-2", "0.2.0"), /: 0\.2\.0 \(n0\), 0\.2\.0 with level 3 \(n1\)/);
+  assert.match(await problems("0.2.0", "0.3.0-dev+1a2b3c4d"), /0\.2\.0 \(n0\), 0\.3\.0-dev\+1a2b3c4d \(n1\)/);
   assert.match(await problems("0.3.0-dev+1a2b3c4d", "0.3.0-dev+5e6f7a8b"), /different versions/);
   assert.match(await problems("0.3.0", "0.3.0-dev"), /different versions/);
   assert.equal(await problems("0.3.0-dev", "0.3.0-dev+1a2b3c4d"), "");

@@ -52,7 +52,7 @@ test("a new agent CA is listed by both of its names, and doctor names it once", 
   const saved = { savedMs: 1, fingerprint: Fingerprint.replace(/^\w+/, "00000000") };
   await dc.agent.agent.server.write({ type: "setup.set-facts", saved }, "a file with another CA");
   const facts = await dc.ok(`GET ${ROUTE}`);
-  assert.deepEqual(facts.Changed, ["the agent CA", "the authority"]);
+  assert.deepEqual(facts.Changed, ["the agent CA"]);
   assert.match(recoveryFile(facts)[0].Problem, /This has changed: the agent CA\.$/);
 });
 

@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { createTables } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { writeConsulSnapshotFile } from "../../../src/features/migration/consul-snapshot.ts";
-import { unknownEndpoint } from "../../../src/rpc/forward-request.ts";
 import { FakeStorage } from "../../runtimes/cloudflare/fake-storage.ts";
 import { ok, ROOT, said, send, withAcls } from "../../server/acl/acl-cluster.ts";
 import { Cluster } from "../../server/cluster.ts";
@@ -153,20 +152,6 @@ test("a large snapshot, which goes to the leader in parts, obeys -access and -dr
   assert.equal((await dc.ask("GET kv/a", dc.owner)).status, 404);
   assert.equal((await dc.cli("snapshot restore -access=keep -", file)).code, 0);
   assert.deepEqual([await dc.valid(deleted.SecretID), (await dc.ok("GET kv/?keys")).length], [[false], 4]);
-});
-
-test("-access is refused if the leader is too old to obey it, and a plain restore still works", async (t) => {
-  const dc = await datacenter(t, "by hand");
-  const file = await dc.save();
-  const { route } = dc.agent.running.agent;
-  const act = route.act.bind(route);
-  route.act = (request) =>
-    request.endpoint.name === "snapshot.restore-access"
-      ? Promise.reject(unknownEndpoint(request.endpoint.name))
-      : act(request);
-  assert.match((await dc.cli("snapshot restore -access=keep -", file)).err, /Cannot use -access: .*older version/);
-  assert.match((await dc.cli("snapshot restore -dry-run -", file)).err, /Could not check what happens to access/);
-  assert.equal((await dc.cli("snapshot restore -", file)).out, "Restored snapshot\n");
 });
 
 test("a token that is deleted during a restore stays deleted, at every moment of it", async (t) => {

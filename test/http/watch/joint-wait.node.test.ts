@@ -120,16 +120,13 @@ test("of keys that share a query, only the one whose right is taken away fails",
   assert.equal(waiting(cluster), before);
 });
 
-test("keys wait alone if the gateway is too old for a shared query, or blocks some keys", async (t) => {
+test("keys wait alone if the gateway blocks some keys", async (t) => {
   const { httpConfig } = testConfig({ settings: { http_config: { block_endpoints: ["/v1/kv/secret"] } } });
-  for (const isOld of [true, false]) {
-    const { cluster, edge, send, follow } = await throughGateway(t, isOld ? {} : { httpConfig });
-    if (isOld) edge.running!.agent.endpoints.delete("kv.touched");
-    const { after } = await follow();
-    assert.ok(waiting(cluster) >= 101);
-    await send("PUT", "kv/k1", "x");
-    assert.deepEqual(await after(100), ["change kv/k1 x"]);
-  }
+  const { cluster, send, follow } = await throughGateway(t, { httpConfig });
+  const { after } = await follow();
+  assert.ok(waiting(cluster) >= 101);
+  await send("PUT", "kv/k1", "x");
+  assert.deepEqual(await after(100), ["change kv/k1 x"]);
 });
 
 test("the first stale watch of a datacenter does not wait for a leader, and goes on when there is one", async (t) => {

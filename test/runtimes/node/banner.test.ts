@@ -6,7 +6,7 @@ import { parseAgentFlags } from "../../../src/config/agent-flags.ts";
 
 function row(name, ...args) {
   const { config } = readConfig(parseAgentFlags(["-bind=127.0.0.1", ...args]));
-  return new RegExp(`${name}: (.*)`).exec(banner(config, "node", false))?.[1];
+  return new RegExp(`${name}: (.*)`).exec(banner(config, "node"))?.[1];
 }
 
 test("the agent's start-up banner names only the ports that the agent opens", () => {
@@ -29,10 +29,4 @@ test("the agent's start-up banner prints a web UI URL that a browser can open", 
   assert.equal(row("Web UI", "-dev", "-client=::1", "-ui-content-path=/p/"), "http://[::1]:8500/p/");
   assert.equal(row("Web UI", "-data-dir=data"), undefined);
   assert.equal(row("Web UI", "-dev", "-http-port=-1"), undefined);
-});
-
-test("a script finds the web UI's URL under its former label too, and a terminal shows it once", () => {
-  assert.equal(row("Web Page", "-dev"), "http://127.0.0.1:8500/ui/");
-  const { config } = readConfig(parseAgentFlags(["-dev"]));
-  assert.deepEqual(banner(config, "node", true).match(/Web \w+/g), ["Web UI"]);
 });

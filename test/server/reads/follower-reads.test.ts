@@ -385,7 +385,12 @@ test("a follower refuses a forwarded read that is meant only for the leader", as
       new RequestIds((length) => new Uint8Array(length)),
       new Timers(new VirtualClock()),
     );
-    const asked = client.call({ id: follower.id, address: follower.address }, "/rpc/1/call", encode(call), 5000);
+    const asked = client.call(
+      { id: follower.id, address: follower.address },
+      "/rpc/1/forward",
+      encode({ ...call, leaderOnly: true }),
+      5000,
+    );
     await assert.rejects(cluster.run(asked), { code: "not-leader" });
     const again = client.call({ id: follower.id, address: follower.address }, "/rpc/1/forward", encode(call), 5000);
     const { value } = decode(await cluster.run(again)) as { value: unknown };

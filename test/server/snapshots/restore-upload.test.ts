@@ -105,7 +105,7 @@ describe("snapshot upload", () => {
     assert.deepEqual(await server!.running!.agent.platform.blobs.list("backups/"), []);
   });
 
-  test("snapshot restore: a leader on an older version gets the snapshot in one call", async () => {
+  test("snapshot restore: a leader that takes no parts, as on a Worker, gets the snapshot in one call", async () => {
     isReleased = true;
     assert.equal((await restore(client!, file)).status, 200);
     assert.equal(await marker(), "before");

@@ -187,7 +187,7 @@ class Trial {
     const options = { consistency: "default", index: 0, waitMs: 0 };
     const id = ["0".repeat(24), (this.#callNumber += 1)];
     const call = kind === "command" ? { name, args, id, write: null } : { name, args, options };
-    const answer = await this.#peer(pick(this.#random, ["/rpc/1/call", "/rpc/1/forward"]), encode(call));
+    const answer = await this.#peer("/rpc/1/forward", encode(call));
     if (answer === null) this.#find("no answer", { call: name, args });
     this.#look({ call: name, args });
   }

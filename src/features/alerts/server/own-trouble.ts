@@ -32,7 +32,7 @@ interface ServerReport {
   readonly expiresAtMs: number;
   /** Its receivers' names. */
   readonly receivers: string;
-  /** Earlier versions do not say. */
+  /** A server without an `alerts` block does not say. */
   readonly hasLeader?: boolean;
   readonly hasRefusedFailure?: boolean;
 }

@@ -3,18 +3,14 @@
 import { decode, encode } from "../../../codec/value.ts";
 import { shownUrl } from "../../../config/backup.ts";
 import type { Peer, PeerDispatcher } from "../../../rpc/peer-calls.ts";
-import { textMeans } from "../../../types/error-phrases.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import type { Archive } from "../archive/archive-and-encryption.ts";
 import { runName, type RunRecord } from "../archive/format.ts";
 import { type BackupHost, type LeadingHost, otherServers } from "./host.ts";
-import { NO_PROOFS, type Prover } from "./prover.ts";
 
 const PATH = "/rpc/1/backup-settings";
 const CALL_MS = 20_000;
-/** A server of version 0.2.0 can only be asked for a proof, which starts a process. */
-const OLD_SERVER_MS = 600_000;
 
 /** The leader's key, and a run that it has stored. */
 interface Question extends Pick<RunRecord, "number" | "id"> {
@@ -26,15 +22,14 @@ interface Answer {
   readonly hasKey: boolean;
   /** Why the server does not see the run, or "". */
   readonly flaw: string;
-  /** The flaw lies in its settings, and is no failure to read. Servers before 0.5.0 do not say. */
-  readonly differs?: boolean;
+  /** The flaw lies in its settings, and is no failure to read. */
+  readonly differs: boolean;
 }
 
 /** The result of asking one server. */
 interface Comparison {
   readonly flaw: string;
   readonly differs: boolean;
-  readonly pauseMs: number;
 }
 
 /** Answers the leader's questions. @param open gives this server's archive, with its current keys */
@@ -68,18 +63,16 @@ interface Known {
   differs: boolean;
   /** How often in a row it was found. One failed request, or a reload in progress, is no reason for alarm. */
   times: number;
-  askAtMs: number;
+  isAsked: boolean;
 }
 
 /** The comparisons of one leadership. */
 export class Agreement {
   readonly #host: LeadingHost;
-  readonly #prover: Prover;
   readonly #known = new Map<string, Known>();
 
-  constructor(host: LeadingHost, prover: Prover) {
+  constructor(host: LeadingHost) {
     this.#host = host;
-    this.#prover = prover;
   }
 
   /** How other servers differ from this one, or "". */
@@ -98,22 +91,22 @@ export class Agreement {
       .filter(({ times }) => times >= 2);
   }
 
-  /** Asks the servers that are due. A server that does not answer keeps its last result. */
+  /** Asks the servers that are not being asked yet. A server that does not answer keeps its last result. */
   check(run: RunRecord): void {
-    const { platform, log } = this.#host;
+    const { log } = this.#host;
     for (const peer of otherServers(this.#host)) {
-      const known = this.#known.get(peer.id) ?? { flaw: "", differs: false, times: 0, askAtMs: 0 };
+      const known = this.#known.get(peer.id) ?? { flaw: "", differs: false, times: 0, isAsked: false };
       this.#known.set(peer.id, known);
-      if (platform.now() < known.askAtMs) continue;
-      known.askAtMs = Infinity;
-      const note = ({ flaw, differs, pauseMs }: Comparison): void => {
+      if (known.isAsked) continue;
+      known.isAsked = true;
+      const note = ({ flaw, differs }: Comparison): void => {
         known.flaw = `the server at ${peer.address} ${flaw}`;
         known.differs = differs;
         known.times = flaw === "" ? 0 : known.times + 1;
-        known.askAtMs = known.times === 1 ? 0 : platform.now() + pauseMs;
+        known.isAsked = false;
         if (known.times === 2) log("error", "the servers' backup settings differ", { error: known.flaw });
       };
-      this.#ask(peer, run).then(note, () => (known.askAtMs = 0));
+      this.#ask(peer, run).then(note, () => (known.isAsked = false));
     }
   }
 
@@ -121,19 +114,11 @@ export class Agreement {
     const { archive, client } = this.#host;
     const question: Question = { number, id, keyId: archive.keyId };
     const reply = await client.call(peer, PATH, encode(question), CALL_MS).catch(nullIfUnsupported);
-    if (reply === null) {
-      const failure = await this.#prover.ask(peer).catch(nullIfUnsupported);
-      if (failure === null)
-        return { flaw: "has no backup block, so backups stop if it becomes the leader", differs: true, pauseMs: 0 };
-      // It may not have caught up yet, and this answer starts no process.
-      if (failure === NO_PROOFS) return { flaw: "", differs: false, pauseMs: 0 };
-      const differs = textMeans(failure, "other-archive");
-      return { flaw: differs ? `cannot use the leader's backup: ${failure}` : "", differs, pauseMs: OLD_SERVER_MS };
-    }
-    const { keyId, hasKey, flaw, differs = textMeans(flaw, "backup-settings-differ") } = decode(reply) as Answer;
-    if (hasKey && archive.canOpen(keyId)) return { flaw, differs, pauseMs: 0 };
+    if (reply === null) return { flaw: "has no backup block, so backups stop if it becomes the leader", differs: true };
+    const { keyId, hasKey, flaw, differs } = decode(reply) as Answer;
+    if (hasKey && archive.canOpen(keyId)) return { flaw, differs };
     const keys = `has ${keyName(keyId)}, and the leader has ${keyName(archive.keyId)}`;
-    return { flaw: `${keys}: give all servers the same backup.key_file`, differs: true, pauseMs: 0 };
+    return { flaw: `${keys}: give all servers the same backup.key_file`, differs: true };
   }
 }
 

@@ -226,7 +226,7 @@ export class ContinuousBackup implements ServerPart {
     };
     const shipping = new Shipping(host, () => upkeep.start());
     const upkeep: Upkeep = new Upkeep(host, this.#prover, () => shipping.startOver());
-    tenure.parts = { shipping, upkeep, agreement: new Agreement(host, this.#prover) };
+    tenure.parts = { shipping, upkeep, agreement: new Agreement(host) };
     // A server that sleeps when idle becomes the leader at each wake-up.
     if (platform.alarmAt === undefined) upkeep.start();
   }

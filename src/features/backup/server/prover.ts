@@ -11,7 +11,7 @@ const PATH = "/rpc/1/backup-proof";
 const WAIT_MS = 10_000;
 
 /** The answer of a server that has proofs off, or does not know the timeline yet. */
-export const NO_PROOFS = "this server runs no proofs";
+const NO_PROOFS = "this server runs no proofs";
 
 /** Why the proof failed, "" if it did not, or null if it is still running. */
 type Progress = string | null;
@@ -43,12 +43,12 @@ export class Prover {
 
   /** One attempt for each server, this one last. An attempt returns why it failed, or "". */
   attempts(): (() => Promise<string>)[] {
-    const others = otherServers(this.#host).map((peer) => () => this.ask(peer).catch(messageOf));
+    const others = otherServers(this.#host).map((peer) => () => this.#ask(peer).catch(messageOf));
     return [...others, () => this.#proveHere()];
   }
 
   /** Has another server run the proofs. Returns why they failed, or "". @throws OperationalError if the call fails. */
-  async ask(peer: Peer): Promise<string> {
+  async #ask(peer: Peer): Promise<string> {
     const { server, client } = this.#host;
     let progress: Progress = null;
     while (progress === null && server.leading)

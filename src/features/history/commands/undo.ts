@@ -95,7 +95,7 @@ async function pastKeys(
     return { ...(await readKeyValues(client, subject, { at })), skipped: [] };
   } catch (error) {
     if (!subject.recurse || (error as { status?: number }).status !== 410) throw error;
-    // Version 0.2.0 lacks this route, so it comes second.
+    // The journal has dropped some of the keys. This route leaves those out.
     const { value } = await client.transport
       .read<UndoPreview>(`history/undo/kv/${segments(subject.name)}`, {}, { to: at })
       .catch((other: unknown) => {

@@ -22,7 +22,7 @@ const PAGE_BYTES = 512 * 1024;
 /** A folded page ends after this much work. A row counts as 1, and as 1 more for each KiB that is decoded. */
 const FOLD_WORK_MAX = 100_000;
 
-/** A range of indexes. Older servers ignore `fold`. */
+/** A range of indexes. */
 interface PageArgs {
   readonly after: number;
   readonly until: number;

@@ -62,8 +62,8 @@ export interface HistoryPage {
   readonly start: JournalPoint;
   /** The `until` of the next page, or null if this is the last. */
   readonly next: number | null;
-  /** As `History.Thinned`. Versions up to 0.6.0 do not say. */
-  readonly isThinned?: boolean;
+  /** As `History.Thinned`. */
+  readonly isThinned: boolean;
 }
 
 const historyForm = record<HistoryArgs>({
@@ -310,6 +310,6 @@ function operationsOf(state: StateStore, { key, value, flags }: KeyWrite): TxnOp
   const fields = { key, value: value ?? new Uint8Array(0), flags, index: entry?.ModifyIndex ?? 0, session: "" };
   const as = (...verbs: TxnKVVerb[]): TxnOperation[] => verbs.map((verb) => ({ kind: "kv", verb, ...fields }));
   if (entry?.ExpiresAtMs === undefined) return as(value === null ? "delete-cas" : "cas");
-  // `cas` would keep the deadline. Only an older agent asks to delete an expiring key.
+  // `cas` would keep the deadline. To an undo, an expiring key is absent already.
   return value === null ? [] : as("check-index", "set");
 }

@@ -45,7 +45,7 @@ export class BlockWriter {
     if (table === "kv") {
       this.#writeKey(before as KVEntry | null);
       this.#writeKey(after as KVEntry | null);
-      // Other rows end here, as they do in earlier versions.
+      // Other rows end here.
       if (expiresAtMs !== undefined) bodies.write(expiresAtMs);
     } else {
       bodies.write(before);

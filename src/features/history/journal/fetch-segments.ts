@@ -2,7 +2,7 @@
 // file. It works backwards from the start of its own journal, so that each file is usable as soon as it arrives.
 import { decode, encode } from "../../../codec/value.ts";
 import type { Timer } from "../../../host/timers.ts";
-import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../../../rpc/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { backoffMs } from "../../../util/backoff.ts";
@@ -157,8 +157,7 @@ export class JournalTransfer implements GapFiller {
       try {
         if (await this.#fetch(peer, start)) return;
       } catch (error) {
-        // Version 0.1.0 has no journal.
-        if ((error as OperationalError).code !== "unsupported") failure = error;
+        failure = error;
       }
     }
     if (failure !== null) throw failure;

@@ -58,8 +58,8 @@ export function addLightened(
     }
     const entry = readEntry(row, bodies, { views: true });
     const { index, atMs, by, before } = entry;
-    // A setting that a large value replaced can still be brought back. The reverse must not be kept: the scrubber of
-    // released versions takes a row without its old value for clean.
+    // A setting that a large value replaced can still be brought back. The reverse must not be kept: the scrubber
+    // takes a row without its old value for clean.
     const wasSetting = ((before as KVEntry | null)?.Value?.length ?? Infinity) < SETTING_BYTES;
     writer.add(index, atMs, by, wasSetting ? { ...withoutValues(entry), before } : withoutValues(entry));
   }

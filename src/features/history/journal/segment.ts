@@ -11,7 +11,7 @@ import type { JournalHost } from "./host.ts";
 import { inRange, type JournalHead, type JournalPoint, type Thinned } from "./rows.ts";
 
 const FORMAT = 1;
-/** Version 0.2.0 must not read a thinned file, because it would answer as if no rows were missing. */
+/** The format of a file from which rows have been dropped. */
 const THINNED_FORMAT = 2;
 const CHECKSUM_BYTES = 4;
 const SEGMENT_BYTES = 4 * 1024 * 1024;

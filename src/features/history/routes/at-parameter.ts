@@ -3,7 +3,7 @@
 import { hasFailover } from "../../../endpoint/prepared-query-failover-order.ts";
 import { type ExecuteArgs, queryExecute, type QueryExecution } from "../../../endpoint/prepared-query.ts";
 import type { Context } from "../../../http/handler-context.ts";
-import { explainOldServer, HttpError } from "../../../http/error-replies.ts";
+import { HttpError } from "../../../http/error-replies.ts";
 import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { Reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
@@ -17,7 +17,7 @@ import { notKept } from "../journal/rows.ts";
 import { noPast } from "../no-past.ts";
 import { blockedHistories } from "./row-selection.ts";
 
-/** Says which index answered. Clients check it, because Consul and version 0.1.0 ignore `?at=`. */
+/** Says which index answered. Clients check it, because Consul ignores `?at=`. */
 const AT_HEADER = "X-Proconsul-At";
 
 /** The moment of one HTTP request. */
@@ -79,7 +79,7 @@ export async function handleAt(row: RouteRow, c: Context): Promise<Reply> {
     // "Not found" is an answer about the past too.
     if (error instanceof OperationalError && (error.code === "not-found" || error.status === 404))
       throw new HttpError(error, [AT_HEADER, String(past.index ?? moment)]);
-    throw explainOldServer(error, "?at=");
+    throw error;
   } finally {
     c.kept = null;
   }

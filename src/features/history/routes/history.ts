@@ -4,7 +4,6 @@ import { kvGet, kvList } from "../../../endpoint/kv.ts";
 import { soon } from "../../../host/inline-or-in-turns.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
 import type { Context } from "../../../http/handler-context.ts";
-import { explainOldServer } from "../../../http/error-replies.ts";
 import { refuseBlocked } from "../../../http/access-guard.ts";
 import { isHuge } from "../../../http/large-value.ts";
 import { listReply } from "../../../http/long-list.ts";
@@ -41,19 +40,12 @@ const LIMIT_DEFAULT = 100;
 
 type HistoryAnswer = ReturnType<typeof historyRead.run>["value"];
 
-const explained =
-  (handle: (c: Context) => Promise<Reply>) =>
-  (c: Context): Promise<Reply> =>
-    handle(c).catch((error: unknown) => {
-      throw explainOldServer(error, "the history");
-    });
-
 const historyRow = (of: HistorySubject, tail: string, what: string): RouteRow => ({
   method: "GET",
   ...(of === "" ? { path: "/v1/history" } : { path: `/v1/history/${of}/*`, tail }),
   params: [...(of === "kv" ? ["recurse"] : []), "since", "until", "limit", "kind", "stale", "consistent"],
   summary: `Lists the changes to ${what}, newest first`,
-  handle: explained((c) => read(c, of)),
+  handle: (c) => read(c, of),
 });
 
 /** The routes of the history. */
@@ -70,7 +62,7 @@ export const historyRoutes: readonly RouteRow[] = [
     tail: "service",
     params: ["node", "id", "stale", "consistent"],
     summary: "Sums up the health of a service or an instance over the last day and the last week",
-    handle: explained(availability),
+    handle: availability,
   },
   {
     method: "DELETE",
@@ -78,7 +70,7 @@ export const historyRoutes: readonly RouteRow[] = [
     tail: "key",
     params: ["recurse"],
     summary: "Forgets the old values of a key or a folder",
-    handle: explained(forget),
+    handle: forget,
   },
   {
     method: "GET",
@@ -86,7 +78,7 @@ export const historyRoutes: readonly RouteRow[] = [
     tail: "key",
     params: ["to"],
     summary: "Lists what an undo of a folder would bring back, and the keys that it must skip",
-    handle: explained(previewUndo),
+    handle: previewUndo,
   },
   {
     method: "PUT",
@@ -94,14 +86,14 @@ export const historyRoutes: readonly RouteRow[] = [
     tail: "key",
     params: ["recurse", "to", "cas"],
     summary: "Rolls a key or a folder back to a point in time",
-    handle: explained(undoKeys),
+    handle: undoKeys,
   },
   {
     method: "PUT",
     path: "/v1/history/undo/restore",
     params: ["of", "cas", "access", "force"],
     summary: "Brings back the state that the last restore replaced",
-    handle: explained(undoRestore),
+    handle: undoRestore,
   },
 ];
 
@@ -114,7 +106,7 @@ async function read(c: Context, of: HistorySubject): Promise<Reply> {
     Rows: rows.filter(isUnblocked(c)),
     Begins: { Index: start.index, Time: timeOf(start.atMs) },
     Next: next,
-    ...(isThinned === true && { Thinned: true }),
+    ...(isThinned && { Thinned: true }),
   });
   return await c.read(
     historyRead,
@@ -194,11 +186,7 @@ async function pastEntries(c: Context, range: KeyRange, options: QueryOptions): 
     return { entries: (await entriesOf(c, range, options)).entries, skipped: [] };
   } catch (error) {
     if (!range.recurse || (error as OperationalError).status !== 410) throw error;
-    // Servers of version 0.2.0 lack this query, so it comes second.
-    const { shared } = await Promise.resolve(c.ask(keptKeys, range.key, options)).catch((other: unknown) => {
-      throw (other as OperationalError).code === "unsupported" ? error : other;
-    });
-    return shared.read.value;
+    return (await c.ask(keptKeys, range.key, options)).shared.read.value;
   }
 }
 

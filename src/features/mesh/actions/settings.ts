@@ -11,10 +11,9 @@ export interface MeshSettings {
   readonly isEnabled: boolean;
   /** Whether a connection is allowed if no intention matches. */
   readonly defaultAllow: boolean;
-  /** True if `default_intention_policy` says so. Earlier versions leave it out. */
-  readonly isExplicit?: boolean;
-  /** Earlier versions leave it out. */
-  readonly federation?: Federation;
+  /** True if `default_intention_policy` says so. */
+  readonly isExplicit: boolean;
+  readonly federation: Federation;
 }
 
 /** A datacenter among the others. */
@@ -59,6 +58,7 @@ export const meshSettings: AgentAction<null, MeshSettings> = {
  * settings, even with ACLs off. Ours also obey the servers, whose `default_intention_policy` overrides any ACL default.
  */
 export function sidecarsAllow({ acl, defaultIntentionPolicy }: AgentConfig, servers: MeshSettings): boolean {
-  const isOverridden = servers.isExplicit ?? acl.enabled;
-  return servers.defaultAllow && (defaultIntentionPolicy || (isOverridden ? "allow" : acl.defaultPolicy)) === "allow";
+  return (
+    servers.defaultAllow && (defaultIntentionPolicy || (servers.isExplicit ? "allow" : acl.defaultPolicy)) === "allow"
+  );
 }

@@ -5,7 +5,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { seesNode, seesService } from "../../../endpoint/acl-filter.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
-import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../../rpc/errors.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -157,8 +157,7 @@ async function ask(
     }
     return row;
   } catch (error) {
-    const { code, message } = error as OperationalError;
-    return { ...row, Status: code === "unsupported" ? "too-old" : "no-answer", Error: message };
+    return { ...row, Status: "no-answer", Error: (error as OperationalError).message };
   } finally {
     tickets.delete(ticket);
   }

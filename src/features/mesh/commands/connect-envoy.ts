@@ -143,7 +143,7 @@ async function settingsOf(call: Invocation, proxy: AgentService): Promise<Record
   const { value } = await attempt("Failed to ask the agent for the proxy's raw JSON", () =>
     transport.read<XdsRawJson | null>(`agent/xds/raw-json/${encodeURIComponent(proxy.ID)}`, undefined, undefined, null),
   );
-  if (value === null) call.warn(`Warning: the agent is too old for ${given.join(" and ")}, so that is ignored`);
+  if (value === null) call.warn(`Warning: the agent does not report ${given.join(" and ")}, so that is ignored`);
   for (const key of value?.Ignored ?? []) call.warn(`Warning: ${notTrusted(key)}`);
   return layeredConfig(config, Object.fromEntries(keys.map((key) => [key, value?.Config[key] ?? ""])));
 }

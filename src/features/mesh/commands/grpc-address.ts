@@ -35,7 +35,7 @@ export interface AgentPlace {
 }
 
 const NO_PORT = `The agent does not listen for gRPC. Set ports.grpc (usually 8502) or ports.grpc_tls (8503) and restart it.
-An agent on Cloudflare cannot serve gRPC, and neither can version 0.2.0 or older.`;
+An agent on Cloudflare cannot serve gRPC.`;
 
 /** The gRPC listener. @throws CliError that says what to do if there is none. */
 export async function findGrpc(call: Invocation): Promise<AgentPlace> {

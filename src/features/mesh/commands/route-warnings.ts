@@ -32,7 +32,7 @@ export async function warnOfRoutes(
       lines.push(`${State === "unchecked" ? "Not checked" : "Warning"}: ${sentences}`);
     }
   } catch (error) {
-    // Consul and earlier versions do not have the route.
+    // Consul does not have the route.
     const isUnknown = error instanceof ClientError ? [404, 405, 501].includes(error.status) : !signal.aborted;
     if (!isUnknown) lines.push(`Not checked: where the requests to ${name} go: ${errorText(error)}`);
   }

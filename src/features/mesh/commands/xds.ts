@@ -44,7 +44,6 @@ function printService(call: Invocation, { Agents, Asked, NotAsked }: XdsServiceS
     for (const { ID, Name, Errors, Problems } of Clients)
       printTrouble(call, `${ID} (${Name}) at ${Node}`, Errors, Problems);
     if (Status === "no-answer") call.warn(`${Node} did not answer: ${Error}`);
-    if (Status === "too-old") call.warn(`${Node} runs a version without xDS.`);
     if (Omitted > 0) call.warn(`${Node} has ${count(Omitted, "more client", "more clients")}.`);
   }
   if (NotAsked > 0) call.warn(`${count(NotAsked, "agent was", "agents were")} not asked. Ask for one with -node.`);

@@ -1,5 +1,5 @@
-// Checks a write or a deletion against the other entries. This happens before the log, so replication, restores and
-// older servers are not affected.
+// Checks a write or a deletion against the other entries. This happens before the log, so replication and
+// restores are not affected.
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
@@ -56,7 +56,7 @@ function* conflicts(view: EntryView, entry: ConfigEntryInput | null, changed: st
   const permissions = items<IntentionSource>(entry, "Sources").flatMap(({ Permissions = [] }) => Permissions);
   if (permissions.length > 0 && !LAYER_7.has(protocolOf(view, Name)))
     yield `${speaks(Name)} is incompatible with L7 intentions permissions`;
-  // Released versions accept intentions before their provider exists, so only its deletion is refused.
+  // Intentions are accepted before their provider exists, so only its deletion is refused.
   if (changed !== "jwt-provider") return;
   for (const { JWT } of [entry as { JWT?: JwtRequirement }, ...permissions])
     for (const { Name: provider = "" } of JWT?.Providers ?? [])

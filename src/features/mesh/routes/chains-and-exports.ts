@@ -7,9 +7,8 @@ import type { Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import type { Answer, QueryOptions } from "../../../rpc/answer.ts";
 import { newRequest, READ_STALE } from "../../../rpc/request.ts";
-import { OperationalError } from "../../../types/error.ts";
 import { list, string } from "../../../util/decode-json.ts";
-import { caFirstTrustDomain, readRoots } from "../../ca/actions.ts";
+import { caFirstTrustDomain } from "../../ca/actions.ts";
 import { caRoots } from "../../ca/endpoints.ts";
 import { virtualIpEnsure } from "../actions/virtual-ips.ts";
 import type { ChainOverrides } from "../config-entry/chain-compiler.ts";
@@ -102,11 +101,5 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
 async function trustDomainOf(c: Context): Promise<{ name: string; isFixed: boolean }> {
   const roots = await c.agent.route.query(newRequest(caRoots, null, c, READ_STALE));
   const { TrustDomain } = roots.shared.read.value;
-  try {
-    return { name: TrustDomain || (await c.act(caFirstTrustDomain, null)), isFixed: TrustDomain !== "" };
-  } catch (error) {
-    if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
-    // A server of version 0.2.0 knows its trust domain only after it has created the CA.
-    return { name: (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain, isFixed: true };
-  }
+  return { name: TrustDomain || (await c.act(caFirstTrustDomain, null)), isFixed: TrustDomain !== "" };
 }

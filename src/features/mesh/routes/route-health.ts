@@ -4,25 +4,12 @@ import { PRESENT_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import type { Followed } from "../../../http/watch/feed.ts";
 import { followList, keyedBy } from "../../../http/watch/sources.ts";
 import { type Watch, WATCH_PARAMS } from "../../../http/watch/routes.ts";
-import { isUnknownEndpoint } from "../../../rpc/forward-request.ts";
-import { OperationalError } from "../../../types/error.ts";
 import type { RouteHealth, RouteProblem } from "../../../types/route-health.ts";
 import { routeHealth, type RouteHealthArgs } from "../endpoints/route-health.ts";
 import { meshSettingsOrLast } from "./settings.ts";
 
-const tooOld = (): OperationalError =>
-  new OperationalError("not-found", "A server is too old to check routes: upgrade the servers", {
-    subcode: "server-too-old",
-  });
-
-/** The settings come from one server, and the answer may come from another. */
-function orTooOld(error: unknown): never {
-  throw isUnknownEndpoint(error, routeHealth.name) ? tooOld() : error;
-}
-
 async function argsOf(c: Context): Promise<RouteHealthArgs> {
   const { isEnabled, federation } = await meshSettingsOrLast(c);
-  if (federation?.datacenters === undefined) throw tooOld();
   const service = c.query.get("service") ?? "";
   return { ...federation, isEnabled, service };
 }
@@ -39,10 +26,7 @@ export const routeHealthRoute: RouteRow = {
   path: "/v1/routes/health",
   params: ["service", "assume-dc", ...PRESENT_PARAMS],
   summary: "Lists the routes, splits and failovers that lead to no healthy instance; not in Consul",
-  handle: (c) =>
-    argsOf(c)
-      .then((args) => c.readJson(routeHealth, withAssumed(args, c.query.all("assume-dc"))))
-      .catch(orTooOld),
+  handle: (c) => argsOf(c).then((args) => c.readJson(routeHealth, withAssumed(args, c.query.all("assume-dc")))),
 };
 
 const problemRows = keyedBy<RouteProblem>(({ Service, Subset, State, Effect }) =>
@@ -65,10 +49,10 @@ export const routeHealthWatch: Watch = {
       get lastContactMs() {
         return list?.lastContactMs ?? 0;
       },
-      state: async (signal) => (await opened()).state(signal).catch(orTooOld),
-      resume: async (place, signal) => (await opened()).resume(place, signal).catch(orTooOld),
+      state: async (signal) => (await opened()).state(signal),
+      resume: async (place, signal) => (await opened()).resume(place, signal),
       async next(place, signal) {
-        const step = await (await opened()).next(place, signal).catch(orTooOld);
+        const step = await (await opened()).next(place, signal);
         // A datacenter that joins changes the answer without a write, so the state is sent again.
         if (JSON.stringify(await argsOf(c).catch(() => args)) === JSON.stringify(args)) return step;
         list = undefined;

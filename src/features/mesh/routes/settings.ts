@@ -8,16 +8,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { meshSettings, type MeshSettings } from "../actions/settings.ts";
 
 /** Asks a server for its settings. */
-export async function meshSettingsOf(c: Context): Promise<MeshSettings> {
-  try {
-    return await c.act(meshSettings, null);
-  } catch (error) {
-    // A server of version 0.1.0 has neither a mesh nor ACLs.
-    if (error instanceof OperationalError && error.code === "unsupported")
-      return { isEnabled: false, defaultAllow: true };
-    throw error;
-  }
-}
+export const meshSettingsOf = async (c: Context): Promise<MeshSettings> => c.act(meshSettings, null);
 
 const PATIENCE_MS = 250;
 /** What each agent last heard from its own datacenter. */

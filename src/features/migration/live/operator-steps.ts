@@ -126,7 +126,7 @@ export class Step {
   /** False for a dry run. @throws OperationalError if there are obstacles that the operator has not overridden. */
   #mayProceed(obstacles: Obstacle[]): boolean {
     this.obstacles = obstacles;
-    const { dryRun, force, ignore = [] } = this.#args;
+    const { dryRun, force, ignore } = this.#args;
     if (dryRun) return false;
     const left = obstacles.filter(([check]) => !force && !ignore.includes(check));
     if (left.length === 0) return true;

@@ -5,8 +5,7 @@ import { aclNotFound } from "../../../acl/permission-denied.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { refuseDuringMigration } from "../../../endpoint/kv-expiring.ts";
 import { ChangeSignal } from "../../../rpc/change-signal.ts";
-import { noLeader, notLeader } from "../../../rpc/errors.ts";
-import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import { malformedCall, noLeader, notLeader } from "../../../rpc/errors.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration } from "../../../types/migration.ts";
 import { wellFormed } from "../../../util/bytes.ts";
@@ -80,7 +79,7 @@ export class Relay {
   async write(call: ConsulCall, asker: string): Promise<ConsulReply | null> {
     const agent = this.#agent;
     const target = targetOf(call);
-    // An older agent passes such a write on.
+    // The agent leaves such a write to the store. Consul must never get it, whoever calls.
     if (isBeyondConsul({ ...call, target: target.text })) {
       refuseDuringMigration(agent.server.state);
       return null;

@@ -1,8 +1,7 @@
 // Connects the parts of a migration on a server, and starts and stops them as the leader and the phase change.
 import type { Agent } from "../../../agent/agent.ts";
 import { isServer } from "../../../agent/pool/member-tags.ts";
-import { notLeader } from "../../../rpc/errors.ts";
-import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import { malformedCall, notLeader } from "../../../rpc/errors.ts";
 import { isFrozen } from "../../../state/commands/source-of-truth-fence.ts";
 import { MIGRATION_TOPIC } from "../../../state/tables/migration.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -119,7 +118,7 @@ export class ServerMigration implements MigrationServer, StepHost {
   async step(args: StepArgs): Promise<MigrationOutcome> {
     if (!MIGRATION_STEPS.includes(args?.step) || !(args.holdMs > 0 && args.holdMs <= HOLD_MAX_MS))
       throw malformedCall();
-    if (!Array.isArray(args.ignore ?? [])) throw malformedCall();
+    if (!Array.isArray(args.ignore)) throw malformedCall();
     const leader = this.#leading;
     const step = new Step(this, leader.task, args);
     this.#runningSteps++;

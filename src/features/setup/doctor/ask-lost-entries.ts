@@ -6,7 +6,7 @@ import { OperationalError } from "../../../types/error.ts";
 
 const TIMEOUT_MS = 2000;
 
-/** False also if the leader does not say, as those up to 0.6.0 do not. */
+/** False also if the leader does not answer. */
 export async function askLostEntries({ role: { server }, network, config }: Agent): Promise<boolean> {
   const leader = server?.group.servers.find(({ id }) => id === server.leader && id !== config.nodeId);
   if (leader === undefined) return false;

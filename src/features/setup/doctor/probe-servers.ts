@@ -4,8 +4,7 @@ import { splitHostPort, withPort } from "../../../agent/pool/member-address.ts";
 import { isReadReplica, serverTags } from "../../../agent/pool/member-tags.ts";
 import type { PortProbe, Reach, ServerProbe } from "../../../doctor/facts.ts";
 import { PING_PATH } from "../../../rpc/ping.ts";
-import { offsetMsOfEarlierVersion } from "../../../types/error-phrases.ts";
-import { OperationalError, subcodeOf } from "../../../types/error.ts";
+import { OperationalError } from "../../../types/error.ts";
 import { faultOf } from "./call-fault.ts";
 
 /** Also longer than an election takes. */
@@ -101,14 +100,13 @@ async function probePort(
     if (!(error instanceof OperationalError)) throw error;
     const { message, code } = error;
     const fault = faultOf(error);
-    // Any reply that is not a member's reads so. Only from a known server does it mean an old version.
-    if (isStranger && subcodeOf(error) === "no-member-calls")
+    if (isStranger && error.subcode === "no-member-calls")
       return { ...well, Fault: "foreign", Detail: "it is not an agent of this datacenter, or it wants a gossip key" };
     // A member serves no pings on its gossip port, but to say so it has had to accept the call.
     if (code === "unsupported" && fault === "other") return well;
     // Calls to members are sealed even while keys are being rolled out.
     if (fault === "key" && Kind === "gossip" && !config.encryptVerifyOutgoing) return well;
-    const OffsetMs = error.offsetMs ?? offsetMsOfEarlierVersion(message);
+    const OffsetMs = error.offsetMs ?? null;
     return { ...well, Fault: fault, Detail: message.slice(0, DETAIL_CHARS_MAX), OffsetMs };
   }
 }

@@ -150,7 +150,7 @@ async function writeSettings(
     isServer: server !== null,
     // Only the answer tells what the invitation was for.
     isReadReplica: first.isReadReplica === true && server !== null && !isFounder,
-    hasMesh: welcome.hasMesh === true,
+    hasMesh: welcome.hasMesh,
     ports: { ...(welcome.grpcPort !== undefined && { grpc: welcome.grpcPort }), ...first.ports },
     datacenter: welcome.datacenter,
     primaryDatacenter,

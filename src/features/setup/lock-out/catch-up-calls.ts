@@ -3,7 +3,7 @@
 import { decode, encode } from "../../../codec/value.ts";
 import type { Peers } from "../../../platform.ts";
 import { decodeReply } from "../../../rpc/envelope.ts";
-import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../../rpc/errors.ts";
 import { ENROLL_PATH } from "../../../rpc/tls-policy.ts";
 import { concat, equal, utf8 } from "../../../util/bytes.ts";
 import { bytes, type Form, record, text } from "../../../util/shape-check.ts";

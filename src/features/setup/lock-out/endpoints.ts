@@ -15,7 +15,7 @@ const STEP_MS = 300_000;
 export interface Tally {
   readonly updated: number;
   readonly missed: readonly MissedAgent[];
-  /** In a survey, from 0.4.0: the accessors of the replication tokens that this datacenter knows. */
+  /** In a survey: the accessors of the replication tokens that this datacenter knows. */
   readonly replicationTokens?: readonly string[];
 }
 

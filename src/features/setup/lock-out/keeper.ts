@@ -3,7 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import type { Part } from "../../../agent/agent-part.ts";
 import type { LockOutFacts } from "../../../doctor/facts.ts";
 import type { Timer } from "../../../host/timers.ts";
-import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../../rpc/errors.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { text as textOf, utf8 } from "../../../util/bytes.ts";

@@ -157,7 +157,7 @@ class LockOut {
     if (lost.length > 0 && !Force)
       throw conflict(
         `These agents cannot take new keys: ${some(lost.map(({ Node }) => Node))}. ` +
-          'They run a version before 0.3.0, or "init" did not set them up. Upgrade them, or add -force to cut them off',
+          'They were not set up by "init". Add -force to cut them off',
       );
     return { tallies: surveys, generation: Math.max(...surveys.map(({ progress }) => progress.generation)) };
   }

@@ -93,7 +93,7 @@ export class Signer {
     this.refuseWhileClosed();
     const wanted = this.#newKeys.map((key) => proofOf(key, csr));
     if (Array.isArray(proofs) && wanted.some((proof) => proofs.includes(proof))) return;
-    throw denied("after a lock-out, a renewal needs the current gossip key, and version 0.3.0 or later");
+    throw denied("after a lock-out, a renewal needs the current gossip key");
   }
 
   /** Finds the signer of a fetch in the roster. A client agent's token is still to check. @throws OperationalError */

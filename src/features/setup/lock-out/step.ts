@@ -5,7 +5,7 @@ import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { isServer } from "../../../agent/pool/member-tags.ts";
 import type { MemberView } from "../../../gossip/types.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
-import { malformedCall } from "../../../rpc/legacy-calls.ts";
+import { malformedCall } from "../../../rpc/errors.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -104,7 +104,7 @@ function absence({ datacenter }: Agent, { name, status, tags }: MemberView): Mis
   const Running = status === "alive";
   const Recovers = tags[MACHINE_KEY_TAG] !== undefined;
   if (Running && Recovers) return null;
-  const Reason = Recovers ? `its status is ${status}` : 'it runs a version before 0.3.0, or "init" did not set it up';
+  const Reason = Recovers ? `its status is ${status}` : '"init" did not set it up';
   return { Node: name, Datacenter: datacenter, Reason, Running, Recovers };
 }
 

@@ -2,7 +2,6 @@
 import { ANONYMOUS_ACCESSOR_ID } from "../../../acl/builtin.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { splitHostPort } from "../../../agent/pool/member-address.ts";
-import { CHANGED_CA } from "../../../doctor/facts.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { continuousBackups } from "../../backup/status.ts";
 import { conflict } from "../lock-out/rotation.ts";
@@ -59,7 +58,6 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
       if (mark === null) return { SavedMs: null, Changed: [] };
       const recovery = recoveryOf(agent, signer);
       const Changed = changesBetween(mark.fingerprint, fingerprintOf(recovery));
-      if (Changed.includes(CHANGED_CA.name)) Changed.push(CHANGED_CA.formerName);
       return { SavedMs: mark.savedMs, Changed, LosesBackup: losesBackup(mark.fingerprint, recovery) };
     },
     issue(asker) {

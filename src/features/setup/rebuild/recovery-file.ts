@@ -1,7 +1,6 @@
 // The recovery file: all that a new first server needs besides a backup. It is base64 between two marker lines, so it
 // survives editors, mail and password managers.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { CHANGED_CA } from "../../../doctor/facts.ts";
 import { invalid } from "../../../types/error.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { concat, equal, hex, text, utf8 } from "../../../util/bytes.ts";
@@ -101,7 +100,7 @@ export function parseRecovery(given: string): Recovery {
 
 /** The parts without which a rebuild would fail, by their names in messages. */
 const ESSENTIALS: Readonly<Record<string, (recovery: Recovery) => unknown>> = {
-  [CHANGED_CA.name]: ({ authority }) => authority.trim(),
+  "the agent CA": ({ authority }) => authority.trim(),
   "the gossip key": ({ gossipKey }) => gossipKey,
   "the CA's secret": ({ caSecrets }) => caSecrets.toSorted(),
   "the backup's URL": ({ backup }) => backup?.settings.to,

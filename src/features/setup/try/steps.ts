@@ -99,7 +99,10 @@ async function startOf(trial: Trial): Promise<number | NotTried> {
     const facts = await trial.expect("the agent's facts", (options) =>
       trial.client.transport.read<Partial<AgentFacts>>("agent/doctor", options, {}, {}),
     );
-    return facts.value.StartedMs ?? new NotTried("this version does not tell when it woke", "Upgrade the Worker.");
+    return (
+      facts.value.StartedMs ??
+      new NotTried("the agent does not tell when it woke", "Check that the address is a Worker's.")
+    );
   } catch (error) {
     if (!isDenied(error)) throw error;
     return new NotTried("the token may not ask when it woke", "Use a token with agent:read on the agent's node.");

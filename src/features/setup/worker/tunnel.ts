@@ -30,8 +30,7 @@ const CALLS_MAX = 4096;
 const REASON_CHARS_MAX = 200;
 const NO_CONTENT = 204;
 const FORBIDDEN = 403;
-const NOT_INVITED =
-  "it lacks this invitation: it needs version 0.4.0, and the secrets PROCONSUL_TOKEN and PROCONSUL_INVITATION";
+const NOT_INVITED = "it lacks this invitation: it needs the secrets PROCONSUL_TOKEN and PROCONSUL_INVITATION";
 
 /** An invited Worker. */
 export interface InvitedWorker {

@@ -2,7 +2,6 @@
 import { compare, count } from "../../../causes/words.ts";
 import type { Transport } from "../../../client/transport.ts";
 import { fold } from "../../../state/row-key.ts";
-import { textMeans } from "../../../types/error-phrases.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
 import type { RouteHealth, RouteProblem } from "../../../types/route-health.ts";
 import { servicesIn } from "../../mesh/config-entry/chain-reach.ts";
@@ -122,8 +121,7 @@ function reach(start: Iterable<string>, edges: ReadonlyMap<string, readonly stri
 
 const placeOf = ({ Service, Subset }: RouteProblem): string => JSON.stringify([Service, Subset]);
 /** Its words may be the same as before, although the plan has broken it. */
-const isHidden = ({ State, Hidden, Cause }: RouteProblem): boolean =>
-  State === "unchecked" && (Hidden ?? textMeans(Cause, "route-hidden"));
+const isHidden = ({ State, Hidden }: RouteProblem): boolean => State === "unchecked" && Hidden === true;
 
 /** Whether it was at least as bad before. */
 function covers(earlier: RouteProblem, { State, Effect, Share, Routed }: RouteProblem): boolean {

@@ -10,7 +10,7 @@ test("without servers a client keeps what it has, also at a restarted agent, and
     const server = await cluster.untilLeader();
     const agent = await cluster.join("client");
     const idle = await cluster.join("client");
-    const old = await cluster.join("client");
+    const refusing = await cluster.join("client");
     const gone = await cluster.join("client");
     const register = (Port: number) => {
       const body = { Node: "x", Address: "10.9.0.1", Service: { ID: `${Port}`, Service: "api", Port } };
@@ -21,14 +21,20 @@ test("without servers a client keeps what it has, also at a restarted agent, and
     await cluster.until(() => client.ports.length === 1, "the client has the instance");
     await cluster.until(() => server.running!.agent.members(false).length === 5, "all have joined");
 
-    old.running!.agent.network.memberActions.delete("xds.ask");
+    refusing.running!.agent.network.memberActions.delete("xds.ask");
     await gone.crash();
     const survey = async (query = ""): Promise<XdsServiceStatus> =>
       (await cluster.run(idle.fetch("GET", `/v1/xds/service/api${query}`))).json();
     const { Agents, Asked, NotAsked } = await survey();
     assert.deepEqual(
       [Asked, NotAsked, ...Agents.map(({ Node, Status, Clients }) => `${Node} ${Status} ${Clients[0]?.State}`)],
-      [5, 0, `${agent.name} answered accepted`, `${old.name} too-old undefined`, `${gone.name} no-answer undefined`],
+      [
+        5,
+        0,
+        `${agent.name} answered accepted`,
+        `${refusing.name} no-answer undefined`,
+        `${gone.name} no-answer undefined`,
+      ],
     );
     assert.deepEqual(await survey(`?node=${idle.name}`), { Service: "api", Agents: [], Asked: 1, NotAsked: 0 });
 

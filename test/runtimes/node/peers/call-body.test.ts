@@ -13,8 +13,7 @@ const echo = async (body) => body;
 
 test("only RPC paths for writes and restores accept large calls", async () => {
   const calls = new CallBodies(40 * MIB);
-  for (const path of [FORWARD, "/rpc/1/call", "/rpc/1/restore", "/rpc/1/forward-restore", "/raft/1/message"])
-    assert.equal(calls.refusal({ path, bytes: 30 * MIB }), null, path);
+  for (const path of [FORWARD, "/raft/1/message"]) assert.equal(calls.refusal({ path, bytes: 30 * MIB }), null, path);
   const path = "/raft/1/snapshot";
   assert.equal(calls.refusal({ path, bytes: 4 * MIB }), null);
   assert.equal(await calls.answer(new PassThrough(), { path, bytes: 4 * MIB + 1 }, echo), 413);

@@ -96,7 +96,7 @@ test("calls stay sealed if an end cannot read the channel binding", async () => 
 test("a valid certificate with a wrong key is refused, however often it calls", async () => {
   const from = caller([OTHER_KEY]);
   const to = await listener();
-  for (let i = 0; i < 20; i++) await assert.rejects(from.call(to.address), { anySubcode: "gossip-key" });
+  for (let i = 0; i < 20; i++) await assert.rejects(from.call(to.address), { subcode: "gossip-key" });
   assert.equal(to.seen.ran, 0);
 });
 
@@ -105,7 +105,7 @@ test("a valid certificate without a key is refused, also beside a proven connect
   await untilProven(caller(), to);
   const { ran } = to.seen;
   const reply = await (await keylessConnection(to.address)).call(PATH, BODY, TIMEOUT_MS);
-  assert.throws(() => decodeReply(reply), { anySubcode: "gossip-key" });
+  assert.throws(() => decodeReply(reply), { subcode: "gossip-key" });
   assert.equal(to.seen.ran, ran);
 });
 
@@ -122,7 +122,7 @@ test("a relay with a valid certificate and no key can neither read calls nor mak
   assert.equal(relayed.length, 52, "the first probe, the proof and the calls");
   assert.ok(relayed.every(isSealed));
   const reply = await onward.call(PATH, BODY, TIMEOUT_MS);
-  assert.throws(() => decodeReply(reply), { anySubcode: "gossip-key" });
+  assert.throws(() => decodeReply(reply), { subcode: "gossip-key" });
   assert.equal(to.seen.ran, 50);
 });
 
@@ -164,7 +164,7 @@ test("a proven connection is refused from the moment at which its key is removed
   await untilProven(from, to);
   const { ran } = to.seen;
   to.seal.setKeys([OTHER_KEY]);
-  await assert.rejects(from.call(to.address), { anySubcode: "gossip-key" });
+  await assert.rejects(from.call(to.address), { subcode: "gossip-key" });
   assert.equal(to.seen.ran, ran);
 });
 
@@ -173,7 +173,7 @@ test("a caller that has removed a key sends nothing readable to a listener that 
   const to = await listener();
   await untilProven(from, to);
   from.seal.setKeys([OTHER_KEY]);
-  await assert.rejects(from.call(to.address), { anySubcode: "gossip-key" });
+  await assert.rejects(from.call(to.address), { subcode: "gossip-key" });
   assert.ok(to.seen.wasSealed);
 });
 
