@@ -22,7 +22,7 @@ export type RightsUse = "decision" | "linearizable" | "cached";
 
 /** Turns tokens into rights. */
 export interface RightsResolver {
-  /** This server's store while its group's level is too low for ACLs. Otherwise null. */
+  /** This server's store while it has no tokens, and its leader may run without ACLs. Otherwise null. */
   readonly storeWithoutAcls: StateStore | null;
   /** Fetches the asker's rights from another agent if necessary. Null if `rightsOf` can answer now. */
   load(asker: Asker, use: RightsUse): Promise<void> | null;
@@ -220,8 +220,8 @@ export class Gate {
   }
 
   /**
-   * Forwards a server's command or action to its leader, which normally authorizes it. If the group's level is too low
-   * for ACLs, the leader may allow everything, so this server authorizes the request first.
+   * Forwards a server's command or action to its leader, which normally authorizes it. While ACLs are being turned
+   * on, the leader may allow everything, so this server authorizes the request first.
    */
   toLeader<T>(request: AnyRequest, agent: unknown, forward: () => Promise<T>): T | Promise<T> {
     const resolver = this.#resolver;

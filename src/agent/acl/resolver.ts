@@ -2,7 +2,7 @@
 // another agent. See DESIGN.md.
 import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
 import { aclNotBootstrapped, aclNotFound } from "../../acl/permission-denied.ts";
-import { ACL_LEVEL, type Asker, type Rights } from "../../acl/rights.ts";
+import type { Asker, Rights } from "../../acl/rights.ts";
 import { RuleCache } from "../../acl/rule-cache.ts";
 import { agentRecoveryRules, defaultRules } from "../../acl/rule-set.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
@@ -134,7 +134,8 @@ export class TokenResolver implements RightsResolver {
   }
 
   get storeWithoutAcls(): StateStore | null {
-    return this.#server !== null && this.#server.state.level < ACL_LEVEL ? this.#server.state : null;
+    const server = this.#server;
+    return server === null || this.#store!.isInitialized || server.group.leaderHasAcls ? null : server.state;
   }
 
   peek(asker: Asker): TokenRights | null {
@@ -181,7 +182,7 @@ export class TokenResolver implements RightsResolver {
     if (store === null || store.primary !== null) return this.#remote.rightsOf(secret);
     if (!store.isCaughtUp) return this.#beforeCatchUp(secret, store);
     if (store.isInitialized) throw store.awaitsBootstrap ? aclNotBootstrapped() : aclNotFound();
-    if (this.#server?.leader) this.warnings.uninitialized(this.#server.state.level);
+    if (this.#server?.leader) this.warnings.uninitialized();
     const agent = this.#agent;
     const { acl } = agent.config;
     if (isSameSecret(secret, acl.tokens.initialManagement))

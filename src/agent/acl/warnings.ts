@@ -1,5 +1,4 @@
 // Log lines for the situations in which ACLs do not work as configured. Requests trigger them, so they are throttled.
-import { ACL_LEVEL } from "../../acl/rights.ts";
 import type { AclConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Logger } from "../telemetry/logger.ts";
@@ -20,14 +19,14 @@ export class AclWarnings {
   }
 
   /** This server has a leader, but its store has no tokens. */
-  uninitialized(level: number): void {
-    const remedy =
-      level < ACL_LEVEL
-        ? "The servers are held at format version 1. Upgrade or remove every older server, since it allows all requests, and set acl.enabled on all servers"
-        : "Set acl.enabled on the leader too";
-    this.#log("error", `ACLs ARE NOT ACTIVE: tokens are ignored and default_policy decides. ${remedy}`, {
-      default_policy: this.#acl.defaultPolicy,
-    });
+  uninitialized(): void {
+    this.#log(
+      "error",
+      "ACLs ARE NOT ACTIVE: tokens are ignored and default_policy decides. Set acl.enabled on the leader too",
+      {
+        default_policy: this.#acl.defaultPolicy,
+      },
+    );
   }
 
   /** A server of this datacenter ("") or of the primary does not resolve tokens. */

@@ -367,6 +367,7 @@ export class ServerRole implements Role {
       version: server?.meta["version"] ?? "",
       meta: isOwn ? config.nodeMeta : NO_META,
       readReplica: isReadReplica(view.tags),
+      hasAcls: view.tags.acls === "1",
     };
   }
 }

@@ -87,7 +87,7 @@ export class AclRequests implements AclView {
     if (server.state.level < ACL_LEVEL)
       throw new OperationalError(
         "refused",
-        "ACLs are not available yet: every server of this datacenter must be running, on version 0.2.0 or later, with acl.enabled",
+        "ACLs are not available yet: set acl.enabled on the leader, and start all servers",
       );
   }
 }

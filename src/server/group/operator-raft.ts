@@ -165,6 +165,11 @@ export class RaftMembers implements ServerGroup, ServerPart {
     return !isVoter(this.#host.consensus().raft.configuration, id) && this.#host.member(id)?.readReplica === true;
   }
 
+  /** False also if the pool does not tell. */
+  get leaderHasAcls(): boolean {
+    return this.leader !== null && this.#host.member(this.leader)?.hasAcls === true;
+  }
+
   nameOf(id: string): string {
     return isWitness(this.#host.consensus().raft.configuration, id)
       ? WITNESS_NAME

@@ -37,6 +37,7 @@ export interface ServerMember {
   meta: UserMap;
   /** See `ServerHealth`. */
   readReplica: boolean;
+  hasAcls?: boolean;
 }
 
 export interface AutopilotHost {
@@ -240,7 +241,7 @@ export class HealthMonitor {
     if (isWitness) return { ...NO_MEMBER, name: WITNESS_NAME, memberStatus: answers ? "alive" : "failed" };
     const member = this.#host.member(id);
     if (member === null) return { ...NO_MEMBER, name: "", memberStatus: "none" };
-    const { status, ...rest } = member;
+    const { status, hasAcls: _hasAcls, ...rest } = member;
     return { ...rest, memberStatus: status };
   }
 
