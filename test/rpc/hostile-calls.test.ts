@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { encodeBatch, encodeMessage } from "../../src/codec/raft-message.ts";
 import { encode } from "../../src/codec/value.ts";
 import { decodeReply, encodeRequestHead } from "../../src/rpc/envelope.ts";
+import { CLUSTER_MARK, isRaftPath, NO_LOG } from "../../src/rpc/raft-cluster.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { crc32c } from "../../src/util/crc32c.ts";
@@ -41,6 +42,10 @@ const hello = {
   member,
   address: "10.0.0.2:8300",
   expect: 1,
+  ownExpect: 1,
+  first: null,
+  proposal: "",
+  levels: { min: 1, max: 6, life: "x", group: 1 },
   state: "empty",
   configuration: { servers: [] },
   knows: [],
@@ -56,7 +61,9 @@ const RIGHT: readonly [string, Uint8Array][] = [
   [SNAPSHOT, encode(part)],
 ];
 
-function call(path: string, body: Uint8Array, from = "22222222-2222-2222-2222-222222222222"): Uint8Array {
+/** By default, a call of Raft gets past the comparison of clusters. */
+function call(to: string, body: Uint8Array, from = "22222222-2222-2222-2222-222222222222", cluster = NO_LOG) {
+  const path = isRaftPath(to) ? to + CLUSTER_MARK + cluster : to;
   return concat([encodeRequestHead({ datacenter: "dc1", from, address: "10.0.0.2:8300", to: "", path }), body]);
 }
 
@@ -183,14 +190,13 @@ test("malformed RPC: a server keeps a limited number of partial snapshots from u
       abort: () => end(() => writer.abort()),
     };
   };
-  const send = async (): Promise<void> => {
+  const send = async (cluster: string): Promise<void> => {
     for (let i = 0; i < 200; i += 1)
-      await agent.running.peer(SNAPSHOT, call(SNAPSHOT, encode(part), `sender-${i}`), "203.0.113.9");
+      await agent.running.peer(SNAPSHOT, call(SNAPSHOT, encode(part), `sender-${i}`, cluster), "203.0.113.9");
   };
-  await send();
-  assert.equal(most, 0, "a server that has a cluster takes none");
-  agent.running.agent.serverRole.forming.cluster.take("");
-  await send();
+  await send("another");
+  assert.equal(most, 0, "a server takes none from another cluster");
+  await send(agent.running.agent.serverRole.forming.cluster.value);
   assert.ok(most > 0 && most <= 16, `${most} at a time`);
   await agent.stop();
 });

@@ -197,7 +197,7 @@ test("ACLs can be turned on, off and on again in a running datacenter", async ()
   await turn(true, [follower]);
   assert.equal(await statusOf(api(follower), "kv/a", ROOT), 403);
   assert.equal((await api(follower).fetch("PUT", "/v1/kv/a", "2")).status, 403);
-  assert.ok(hasLogged(follower, "held at format version 1"));
+  assert.ok(hasLogged(follower, "Set acl.enabled on the leader too"));
   assert.equal(await statusOf(api(follower), "operator/raft/configuration", ROOT), 200);
   assert.equal(await statusOf(api(follower), "operator/raft/configuration", ""), 403);
 

@@ -18,7 +18,10 @@ const idOf = (node: Node): string => node.running!.agent.network.client.cluster(
 const logged = (node: Node, pattern: RegExp): number => node.logs.filter(({ message }) => pattern.test(message)).length;
 
 /** The first server has `bootstrap_expect`, and the others and a client agent join it. The key "a" exists. */
-async function tutorial(t: TestContext, { servers = 3, expect = 1, makeServer = createAgent } = {}) {
+async function tutorial(
+  t: TestContext,
+  { servers = 3, expect = 1, makeServer = createAgent, maxFormatVersion = 0 } = {},
+) {
   const joins = new Map<Node, Node[]>();
   const cluster: Cluster = new Cluster({
     makerOf:
@@ -30,6 +33,7 @@ async function tutorial(t: TestContext, { servers = 3, expect = 1, makeServer = 
       return {
         dev: false,
         dataDir: "data",
+        maxFormatVersion,
         bootstrapExpect: node.kind === "server" && addresses.length === 0 ? expect : 0,
         retryJoin: { addresses, intervalMs: 30_000, attemptsMax: 0 },
       };
@@ -92,10 +96,9 @@ test("a client agent also names a stray server that returns long after it has fa
 });
 
 for (const lost of ["disk", "log"])
-  test(`a server that has lost its ${lost} and kept its node ID takes no entry, and stops`, async (t) => {
+  test(`a server that has lost its ${lost} and kept its node ID takes no entry, and is fenced`, async (t) => {
     const { cluster, s1, s2, s3, client } = await tutorial(t);
     const before = idOf(s1);
-    s1.mayStop = true;
     await s1.crash();
     if (lost === "disk") s1.wipe();
     else s1.log = new MemoryLogStore();
@@ -103,8 +106,12 @@ for (const lost of ["disk", "log"])
     assert.notEqual(idOf(s1), before);
     const { server } = s1;
     assert.deepEqual(await Promise.all([s2, s3, client].map((node) => send(node, "GET"))), [200, 200, 200]);
-    await cluster.until(() => s1.stoppedWith === 1, "it stops");
-    assert.match(String(s1.logs.findLast(({ level }) => level === "error")?.fields?.["error"]), /join-as-new/);
+    await cluster.until(() => server.fence !== null, "it is fenced");
+    assert.deepEqual(
+      [await send(s1, "GET"), await send(s1, "PUT"), await send(s1, "GET", "kv/a?stale")],
+      [503, 503, 404],
+    );
+    assert.match(server.fence!.message, /join-as-new/);
     assert.equal(server.state.kvGet("a").value, null);
     assert.equal(logged(cluster.leader!, /s1 now belongs to another cluster/), 1);
     assert.deepEqual([s2, s3, client].map(idOf), [before, before, before]);
@@ -201,7 +208,8 @@ test("a client agent waits two minutes for silent servers, also after a restart"
 
 test("after a long partition, a client agent returns to its data although it reaches the stray server first", async (t) => {
   const { cluster, s1, client } = await tutorial(t);
-  cluster.cut([client]);
+  // Otherwise the stray server would be fenced, and let nobody join.
+  for (const node of [client, s1]) cluster.cut([node]);
   await returnEmpty([s1]);
   await cluster.until(() => logged(client, /cluster is gone/) > 0, "the wait is over", 200_000);
   cluster.heal();
@@ -276,17 +284,8 @@ test("a client agent starts with a damaged list of servers", async (t) => {
   }
 });
 
-for (const id of ["0", "g"])
-  test(`servers of one group settle on one ID if one of them has chosen "${id}"`, async (t) => {
-    const { cluster, s2 } = await tutorial(t, { expect: 3 });
-    s2.running!.agent.serverRole.forming.cluster.take(id);
-    await cluster.advance(60_000);
-    for (const node of cluster.nodes) assert.equal(await send(node, "PUT"), 200);
-    assert.equal(new Set(cluster.nodes.map(idOf)).size, 1);
-  });
-
 test("servers that have all lost the ID choose a new one, although a stray server answers", async (t) => {
-  const { cluster, s1, s2, s3 } = await tutorial(t);
+  const { cluster, s1, s2, s3 } = await tutorial(t, { maxFormatVersion: 5 });
   for (const node of [s2, s3]) {
     await node.crash();
     await node.blobs.delete(CLUSTER_ID_BLOB);
@@ -300,17 +299,4 @@ test("servers that have all lost the ID choose a new one, although a stray serve
   assert.notEqual(idOf(s2), strayId);
   assert.equal(logged(s2, /chooses a new one/) + logged(s3, /chooses a new one/), 1);
   assert.equal(await send(s2, "GET"), 200);
-});
-
-test("a stray server's answer shows that the group has no ID only if no other server is silent", async (t) => {
-  const { cluster, s1, s2, s3 } = await tutorial(t);
-  await s3.crash();
-  await returnEmpty([s1]);
-  await cluster.untilLeader([s1]);
-  const { forming } = s2.running!.agent.serverRole;
-  forming.cluster.take("");
-  assert.equal(await cluster.run(forming.strays.isGroupUnnamed()), false);
-
-  await returnEmpty([s3]);
-  assert.equal(await cluster.run(forming.strays.isGroupUnnamed()), true);
 });

@@ -1,115 +1,164 @@
-// `max_format_version` keeps the way back to an older release open.
+// The format in which a datacenter starts, how it rises, and how `max_format_version` keeps the way back to 0.7.0.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import { examine } from "../../features/setup/doctor-support.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
 import { testConfig } from "../../support/agent.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
-import { aclOn, as, ROOT } from "../acl/fixture.ts";
 
-async function start(t: TestContext, size: number, options: ClusterOptions = {}) {
-  const cluster = await Cluster.start(size, options);
-  t.after(() => Promise.all(cluster.nodes.map((node) => node.crash())));
+const released = await releasedMaker();
+
+/** The servers found their group by their settings. Those in `old` run 0.7.0. */
+async function start(t: TestContext, size: number, old: string[] = [], options: ClusterOptions = {}) {
+  const versions = new Set(old);
+  const cluster = await Cluster.startByJoin(size, {
+    ...options,
+    config: { dev: false, dataDir: "data", ...options.config },
+    makerOf:
+      ({ name }) =>
+      ({ bootstrap: _given, ...rest }) =>
+        (versions.has(name) ? released : createAgent)(rest),
+  });
+  t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
-  await cluster.advance(10_000);
-  const ask = (method: string, path: string, body?: string | object) =>
-    cluster.run(leader.fetch(method, `/v1/${path}`, body, as(ROOT)));
-  return { cluster, leader, ask, lease: () => ask("PUT", "kv/a?ttl=1h&cas=99", "x") };
+  const upgrade = async (node: Node, isBack = false) => {
+    if (isBack) versions.add(node.name);
+    else versions.delete(node.name);
+    await node.crash();
+    await node.restart();
+    await cluster.untilLeader();
+    await cluster.untilEqual();
+  };
+  return { cluster, leader, upgrade, versions };
 }
 
+const send = (node: Node, method: string, path: string, body?: string | Uint8Array) =>
+  node.cluster.run(node.fetch(method, `/v1/${path}`, body));
+const levels = ({ servers }: Cluster) => servers.map(({ server }) => server.state.level);
+const idOf = (node: Node): string => node.running!.agent.network.client.cluster();
 const hold = ({ running }: Node, maxFormatVersion: number) =>
   running!.reload({ ...running!.agent.config, maxFormatVersion });
-const logged = ({ logs }: Node, words: string) => logs.filter(({ message }) => message.includes(words));
-
-for (const role of ["leader", "follower"])
-  test(`a hold on one ${role} refuses at once, and lifting it raises nothing`, async (t) => {
-    const { cluster, leader, ask, lease } = await start(t, 3, { config: { acl: aclOn() } });
-    const holder = role === "leader" ? leader : cluster.nodes.find((node) => node !== leader)!;
-    const { forming } = leader.running!.agent.serverRole;
-    hold(holder, 3);
-    const refusal = new RegExp(`max_format_version on the server ${holder.name} allows only 3`);
-    const startMs = cluster.nowMs;
-    for (const reply of [await lease(), await ask("PUT", "txn", [{ KV: { Verb: "increment", Key: "n", By: 1 } }])]) {
-      assert.equal(reply.status, 503);
-      assert.match(reply.text, refusal);
-    }
-    assert.match(await cluster.run(forming.reachLevel(4, "a feature").then(String, String)), refusal);
-    assert.ok(cluster.nowMs - startMs < 1000);
-    assert.equal(leader.server.state.level, 2);
-    await cluster.run(forming.reachLevel(3, "invitations"));
-
-    hold(holder, 0);
-    await cluster.advance(30_000);
-    assert.equal(leader.server.state.level, 3);
-    assert.equal((await lease()).text, "false");
-    const accessor = (await ask("GET", "acl/token/self")).json().AccessorID;
-    assert.deepEqual(
-      logged(leader, "higher format version").map(({ fields }) => fields),
-      [
-        { level: 2, feature: "ACLs" },
-        { level: 3, feature: "invitations" },
-        { level: 4, feature: "Expiring keys", accessor },
-      ],
-    );
-  });
-
-for (const size of [1, 3])
-  test(`in a group of ${size}, a held wish is logged once, and granted when the hold is lifted`, async (t) => {
-    const { cluster, leader } = await start(t, size, { config: { maxFormatVersion: 3 } });
-    await cluster.run(leader.running!.agent.serverRole.forming.wantLevel(4));
-    await cluster.advance(30_000);
-    assert.deepEqual([leader.server.state.level, logged(leader, "max_format_version").length], [1, 1]);
-    for (const node of cluster.nodes) hold(node, 0);
-    await cluster.advance(15_000);
-    assert.equal(leader.server.state.level, 4);
-  });
-
-for (const version of ["this version", "0.7.0"] as const)
-  test(`a leader of ${version} admits a server whose hold is below the level, and obeys it`, async (t) => {
-    const first = version === "0.7.0" ? await releasedMaker() : createAgent;
-    const { cluster, leader, lease } = await start(t, 1, {
-      makerOf: ({ name }) => (name === "s1" ? first : createAgent),
-      configOf: ({ name }) => ({ maxFormatVersion: name === "s1" ? 0 : 1 }),
-    });
-    await cluster.run(leader.running!.agent.serverRole.forming.reachLevel(3, "invitations"));
-    const late = await cluster.join();
-    await cluster.advance(30_000);
-    assert.equal((await lease()).status, 503);
-    assert.equal(late.server.state.level, 3);
-    assert.equal(logged(late, "already use format version 3").length, 1);
-  });
-
-test("a single server that starts with a hold below its level says so", async (t) => {
-  const { cluster, leader, lease } = await start(t, 1);
-  await lease();
-  await leader.crash();
-  cluster.options.config = { maxFormatVersion: 3 };
-  await leader.restart();
-  await cluster.advance(10_000);
-  assert.equal((await lease()).status, 200);
-  assert.equal(logged(leader, "already use format version 4").length, 1);
-});
-
-test("a hold that would keep ACLs off is refused, and so is a negative one", () => {
-  const build = (limit: number) => () =>
-    testConfig({ settings: { max_format_version: limit, acl: { enabled: true } } });
-  assert.throws(build(1), /acl.enabled needs format version 2, but max_format_version is 1/);
-  assert.throws(build(-1), /cannot be negative/);
-  assert.equal(build(2)().maxFormatVersion, 2);
-});
-
-for (const size of [1, 3])
-  test(`min_format_version raises a group of ${size} at its start and on a reload`, async (t) => {
-    const { cluster, leader } = await start(t, size, { config: { minFormatVersion: 3 } });
-    assert.equal(leader.server.state.level, 3);
-    leader.running!.reload({ ...leader.running!.agent.config, minFormatVersion: 5 });
-    await cluster.until(() => leader.server.state.level === 5, "format 5", 10_000);
-  });
-
-test("min_format_version must be supported, and within max_format_version", () => {
-  assert.throws(() => testConfig({ settings: { min_format_version: 99 } }), /must be between 0 and/);
-  assert.throws(
-    () => testConfig({ settings: { min_format_version: 5, max_format_version: 4 } }),
-    /needs format version 5/,
+const logged = ({ logs }: Node, words: string) => logs.filter(({ message }) => message.includes(words)).length;
+const holdUps = async (node: Node) =>
+  (await examine(node)).Findings.filter(({ Check }) => Check === "format-version").map(({ Problem }) =>
+    Problem.replace(/.*because /, ""),
   );
+
+async function makeLeader(node: Node): Promise<void> {
+  const leader = await node.cluster.untilLeader();
+  if (leader !== node) await send(leader, "POST", `operator/raft/transfer-leader?id=${node.id}`);
+  await node.cluster.untilLeader([node]);
+}
+
+for (const size of [1, 3]) {
+  test(`a new group of ${size} has format 6 and its ID in the log before it serves`, async (t) => {
+    const { cluster, leader } = await start(t, size);
+    assert.equal(leader.server.state.level, 6);
+    assert.equal(leader.server.raft.configurationIndex, 1);
+    await cluster.untilEqual();
+    for (const { server } of cluster.nodes) assert.equal(server.raft.configuration.cluster, idOf(leader));
+    assert.deepEqual(await holdUps(leader), []);
+  });
+
+  for (const limit of [1, 4, 5])
+    test(`a hold at ${limit} on one of ${size} founders keeps format 5, until it is lifted`, async (t) => {
+      const { cluster, leader } = await start(t, size, [], {
+        configOf: ({ name }) => ({ maxFormatVersion: name === `s${size}` ? limit : 0 }),
+      });
+      assert.equal((await send(leader, "PUT", "kv/a?ttl=1h", "x")).text, "true");
+      await cluster.advance(30_000);
+      const id = idOf(leader);
+      assert.deepEqual(levels(cluster), Array(size).fill(5));
+      assert.equal(leader.server.raft.configuration.cluster, undefined);
+      for (const node of cluster.nodes)
+        assert.deepEqual(await holdUps(node), [`the server s${size} has max_format_version.`]);
+
+      hold(cluster.nodes.at(-1)!, 0);
+      await cluster.until(() => levels(cluster).every((level) => level === 6), "format 6", 15_000);
+      for (const { server } of cluster.nodes) assert.equal(server.raft.configuration.cluster, id);
+      await cluster.advance(15_000);
+      assert.equal(logged(leader, "higher format version"), 1);
+    });
+}
+
+test("founders beside one of 0.7.0 agree on the ID, and start below format 6", async (t) => {
+  const { cluster } = await start(t, 3, ["s2"]);
+  await cluster.advance(15_000);
+  assert.equal(new Set(cluster.nodes.map(idOf)).size, 1);
+  assert.ok(levels(cluster).every((level) => level < 6));
+});
+
+test("an upgraded group gets format 5 from its first new leader, and 6 once the last server is upgraded", async (t) => {
+  const { cluster, upgrade } = await start(t, 3, ["s1", "s2", "s3"]);
+  const [s1, s2, s3] = cluster.nodes as [Node, Node, Node];
+  await cluster.advance(10_000);
+  const id = idOf(s1);
+  await makeLeader(s3);
+  await upgrade(s1);
+  assert.deepEqual(levels(cluster), [1, 1, 1]);
+  assert.deepEqual(await holdUps(s1), ["the server s2 runs an older version.", "the server s3 runs an older version."]);
+
+  await s2.crash();
+  await makeLeader(s1);
+  assert.equal(
+    (await send(s3, "PUT", "kv/a?ttl=1h", "x")).text,
+    "true",
+    "no feature waits for the server that is down",
+  );
+  await upgrade(s2);
+  await cluster.advance(15_000);
+  assert.deepEqual(levels(cluster), [5, 5, 5]);
+  assert.deepEqual(await holdUps(s2), ["the server s3 runs an older version."]);
+
+  await upgrade(s3);
+  await cluster.until(() => levels(cluster).every((level) => level === 6), "format 6", 15_000);
+  for (const { server } of cluster.nodes) assert.equal(server.raft.configuration.cluster, id);
+});
+
+test("a held group goes back to 0.7.0, and takes no snapshot of format 6", async (t) => {
+  const { cluster, leader, upgrade } = await start(t, 3, [], { config: { maxFormatVersion: 5 } });
+  const { bytes } = await send((await start(t, 1)).leader, "GET", "snapshot");
+  assert.match((await send(leader, "PUT", "snapshot", bytes)).text, /format version 6 .* "proconsul doctor"/);
+  await send(leader, "PUT", "kv/a", "x");
+  const id = idOf(leader);
+  for (const node of cluster.nodes) await upgrade(node, true);
+  for (const node of cluster.nodes)
+    assert.deepEqual([(await send(node, "GET", "kv/a?raw")).text, idOf(node)], ["x", id]);
+});
+
+test("a group at format 6 admits a held server, which says that its hold came too late, but none of 0.7.0", async (t) => {
+  const { cluster, leader, versions } = await start(t, 1, [], {
+    configOf: ({ name }) => (name === "s1" ? {} : { maxFormatVersion: 5, bootstrapExpect: 0 }),
+  });
+  const late = await cluster.join();
+  versions.add("s3");
+  const old = await cluster.join();
+  await cluster.advance(30_000);
+  assert.deepEqual([late.server.state.level, logged(late, "already use format version 6")], [6, 1]);
+  assert.deepEqual([old.server.isVirgin, logged(leader, "too old for this datacenter")], [true, 1]);
+});
+
+test("a leader that cannot write its format still answers reads, and writes it later", async (t) => {
+  const { cluster, leader, versions } = await start(t, 1, ["s1"], { config: { maxFormatVersion: 5 } });
+  await send(leader, "PUT", "kv/a", "x");
+  await leader.crash();
+  versions.clear();
+  let isFull = true;
+  leader.log.append = function (batch) {
+    if (isFull && batch.entries.some(({ kind }) => kind === "command")) throw new OperationalError("disk-full", "full");
+    return MemoryLogStore.prototype.append.call(this, batch);
+  };
+  await leader.restart();
+  assert.deepEqual([(await send(leader, "GET", "kv/a?raw")).text, levels(cluster)], ["x", [1]]);
+  isFull = false;
+  await cluster.until(() => leader.server.state.level === 5, "format 5", 5000);
+});
+
+test("min_format_version is accepted within its range, and a hold cannot be negative", () => {
+  assert.equal(testConfig({ settings: { min_format_version: 5 } }).minFormatVersion, 5);
+  assert.throws(() => testConfig({ settings: { min_format_version: 99 } }), /must be between 0 and/);
+  assert.throws(() => testConfig({ settings: { max_format_version: -1 } }), /cannot be negative/);
 });

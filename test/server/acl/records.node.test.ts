@@ -34,17 +34,15 @@ test("the initial management token works on a new leader's first request, also a
   }
 });
 
-test("the API explains that ACLs are unavailable until every server supports them", async (t) => {
+test("ACLs work from the first election, also while a server is down", async (t) => {
   const cluster = await start(t, 3);
   const [down, ...running] = cluster.nodes;
   await down!.crash();
-  const leader = await cluster.untilLeader();
-  for (const node of running)
-    for (const line of ["PUT acl/bootstrap", "GET acl/tokens"])
-      assert.match(await said(node, line), /^500 ACLs are not available yet: every server/);
-  await down!.restart();
-  await cluster.until(() => leader.server.state.aclResetIndex() > 0, "ACLs are set up");
-  await ok(leader, "GET acl/tokens");
+  await cluster.untilLeader();
+  for (const node of running) {
+    assert.match(await said(node, "PUT acl/bootstrap"), /^403 .* ACL bootstrap no longer allowed/);
+    await ok(node, "GET acl/tokens");
+  }
 });
 
 test("the error for an unknown token mentions that ACLs are not yet bootstrapped", async (t) => {
@@ -118,7 +116,6 @@ test("a snapshot can be restored between datacenters with and without ACLs", asy
   const plain = await (await start(t, 1, {})).untilLeader();
   const guarded = await (await start(t, 1)).untilLeader();
   const { SecretID } = await ok(guarded, "PUT acl/token", {});
-  assert.deepEqual([plain.server.state.level, guarded.server.state.level], [1, 2]);
   const without = await plain.cluster.run(send(plain, "GET snapshot"));
   const withTokens = await guarded.cluster.run(send(guarded, "GET snapshot"));
 

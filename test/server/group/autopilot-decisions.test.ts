@@ -16,7 +16,6 @@ function server(id: string, more: Partial<ServerHealth> = {}): ServerHealth {
     voter: true,
     witness: id === "w",
     readReplica: id.startsWith("r"),
-    outdated: id === "old",
     leader: id === "a",
     lastContactMs: 0,
     lastTerm: 1,
@@ -55,7 +54,6 @@ const rows: readonly Row[] = [
   ],
   ["the quorum needs a read replica", of(server("a"), sick("b"), server("r")), {}, ""],
   ["MinQuorum needs a read replica", of(server("a"), server("b"), server("r")), { minQuorum: 3 }, ""],
-  ["a read replica and an outdated server are voters", of(server("a"), server("old"), server("r")), {}, ""],
   [
     "a read replica is a voter, and a non-voter awaits promotion",
     of(server("a"), server("r"), replica("b")),

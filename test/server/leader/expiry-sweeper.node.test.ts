@@ -20,12 +20,11 @@ async function group(seed: number) {
   return { cluster, leader, followers, put };
 }
 
-test("the first TTL raises the level, and an election does not move a deadline", async () => {
+test("an election does not move a deadline", async () => {
   const { cluster, leader, followers, put } = await group(1);
-  assert.equal(leader.server.state.level, 1);
   const reply = await put(followers[0], "a?ttl=20s");
   const deadline = reply.header("x-proconsul-expires-at");
-  assert.deepEqual([reply.text, leader.server.state.level], ["true", 4]);
+  assert.equal(reply.text, "true");
   await leader.crash();
   const next = await cluster.untilLeader(followers);
   assert.equal((await cluster.run(next.fetch("GET", "/v1/kv/a"))).json()[0].ExpiresAt, deadline);
@@ -48,22 +47,12 @@ test("without a leader, a stale read still leaves an overdue key out", async () 
   await cluster.stop();
 });
 
-test("while a server is down, the first TTL gets 503 with its name, and other writes go on", async () => {
-  const { cluster, leader, followers, put } = await group(3);
+test("the first TTL and the first increment work while a server is down", async () => {
+  const { cluster, followers, put } = await group(3);
   const [up, down] = followers;
   await down.crash();
-  const order: string[] = [];
-  const sent = ["a?ttl=30s", "b"].map((target) => up.fetch("PUT", `/v1/kv/${target}`, "x"));
-  for (const [at, reply] of sent.entries()) void reply.then(() => order.push("ab"[at]!));
-  const [expiring, plain] = await cluster.run(Promise.all(sent));
-  for (const { status, text } of [expiring!, await cluster.run(count(up))])
-    assert.match(`${status} ${text}`, new RegExp(`^503 .* the server ${down.name} does not answer`));
-  assert.deepEqual([plain!.text, order, leader.server.state.kvKeys("", "").value], ["true", ["b", "a"], ["b"]]);
-  await down.restart();
-  await cluster.untilEqual();
-  await cluster.advance(30_000);
-  assert.equal(leader.server.state.level, 1, "a refused write does not end downgrades later");
   assert.equal((await put(up, "a?ttl=30s")).text, "true");
+  assert.equal((await cluster.run(count(up))).status, 200);
   await cluster.stop();
 });
 

@@ -17,6 +17,8 @@ import { Witness } from "../../../src/server/witness/witness.ts";
 interface Place {
   readonly witness: Witness;
   order(from: string, order: unknown): Promise<unknown>;
+  /** The cluster that calls name. Null for those of 0.7.0. */
+  names: string | null;
   /** Sends messages as a server, and returns the replies. */
   say(from: string, ...messages: Message[]): Promise<readonly Message[]>;
 }
@@ -40,20 +42,24 @@ async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => num
       new RequestIds((length) => new Uint8Array(length)),
       new Timers({ now: () => 0, wakeAt: () => {} }),
     );
+    if (place.names !== null) client.raft = { id: place.names, isInLog: true };
     return client.call({ id: "", address: "" }, path, body, 0);
   };
-  return {
+  const place: Place = {
     witness,
+    names: null,
     order: async (from, order) => ({ ...(decode(await call(from, WITNESS_PATH, encode(order))) as object) }),
     say: async (from, ...messages) =>
       decodeBatch(await call(from, MESSAGE_PATH, encodeBatch(messages.map(encodeMessage)))) ?? [],
   };
+  return place;
 }
 
 /** Makes the witness with this ID the third voter beside "a" and "b". */
-function firstEntries(id: string): AppendEntries {
+function firstEntries(id: string, cluster?: string): AppendEntries {
   const servers = ["a", "b", id].map((each) => ({ id: each, address: each, voter: true }));
   const configuration = {
+    cluster,
     servers: servers.map((each) => (each.id === id ? { ...each, witness: true as const } : each)),
   };
   const entries: Entry[] = [
@@ -97,8 +103,22 @@ test("a witness serves only the first cluster that enlists it, and persists its 
     ["request-vote"],
   );
   assert.deepEqual(await next.say("a"), []);
-  // Its group's cluster id may have changed.
-  assert.deepEqual(await next.order("a", { type: "enlist", cluster: "two" }), { id });
+  await assert.rejects(next.order("a", { type: "enlist", cluster: "two" }), /belongs to another cluster \(one\)/);
+  assert.deepEqual(await next.order("a", { type: "enlist", cluster: "one" }), { id, level: 6 });
+});
+
+test("a witness refuses the calls of another cluster with the same node IDs, and unnamed ones from format 6", async () => {
+  const place = await makePlace(new MemoryLogStore(), new MemoryBlobs());
+  await place.order("a", { type: "enlist", cluster: "one" });
+  const entries = firstEntries(place.witness.id, "one");
+  place.names = "two";
+  await assert.rejects(place.say("a", entries), /reset it first/);
+  assert.equal(place.witness.raft.lastIndex, 0);
+  place.names = "one";
+  await place.say("a", entries);
+  assert.equal(place.witness.raft.lastIndex, 2);
+  place.names = null;
+  await assert.rejects(place.say("a", entries), /reset it first/);
 });
 
 test("a repeated answer to a pre-vote does not make a far server seem near", async () => {
