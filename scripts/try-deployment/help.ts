@@ -13,13 +13,10 @@ a day of the free plan. Each wake-up also reads rows for the services and sessio
 const SNAPSHOT = `
 - The snapshot reads every record, at a row or more each. It brings all data and secrets into this
   process's memory, and is neither stored nor restored. To avoid that, pass --skip snapshot.`;
-const EXPIRY = `
-- A key with a TTL PERMANENTLY raises the datacenter to format version 4, which versions before 0.4.0
-  cannot open. To avoid that, pass --skip expiry.`;
 
 /** The costs and lasting effects of the steps with these names. */
 export const costsOf = (steps: readonly string[]): string =>
-  EVERY_RUN + (steps.includes("snapshot") ? SNAPSHOT : "") + (steps.includes("expiry") ? EXPIRY : "");
+  EVERY_RUN + (steps.includes("snapshot") ? SNAPSHOT : "");
 
 /** The text of `--help`. */
 export const HELP: string = `Usage: npm run try:deployment -- [options]

@@ -248,7 +248,7 @@ export interface SessionRequest {
   NodeChecks?: string[];
   ServiceChecks?: { ID: string; Namespace?: string }[];
   /**
-   * Keeps the session when its node is removed. It needs a `TTL`, `NodeChecks: []` and format version 5. Otherwise,
+   * Keeps the session when its node is removed. It needs a `TTL` and `NodeChecks: []`. Otherwise,
    * and by Consul, it is ignored.
    */
   OutlivesNode?: boolean;

@@ -139,7 +139,7 @@ export class IdempotentWrite {
   }
 }
 
-/** A server is too old, the format version cannot be raised, or Consul still has the data. Nothing was written. */
+/** A leader of 0.7.0 cannot raise the format version, or Consul still has the data. Nothing was written. */
 const isUnsupported = (error: unknown): error is OperationalError =>
   error instanceof OperationalError &&
   (error.code === "unsupported" || error.code === "migrating" || (error.code === "refused" && error.status === 503));

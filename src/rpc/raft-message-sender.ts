@@ -41,7 +41,7 @@ export interface PeerPace {
 const CALLS_MAX = 256;
 const HANGING_MAX = 4;
 /**
- * The size limit of a batch. A larger message is sent alone. It fits a frame that earlier versions take, because a
+ * The size limit of a batch. A larger message is sent alone. It fits one frame of a stream, because a
  * second connection for large batches would keep going back to TCP's slow start.
  */
 const CALL_BYTES_MAX = 1_000_000;

@@ -1,5 +1,5 @@
 // A `-dev` server may vanish at any moment, so a quorum of steadier servers must not depend on it. Beside them it calls
-// itself a read replica. It decides that itself, because leaders since 0.3.0 already give such a server no vote.
+// itself a read replica. A leader gives such a server no vote.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Configuration } from "../../raft/types.ts";

@@ -10,7 +10,7 @@ import type { AgentBasics } from "../agent-options.ts";
 import { keyringInLanPool } from "../keys/keyring-calls.ts";
 import type { PeerNetwork } from "../peer-network.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
-import { devReadiness, replicaReadiness } from "./read-replica-readiness.ts";
+import { replicaReadiness } from "./read-replica-readiness.ts";
 
 /** The parts of the agent that answer. */
 export interface CalledAgent extends AgentBasics {
@@ -30,8 +30,7 @@ export function serveForwarded(agent: CalledAgent, server: Server): void {
   const { outcomes, drain, gateway } = network;
   const answers = new OpenAnswers(timers, (length) => platform.random(length), config.nodeId);
   const loadRest: CallServer["loadRest"] = () => agent.loadRest?.();
-  const otherwise = config.dev ? devReadiness : undefined;
-  const ready = config.readReplica ? replicaReadiness(server, () => platform.now()) : otherwise;
+  const ready = config.readReplica ? replicaReadiness(server, () => platform.now()) : undefined;
   const { cluster } = network.client;
   const host: CallServer = {
     route,

@@ -38,14 +38,9 @@ export function replicaReadiness(server: Server, now: () => number): CallServer[
     if (!(await reads.isCurrent("default"))) throw notFollowing();
   };
   return (onlyIf) => {
-    // Older agents and other datacenters take it for an ordinary server, though it may still wait to join.
+    // Other datacenters take it for an ordinary server, though it may still wait to join.
     if (onlyIf === undefined) return catchUp.isDone ? undefined : untilCaughtUp();
     if (!catchUp.isDone || server.leader === null || lags()) throw notFollowing();
     return onlyIf === "current" ? untilCurrent() : undefined;
   };
 }
-
-/** Client agents of 0.3.0 to 0.5.0 would send all their stale reads to a `-dev` server that has no vote. */
-export const devReadiness: CallServer["ready"] = (onlyIf) => {
-  if (onlyIf !== undefined) throw notFollowing();
-};

@@ -9,7 +9,7 @@ const SERVERS_MAX = 64;
 const NOTE_MS = 5 * 60_000;
 const REPORTED_MS = 2 * NOTE_MS;
 
-/** What a server says of itself. Version 0.4.0 gives neither its cluster id nor the time of a rebuild. */
+/** What a server says of itself. */
 export interface Applicant {
   readonly datacenter: string;
   readonly id: string;
