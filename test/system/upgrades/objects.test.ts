@@ -1,4 +1,4 @@
-// Upgrading a Worker must preserve all data that version 0.1.0 wrote to its objects, and give the same answers. The
+// Upgrading a Worker must preserve all data that any release wrote to its objects, and give the same answers. The
 // Worker and its objects run in this process on the recorded tables, with the clock set to the recording time.
 import assert from "node:assert/strict";
 import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";
@@ -9,16 +9,23 @@ import { WitnessObject } from "../../../runtimes/cloudflare/witness/witness-obje
 import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
 import type { FakeStorage } from "../../runtimes/cloudflare/fake-storage.ts";
 import { testWith } from "../../support/each-test.ts";
+import { assertInUse, assertResultKept, clusterIdAt, recordedData } from "./recorded-data.ts";
 import { recordedObjects, storageOf } from "./recorded-objects.ts";
+import { withToken } from "./sample-data.ts";
 import { type Asked, assertAnswers, VARIABLES } from "./worker-data.ts";
 
 const recording = recordedObjects();
 const { now } = Date;
 const { fetch: network } = globalThis;
+
+function setClock(atMs: number): void {
+  const ago = now() - atMs;
+  Date.now = () => now() - ago;
+}
+
 const test = testWith({
   before() {
-    const ago = now() - recording.atMs;
-    Date.now = () => now() - ago;
+    setClock(recording.atMs);
     // All HTTP checks pass, and no real request is sent.
     globalThis.fetch = () => Promise.resolve(new Response("well"));
   },
@@ -37,7 +44,7 @@ interface Started {
 }
 
 /** A Worker on these storages, started as after a deployment. */
-function deployed(storages: Storages): Asked {
+function deployed(storages: Storages, variables = VARIABLES): Asked {
   const started = new Map<string, Started>();
   const objects = (make: (state: ObjectState) => Started): ObjectNamespace => ({
     idFromName: (name) => name,
@@ -51,12 +58,28 @@ function deployed(storages: Storages): Asked {
     },
   });
   const environment: Environment = {
-    ...VARIABLES,
+    ...variables,
     DATACENTER: objects((state) => new DatacenterObject(state, environment, [])),
     CHECKER: objects((state) => new CheckerObject(state, environment)),
   };
   return { fetch: (path, init) => answer(new Request(`http://localhost${path}`, init), environment) };
 }
+
+for (const { version, format, worker } of recordedData())
+  test(`the Durable Objects of ${version} in format ${format} open whole, also after a write`, async () => {
+    setClock(worker.atMs);
+    const storages = new Map(Object.entries(worker.objects).map(([name, object]) => [name, storageOf(object)]));
+    for (const [name, statements] of Object.entries(worker.statements))
+      for (const statement of statements) storages.get(name)!.sql.exec(statement);
+    const CONFIG = worker.variables.CONFIG!.replace(worker.receiver, "https://receiver.invalid/");
+    for (const isFirst of [true, false]) {
+      const agent = withToken(deployed(storages, { ...worker.variables, CONFIG }), worker.token);
+      if (format >= 5) await assertResultKept(agent);
+      await assertAnswers(agent, [...worker.answers, ...worker.ownAnswers]);
+      assert.equal(await clusterIdAt(agent), worker.clusterId);
+      if (isFirst) await assertInUse(agent, format);
+    }
+  });
 
 test("Durable Object tables from 0.1.0 open intact, before and after this version writes to them", async () => {
   const storages = recorded();

@@ -1,5 +1,5 @@
-// The Durable Object data that version 0.1.0 wrote, and its answers at the time. scripts/record-objects.ts recorded
-// them in 0.1.0.objects.json.br.
+// The Durable Object data that version 0.1.0 wrote, and its answers at the time. recorded-data.ts has a
+// sample for each release.
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import type { SqlValue } from "../../../runtimes/cloudflare/object-state.ts";

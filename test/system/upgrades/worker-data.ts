@@ -22,7 +22,8 @@ export const VARIABLES: Readonly<Record<string, string>> = {
   }),
 };
 
-const CONFIG_ENTRIES: readonly object[] = [
+/** A config entry of each kind. */
+export const CONFIG_ENTRIES: readonly object[] = [
   { Kind: "proxy-defaults", Name: "global", Config: { protocol: "http", nested: { a: [1, "b", null] } } },
   { Kind: "service-defaults", Name: "web", Protocol: "http", Meta: { team: "a" } },
   {
@@ -224,9 +225,13 @@ export async function assertAnswers(worker: Asked, before: readonly Answer[]): P
   for (const [at, answer] of before.entries()) assertHolds(now[at], answer, answer[0]);
 }
 
+/** Go writes a time without trailing zeros, which 0.2.0 did not. */
+const asGo = (value: unknown): unknown =>
+  typeof value === "string" ? value.replace(/(?<=T[\d:]{8})(?:\.0+|(\.\d*[1-9])0+)Z$/, "$1Z") : value;
+
 /** Asserts that all earlier values are unchanged. A later version may add fields. */
 function assertHolds(now: unknown, before: unknown, where: string): void {
-  if (typeof before !== "object" || before === null) return assert.deepEqual(now, before, where);
+  if (typeof before !== "object" || before === null) return assert.deepEqual(asGo(now), asGo(before), where);
   assert.ok(typeof now === "object" && now !== null, `${where}: ${String(now)}`);
   if (Array.isArray(before)) assert.equal((now as unknown[]).length, before.length, where);
   for (const [key, value] of Object.entries(before))
