@@ -2,7 +2,7 @@
 // then single operations, idle watchers and expiring keys. The Worker runs in workerd on a virtual clock, so the rows
 // are SQLite's own counts (test/system/cloudflare-limits). docs/operating/cloudflare-costs.md is made from these counts.
 //
-//   node bench/cloudflare-day.ts [--hours 24] [--only small,operations,watchers,expiring] [--version fbef0ca0] [--evicted]
+//   node bench/cloudflare-day.ts [--hours 24] [--only small,operations,watchers,expiring] [--version 6c248284] [--evicted]
 //
 // With fewer hours, the day's work is cut down in proportion, and the counts are scaled up to a day. With
 // --evicted, the object loses its memory whenever it is idle, instead of after ten seconds.

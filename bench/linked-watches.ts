@@ -1,6 +1,6 @@
 // Counts the calls that fifty idle watches cause on a link to a Worker, over an hour of virtual time.
 //   node bench/linked-watches.ts
-import { billedLink, releasedIn, WAYS } from "../test/rpc/billed-link.ts";
+import { billedLink, WAYS } from "../test/rpc/billed-link.ts";
 
 async function measure(way: string, note = "", options: Parameters<typeof billedLink>[0] = {}): Promise<void> {
   const link = await billedLink({ size: 3, ...options });
@@ -11,5 +11,3 @@ async function measure(way: string, note = "", options: Parameters<typeof billed
 
 for (const way of Object.keys(WAYS)) await measure(way);
 await measure("three servers", ", without sleeps", { sleeps: false });
-await measure("three servers", ", with a Worker of 0.4.0", await releasedIn("edge"));
-await measure("three servers", ", all of 0.4.0", await releasedIn("dc1", "edge"));

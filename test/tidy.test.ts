@@ -544,11 +544,11 @@ test("each platform-neutral folder is type-checked without platform types", () =
   );
 });
 
-test("no further build of a release is committed", () => {
+test("no build of a release is committed", () => {
   const builds = readdirSync(join(root, "test/system/upgrades")).filter((name) =>
     /\.(?:mjs|worker\.json)\.br$/.test(name),
   );
-  assert.equal(builds.length, 10, "add the release to scripts/releases.ts instead");
+  assert.deepEqual(builds, [], "add the release to scripts/releases.ts instead");
 });
 
 test("npm run test:logic loads none of the packages that npm ci --ignore-scripts leaves out", () => {

@@ -83,23 +83,21 @@ test("attempts that are in flight together, also from another datacenter, write 
   assert.equal((await ask(cluster.nodes[0]!, "GET", "/v1/kv/n?raw")).text, "1");
 });
 
-for (const release of ["0.1.0", "0.4.0"] as const)
-  for (const old of ["all servers", "one server"])
-    test(`with ${old} of ${release}, the strict form is refused everywhere, and the header is ignored`, async (t) => {
-      const released = await releasedMaker(release);
-      const isOld = (node: Node) => node.kind === "server" && (old === "all servers" || node === node.cluster.nodes[1]);
-      const options: ClusterOptions = { makerOf: (node) => (isOld(node) ? released : createAgent) };
-      const { cluster, ask } = await clusterOf(t, Cluster.startByJoin(3, options));
-      const client = await cluster.join("client");
-      await cluster.advance(10_000);
-      for (const node of cluster.nodes) {
-        const refused = await ask(node, "PUT", strict("kv/strict", wall(client)));
-        const bare = await ask(node, "PUT", `/v1/kv/${node.name}`, "x", KEY);
-        const expected = isOld(node) ? ["404 null", "200 null"] : ["412 unsupported", "200 ignored"];
-        assert.deepEqual([refused, bare].map(verdict), expected, refused.text);
+for (const old of ["all servers", "one server"])
+  test(`with ${old} of 0.7.0, a repeat at any agent gets the first result`, async (t) => {
+    const released = await releasedMaker();
+    const isOld = (node: Node) => node.kind === "server" && (old === "all servers" || node === node.cluster.nodes[1]);
+    const options: ClusterOptions = { makerOf: (node) => (isOld(node) ? released : createAgent) };
+    const { cluster, ask } = await clusterOf(t, Cluster.startByJoin(3, options));
+    const client = await cluster.join("client");
+    await cluster.advance(10_000);
+    for (const path of [strict("txn", wall(client)), "/v1/txn"])
+      for (const [at, node] of cluster.nodes.entries()) {
+        const reply = await ask(node, "PUT", path, INCREMENT, path === "/v1/txn" ? KEY : {});
+        assert.equal(verdict(reply), at === 0 ? "200 honoured" : "200 honoured again", reply.text);
       }
-      assert.deepEqual((await ask(client, "GET", "/v1/kv/?keys")).json(), cluster.nodes.map(({ name }) => name).sort());
-    });
+    assert.equal((await ask(client, "GET", "/v1/kv/n?raw")).text, "2");
+  });
 
 test("the header raises no format, and a held format refuses the strict form", async (t) => {
   const agent = await startTestAgent({ settings: { max_format_version: 4 } });

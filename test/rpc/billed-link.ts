@@ -5,7 +5,7 @@ import { createAgent } from "../../src/index.ts";
 import type { Platform } from "../../src/platform.ts";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
 import { testConfig } from "../support/agent.ts";
-import { loadRelease } from "../system/upgrades/released.ts";
+import { releasedMaker } from "../system/upgrades/released.ts";
 
 const EDGE = "https://edge.example";
 const MACHINES = "https://machines.example";
@@ -29,11 +29,9 @@ const webSocket: Platform["webSocket"] = (_url, _headers, listener) => {
   };
 };
 
-/** Runs 0.4.0 in these datacenters. It does not know this version's user maps, so it gets plain objects. */
+/** Runs 0.7.0 in these datacenters. */
 export async function releasedIn(...datacenters: string[]): Promise<ClusterOptions> {
-  const release = await loadRelease("0.4.0");
-  const old: typeof createAgent = (options) =>
-    release.createAgent({ ...options, config: structuredClone(options.config) });
+  const old = await releasedMaker();
   return { makerOf: ({ datacenter }) => (datacenters.includes(datacenter) ? old : createAgent) };
 }
 

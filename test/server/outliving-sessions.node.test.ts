@@ -7,7 +7,7 @@ import { startTestAgent, type TestBody } from "../support/agent.ts";
 import { releasedMaker } from "../system/upgrades/released.ts";
 import { Cluster, type Node } from "./cluster.ts";
 
-const released = await releasedMaker("0.4.0");
+const released = await releasedMaker();
 const OUTLIVING = { TTL: "600s", NodeChecks: [], OutlivesNode: true };
 
 const send = (node: Node, method: string, path: string, body?: TestBody) =>
@@ -73,14 +73,15 @@ test("the rules for its node's name still guard a session without a node", async
   assert.deepEqual((await fetch("GET", "/v1/session/list")).json(), []);
 });
 
-test("beside a released server, OutlivesNode makes the same ordinary session on all, whoever leads", async (t) => {
+test("beside a server of 0.7.0, OutlivesNode makes the same session on all, whoever leads", async (t) => {
   const cluster = await Cluster.start(3, { makerOf: ({ name }) => (name === "s1" ? released : createAgent) });
   t.after(() => cluster.stop());
   await cluster.advance(8000);
+  await cluster.run(cluster.leader!.running!.agent.serverRole.forming.reachLevel(OUTLIVING_LEVEL, "the test"));
   for (const next of cluster.nodes.slice(0, 2)) {
     if (cluster.leader !== next) await send(next, "POST", `operator/raft/transfer-leader?id=${next.id}`);
     await cluster.untilLeader([next]);
-    for (const node of cluster.nodes) assert.equal((await info(node, await create(node))).OutlivesNode, undefined);
+    for (const node of cluster.nodes) assert.equal((await info(node, await create(node))).OutlivesNode, true);
     await cluster.untilEqual();
   }
 });

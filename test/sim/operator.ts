@@ -1,5 +1,6 @@
 // A simulated human operator, who uses the public API. It replaces servers that lost their disk with empty ones under
 // new ids, and removes retired servers. It also vetoes faults that exceed what Raft can survive.
+import { RELEASED_LEVEL } from "./releases.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { pick } from "./streams.ts";
 import type { World } from "./world.ts";
@@ -75,13 +76,12 @@ export class Operator {
 
   /**
    * Upgrades servers that were outside the group when its level rose. As the leader's log says, they cannot rejoin
-   * otherwise. Read replicas need the upgrade of all servers too, which they get when the faults end.
+   * otherwise.
    */
   #upgrade(): void {
     const world = this.#world;
-    const isForReplicas = world.isHealing && world.scenario.readReplicas !== undefined;
-    if (world.scenario.upgradeTo === undefined || (world.level === 1 && !isForReplicas)) return;
-    if (world.level > 1 && !world.fired.has("level-rise")) world.fire("level-rise");
+    if (world.scenario.upgradeTo === undefined || world.level <= RELEASED_LEVEL) return;
+    if (!world.fired.has("level-rise")) world.fire("level-rise");
     for (const agent of world.servers) {
       if (!agent.isReleased) continue;
       world.trace(`the operator upgrades ${agent.name}`);

@@ -28,10 +28,10 @@ export function parties(scenario: Scenario, worlds: readonly World[]): Parties {
 }
 
 function usualParties(
-  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, expiring, expects, backup, turnRows, slowLinks }: Scenario,
+  { opsPerSecond, workloads, acl, alerts, apps, expiring, expects, backup, turnRows, slowLinks }: Scenario,
   worlds: readonly World[],
 ): Parties {
-  const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
+  const options = { opsPerSecond, ...(workloads === undefined ? {} : { workloads }) };
   if (slowLinks !== undefined) return createSlowLinksSuite(worlds, slowLinks, options);
   if (worlds.length > 1) return createFederationSuite(worlds, options);
   const [first] = worlds as [World];
@@ -48,8 +48,7 @@ function usualParties(
   }
   if (workloads === undefined) {
     suite.workloads.push(new Past(suite.reference));
-    // Version 0.1.0 has no journal.
-    if (upgradeTo === undefined) suite.checkers.push(new Journals(first, suite.reference));
+    suite.checkers.push(new Journals(first, suite.reference));
   }
   if (turnRows !== undefined) suite.workloads.push(new WideReads(suite.reference));
   if (acl === undefined) return suite;

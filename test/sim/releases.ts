@@ -1,17 +1,17 @@
-// The two versions in a simulated upgrade: a release and the current code. The released module has its own
+// The two versions in a simulated upgrade: 0.7.0 and the current code. The released module has its own
 // classes, so its platform must throw that module's error class.
 import { createAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { loadRelease, type Release, type Version } from "../system/upgrades/released.ts";
+import { loadRelease, type Release } from "../system/upgrades/released.ts";
 
-/** 0.6.0, the last release without idempotency keys. */
-export const BEFORE_KEYS: Version = "7fd8b34f";
+/** The highest format version of 0.7.0. */
+export const RELEASED_LEVEL = 5;
 
 let released: Release | null = null;
 
 /** Call this before a run that uses the released version, because a run cannot wait for real I/O. */
-export async function prepareReleased(version: Version = "0.1.0"): Promise<void> {
-  released = await loadRelease(version);
+export async function prepareReleased(): Promise<void> {
+  released = await loadRelease();
 }
 
 /** Starts an agent of either version. */
@@ -42,7 +42,7 @@ const given = (value: unknown): unknown =>
 
 function fail(error: unknown): never {
   if (!(error instanceof OperationalError)) throw error;
-  const { code, message, status, isRefused, isAnswer } = error;
-  const options = { isRefused, isAnswer, ...(status === undefined ? {} : { status }) };
+  const { code, message, subcode, status, isRefused, isAnswer } = error;
+  const options = { subcode, isRefused, isAnswer, ...(status === undefined ? {} : { status }) };
   throw new (released as Release).OperationalError(code, message, options);
 }

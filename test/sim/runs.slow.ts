@@ -24,7 +24,7 @@ test("simulator: a removed server returns after a leader had lost the cluster's 
   await passes(makeScenario(496502138, faultKinds, { witness: true }));
 });
 
-test("simulator: a seed with agents that upgrade from 0.1.0 passes all checks", async () => {
+test("simulator: a seed with agents that upgrade from 0.7.0 passes all checks", async () => {
   await passes(makeScenario(1, faultKinds, { upgrade: true, chaosMs: 2 * CHAOS_MS }));
 });
 

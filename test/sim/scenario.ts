@@ -2,10 +2,12 @@
 // or loaded from a file such as a shrunk failure.
 import type { BackupConfig } from "../../src/config/backup.ts";
 import { Random } from "../../src/util/random.ts";
+import { LEVELS } from "../../src/version.ts";
 import { type AlertTimes, makeAlertTimes } from "./alerts/receivers.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
 import { FORMING_SERVERS, isFormingFault, makeExpects } from "./forming/mixes.ts";
 import { makeSlowLinks, type SlowLinks, slowSettings } from "./slow-links/plan.ts";
+import { RELEASED_LEVEL } from "./releases.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
 
@@ -60,7 +62,7 @@ export interface Scenario {
   witness?: true;
   /** Further servers per datacenter, which start as read replicas. */
   readReplicas?: number;
-  /** Agents start on version 0.1.0, and are upgraded to code that supports up to this level. */
+  /** Agents start on 0.7.0, and are upgraded. This is their `max_format_version`. */
   upgradeTo?: number;
   /** Absent: ACLs are off. */
   acl?: AclSettings;
@@ -76,7 +78,7 @@ export interface Scenario {
   expiring?: true;
   /** Applications give the real client several addresses. */
   failover?: true;
-  /** With `failover`: one agent of this kind runs 0.6.0. */
+  /** With `failover`: one agent of this kind runs 0.7.0. */
   oldAgent?: "client" | "server";
   /** Each server's `bootstrap_expect`. The servers then start at different times, under faults. */
   expects?: readonly number[];
@@ -104,7 +106,7 @@ export interface ScenarioWishes {
   witness?: true;
   /** There are read replicas. */
   readReplicas?: true;
-  /** Agents are upgraded from version 0.1.0. */
+  /** Agents are upgraded from 0.7.0. */
   upgrade?: true;
   /** ACLs are on. */
   acl?: true;
@@ -118,7 +120,7 @@ export interface ScenarioWishes {
   expiring?: true;
   /** Applications give the real client several addresses. */
   failover?: true;
-  /** With `failover`: one agent runs 0.6.0. */
+  /** With `failover`: one agent runs 0.7.0. */
   oldAgent?: true;
   /** Servers with mixed values of `bootstrap_expect` form the cluster under faults. */
   forming?: true;
@@ -284,7 +286,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     seed,
     ...(federation === null ? {} : { datacenters }),
     ...(wishes.witness === true ? { witness: true } : {}),
-    ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [1, 2]) } : {}),
+    ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [RELEASED_LEVEL, LEVELS.max]) } : {}),
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
     ...(wishes.alerts === true ? { alerts: makeAlertTimes(streams.of("alerts")) } : {}),

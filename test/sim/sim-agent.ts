@@ -143,7 +143,7 @@ export class SimAgent implements SeamNode {
   }
 
   get patienceMs(): number {
-    return this.isReleased ? 0 : (this.running?.agent.config.raft.heartbeatTimeoutMs ?? 0);
+    return this.running?.agent.config.raft.heartbeatTimeoutMs ?? 0;
   }
 
   get server(): Server | null {

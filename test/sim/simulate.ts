@@ -15,7 +15,7 @@ import type { FaultInstance, Scenario } from "./scenario.ts";
 import { useModelPki } from "./setup/cryptography.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { siteOf } from "./network.ts";
-import { BEFORE_KEYS, prepareReleased } from "./releases.ts";
+import { prepareReleased } from "./releases.ts";
 import { chance, pick } from "./streams.ts";
 import type { Checker, Workload } from "./types.ts";
 import { Violation, World } from "./world.ts";
@@ -105,8 +105,7 @@ const EVENTS_PER_BREATH = 50_000;
 /** Runs a scenario to its end, or to the first violation. */
 export async function simulate(scenario: Scenario, options: SimulateOptions): Promise<Outcome> {
   const startedAt = performance.now();
-  if (scenario.upgradeTo !== undefined) await prepareReleased();
-  if (scenario.oldAgent !== undefined) await prepareReleased(BEFORE_KEYS);
+  if ((scenario.upgradeTo ?? scenario.oldAgent) !== undefined) await prepareReleased();
   const restorePki = scenario.setup === true ? await useModelPki() : undefined;
   const run = new Run(scenario, options);
   const violation = await run.toEnd().finally(restorePki);

@@ -22,8 +22,6 @@ export const WORKLOADS: readonly string[] = ["register", "list", "set", "txn", "
 export interface SuiteOptions {
   readonly workloads?: readonly string[];
   readonly opsPerSecond?: number;
-  /** Agents may run version 0.1.0. */
-  readonly isMixed?: boolean;
 }
 
 /** A run's workloads and checkers. The checkers must run in order. */
@@ -41,15 +39,11 @@ export interface Suite {
 /** The rate that the pauses below produce if every request is answered immediately. */
 const OPS_PER_SECOND = 137;
 
-export function createSuite({
-  workloads = WORKLOADS,
-  opsPerSecond = OPS_PER_SECOND,
-  isMixed = false,
-}: SuiteOptions = {}): Suite {
+export function createSuite({ workloads = WORKLOADS, opsPerSecond = OPS_PER_SECOND }: SuiteOptions = {}): Suite {
   const slower = OPS_PER_SECOND / opsPerSecond;
   const reference = new Reference();
   const leaders = new Leaders(reference);
-  const reads = new Reads(reference, !isMixed);
+  const reads = new Reads(reference);
   const lives = new SessionLives(reference);
   const watches = new Watches(reference);
   const registers = new Registers(reads, 150 * slower);

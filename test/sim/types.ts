@@ -29,8 +29,6 @@ export interface SimNode {
   readonly witness?: Omit<Raft, "step"> | null;
   /** True if it forwards requests to another datacenter, where any server may answer. */
   readonly isFar?: boolean;
-  /** True if it runs a released version. */
-  readonly isReleased?: boolean;
   /** The longest that it may wait for a stalled server. */
   readonly patienceMs?: number;
   readonly clock?: { readonly lateSumMs: number };

@@ -15,6 +15,7 @@ import { Operator } from "./operator.ts";
 import type { Scenario } from "./scenario.ts";
 import { RemoteEntryPoint } from "./remote-entry-point.ts";
 import { SecureSite } from "./setup/site.ts";
+import { RELEASED_LEVEL } from "./releases.ts";
 import { SimAgent, WAN_PORT } from "./sim-agent.ts";
 import { Streams } from "./streams.ts";
 import { Trace } from "./trace.ts";
@@ -263,15 +264,14 @@ export class World implements Sim {
 
   /** The highest level of any running server. */
   get level(): number {
-    // Version 0.1.0 has none.
     return Math.max(1, ...this.running.map(({ server }) => server?.state.level ?? 1));
   }
 
-  /** True if the agent can run version 0.1.0. The level cannot rise while another server still runs it. */
+  /** True if the agent can run 0.7.0. The level cannot pass that release's while another voter still runs it. */
   mayGoBack(agent: SimAgent): boolean {
-    if (agent.isReadReplica) return false;
-    if (this.scenario.upgradeTo === 1) return true;
-    return this.level === 1 && this.servers.some((other) => other !== agent && other.isReleased && !other.retired);
+    if (this.scenario.upgradeTo === RELEASED_LEVEL) return true;
+    if (agent.isReadReplica || this.level > RELEASED_LEVEL) return false;
+    return this.servers.some((other) => other !== agent && other.isReleased && !other.retired);
   }
 
   agentOf(id: string): SimAgent | undefined {
@@ -443,6 +443,7 @@ export class World implements Sim {
       },
       autopilot: { ...this.#base.autopilot, serverStabilizationTimeMs: STABILIZATION_MS },
       readReplica: agent.isReadReplica,
+      maxFormatVersion: this.scenario.upgradeTo ?? 0,
       bootstrapExpect:
         this.scenario.expects?.[[...this.#founders].indexOf(agent)] ??
         (settings.joining && (this.#founders.has(agent) || agent.isReadReplica) ? servers : 0),

@@ -182,34 +182,26 @@ test("all state tables survive a restore onto storage and a restart, and STATE_T
   assert.deepEqual(storage.dump(), []);
 });
 
-test("at feature level 1, the store's rows, snapshot and metadata are byte-identical to version 0.1.0", async () => {
-  const versions = [{ StateStore, encode, decode }, await loadRelease("0.1.0")];
+test("at feature level 1, the store's rows, snapshot and metadata are byte-identical to version 0.7.0", async () => {
+  const versions = [{ StateStore, encode, decode }, await loadRelease()];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };
     const store = new StateStore(storage);
     for (const [at, command] of LEVEL_1.entries()) store.apply(at + 2, command);
-    // The next test covers these two summaries.
-    const { keys: _keys, held: _held, ...mark } = store.mark();
-    return { snapshot: encode(recordsOf(store)), mark: encode(mark), rows: storage.dump() };
+    return { snapshot: encode(recordsOf(store)), mark: encode(store.mark()), rows: storage.dump() };
   });
   assert.deepEqual(own, released);
 });
 
-test("version 0.1.0 ignores and drops the summaries in the metadata, and this version makes them again", async () => {
-  const released = await loadRelease("0.1.0");
+test("metadata without summaries, as version 0.1.0 wrote it, gets them", () => {
   const storage = newStorage();
   const memory = new StateStore();
   const first = new StateStore(storage);
   for (const [at, command] of LEVEL_1.entries()) for (const store of [first, memory]) store.apply(at + 2, command);
   assert.ok(first.mark().keys !== undefined && first.mark().held !== undefined);
 
-  const mark = released.decode(encode(first.mark())) as StateMark;
-  const old = new released.StateStore({ ...storage, encode: released.encode, decode: released.decode }, mark);
-  const write: Command = { type: "kv.set", key: "folder/later", value: new Uint8Array(1), flags: 0 };
-  for (const store of [old, memory]) store.apply(first.lastIndex + 1, write);
-  assert.deepEqual(old.mark(), memory.mark());
-
-  const again = new StateStore(storage, old.mark());
+  const { keys: _keys, held: _held, ...mark } = first.mark();
+  const again = new StateStore(storage, mark);
   assert.equal(canonical(recordsOf(again)), canonical(recordsOf(memory)));
   for (const prefix of ["", "folder/"]) assert.deepEqual(again.kvKeys(prefix, "/"), memory.kvKeys(prefix, "/"));
   assert.deepEqual(again.held!.counts, first.held!.counts);

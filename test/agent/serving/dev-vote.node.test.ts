@@ -6,7 +6,7 @@ import { type } from "../../features/setup/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
-const released = await releasedMaker("0.4.0");
+const released = await releasedMaker();
 
 /**
  * Starts agents that join the first one. A word is "memory" or "disk" for `-dev`, "real" or "old" for an ordinary

@@ -7,9 +7,9 @@ import { makeConfiguration } from "../../../src/raft/configuration.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
-const released = await releasedMaker("0.4.0");
+const released = await releasedMaker();
 
-/** @param mix each server's value, with "old" for version 0.4.0 or "replica" before it. None is started. */
+/** @param mix each server's value, with "old" for version 0.7.0 or "replica" before it. None is started. */
 function machines(t: TestContext, mix: string): Cluster {
   const words = mix.split(" ");
   const wordOf = (node: Node): string => words[node.cluster.nodes.indexOf(node)]!;
@@ -55,6 +55,7 @@ for (const mix of [
   "2 3 3 3 2",
   "3 replica3 0 0",
   "old3 0 0",
+  "3 old0 old0",
   "old3 old3 3",
   "old0 3 old3 0",
   "old3 0 old3 old3",
@@ -79,7 +80,6 @@ for (const [mix, why] of [
   ["0 3 replica0", /found 2 \(s1, s2\), and bootstrap_expect is 3 on s2$/],
   ["3 3 5", /3 on s1, 3 on s2, 5 on s3$/],
   ["0 0 0", /for a server with bootstrap_expect/],
-  ["3 old0 old0", /To count s2, s3, upgrade them/],
 ] as const)
   test(`servers that expect ${mix} wait, and say why once`, async (t) => {
     const cluster = machines(t, mix);

@@ -9,7 +9,7 @@ import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts
 import { testConfig } from "../../support/agent.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
 
-const released = await releasedMaker("0.4.0");
+const released = await releasedMaker();
 /** The usual timing. That of `-dev` declares a member dead within a second. */
 const { gossipLan, raft, performance } = testConfig({ flags: ["-server", "-data-dir=data", "-bind=10.0.0.1"] });
 const configOf = ({ host }: Node) => ({
@@ -122,13 +122,15 @@ for (const [what, fault] of Object.entries(FAULTS))
       await cluster.until(() => passingAt().length === 0, "the instance is gone", 2000);
     });
 
-test("with released servers, a registration moves, and a holder learns that its lock has left with the node", async (t) => {
+test("with servers of 0.7.0, a registration moves, and a lock outlives the node", async (t) => {
   const world = await start(t, false, { makerOf: () => released });
   const { cluster, others, app, passingAt } = world;
   const lock = await cluster.run(app().lock("lock"));
   await cluster.run(app().register(WEB));
   await cluster.run(FAULTS.leaves(world));
-  await cluster.until(() => lock.lost.aborted && passingAt().join() === others[0]!.name, "both have noticed", 6000);
+  await cluster.until(() => passingAt().join() === others[0]!.name, "the registration has moved", 6000);
+  await cluster.advance(6000);
+  assert.equal(lock.lost.aborted, false);
 });
 
 test("a registration needs an Address, replaces its predecessor, and expires without heartbeats after a move", async (t) => {

@@ -1,4 +1,4 @@
-// What keeps a real process alive, on each runtime, and watches at the agents of released versions.
+// What keeps a real process alive, on each runtime, and watches at an agent of 0.7.0.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -150,15 +150,14 @@ describe("a process with watches", () => {
   }
 });
 
-for (const version of ["0.1.0", "0.3.0"] as const)
-  test(`a client follows 250 keys at an agent of ${version}, which allows 200 connections`, async (t) => {
-    const agent = await startAgent({ tool: releasedTool(version) });
-    t.after(() => agent.stop());
-    await using client = createClient({ address: agent.base });
-    for (const count of [5, 10, 250]) {
-      const replicas = names(count).map((key) => client.kv.follow(key, text));
-      await eventually("all are read", () => replicas.every((each) => !each.lookup().stale));
-      for (const key of names(count)) await client.kv.put(key, `${count}`);
-      await eventually("all have changed", () => replicas.every((each) => each.lookup().value === `${count}`));
-    }
-  });
+test(`a client follows 250 keys at an agent of 0.7.0, which allows 200 connections`, async (t) => {
+  const agent = await startAgent({ tool: releasedTool() });
+  t.after(() => agent.stop());
+  await using client = createClient({ address: agent.base });
+  for (const count of [5, 10, 250]) {
+    const replicas = names(count).map((key) => client.kv.follow(key, text));
+    await eventually("all are read", () => replicas.every((each) => !each.lookup().stale));
+    for (const key of names(count)) await client.kv.put(key, `${count}`);
+    await eventually("all have changed", () => replicas.every((each) => each.lookup().value === `${count}`));
+  }
+});

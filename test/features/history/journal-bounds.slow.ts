@@ -65,9 +65,9 @@ for (const runtime of RUNTIMES)
     },
   );
 
-test("version 0.2.0 opens a pruned journal and returns no wrong history", async (t) => {
+test("version 0.7.0 opens a pruned journal and returns no wrong history", async (t) => {
   const { dataDir, start } = home(t, false);
-  const small = { config: { ...config, journal: { max_size: "8MB" } } };
+  const small = { config: { ...config, max_format_version: 5, journal: { max_size: "8MB" } } };
   let agent = await start(small);
   await put(agent, "cold", "old");
   const written: [number, string][] = [];
@@ -76,7 +76,7 @@ test("version 0.2.0 opens a pruned journal and returns no wrong history", async 
     const value = newValue();
     written.push([await put(agent, "hot", value), value]);
   }
-  for (const options of [{ ...small, tool: releasedTool("0.2.0") }, small]) {
+  for (const options of [{ ...small, tool: releasedTool() }, small]) {
     agent = await start(options);
     assert.equal((await agent.send("GET", "/v1/kv/cold?raw")).text, "old");
     const statuses = new Set<number>();
@@ -90,37 +90,34 @@ test("version 0.2.0 opens a pruned journal and returns no wrong history", async 
   }
 });
 
-for (const version of ["0.2.0", "0.3.0", "0.4.0"] as const)
-  test(`version ${version} gives no wrong past and no wrong undo after large values gave way`, async (t) => {
-    const { start } = home(t, false);
-    const small = { config: { ...config, journal: { max_size: "1MB" } } };
-    let agent = await start(small);
-    const cold = await put(agent, "app/cold", "old");
-    const written: [key: string, index: number, value: string][] = [];
-    for (let count = 0; count < 900; count++) {
-      const key = `app/blob/${count >> 1}`;
-      const value = `${count}`.padEnd(4000);
-      written.push([key, await put(agent, key, value), value]);
-    }
-    await put(agent, "app/cold", "new");
-    agent = await start({ config: { ...small.config, journal: {} }, tool: releasedTool(version) });
-    const statuses = new Set<number>();
-    for (const [key, index, value] of written.filter((_, at) => at % 14 === 0)) {
-      const { status, text } = await agent.send("GET", `/v1/kv/${key}?raw&at=${index}`);
-      statuses.add(status);
-      assert.ok(status !== 200 || text === value, `another value at ${index}`);
-    }
-    assert.deepEqual([...statuses].toSorted(), [200, 410]);
-    // To that version, a file with dropped rows is a gap.
-    if (version === "0.2.0") return;
-    assert.equal(await valueAt(agent, "app/cold", cold), "old");
-    const cas = await put(agent, "app/cold", "newer");
-    const undone = await agent.send("PUT", `/v1/history/undo/kv/app/?recurse&to=${written[101]![1]}&cas=${cas}`);
-    assert.equal(undone.text.trim(), "true");
-    assert.equal((await agent.send("GET", "/v1/kv/app/cold?raw")).text, "old");
-    for (const [key, , value] of written.filter((_, at) => at <= 101 && at % 2 === 1))
-      assert.equal((await agent.send("GET", `/v1/kv/${key}?raw`)).text, value);
-  });
+test(`version 0.7.0 gives no wrong past and no wrong undo after large values gave way`, async (t) => {
+  const { start } = home(t, false);
+  const small = { config: { ...config, max_format_version: 5, journal: { max_size: "1MB" } } };
+  let agent = await start(small);
+  const cold = await put(agent, "app/cold", "old");
+  const written: [key: string, index: number, value: string][] = [];
+  for (let count = 0; count < 900; count++) {
+    const key = `app/blob/${count >> 1}`;
+    const value = `${count}`.padEnd(4000);
+    written.push([key, await put(agent, key, value), value]);
+  }
+  await put(agent, "app/cold", "new");
+  agent = await start({ config: { ...small.config, journal: {} }, tool: releasedTool() });
+  const statuses = new Set<number>();
+  for (const [key, index, value] of written.filter((_, at) => at % 14 === 0)) {
+    const { status, text } = await agent.send("GET", `/v1/kv/${key}?raw&at=${index}`);
+    statuses.add(status);
+    assert.ok(status !== 200 || text === value, `another value at ${index}`);
+  }
+  assert.deepEqual([...statuses].toSorted(), [200, 410]);
+  assert.equal(await valueAt(agent, "app/cold", cold), "old");
+  const cas = await put(agent, "app/cold", "newer");
+  const undone = await agent.send("PUT", `/v1/history/undo/kv/app/?recurse&to=${written[101]![1]}&cas=${cas}`);
+  assert.equal(undone.text.trim(), "true");
+  assert.equal((await agent.send("GET", "/v1/kv/app/cold?raw")).text, "old");
+  for (const [key, , value] of written.filter((_, at) => at <= 101 && at % 2 === 1))
+    assert.equal((await agent.send("GET", `/v1/kv/${key}?raw`)).text, value);
+});
 
 test(
   "when other files fill the disk, history is dropped and writes resume",

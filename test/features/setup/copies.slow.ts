@@ -118,6 +118,10 @@ test("copies of a production", async (t) => {
     assert.match((await next.run([...restore, "-into=dc2", backup.to], { env })).err, /would replace dc1, and not dc2/);
     s1.start();
     await s1.until("it is refused", () => s1.log.includes("it belongs to another cluster"));
+    for (const at of [[], [`-http-addr=${edge.address}`]]) {
+      const { out } = await next.run(["doctor", "-format=json", ...at], { env });
+      assert.match(out, /The Worker edge refuses a second cluster, whose server is s1 in dc1/);
+    }
     await follows(edge, next);
   });
 });

@@ -101,11 +101,11 @@ for (const [runtime, isOld] of [
   ["node", true],
   ["deno", false],
 ] as const)
-  test(`a killed server${isOld ? " of 0.4.0" : ""} is adopted on ${runtime}`, async (t) => {
+  test(`a killed server${isOld ? " of 0.7.0" : ""} is adopted on ${runtime}`, async (t) => {
     const s1 = await Machine.create(t, "s1", runtime);
     const service = 'service { name = "db" }';
     const role = isOld ? ["-server", "-bootstrap-expect=1", `-encrypt=${btoa("sixteen byte key")}`] : ["-dev"];
-    if (isOld) s1.command = [...runtimeCommand(runtime), releasedTool("0.4.0")];
+    if (isOld) s1.command = [...runtimeCommand(runtime), releasedTool()];
     s1.start([...role, "-datacenter=shop", `-hcl=${service}`, ...s1.flags, ...NO_GRPC]);
     await s1.untilNodes("", ["s1"]);
     const hasAll = await fill(s1);

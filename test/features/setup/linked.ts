@@ -15,10 +15,10 @@ interface Start {
   isOld?: boolean;
 }
 
-/** Runs `init` on a new machine, and starts its agent. `isOld` uses 0.4.0. */
+/** Runs `init` on a new machine, and starts its agent. `isOld` uses 0.7.0. */
 export async function started(t: TestContext, name: string, { flags = [], invitation, settings, isOld }: Start = {}) {
   const machine = await Machine.create(t, name);
-  if (isOld) machine.command = [...runtimeCommand("node"), releasedTool("0.4.0")];
+  if (isOld) machine.command = [...runtimeCommand("node"), releasedTool()];
   const { code, out, err } = await machine.init(invitation, ...flags);
   assert.equal(code, 0, err);
   writeFileSync(join(machine.configDir, "more.json"), JSON.stringify({ ports: { grpc_tls: -1 }, ...settings }));

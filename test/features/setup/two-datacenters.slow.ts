@@ -7,6 +7,7 @@ import { Resolver } from "node:dns/promises";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { LEVELS } from "../../../src/version.ts";
 import { pace } from "../../support/eventually.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../../system/conformance/agent-process.ts";
@@ -97,7 +98,7 @@ async function startPair(t: TestContext, command: string[] | null) {
   };
 }
 
-async function upgradeUnderWrites({ admin, dc1, dc2, ask, whole, levelOf }: Awaited<ReturnType<typeof startPair>>) {
+async function upgradeUnderWrites({ admin, dc1, dc2, ask, whole }: Awaited<ReturnType<typeof startPair>>) {
   for (const machines of [dc2, dc1]) {
     const client = machines[3]!;
     const acknowledged: string[] = [];
@@ -127,27 +128,19 @@ async function upgradeUnderWrites({ admin, dc1, dc2, ask, whole, levelOf }: Awai
       [],
     );
   }
-  assert.equal(await levelOf(dc1[0]!), 3, "the primary can still be downgraded");
 }
 
 for (const isUpgraded of [false, true])
-  test(`two secured datacenters${isUpgraded ? " that 0.3.0 made" : ""}`, async (t) => {
-    const pair = await startPair(t, isUpgraded ? [...runtimeCommand("node"), releasedTool("0.3.0")] : null);
+  test(`two secured datacenters${isUpgraded ? " that 0.7.0 made" : ""}`, async (t) => {
+    const pair = await startPair(t, isUpgraded ? [...runtimeCommand("node"), releasedTool()] : null);
     const { admin, ask, letLead, levelOf, replicates } = pair;
     const [a1, a2, a3, a4] = pair.dc1 as [Machine, Machine, Machine, Machine];
     const [b1, b2, b3, b4] = pair.dc2 as [Machine, Machine, Machine, Machine];
     const cli = (machine: Machine, line: string) =>
       machine.run(line.split(" "), { env: { CONSUL_HTTP_TOKEN: admin.token } });
-    if (isUpgraded) {
-      // The conversion must recognise these without their descriptions.
-      for (const token of await ask(a1, "GET acl/tokens"))
-        if (/^(?:DNS|Replication) /.test(token.Description))
-          await ask(a1, `PUT acl/token/${token.AccessorID}`, { ...token, Description: "old" });
-      for (const { ID, Datacenter } of await ask(a1, "GET operator/invitations"))
-        if (Datacenter === "") await ask(a1, `DELETE operator/invitation/${ID}`);
-      await upgradeUnderWrites(pair);
-    }
-    await b1.until("the secondary is at level 4", async () => (await levelOf(b1)) === 4);
+    if (isUpgraded) await upgradeUnderWrites(pair);
+    for (const server of [a1, b1])
+      await server.until("it has the newest format", async () => (await levelOf(server)) === LEVELS.max);
 
     await t.test("every server replicates, also after all descriptions were edited", async () => {
       for (const server of [a1, b1])
@@ -157,7 +150,6 @@ for (const isUpgraded of [false, true])
         await letLead(leader);
         await replicates(a4, b4);
       }
-      assert.equal(await levelOf(a2), 4);
     });
 
     await t.test("DNS and a query that fails over reach the other datacenter", async () => {

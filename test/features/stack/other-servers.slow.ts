@@ -38,8 +38,8 @@ test("random stacks go over each other in Consul", { skip: version === null && "
   await assertProperties(await whenReady(new Transport({ address: consul.base, token })), SEEDS, isOld);
 });
 
-test("random stacks go over each other in fbef0ca0", async (t) => {
-  const command = [...runtimeCommand("node"), releasedTool("fbef0ca0")];
+test("random stacks go over each other in 0.7.0", async (t) => {
+  const command = [...runtimeCommand("node"), releasedTool()];
   const old = await startAgentProcess(command, { config: { acl: acl("initial_management") }, token });
   t.after(() => old.stop());
   await assertProperties(await whenReady(new Transport({ address: old.base, token })), SEEDS);

@@ -1,16 +1,13 @@
 // Stacks in two real datacenters that share a primary, and stacks that version 0.3.0 applied.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { promisify } from "node:util";
 import { prefixOf } from "../../../src/features/stack/ledger.ts";
 import { Random } from "../../../src/util/random.ts";
 import { eventually } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { GroupProcesses } from "../../system/clusters/group.ts";
-import { releasedTool } from "../../system/upgrades/released.ts";
 import { ACL, site } from "./site.ts";
 
 const rules = (name: string) => `key_prefix "${name}/" { policy = "read" }\n`;
@@ -131,21 +128,34 @@ for (const hasAcls of [true, false])
   });
 
 test("the stacks of version 0.3.0 keep their records, also one that both datacenters list", async (t) => {
-  const { at, write, clone, root, state } = await pair(t);
-  const old = (dir: string, datacenter: number) =>
-    promisify(execFile)(process.execPath, [releasedTool("0.3.0"), "apply", join(root, dir), "-yes"], {
-      env: at(datacenter).state.env,
-    });
+  const { at, write, clone } = await pair(t);
   const node = 'Node = "db"\nAddress = "10.0.0.1"\nService { Service = "pg" }\n';
   const files = { "keys/a": "1", "keys/b": "1", "keys/c": "1", "acl/policies/p.hcl": rules("a") };
   for (const name of ["one", "two", "stranger"]) clone(`https://git.example.com/${name}`, name);
   write({ ...files, "services/pg.hcl": `${node}NodeMeta { old = "1" }` }, "one/infra");
   write(files, "two/infra");
-  await old("one/infra", 1);
+  // What 0.3.0 left after it had applied "one" in dc1, and "two" in dc2.
+  const { ID } = await at(1).call("PUT", "acl/policy", { Name: "p", Rules: rules("a") });
+  await at(1).call("PUT", "catalog/register", {
+    Node: "db",
+    Address: "10.0.0.1",
+    NodeMeta: { old: "1" },
+    Service: { Service: "pg" },
+  });
+  const inBoth = {
+    "policy p": { Hashes: ["e9687753a8162da8"], ID },
+    "key a": { Hashes: ["c163e16c4f446c2f"] },
+    "key b": { Hashes: ["8de1355f674156c8"] },
+    "key c": { Hashes: ["70984636fe45a94a"] },
+  };
+  const inFirst = { "node db": { Hashes: ["aa61bacd99abf729"] }, "service db/pg": { Hashes: ["bff6f53845660562"] } };
+  for (const [index, Owned] of [{ ...inBoth, ...inFirst }, inBoth].entries()) {
+    for (const key of ["a", "b", "c"]) await at(index + 1).call("PUT", `kv/${key}`, 1);
+    await at(index + 1).call("PUT", "kv/proconsul/stacks/infra/0", { Format: 1, Stack: "infra", Env: "", Owned });
+  }
   await eventually("the policy's copy", async () =>
     (await at(2).call("GET", "acl/policies")).some(({ Name }) => Name === "p"),
   );
-  await old("two/infra", 2);
 
   write({ "keys/a": "1", "keys/z": "1" }, "stranger/infra");
   await at(1).stops("apply ./stranger/infra -yes", /only 1 of the 6 records/);
@@ -154,14 +164,6 @@ test("the stacks of version 0.3.0 keep their records, also one that both datacen
   write({ "keys/c": null, "services/pg.hcl": node }, "one/infra");
   assert.match(await at(1).type("apply ./one/infra -yes"), /- NodeMeta[^]*\n0 to add, 1 to change, 1 to delete\.\n/);
   await at(1).stops("apply ./stranger/infra -yes -delete-all", /was applied from "git.example.com\/one/);
-
-  state.env["SECRET"] = "kept";
-  write({ "keys.hcl": 'key "s" { from_env = "SECRET" }' }, "one/infra");
-  await at(1).type("apply ./one/infra -yes");
-  write({ "keys.hcl": null, "release.txt": "key s" }, "one/infra");
-  await at(1).type("apply ./one/infra -yes");
-  write({ "release.txt": null }, "one/infra");
-  assert.match((await old("one/infra", 1)).stdout, /No changes/);
 });
 
 type Files = Record<string, string>;

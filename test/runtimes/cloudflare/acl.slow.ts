@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
 import { eventuallyWorks, HUNG_MS } from "../../support/eventually.ts";
-import { releasedWorker } from "../../system/upgrades/released-worker.ts";
 import { ACL_ON, AclWorker, readKeys, SECRET } from "./acl-worker.ts";
 import { Leaf } from "./leaf-process.ts";
 import { bundle, HARNESS } from "./local-worker.ts";
@@ -118,18 +117,6 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: HUNG_MS }, () => {
       for (const path of [...reads, "/dns-query?name=consul.service.consul", "/rpc/1/leaf"])
         assert.equal(await acl.status(SECRET, path), 503, path);
     });
-
-  test("Durable Objects that still run 0.1.0 refuse requests from a Worker with ACLs", async (t) => {
-    const others = {
-      code: releasedWorker("0.1.0"),
-      classes: ["DatacenterObject", "ReplicaObject"],
-      bindings: { CONFIG: "" },
-    };
-    const acl = await start(t, { REPLICA_REGIONS: "enam" }, { others });
-    const reads = ["", "?stale", "?index=1"].map((query) => `/v1/catalog/nodes${query}`);
-    for (const path of [...reads, "/v1/watch/catalog/nodes", "/dns-query?name=consul.service.consul"])
-      assert.equal(await acl.status("", path), 404, path);
-  });
 
   test("the gateway secret lets a client agent join a Worker, but is not a valid ACL token", async (t) => {
     const token = "the-gateway-secret";

@@ -91,12 +91,12 @@ test("an answer from another datacenter does not show an overdue key", async (t)
   assert.deepEqual(await worker.json("/v1/kv/?keys&dc=dc2"), ["code"]);
 });
 
-test("the first TTL works on the data of 0.3.0, and real alarms sweep and wait ten years", async (t) => {
+test("the first TTL works on the data of 0.7.0 in format 3, and real alarms sweep and wait ten years", async (t) => {
   const dir = temporaryDir();
-  const old = await start(t, { dir: dir.path, code: releasedWorker("0.3.0") });
+  const old = await start(t, { dir: dir.path, code: releasedWorker(), bindings: { CONFIG: "max_format_version = 3" } });
   await old.put("/v1/kv/lasting", "old");
   await old.put("/v1/kv/code", "old");
-  assert.equal((await old.put("/v1/txn", INCREMENT)).status, 400);
+  assert.equal((await old.put("/v1/txn", INCREMENT)).status, 503);
   await old.stop();
 
   const worker = await start(t, { dir: dir.path });

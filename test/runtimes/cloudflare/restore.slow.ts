@@ -1,4 +1,4 @@
-// Restores into a Worker in workerd: uploads that fail, the limits, and a rollback to 0.1.0 afterwards.
+// Restores into a Worker in workerd: uploads that fail, and the limits.
 // Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,7 +10,6 @@ import { FrameWriter } from "../../../src/codec/snapshot-frame.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
 import { eventuallyWorks } from "../../support/eventually.ts";
 import { fileOf, noise, stateOf, storeOfKeys } from "../../support/snapshot-files.ts";
-import { releasedWorker } from "../../system/upgrades/released-worker.ts";
 import { Leaf } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
@@ -36,7 +35,7 @@ function largeCatalog(): Uint8Array {
   return stateOf(log.store);
 }
 
-test("a Worker survives failed restores, and version 0.1.0 can read the restored data", async (t) => {
+test("a Worker survives failed restores, and keeps the restored data through a restart", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-restore-"));
   const code = await bundle(HARNESS);
   let worker = await LocalWorker.start({ code, dir });
@@ -73,11 +72,9 @@ test("a Worker survives failed restores, and version 0.1.0 can read the restored
   }
 
   assert.equal(await restore(worker, file), "200");
-  for (const next of [code, releasedWorker("0.1.0"), code]) {
-    await worker.stop();
-    worker = await LocalWorker.start({ code: next, dir });
-    await assertRestored(worker);
-  }
+  await worker.stop();
+  worker = await LocalWorker.start({ code, dir });
+  await assertRestored(worker);
 });
 
 test("a client agent forwards a restore to its Worker, and refuses an oversized snapshot with advice", async (t) => {

@@ -1,4 +1,4 @@
-// Backups in the simulator. LOG_SECONDS sets how long version 0.1.0 writes the log that today's code replays.
+// Backups in the simulator. LOG_SECONDS sets how long version 0.7.0 writes the log that today's code replays.
 // Runner: every change
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,6 +10,7 @@ import { loadRelease } from "../../system/upgrades/released.ts";
 import { faultKinds } from "../faults/table.ts";
 import { parties } from "../parties.ts";
 import { passes } from "../passes.ts";
+import { RELEASED_LEVEL } from "../releases.ts";
 import { makeScenario } from "../scenario.ts";
 import { simulate } from "../simulate.ts";
 import { createSuite } from "../suite.ts";
@@ -25,13 +26,13 @@ test("simulator: the reported lag holds while a leader applies committed writes 
   await passes(makeScenario(1106626432, faultKinds, { backup: true }));
 });
 
-test("simulator: a log that 0.1.0 servers wrote under faults replays to the same hashes", async (t) => {
+test("simulator: a log that 0.7.0 servers wrote under faults replays to the same hashes", async (t) => {
   const chaosMs = Number(process.env.LOG_SECONDS ?? 20) * 1000;
   const scenario = makeScenario(3, faultKinds, { upgrade: true, without: ["upgrade"], chaosMs });
   const entries: Entry[] = [];
   const hashes = new Map<number, string>();
   const { violation } = await simulate(
-    { ...scenario, upgradeTo: 1 },
+    { ...scenario, upgradeTo: RELEASED_LEVEL },
     {
       parties(_scenario, [world]) {
         const suite = createSuite({ opsPerSecond: 100 });
@@ -49,7 +50,7 @@ test("simulator: a log that 0.1.0 servers wrote under faults replays to the same
   assert.equal(violation, null);
 
   const archive = new MemoryObjects().archive();
-  const empty = new (await loadRelease("0.1.0")).StateStore().snapshot();
+  const empty = new (await loadRelease()).StateStore().snapshot();
   const start = { logIndex: 0, term: 0, index: 0, hash: empty.hash, atMs: 0 };
   const writer = await RunWriter.begin(
     archive,

@@ -24,7 +24,7 @@ export const FAILOVER_BUGS: readonly Bug[] = [
   ),
   {
     name: "old-agent-drops-key",
-    what: "the key goes with the plain path, where 0.6.0 ignores it as it does a header",
+    what: "the key goes with the plain path, where 0.7.0 ignores it",
     failover: true,
     oldAgent: true,
     edits: [

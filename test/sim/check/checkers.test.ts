@@ -379,7 +379,7 @@ test("the simulator detects a watcher's decreasing index, outdated read or busy 
   assert.throws(early, /busy loop/);
 });
 
-test("the simulator lets only a released version give a missing key a lower index", () => {
+test("the simulator finds a missing key whose index goes back", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   const answer = (question: string, index: number, digest: string): void =>
@@ -389,11 +389,6 @@ test("the simulator lets only a released version give a missing key a lower inde
   answer(KEY, 3, first);
   passes(sim, reference, watches);
   answer("kv watch/b", 1, "");
-  fails(sim, /index goes back/, watches);
-  Object.assign(node, { isReleased: true });
-  answer("kv watch/b", 1, "");
-  passes(sim, watches);
-  answer(KEY, 2, first);
   fails(sim, /index goes back/, watches);
 });
 

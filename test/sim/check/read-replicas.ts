@@ -7,7 +7,7 @@ import { raftOf } from "./reference.ts";
 export class ReadReplicas implements Checker {
   readonly name = "a read replica never votes or leads";
   readonly #world: World;
-  /** The ids of the servers that have run without `read_replica`, or beside a voter that would promote them. */
+  /** The ids of the servers that have run without `read_replica`. */
   readonly #exempt = new Set<string>();
 
   constructor(world: World) {
@@ -25,16 +25,13 @@ export class ReadReplicas implements Checker {
   step(sim: Sim): void {
     const { servers, touched } = this.#world;
     for (const { id, isReadReplica } of servers) if (!isReadReplica) this.#exempt.add(id);
-    const isMixed = servers.some(({ isReleased }) => isReleased);
-    for (const { id, name, server, isReleased } of touched) {
+    for (const { id, name, server } of touched) {
       const raft = raftOf(server);
       if (raft === null) continue;
       if (raft.role !== "follower" && this.#isBound(id)) sim.fail(this.name, `${name} is ${raft.role}`);
       for (const listed of raft.configuration.servers) {
         if (!this.#isBound(listed.id)) continue;
         if (listed.voter) sim.fail(this.name, `${name} lists the read replica ${listed.id} as a voter`);
-        // A released leader promotes those that are in the group already, but must not add one.
-        if (isMixed && !isReleased) this.#exempt.add(listed.id);
       }
     }
   }

@@ -42,7 +42,7 @@ interface Answer {
 export class Reads implements Checker {
   readonly name = "reads";
   readonly #reference: Reference;
-  readonly #floors: Floors | null;
+  readonly #floors: Floors;
   readonly #versions = new Map<string, Version[]>();
   readonly #shown = new WeakMap<Server, number>();
   #answers: Answer[] = [];
@@ -50,9 +50,8 @@ export class Reads implements Checker {
   /** The number of reads checked. */
   judged = 0;
 
-  /** @param hasFloors false if servers may run version 0.1.0, which answers before it has caught up. */
-  constructor(reference: Reference, hasFloors: boolean = true) {
-    this.#floors = hasFloors ? new Floors(reference) : null;
+  constructor(reference: Reference) {
+    this.#floors = new Floors(reference);
     this.#reference = reference;
     reference.onCommitted(({ changes, index }) => {
       for (const change of changes) {
@@ -68,7 +67,7 @@ export class Reads implements Checker {
   begin(sim: Sim, key: string, node: SimNode): Read {
     const { server } = node;
     const all = node.isFar === true ? everyServer(sim) : null;
-    const floor = this.#floors?.of(sim, node) ?? 0;
+    const floor = this.#floors.of(sim, node);
     return { key, node, server, committed: this.#reference.index, shown: this.#shownBy(server), floor, all };
   }
 
@@ -94,7 +93,7 @@ export class Reads implements Checker {
 
   /** Must run after the reference has seen the entries that the answers may reflect. */
   step(sim: Sim): void {
-    this.#floors?.step(sim);
+    this.#floors.step(sim);
     if (this.#answers.length === 0) return;
     const answers = this.#answers;
     this.#answers = [];
@@ -138,7 +137,7 @@ export class Reads implements Checker {
         "prefix of stale reads",
         `${what}, but this server has shown the state of ${read.shown} before, and the key changed at ${since}`,
       );
-    if (this.#floors !== null && since <= read.floor)
+    if (since <= read.floor)
       sim.fail(
         this.#floors.name,
         `${what}, but the key changed at ${since}, and no answer may be older than ${read.floor}`,

@@ -1,7 +1,5 @@
 // The seven rules for blocking queries:
 // (1) A query's index never decreases within one run of a server, nor across servers for default and consistent reads.
-//     The exception is an empty answer at a released version. It has the index of its own last change, which is lower
-//     than the one that Consul and this version give.
 // (2) The index is at least 1.
 // (3) The answer is exactly the state at its index.
 // (4) A server wakes its waiting queries as soon as it applies a change.
@@ -70,8 +68,6 @@ interface Asked {
   dueMs: number | null;
   /** True if this server answers the query from its own store, without forwarding it. */
   readonly isOwn: boolean;
-  /** True if a released version may answer. A follower can forward the read, so any agent counts. */
-  readonly mayBeReleased: boolean;
 }
 
 interface Answered {
@@ -119,7 +115,6 @@ export class Watches implements Checker {
       floor: isStale ? (this.#shownBy(node.server).get(question) ?? 0) : (this.#current.get(question) ?? 0),
       dueMs: null,
       isOwn: isStale && index > 0,
-      mayBeReleased: sim.nodes.some(({ isReleased }) => isReleased === true),
     };
     // Other queries are checked only when they are answered.
     if (asked.isOwn && asked.server !== null) {
@@ -165,8 +160,8 @@ export class Watches implements Checker {
       if (server === null || waiting === undefined) continue;
       for (const asked of waiting) {
         if (asked.dueMs !== null || asked.server !== server) continue;
-        // A server answers nothing from its store until it has caught up. Version 0.1.0 does not know that state.
-        if ((server as Partial<Server>).reads?.catchUp?.isDone === false) continue;
+        // A server answers nothing from its store until it has caught up.
+        if (!server.reads.catchUp.isDone) continue;
         if (server.state.lastIndex >= this.#reference.nextChange(asked.question, asked.index))
           asked.dueMs = punctualMs(node, sim.now);
       }
@@ -195,9 +190,7 @@ export class Watches implements Checker {
         `${what}: ${this.#reference.nextChange(question, index)} was committed before it was asked`,
       );
     const isSameLife = server !== null && node.server === server;
-    const isExempt = asked.mayBeReleased && !isStale && digest === "";
-    if (index < floor && !isExempt && (isSameLife || !isStale))
-      sim.fail("index goes back", `${what}: ${floor} was shown before`);
+    if (index < floor && (isSameLife || !isStale)) sim.fail("index goes back", `${what}: ${floor} was shown before`);
     if (!isStale) this.#current.set(question, Math.max(index, this.#current.get(question) ?? 0));
     else if (isSameLife) this.#shownBy(server).set(question, Math.max(index, this.#shownBy(server).get(question) ?? 0));
     if (asked.index > 0) this.#judgeWait(sim, asked, index, atMs, isSameLife, what);

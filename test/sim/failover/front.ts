@@ -46,7 +46,7 @@ export class Front {
         `${name} < ${node.name} ${target} ${reply.status} ${verdict ?? ""} ${reply.status < 400 ? "" : reply.body}`,
       );
       if (verdict !== undefined) world.fire(`key-${verdict}`);
-      else if (node.isReleased && target.startsWith("/v1/once/")) world.fire("key-at-old-agent");
+      if (node.isReleased && target.startsWith("/v1/once/")) world.fire("key-at-old-agent");
       return reply;
     };
     return {

@@ -38,7 +38,7 @@ export function createFailoverSuite(world: World, options: SuiteOptions & { opsP
   };
 }
 
-/** An old client agent stays. An old server is upgraded during the faults, so keys begin to work under running calls. */
+/** An old client agent stays. An old server is upgraded during the faults, so the format rises under running calls. */
 function oldAgentOf(world: World): Workload {
   const { oldAgent, chaosMs } = world.scenario;
   const upgrade = (): void => {

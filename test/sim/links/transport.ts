@@ -17,8 +17,7 @@ import { Tcp } from "./tcp.ts";
 /** A connection that TLS no longer allows is closed this long after its first refusal. */
 const LAST_REPLIES_MS = 500;
 
-const hasStreams = (agent: SimAgent | undefined): boolean =>
-  agent !== undefined && agent.kind !== "witness" && !agent.isReleased;
+const hasStreams = (agent: SimAgent | undefined): boolean => agent !== undefined && agent.kind !== "witness";
 
 /** The transport of an agent's present life. */
 export function streamTransport(network: Network, agent: SimAgent): Peers {

@@ -11,9 +11,9 @@ import { GroupProcesses, LOOPBACK, ServerProcess } from "./group.ts";
 
 const WAIT_MS = 90_000;
 
-test("read replicas start serving a client agent's reads only after the 0.2.0 voter is upgraded", async (t) => {
+test("read replicas join a voter of 0.7.0, and serve a client agent's reads after its upgrade", async (t) => {
   const words = ["-hcl", 'autopilot { server_stabilization_time = "1ms" }'];
-  const group = await GroupProcesses.start(["node"], { tool: releasedTool("0.2.0"), words });
+  const group = await GroupProcesses.start(["node"], { tool: releasedTool(), words });
   const voter = group.servers[0]!;
   const others: ServerProcess[] = [];
   t.after(async () => {
@@ -45,10 +45,10 @@ test("read replicas start serving a client agent's reads only after the 0.2.0 vo
     replicas.push(await start(runtime, runtime, ["-server", "-read-replica"]));
   const client = await start("client", "bun", []);
 
-  await until("they are refused", () => replicas.every(({ log }) => log.includes("a read replica cannot join")));
   await until("it writes", async () => (await client.send("PUT", "/v1/kv/a", "0").catch(() => null))?.status === 200);
   assert.equal(await get(client, "kv/a?raw"), "0");
-  assert.doesNotMatch(voter.log, /adding server/);
+  for (const replica of replicas)
+    await until(`${replica.name} has joined`, async () => Number((await replica.raft())?.applied_index) > 0);
 
   await voter.signal("SIGTERM");
   voter.tool = toolFile();

@@ -23,13 +23,7 @@ const listingOf = (dir: string): string =>
 /** The released command, in a folder that user 8500 can read. */
 function released(engine: Engine): string {
   const dir = engine.volume();
-  execFileSync("install", [
-    "-m644",
-    "-t",
-    dir,
-    releasedTool("fbef0ca0"),
-    join(dirname(releasedTool("fbef0ca0")), "module.mjs"),
-  ]);
+  execFileSync("install", ["-m644", "-t", dir, releasedTool(), join(dirname(releasedTool()), "module.mjs")]);
   return join(dir, "cli.mjs");
 }
 

@@ -27,8 +27,6 @@ function write(folder: string, declarations: Declarations): void {
       .replaceAll(OPAQUE, "type $1 = any;\ndeclare class Hidden$1 {")
       // Every level adds log commands, and programs only pass them on.
       .replace(/^type Command =/m, "type Command = any;\ntype HiddenCommand =")
-      // In 0.1.0, `snapshot.restore` gave nothing.
-      .replace("Promise<LeftOut[]>", "Promise<any>")
       // A later version may report new words here.
       .replaceAll(/^type ErrorCode =|\bReplicationType:/gm, "$& string |");
     writeFileSync(join(folder, path), comparable);
@@ -45,7 +43,7 @@ const exportedNames = (text: string): string[] =>
 const programFor = (version: string, path: string, text: string): string => {
   const entry = path.replace(/\.d\.ts$/, ".js");
   // The middleware and the adapters take a client, and the other entry points give one.
-  const folder = ["hono.js", "better-auth.js", "unstorage-driver.js"].includes(entry) ? "taken" : "given";
+  const folder = ["hono.js", "better-auth.js", "unstorage-driver.js"].includes(entry) ? "taken" : "current";
   return `import type * as Released from "./${version}/${entry}";
 import type * as Current from "./${folder}/${entry}";
 export type { ${exportedNames(text).join(", ")} } from "./current/${entry}";
@@ -57,12 +55,10 @@ export const released: Omit<typeof Released, "Discovery"> = current;
 
 /** Declares the test. @param built the installed package, once the tests run */
 export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void {
-  test("the package's types are compatible with those of each release, and definitions catch mistakes", async () => {
+  test("the package's types are compatible with those of 0.7.0, and definitions catch mistakes", async () => {
     const folder = join(built().dir, "released-types");
     const current = declarationsIn(join(built().dir, "node_modules/proconsul/dist"));
     write(join(folder, "current"), current);
-    // Our own objects have all members. upgrades/own-objects.node.test.ts shows that callers can rely on that.
-    write(join(folder, "given"), replaced(current, /^type Added</m, "type Added<T> = T;\ntype HiddenAdded<"));
     // A transport has private fields, so the one in a program's own client is always of the current version.
     write(join(folder, "taken"), replaced(current, /readonly transport: Transport/, "readonly transport: any"));
     const files = TYPED_RELEASES.flatMap((version) => {
@@ -76,9 +72,9 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
           return file;
         });
     });
-    assert.equal(files.length, 104);
+    assert.equal(files.length, 15);
     const programs = {
-      "loose-released.ts": looseProgram("./fbef0ca0"),
+      "loose-released.ts": looseProgram("./0.7.0"),
       "loose-current.ts": looseProgram("./current"),
       "strict.ts": strictProgram("./current"),
     };

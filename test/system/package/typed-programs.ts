@@ -60,12 +60,12 @@ export const offered: [
 ] = ["cas", "mesh"];
 `;
 
-/** A program for fbef0ca0 that makes its own clients. This one and the next two take the name of an entry point. */
+/** A program that makes its own clients. This one and the next two take the name of an entry point. */
 export const ownClientProgram = (entry: string): string => `
 import { type Client, createClient } from "${entry}";
-const { discover, lock, register, registerUrl, close, kv, catalog, health, agent, session, txn, query, status, transport } =
+const { discover, lead, lock, register, registerUrl, close, kv, catalog, health, agent, session, txn, query, status, transport } =
   createClient();
-const parts = { discover, lock, register, kv, catalog, health, agent, session, txn, query, status, transport };
+const parts = { discover, lead, lock, register, kv, catalog, health, agent, session, txn, query, status, transport };
 export const fake: Client = { ...parts, close, [Symbol.asyncDispose]: close, registerUrl: async (name) => name.trim() };
 declare const Parts: new () => typeof parts;
 export class Fake extends Parts implements Client {
@@ -78,7 +78,7 @@ void start(new Fake());
 export const made: ReturnType<typeof createClient> = fake;
 `;
 
-/** A program for 0.3.0 that uses the members which came after 0.1.0. */
+/** A program that uses, picks and wraps the members of a client. */
 export const leadingProgram = (adminEntry: string): string => `
 import { type AclArea, type Client, createClient } from "${adminEntry}";
 declare const annotated: Client, picked: Pick<Client, "lead">, rest: Omit<Client, "kv">;

@@ -114,25 +114,24 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       await run("tsc -p .", dir);
     });
 
-    for (const version of ["0.1.0", "0.2.0"] as const)
-      test(`a \`new worker\` project opens the data of a ${version} Worker deployed from a clone`, async (t) => {
-        const dir = join(folder.path, version);
-        // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".
-        await proconsul(`new worker ${version} -all-objects -name worker`);
-        symlinkSync(join(project, "node_modules"), join(dir, "node_modules"));
-        const state = join(dir, ".wrangler/state/v3");
-        const released = await LocalWorker.start({ code: releasedWorker(version), bindings: VARIABLES, dir: state });
-        t.after(() => released.stop());
-        await fill(released, `${released.base}/livez`);
-        const written = await answers(released);
-        await released.stop();
-        const config = join(dir, "wrangler.jsonc");
-        const variables = JSON.stringify(VARIABLES).slice(1, -1);
-        writeFileSync(config, readFileSync(config, "utf8").replace('"DATACENTERS": "dc1"', variables));
-        const port = Number(new URL(released.base).port);
-        const moved = await open(t, `npx wrangler dev --port ${port}`, dir, port);
-        await assertAnswers(moved, written);
-        assert.equal(await (await moved.fetch("/v1/kv/new", { method: "PUT" })).text(), "true");
-      });
+    test(`a \`new worker\` project opens the data of a 0.7.0 Worker deployed from a clone`, async (t) => {
+      const dir = join(folder.path, "moved");
+      // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".
+      await proconsul(`new worker moved -all-objects -name worker`);
+      symlinkSync(join(project, "node_modules"), join(dir, "node_modules"));
+      const state = join(dir, ".wrangler/state/v3");
+      const released = await LocalWorker.start({ code: releasedWorker(), bindings: VARIABLES, dir: state });
+      t.after(() => released.stop());
+      await fill(released, `${released.base}/livez`);
+      const written = await answers(released);
+      await released.stop();
+      const config = join(dir, "wrangler.jsonc");
+      const variables = JSON.stringify(VARIABLES).slice(1, -1);
+      writeFileSync(config, readFileSync(config, "utf8").replace('"DATACENTERS": "dc1"', variables));
+      const port = Number(new URL(released.base).port);
+      const moved = await open(t, `npx wrangler dev --port ${port}`, dir, port);
+      await assertAnswers(moved, written);
+      assert.equal(await (await moved.fetch("/v1/kv/new", { method: "PUT" })).text(), "true");
+    });
   });
 }

@@ -1,6 +1,4 @@
-// Agents of release 0.5.0 beside those of this version, on a moderate link. That release paces no stream, has one Raft
-// call in flight at a time, and says nothing of a leader in its pings. No request may fail, and no election may happen.
-// It needs the git history.
+// Agents of 0.7.0 beside those of this version, on a moderate link. No request may fail, and no election may happen.
 import { before, describe, test } from "node:test";
 import { HUNG_MS } from "../../support/eventually.ts";
 import { releasedTool } from "../upgrades/released.ts";
@@ -8,7 +6,6 @@ import { skipWithoutLinks } from "./links.ts";
 import { leaderAndFollowers, serversAndClientAgent, SHORT_LOG, twoDatacenters } from "./mixed-versions.ts";
 import { BUSY_MACHINE, inScene, type Setup, TOOL } from "./scene.ts";
 
-const RELEASE = "55e9c99d";
 const PLAIN: Setup = { runtime: "node", config: BUSY_MACHINE };
 const SECURED: Setup = { ...PLAIN, isSecured: true };
 const WITH_SHORT_LOG: Setup = { runtime: "node", config: { ...BUSY_MACHINE, ...SHORT_LOG } };
@@ -22,13 +19,13 @@ const CASES = [
   ["a new datacenter with an old one, secured", SECURED, twoDatacenters, "new", "old"],
 ] as const;
 
-describe("large values, long lists and snapshots pass between 0.5.0 and this version", () => {
+describe("large values, long lists and snapshots pass between 0.7.0 and this version", () => {
   const options = { skip: skipWithoutLinks(), timeout: HUNG_MS };
-  before(() => void releasedTool(RELEASE));
+  before(() => void releasedTool());
 
   for (const [title, setup, play, first, second] of CASES)
     test(title, options, () => {
-      const tools = { old: releasedTool(RELEASE), new: TOOL };
+      const tools = { old: releasedTool(), new: TOOL };
       return inScene(setup, (scene) => play(scene, tools[first], tools[second]));
     });
 });

@@ -20,7 +20,7 @@ import {
 } from "./requests.ts";
 import type { Scene, Servers } from "./scene.ts";
 
-/** Release 0.5.0 by itself passes all of this on such a link. */
+/** A link on which no request may fail. */
 const MODERATE: Link = { kbits: 50_000, roundTripMs: 40 };
 const LARGE_BYTES = 400_000;
 const LARGE_VALUES = 4;

@@ -1,5 +1,4 @@
-// Events, snapshots, keys and the list of datacenters cross every kind of link between this version and 0.1.0, which has
-// other calls for them (src/rpc/legacy-calls.ts).
+// Events, snapshots, keys and the list of datacenters cross every kind of link between this version and 0.7.0.
 // Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -42,8 +41,8 @@ async function tryActions(agent: ServerProcess, dc: string, there: ServerProcess
 }
 
 for (const [title, own, other] of [
-  ["an old leader", releasedTool("0.1.0"), toolFile()],
-  ["a new leader", toolFile(), releasedTool("0.1.0")],
+  ["an old leader", releasedTool(), toolFile()],
+  ["a new leader", toolFile(), releasedTool()],
 ] as const)
   test(`agent operations work between ${title} and agents of the other version`, async (t) => {
     const dir = mkdtempSync(join(tmpdir(), "proconsul-actions-"));

@@ -20,8 +20,8 @@ async function until(server: ServerProcess, path: string, wanted: RegExp): Promi
 }
 
 for (const [name, tools] of [
-  ["the older one is the primary", [releasedTool("0.1.0"), toolFile()]],
-  ["the newer one is the primary", [toolFile(), releasedTool("0.1.0")]],
+  ["the older one is the primary", [releasedTool(), toolFile()]],
+  ["the newer one is the primary", [toolFile(), releasedTool()]],
 ] as const)
   test(`two datacenters of different versions work together when ${name}`, async () => {
     const wan = await freePorts(2);

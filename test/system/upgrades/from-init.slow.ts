@@ -1,35 +1,26 @@
-// A rolling upgrade from each release that has `init`, in a datacenter that this command has set up.
+// A rolling upgrade from 0.7.0 and back, in a datacenter from `init` that holds its format version.
 // Runner: 1 core, every change
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 import { VERSION } from "../../../src/version.ts";
 import { Machine } from "../../features/setup/machines.ts";
 import { toolFile } from "../../support/built.ts";
 import { pace } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { runtimeCommand } from "../conformance/agent-process.ts";
-import { releasedTool, type Version } from "./released.ts";
+import { releasedTool } from "./released.ts";
 
 const CURRENT = [...runtimeCommand("node"), toolFile()];
 const PAUSE_MS = 20;
 
-for (const [version, shownAs, level] of [
-  ["fbef0ca0", "0.2.0", "3"],
-  ["0.3.0", "0.3.0", "3"],
-  ["0.4.0", "0.4.0", "4"],
-  ["55e9c99d", "0.5.0", "4"],
-  ["7fd8b34f", "0.6.0", "4"],
-] as const)
-  test(`servers of ${version} keep writes, invitations and alerts through an upgrade and a downgrade`, (t) =>
-    upgrade(t, version, shownAs, level));
-
-async function upgrade(t: TestContext, version: Version, shownAs: string, level: string): Promise<void> {
-  const earlier = [...runtimeCommand("node"), releasedTool(version)];
+test("servers of 0.7.0 keep writes, invitations and alerts through an upgrade and a downgrade", async (t) => {
+  const earlier = [...runtimeCommand("node"), releasedTool()];
   const hook = await WebhookReceiver.start(t);
   const settings = {
     ports: { grpc_tls: -1 },
+    max_format_version: 5,
     alerts: { after: "0s", clear_after: "0s", receivers: [hook.settings({ services: ["web"] })] },
     autopilot: { server_stabilization_time: "1s" },
     // So that a server starts from both a snapshot and a log.
@@ -65,7 +56,7 @@ async function upgrade(t: TestContext, version: Version, shownAs: string, level:
   await whole(first);
   const invitations = await read(first, "operator/invitations");
   assert.ok(invitations.length > 0);
-  assert.equal((await read(first, "agent/self")).Stats.consul.level, level);
+  assert.equal((await read(first, "agent/self")).Stats.consul.level, "4");
 
   const acknowledged: string[][] = [[], [], []];
   const writing = new AbortController();
@@ -99,7 +90,7 @@ async function upgrade(t: TestContext, version: Version, shownAs: string, level:
   for (const server of servers.slice(0, 2)) {
     const { out } = await server.run(["doctor", "-format=json", `-token=${token}`]);
     const versions = /different versions: ([\d.]+)[^(]* \(s[23][^)]+s[23]\), ([^+\s]+)\S* \(s1\)/.exec(out);
-    assert.deepEqual(versions?.slice(1), [shownAs, VERSION], out);
+    assert.deepEqual(versions?.slice(1), ["0.7.0", VERSION], out);
   }
   for (const server of servers.slice(1)) await replace(server, CURRENT);
 
@@ -120,4 +111,4 @@ async function upgrade(t: TestContext, version: Version, shownAs: string, level:
       const keys = new Set(await read(server, "kv/upgrade?keys&stale"));
       return acknowledged.flat().every((key) => keys.has(key));
     });
-}
+});

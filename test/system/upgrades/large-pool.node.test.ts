@@ -1,4 +1,4 @@
-// Agents of the released versions stay in a pool that is large enough for digests.
+// Agents of 0.7.0 stay in a pool that is large enough for digests.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openAnswer, openRequest, requestHead } from "../../../src/agent/pool/datacenter-label.ts";
@@ -9,22 +9,14 @@ import { createAgent } from "../../../src/index.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { recordOf } from "../../gossip/transcript.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
-import { loadRelease } from "./released.ts";
+import { releasedMaker } from "./released.ts";
 
 const SCOPE = { kind: "lan", datacenter: "dc1" } as const;
 
-test("in a large gossip pool, older agents sync full state while current agents sync digests", async () => {
-  const makers = new Map([
-    ["c3", (await loadRelease("0.1.0")).createAgent],
-    ["c4", (await loadRelease("0.2.0")).createAgent],
-  ]);
-  const cluster = await Cluster.start(1, {
-    // A released module does not know this version's user maps, so it gets plain objects.
-    makerOf:
-      ({ name }) =>
-      (options) =>
-        makers.get(name)?.({ ...options, config: structuredClone(options.config) }) ?? createAgent(options),
-  });
+test("in a large gossip pool, agents of this version and of 0.7.0 sync digests with each other", async () => {
+  const released = await releasedMaker();
+  const isOld = (name: string): boolean => name === "c3" || name === "c4";
+  const cluster = await Cluster.start(1, { makerOf: ({ name }) => (isOld(name) ? released : createAgent) });
   try {
     for (let count = 0; count < 3; count += 1) await cluster.join("client");
     const count = (node: Node, status: number): number =>
@@ -33,7 +25,7 @@ test("in a large gossip pool, older agents sync full state while current agents 
 
     /** The versions of the caller and the called, the request and its answer. */
     const seen = new Set<string>();
-    const versionOf = (name: string): string => (makers.has(name) ? name : "new");
+    const versionOf = (name: string): string => (isOld(name) ? "old" : "new");
     for (const { name, running } of cluster.nodes) {
       const peer = running!.peer.bind(running);
       running!.peer = async (path, bytes, from) => {
@@ -55,15 +47,9 @@ test("in a large gossip pool, older agents sync full state while current agents 
     const news = concat([requestHead(SCOPE), encodeRequest({ type: "rumours", from: "s1", updates })]);
     for (const { running } of cluster.nodes) await running!.peer(LAN_PATH, news, "10.0.0.1");
 
-    const wanted = [
-      "new>new digest digest-answer",
-      ...["new>c3", "new>c4", "c3>new", "c4>new"].map((way) => `${way} push-pull push-pull-answer`),
-    ];
+    const wanted = ["new>new", "new>old", "old>new"].map((way) => `${way} digest digest-answer`);
     await cluster.until(() => wanted.every((each) => seen.has(each)), "every kind of exchange", 600_000);
-    assert.deepEqual(
-      [...seen].filter((each) => each.includes("refused") || (each.includes("digest") && each !== wanted[0])),
-      [],
-    );
+    assert.doesNotMatch([...seen].join(), /refused/);
     for (const node of cluster.nodes) assert.deepEqual([count(node, 1), count(node, 3)], [4, 210], node.name);
   } finally {
     await cluster.stop();

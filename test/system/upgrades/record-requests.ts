@@ -1,6 +1,6 @@
 // Records the requests that a released version accepts, for requests.node.test.ts. Run it before a release:
 //
-//   unshare -rn sh -c 'ip link set lo up && node test/system/upgrades/record-requests.ts 0.2.0 "node <its checkout>/agent.ts"'
+//   unshare -rn sh -c 'ip link set lo up && node test/system/upgrades/record-requests.ts 0.7.0 "node <its checkout>/agent.ts"'
 //
 // It tries odd values for every parameter and field of the OpenAPI document. Some become the addresses of health checks,
 // which is why it needs a network of its own.
@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { brotliCompressSync } from "node:zlib";
 import { startAgentProcess } from "../conformance/agent-process.ts";
-import { HEADERS, type Recorded, requestsFile, settingsOf } from "./recorded-requests.ts";
+import { HEADERS, type Recorded, requestsFile, SETTINGS } from "./recorded-requests.ts";
 
 const document = JSON.parse(readFileSync(new URL("../../../src/http/openapi.json", import.meta.url), "utf8"));
 const DEPTH_MAX = 5;
@@ -127,7 +127,7 @@ const [version, command] = process.argv.slice(2);
 if (command === undefined || Object.keys(networkInterfaces()).join() !== "lo")
   throw new Error("give a version and its command, in a network that has only loopback");
 const agent = await startAgentProcess(command.split(" "), {
-  config: settingsOf(version),
+  config: SETTINGS,
   token: HEADERS["X-Consul-Token"],
 });
 const accepted: Recorded[] = [];

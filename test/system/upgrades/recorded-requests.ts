@@ -7,8 +7,7 @@ export type Recorded = [method: string, path: string, body?: object];
 const TOKEN = "00000000-1111-2222-3333-444444444444";
 export const HEADERS = { "X-Consul-Token": TOKEN };
 
-export const settingsOf = (version: string): Record<string, unknown> =>
-  version === "0.1.0" ? {} : { acl: { enabled: true, tokens: { initial_management: TOKEN } } };
+export const SETTINGS: Record<string, unknown> = { acl: { enabled: true, tokens: { initial_management: TOKEN } } };
 
 export const requestsFile = (version: string): URL => new URL(`${version}.requests.json.br`, import.meta.url);
 

@@ -1,4 +1,4 @@
-// The Workers of the versions in released.ts, as they were released.
+// The Worker of a released version.
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import type { WorkerCode } from "../../runtimes/cloudflare/local-worker.ts";

@@ -1,4 +1,4 @@
-// The released versions, as modules and as the `proconsul` command, for tests that run several versions together.
+// A released version as a module and as the `proconsul` command, for tests that run it beside this one.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -22,15 +22,11 @@ export interface Release {
 
 export type { Version };
 
-/** The releases whose builds are in this folder. No more are added. */
-export const COMMITTED: readonly string[] = ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0"];
-
 /** 0.7.0, the release from which a rolling upgrade must work. */
 export const LAST_RELEASE: Version = "6c248284";
 
 /** The path of a release's compressed build. The first call builds it from git, for all test files. */
 export function releasedFile(version: Version, ending: "mjs" | "worker.json"): string {
-  if (COMMITTED.includes(version)) return fileURLToPath(new URL(`${version}.${ending}.br`, import.meta.url));
   const file = join(sharedFolder(), `proconsul-${version}.${ending}.br`);
   if (existsSync(file)) return file;
   // Not an import, which would take every test that loads a release as a module out of `npm test`.

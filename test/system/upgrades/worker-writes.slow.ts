@@ -1,4 +1,4 @@
-// Deploys this version over the Worker of each release, back, and again, while clients write.
+// Deploys this version over the Worker of 0.7.0, back, and again, while clients write.
 // Runner: every change
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -37,47 +37,47 @@ async function stored(worker: LocalWorker): Promise<Record<string, string[]>> {
   };
 }
 
-for (const version of ["0.1.0", "0.2.0", "fbef0ca0", "0.3.0", "0.4.0", "55e9c99d", "7fd8b34f"] as const)
-  test(`a Worker of ${version} loses no acknowledged write in an upgrade and a rollback`, async (t) => {
-    const own = await bundle();
-    const released = releasedWorker(version);
-    const options = { dir: mkdtempSync(join(tmpdir(), "proconsul-upgrade-")), port: (await freePorts(1))[0] };
-    let worker = await LocalWorker.start({ ...options, code: released });
-    const writing = new AbortController();
-    t.after(async () => {
-      writing.abort();
-      await worker.stop();
-      rmSync(options.dir, { recursive: true, force: true });
-    });
-
-    const clients = Object.entries(WRITES).map(([name, write]) => ({ name, write, acknowledged: [] as string[] }));
-    const loops = clients.map(async ({ write, acknowledged }) => {
-      for (let n = 0; !writing.signal.aborted; n += 1) {
-        const reply = await worker.put(...write(`${n}`)).catch(() => null);
-        if (reply?.ok) acknowledged.push(`${n}`);
-        await reply?.text().catch(() => {});
-        await pace(PAUSE_MS);
-      }
-    });
-    const moreWrites = (): Promise<unknown> => {
-      const wanted = clients.map(({ acknowledged }) => acknowledged.length + WRITES_BETWEEN);
-      const haveWritten = (): boolean => clients.every(({ acknowledged }, at) => acknowledged.length >= wanted[at]);
-      return eventually("every client writes", haveWritten);
-    };
-
-    await moreWrites();
-    for (const code of [own, released, own]) {
-      await worker.stop();
-      worker = await LocalWorker.start({ ...options, code });
-      await moreWrites();
-    }
+test("a Worker of 0.7.0 loses no acknowledged write in an upgrade and a rollback", async (t) => {
+  const own = await bundle();
+  const released = releasedWorker();
+  const bindings = { CONFIG: "max_format_version = 5" };
+  const options = { bindings, dir: mkdtempSync(join(tmpdir(), "proconsul-upgrade-")), port: (await freePorts(1))[0] };
+  let worker = await LocalWorker.start({ ...options, code: released });
+  const writing = new AbortController();
+  t.after(async () => {
     writing.abort();
-    await Promise.all(loops);
+    await worker.stop();
+    rmSync(options.dir, { recursive: true, force: true });
+  });
 
-    const found = await stored(worker);
-    for (const { name, acknowledged } of clients) {
-      t.diagnostic(`${name}: ${acknowledged.length} writes`);
-      const lost = acknowledged.filter((n) => !found[name].includes(n));
-      assert.deepEqual(lost, [], `${name} were lost`);
+  const clients = Object.entries(WRITES).map(([name, write]) => ({ name, write, acknowledged: [] as string[] }));
+  const loops = clients.map(async ({ write, acknowledged }) => {
+    for (let n = 0; !writing.signal.aborted; n += 1) {
+      const reply = await worker.put(...write(`${n}`)).catch(() => null);
+      if (reply?.ok) acknowledged.push(`${n}`);
+      await reply?.text().catch(() => {});
+      await pace(PAUSE_MS);
     }
   });
+  const moreWrites = (): Promise<unknown> => {
+    const wanted = clients.map(({ acknowledged }) => acknowledged.length + WRITES_BETWEEN);
+    const haveWritten = (): boolean => clients.every(({ acknowledged }, at) => acknowledged.length >= wanted[at]);
+    return eventually("every client writes", haveWritten);
+  };
+
+  await moreWrites();
+  for (const code of [own, released, own]) {
+    await worker.stop();
+    worker = await LocalWorker.start({ ...options, code });
+    await moreWrites();
+  }
+  writing.abort();
+  await Promise.all(loops);
+
+  const found = await stored(worker);
+  for (const { name, acknowledged } of clients) {
+    t.diagnostic(`${name}: ${acknowledged.length} writes`);
+    const lost = acknowledged.filter((n) => !found[name].includes(n));
+    assert.deepEqual(lost, [], `${name} were lost`);
+  }
+});

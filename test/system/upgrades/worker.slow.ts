@@ -1,4 +1,4 @@
-// Runs an older version and this one together in workerd. Covers upgrading and rolling back a Worker with data, client
+// Runs 0.7.0 and this one together in workerd. Covers upgrading and rolling back a Worker with data, client
 // agents of one version in the other's datacenter, and mixed-version objects in one Worker, as after a deployment.
 // Runner: every change
 import assert from "node:assert/strict";
@@ -11,7 +11,6 @@ import { test, type TestContext } from "node:test";
 import { Leaf } from "../../runtimes/cloudflare/leaf-process.ts";
 import { bundle, LocalWorker, type LocalWorkerOptions } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventuallyWorks } from "../../support/eventually.ts";
-import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { GroupProcesses } from "../clusters/group.ts";
 import { releasedWorker } from "./released-worker.ts";
 import { releasedTool } from "./released.ts";
@@ -32,94 +31,36 @@ async function startWeb(t: TestContext): Promise<{ url: string; turn(isWell: boo
   return { url, turn: (isWell) => void (status = isWell ? 200 : 503) };
 }
 
-test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgrade", async (t) => {
+test("with max_format_version = 5, a Worker keeps all its data through a downgrade to 0.7.0 and another upgrade", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
-  const bindings = { ...VARIABLES };
+  const CONFIG = JSON.stringify({ ...JSON.parse(VARIABLES.CONFIG!), max_format_version: 5 });
+  const bindings = { ...VARIABLES, CONFIG };
   const first = await started(t, { code: await bundle(), bindings, dir });
   await fill(first, (await startWeb(t)).url);
   const written = await answers(first);
   await first.stop();
-  const released = await started(t, { code: releasedWorker("0.1.0"), bindings, dir });
+  const released = await started(t, { code: releasedWorker(), bindings, dir });
   await assertAnswers(released, written);
-  assert.equal(await (await released.put("/v1/kv/other?dc=dc2", "of 0.1.0")).text(), "true");
+  assert.equal(await (await released.put("/v1/kv/other?dc=dc2", "of 0.7.0")).text(), "true");
   await released.stop();
   const last = await started(t, { code: await bundle(), bindings, dir });
   await assertAnswers(last, written);
-  assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.1.0");
-});
-
-for (const version of ["fbef0ca0", "0.3.0", "0.4.0", "55e9c99d", "7fd8b34f"] as const)
-  test(`a Worker of ${version} keeps all its data at level 3 through an upgrade and a downgrade`, async (t) => {
-    const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
-    t.after(() => rmSync(dir, { recursive: true, force: true }));
-    const options = { bindings: { ...VARIABLES }, dir };
-    const autopilot = "/v1/operator/autopilot/configuration";
-    let worker = await started(t, { ...options, code: releasedWorker(version) });
-    await fill(worker, (await startWeb(t)).url);
-    assert.equal((await worker.put(autopilot, { RedundancyZoneTag: "zone" })).status, 200);
-    const written = [...(await answers(worker)), ...(await answers(worker, [autopilot]))];
-    for (const [round, code] of [await bundle(), releasedWorker(version)].entries()) {
-      await worker.stop();
-      worker = await started(t, { ...options, code });
-      await assertAnswers(worker, written);
-      assert.match(await worker.text("/v1/agent/self"), /"level": ?"3"/);
-      if (round === 0) assert.equal(await (await worker.put("/v1/kv/other?dc=dc2", "new")).text(), "true");
-    }
-    assert.equal(await worker.text("/v1/kv/other?raw&dc=dc2"), "new");
-  });
-
-test("a Worker of fbef0ca0 opens an object that remembers removed services, and leaves that memory intact", async (t) => {
-  const hook = await WebhookReceiver.start(t);
-  const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
-  const alerts = { after: "0s", clear_after: "0s", receivers: [hook.settings({ services: ["web", "db", "cart"] })] };
-  const options = { bindings: { CONFIG: JSON.stringify({ alerts }) }, dir };
-  const own = await bundle();
-  const released = releasedWorker("fbef0ca0");
-  let worker = await started(t, { ...options, code: released });
-  const deploy = async (code: typeof own): Promise<void> => {
-    await worker.stop();
-    worker = await started(t, { ...options, code });
-  };
-  const put = async (path: string, body: string | object = ""): Promise<void> =>
-    assert.ok((await worker.put(`/v1/${path}`, body)).ok, path);
-  const remove = (ServiceID: string): Promise<void> => put("catalog/deregister", { Node: "box", ServiceID });
-  const isTold = (wanted: RegExp): boolean => hook.arrivals.some(({ body }) => wanted.test(body));
-  const told = (wanted: RegExp) => eventuallyWorks(`${wanted}`, async () => isTold(wanted));
-  for (const name of ["web", "db"]) await put("catalog/register", instanceWith("passing", "", name));
-  await put("catalog/register", instanceWith("critical", "", "cart"));
-  await told(/alert.opened.*"name":"cart"/);
-
-  await deploy(own);
-  await remove("web");
-  await told(/alert.opened.*web has no instance left/);
-  await put("alerts/retire/db");
-
-  await deploy(released);
-  await put("catalog/register", instanceWith("passing", "", "cart"));
-  await told(/alert.closed.*"name":"cart"/);
-
-  // Only that table knows of the retirement.
-  await deploy(own);
-  await remove("db");
-  await remove("cart");
-  await told(/alert.opened.*cart has no instance left/);
-  assert.equal(isTold(/"name":"db"/), false);
+  assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.7.0");
 });
 
 for (const [what, isReleased] of [
-  ["an agent of 0.1.0 is a client of this version's Worker", true],
-  ["an agent of this version is a client of 0.1.0's Worker", false],
+  ["an agent of 0.7.0 is a client of this version's Worker", true],
+  ["an agent of this version is a client of 0.7.0's Worker", false],
 ] as const)
   test(`${what}: catalog, keys, events, failure, rejoin and leave all work`, async (t) => {
-    const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker("0.1.0") });
+    const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker() });
     const leaf = await Leaf.make({
       anchor: worker.base,
       node: "m1",
       dc: "dc1",
       config: { services: [{ name: "web", port: 8080, check: { ttl: "1h", status: "passing" } }] },
-      ...(isReleased ? { program: [process.execPath, releasedTool("0.1.0")] } : {}),
+      ...(isReleased ? { program: [process.execPath, releasedTool()] } : {}),
     });
     t.after(() => leaf.dispose());
     await leaf.start();
@@ -156,12 +97,12 @@ for (const [what, isReleased] of [
   });
 
 for (const [what, isReleased] of [
-  ["replicas and checkers of 0.1.0 serve a datacenter of this version", true],
-  ["replicas and checkers of this version serve a datacenter of 0.1.0", false],
+  ["replicas and checkers of 0.7.0 serve a datacenter of this version", true],
+  ["replicas and checkers of this version serve a datacenter of 0.7.0", false],
 ] as const)
   test(what, async (t) => {
     const own = await bundle();
-    const released = releasedWorker("0.1.0");
+    const released = releasedWorker();
     const worker = await started(t, {
       code: isReleased ? own : released,
       others: { code: isReleased ? released : own, classes: ["ReplicaObject", "CheckerObject"] },
@@ -188,16 +129,16 @@ for (const [what, isReleased] of [
     await eventuallyWorks("the check is critical", shows("critical"));
   });
 
-test("a 0.1.0 witness keeps its identity and still works after an upgrade and a downgrade", async (t) => {
+test("a 0.7.0 witness keeps its identity and still works after an upgrade and a downgrade", async (t) => {
   const token = "a-token-of-the-worker";
   const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const bindings = { WITNESS_FOR: "dc1", PROCONSUL_TOKEN: token };
-  let worker = await started(t, { code: releasedWorker("0.1.0"), bindings, dir });
+  let worker = await started(t, { code: releasedWorker(), bindings, dir });
   const port = Number(new URL(worker.base).port);
   const witness = `witness { address = "${worker.base}" token = "${token}" }`;
   const words = ["-hcl", witness, "-hcl", 'autopilot { server_stabilization_time = "1s" }'];
-  const group = await GroupProcesses.start(["node", "node"], { tool: releasedTool("0.1.0"), words });
+  const group = await GroupProcesses.start(["node", "node"], { tool: releasedTool(), words });
   t.after(() => group.stop());
   /** Waits until the group can survive the loss of any of its three members. Returns the witness's id. */
   const whole = async (): Promise<string> => {
@@ -214,7 +155,7 @@ test("a 0.1.0 witness keeps its identity and still works after an upgrade and a 
     return id;
   };
   const id = await whole();
-  for (const [round, code] of [await bundle(), releasedWorker("0.1.0")].entries()) {
+  for (const [round, code] of [await bundle(), releasedWorker()].entries()) {
     await worker.stop();
     worker = await started(t, { code, bindings, dir, port });
     assert.equal(await whole(), id);

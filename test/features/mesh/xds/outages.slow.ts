@@ -1,4 +1,4 @@
-// Clients must keep what they have while their agent cannot read: without servers, rights or a server that is new enough.
+// Clients must keep what they have while their agent cannot read: without servers or rights.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createAgent } from "../../../../src/index.ts";
@@ -6,7 +6,7 @@ import { OperationalError } from "../../../../src/types/error.ts";
 import { aclOn, as, ROOT } from "../../../agent/acl/fixture.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../../server/cluster.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { loadRelease } from "../../../system/upgrades/released.ts";
+import { releasedMaker } from "../../../system/upgrades/released.ts";
 import { FakeClient } from "./fake-client.ts";
 
 const Proxy = { Upstreams: [{ DestinationName: "api", LocalBindPort: 90 }] };
@@ -102,18 +102,11 @@ test("a first read that fails for a passing reason sends nothing, and the status
     await untilServed(cluster, clients);
   }));
 
-for (const version of ["0.2.0", "0.1.0"] as const)
-  test(`an agent whose servers run ${version} ${version === "0.2.0" ? "serves" : "says why it cannot serve"}`, async () => {
-    const release = await loadRelease(version);
-    // A released module does not know this version's user maps, so it gets plain objects.
-    const old: typeof createAgent = (options) =>
-      release.createAgent({ ...options, config: structuredClone(options.config) });
-    const makerOf = ({ kind }: Node) => (kind === "server" ? old : createAgent);
-    await withAgent({ makerOf }, async (cluster, _server, agent) => {
-      const clients = connect(agent, "v");
-      if (version === "0.2.0") return void (await untilServed(cluster, clients));
-      await cluster.advance(60_000);
-      assert.deepEqual(sentTo(clients), []);
-      assert.match(await problemsAt(cluster, agent), /servers of this version know no/);
-    });
-  });
+test("an agent whose servers run 0.7.0 serves", async () => {
+  const released = await releasedMaker();
+  const makerOf = ({ kind }: Node) => (kind === "server" ? released : createAgent);
+  await withAgent(
+    { makerOf },
+    async (cluster, _server, agent) => void (await untilServed(cluster, connect(agent, "v"))),
+  );
+});

@@ -1,4 +1,4 @@
-// The procedures of docs/operating/tls.md, under constant writes: a datacenter of version 0.1.0 moves to verified TLS,
+// The procedures of docs/operating/tls.md, under constant writes: a datacenter of version 0.7.0 moves to verified TLS,
 // and then to another authority. No write may be refused or lost.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -62,11 +62,7 @@ test("a running datacenter can enable TLS and rotate its CA", { timeout: 600_000
   };
   const restart = async (agent: ConfiguredAgent): Promise<void> => {
     await writers.get(agent)!.stop();
-    // A server of 0.1.0 breaks off the writes that it is forwarding for a client agent.
-    const dropsWrites = agent !== client && agent.tool !== toolFile();
-    if (dropsWrites) await writers.get(client)!.stop();
     await agent.signal("SIGTERM");
-    if (dropsWrites) writers.get(client)!.start();
     agent.tool = toolFile();
     agent.start();
     await agent.answers("/v1/catalog/nodes?consistent");
@@ -89,7 +85,7 @@ test("a running datacenter can enable TLS and rotate its CA", { timeout: 600_000
 
   const retry_join = servers.map(({ serfAddress }) => serfAddress);
   for (const agent of agents) {
-    agent.tool = releasedTool("0.1.0");
+    agent.tool = releasedTool();
     agent
       .configure({
         retry_join,

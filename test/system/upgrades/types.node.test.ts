@@ -1,5 +1,4 @@
-// Programs make their own objects of our types: fakes, wrappers and options. What a release accepted must still fit, for
-// every type of every entry point. A new member of an interface is optional, or goes through src/client/added.ts.
+// What programs may rely on in the types of every entry point: members stay certain, and options take `undefined`.
 import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,23 +7,18 @@ import ts from "typescript";
 import { buildIfStale } from "../../support/built.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { root } from "../../support/suites.ts";
-import { leadingProgram, ownClientProgram, undefinedOptionsProgram } from "../package/typed-programs.ts";
+import { undefinedOptionsProgram } from "../package/typed-programs.ts";
 import { type Declarations, declarationsIn, isEntry, recordedTypes, TYPED_RELEASES } from "./recorded-types.ts";
 
 /** A program gets these from us. It cannot make its own, mostly because they have private fields. */
 const OURS =
   /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore|Transport|NodeTls|NodePlatform|DescriptorBudget) .*\{$/gm;
 
-function comparable(version: string, text: string): string {
-  const common = text
+const comparable = (text: string): string =>
+  text
     .replaceAll("#private;", "")
     .replaceAll(OURS, "type $1 = any;\ndeclare class Hidden$1 {")
     .replace(/^type Command =/m, "type Command = any;\ntype HiddenCommand =");
-  // Later releases promise callers more from these two methods. docs/operating/upgrading.md names them.
-  return version === "0.1.0"
-    ? common.replaceAll(/^( +(?:lock\(key|restore\(archive).*): Promise<.*>;$/gm, "$1: Promise<any>;")
-    : common;
-}
 
 describe("the types of the releases", () => {
   let dir: ReturnType<typeof temporaryDir>;
@@ -78,7 +72,7 @@ describe("the types of the releases", () => {
     symlinkSync(join(root, "node_modules"), join(dir.path, "node_modules"), "junction");
     for (const version of [...TYPED_RELEASES, "current"]) {
       const all: Declarations = version === "current" ? declarationsIn(join(root, "dist")) : recordedTypes(version);
-      for (const [path, text] of Object.entries(all)) write(join(version, path), comparable(version, text));
+      for (const [path, text] of Object.entries(all)) write(join(version, path), comparable(text));
       entries.set(version, Object.keys(all).filter(isEntry));
     }
     compile([...entries].flatMap(([version, paths]) => paths.map((path) => join(dir.path, version, path))));
@@ -86,21 +80,6 @@ describe("the types of the releases", () => {
   after(() => dir?.remove());
 
   for (const version of TYPED_RELEASES) {
-    test(`a program's own object of any type of ${version} still has that type`, () => {
-      const lines = entries.get(version)!.flatMap((entry) =>
-        [...typesOf(version, entry)].map(([name, { declarations }]) => {
-          const { typeParameters = [] } = declarations![0] as ts.InterfaceDeclaration;
-          const given = typeParameters
-            .filter((each) => !each.default)
-            .map((each) => (each.constraint ? "any" : "Date"));
-          const type = `${entry.replace(".d.ts", ".js")}").${name}${given.length > 0 ? `<${given.join()}>` : ""}`;
-          return `(own: import("./${version}/${type}): import("./current/${type} => own;`;
-        }),
-      );
-      assert.ok(lines.length > 150, `only ${lines.length} types were found`);
-      assert.deepEqual(errorsIn(`own-${version}.ts`, lines.join("\n")), []);
-    });
-
     test(`a member that ${version} always had still needs no check`, () => {
       const lost = entries.get(version)!.flatMap((entry) => {
         const current = typesOf("current", entry);
@@ -113,13 +92,6 @@ describe("the types of the releases", () => {
       assert.deepEqual(lost, []);
     });
   }
-
-  test("programs that make a client without `lead`, and programs that call it, both compile", () => {
-    for (const version of ["fbef0ca0", "current"])
-      assert.deepEqual(errorsIn(`fake-${version}.ts`, ownClientProgram(`./${version}/client.js`)), []);
-    for (const version of ["0.3.0", "current"])
-      assert.deepEqual(errorsIn(`lead-${version}.ts`, leadingProgram(`./${version}/client/admin.js`)), []);
-  });
 
   test("with exactOptionalPropertyTypes, every option may be undefined", () => {
     const lines = entries.get("current")!.flatMap((entry) =>
