@@ -12,7 +12,6 @@ import { checkSnapshotRecord } from "../../src/state/record-form.ts";
 import { RowTable } from "../../src/state/storage/row-table.ts";
 import { type ListedTable, STATE_TABLES, TABLES } from "../../src/state/schema.ts";
 import type { SnapshotRecord } from "../../src/state/snapshot.ts";
-import type { StateMark } from "../../src/state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../../src/state/store.ts";
 import type { StateStorage } from "../../src/state/storage/stored-tables.ts";
 import { Tables } from "../../src/state/tables.ts";

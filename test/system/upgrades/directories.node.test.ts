@@ -7,7 +7,7 @@ import { Machine } from "../../features/setup/machines.ts";
 import { RUNTIMES } from "../../support/process.ts";
 import { WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { assertInUse, assertResultKept, clusterIdAt, recordedData, type RecordedServer } from "./recorded-data.ts";
-import { withToken } from "./sample-data.ts";
+import { read, withToken } from "./sample-data.ts";
 import { assertAnswers } from "./worker-data.ts";
 
 function unpack({ files, root, receiver }: RecordedServer, dir: string, ownReceiver: string): void {
@@ -42,11 +42,15 @@ for (const [at, { version, format, isNewest, server: recorded }] of recordedData
     if (format >= 5) await assertResultKept(agent);
     await assertWhole();
     await assertInUse(agent, format);
+    assert.equal(await clusterIdAt(agent), recorded.clusterId, "in the newest format");
     if (format >= 3) {
       const isTold = () => receiver.arrivals.some(({ body }) => /alert.opened.*failing-late/.test(body));
       await server.until("the undelivered alert arrives", isTold);
       assert.equal(receiver.arrivals.length, 1, "the delivered one is not sent again");
     }
+    // Recovery files began with 0.3.0.
+    if ("etc/init.hcl" in recorded.files && version !== "fbef0ca0")
+      assert.match(await read(agent, "/v1/operator/recovery-file"), /"SavedMs": ?\d/);
     if (!isNewest) return;
 
     // It also opens after this version has written to it.

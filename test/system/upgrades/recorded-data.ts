@@ -5,8 +5,10 @@ import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import { RELEASES, type Version } from "../../../scripts/releases.ts";
 import { parseJson } from "../../../src/util/json.ts";
+import { LEVELS } from "../../../src/version.ts";
+import { eventually } from "../../support/eventually.ts";
 import type { RecordedObject } from "./recorded-objects.ts";
-import { incrementOnce, read, READER, withToken, write } from "./sample-data.ts";
+import { formatOf, incrementOnce, read, READER, withToken, write } from "./sample-data.ts";
 import type { Answer, Asked } from "./worker-data.ts";
 
 /** A datacenter that holds the sample of sample-data.ts. */
@@ -55,8 +57,20 @@ export const recordingOf = (version: Version): URL => new URL(`recorded/${versio
 export function recordedData(): (RecordedFormat & { version: Version; isNewest: boolean })[] {
   return (Object.keys(RELEASES) as Version[]).flatMap((version) => {
     const formats = parseJson(brotliDecompressSync(readFileSync(recordingOf(version))).toString()) as RecordedFormat[];
-    return formats.map((each) => ({ ...each, version, isNewest: each === formats.at(-1) }));
+    return formats.map((each) => ({
+      ...each,
+      server: { ...each.server, answers: each.server.answers.map(withoutSavedMark) },
+      version,
+      isNewest: each === formats.at(-1),
+    }));
   });
+}
+
+/** In 0.3.0, a token noted that the recovery file was saved. Format 4 turns it into a record of its own. */
+function withoutSavedMark([question, status, body]: Answer): Answer {
+  if (question !== "/v1/acl/tokens") return [question, status, body];
+  const tokens = body as { Description: string }[];
+  return [question, status, tokens.filter(({ Description }) => !Description.includes("recovery file was saved"))];
 }
 
 /** The ID that an agent reports to a client that asks for it. */
@@ -66,8 +80,9 @@ export async function clusterIdAt(agent: Asked): Promise<string | null> {
   return reply.headers.get("X-Proconsul-Cluster");
 }
 
-/** Asserts that the sample's records still take effect, and that writes work. It leaves the answers as they were. */
+/** Asserts that the format rises, the sample's records take effect, and writes work. No recorded answer changes. */
 export async function assertInUse(agent: Asked, format: number): Promise<void> {
+  await eventually("the newest format", async () => (await formatOf(agent)) === LEVELS.max);
   const { ID } = JSON.parse(await write(agent, "/v1/session/create", { Node: "late", NodeChecks: [] }));
   for (const key of ["early/held", "late/held"])
     assert.equal((await (await agent.fetch(`/v1/kv/${key}?acquire=${ID}`, { method: "PUT" })).text()).trim(), "false");
