@@ -2,7 +2,8 @@
 // a restored copy. The parameter is taken off here, so routes, caches and idempotency keys never see it.
 import type { Agent } from "../agent/agent.ts";
 import { CLUSTER_TAG } from "../agent/pool/cluster-id.ts";
-import { CLUSTER_HEADER, CLUSTER_PARAM, MISDIRECTED } from "../types/cluster-pin.ts";
+import { DEV_TAG } from "../agent/pool/member-tags.ts";
+import { CLUSTER_HEADER, CLUSTER_PARAM, IN_MEMORY_HEADER, MISDIRECTED } from "../types/cluster-pin.ts";
 import { OperationalError } from "../types/error.ts";
 import { collapsedTarget, Retargeted } from "./canonical-path.ts";
 import { errorReply } from "./error-replies.ts";
@@ -16,20 +17,32 @@ type Serve = (request: HttpRequest) => Reply | Promise<Reply>;
 export const clusterIdOf = ({ network, lan }: Agent): string =>
   lan.leaf === null ? network.client.cluster() : (lan.serverMembers[0]?.tags[CLUSTER_TAG] ?? "");
 
+function isInMemory({ lan }: Agent): boolean {
+  const servers = lan.anchor === null ? lan.serverMembers : [];
+  return servers.length > 0 && servers.every(({ tags }) => tags[DEV_TAG] === "memory");
+}
+
+/** Through a balancer of connections, the next attempt would otherwise come here again. */
+const closing = (reply: Reply): Reply => withHeaders(reply, [...reply.headers, "Connection", "close"]);
+
 /** Wraps `serve`, so that it obeys the parameter. @param dress adds the configured headers to a refusal */
 export function withClusterPin(agent: Agent, serve: Serve, dress: (reply: Reply) => Reply): Serve {
-  let labels = new Labels("");
+  let labels = new Labels("", false);
   const labelled = (reply: Reply): Reply => {
     const id = clusterIdOf(agent);
-    if (id !== labels.id) labels = new Labels(id);
-    return id === "" ? reply : labels.on(reply);
+    if (id === "") return reply.status < 500 ? reply : closing(reply);
+    const inMemory = isInMemory(agent);
+    if (id !== labels.id || inMemory !== labels.isInMemory) labels = new Labels(id, inMemory);
+    return labels.on(reply.status === MISDIRECTED ? closing(reply) : reply);
   };
   return (request) => {
     const pin = request.target.includes(CLUSTER_PARAM) ? splitPin(request.target) : null;
     // A refused preflight would hide the refusal of the request itself.
     if (pin === null || request.method === "OPTIONS") return serve(request);
     const own = clusterIdOf(agent);
-    if (pin.id !== "" && pin.id !== own) return labelled(dress(errorReply(refusalAt(own), () => {})));
+    // A client that has no pin yet must not begin with a stray server's stale reads.
+    const fence = agent.role.server?.fence;
+    if (fence || (pin.id !== "" && pin.id !== own)) return labelled(dress(errorReply(refusalAt(own, fence), () => {})));
     // A redirect must keep the parameter.
     const reply = serve(collapsedTarget(pin.rest) === null ? new Retargeted(request, pin.rest) : request);
     return reply instanceof Promise ? reply.then(labelled) : labelled(reply);
@@ -37,10 +50,13 @@ export function withClusterPin(agent: Agent, serve: Serve, dress: (reply: Reply)
 }
 
 /** An agent without an ID refuses too: it would hold the request, and might found another cluster meanwhile. */
-function refusalAt(own: string): OperationalError {
-  if (own === "") return new OperationalError("no-leader", "No cluster leader: this agent is in no cluster yet");
+function refusalAt(own: string, fence?: OperationalError | null): OperationalError {
+  const subcode = "wrong-server";
+  if (fence) return new OperationalError("no-leader", fence.message, { subcode, status: 503 });
+  if (own === "")
+    return new OperationalError("no-leader", "No cluster leader: this agent is in no cluster yet", { subcode });
   const message = `This agent belongs to another cluster than ?${CLUSTER_PARAM} names: run "proconsul doctor"`;
-  return new OperationalError("unreachable", message, { subcode: "wrong-server", status: MISDIRECTED });
+  return new OperationalError("unreachable", message, { subcode, status: MISDIRECTED });
 }
 
 /** The parameter's value, and the target without it. Null if it has none. */
@@ -54,22 +70,24 @@ function splitPin(target: string): { id: string; rest: string } | null {
   return { id, rest: target.slice(0, parts.length === 0 ? question : question + 1) + parts.join("&") };
 }
 
-/** Adds the header for one ID. A shared reply stays shared, so that listeners encode it once. */
+/** Adds the headers for one ID. A shared reply stays shared, so that listeners encode it once. */
 class Labels {
   readonly id: string;
-  readonly #value: string;
+  readonly isInMemory: boolean;
+  readonly #headers: readonly string[];
   readonly #replies = new WeakMap<Reply, Reply>();
 
-  constructor(id: string) {
+  constructor(id: string, inMemory: boolean) {
     this.id = id;
-    this.#value = headerValue(id);
+    this.isInMemory = inMemory;
+    this.#headers = [CLUSTER_HEADER, headerValue(id), ...(inMemory ? [IN_MEMORY_HEADER, "true"] : [])];
   }
 
   on(reply: Reply): Reply {
     if (reply instanceof AgedReply) return reply.on(this.on(reply.origin));
     let labelled = this.#replies.get(reply);
     if (labelled === undefined)
-      this.#replies.set(reply, (labelled = withHeaders(reply, [...reply.headers, CLUSTER_HEADER, this.#value])));
+      this.#replies.set(reply, (labelled = withHeaders(reply, [...reply.headers, ...this.#headers])));
     return labelled;
   }
 }

@@ -1,7 +1,7 @@
 // CORS: https://fetch.spec.whatwg.org/#http-cors-protocol. The operator enables it by setting
 // `Access-Control-Allow-Origin` in `http_config.response_headers`. This file then adds the other headers that browsers
 // need, unless the operator has set them too.
-import { CLUSTER_HEADER } from "../types/cluster-pin.ts";
+import { CLUSTER_HEADER, IN_MEMORY_HEADER } from "../types/cluster-pin.ts";
 import { ERROR_HEADER } from "../types/error.ts";
 import { IDEMPOTENCY_HEADERS } from "./idempotent-write.ts";
 import type { HttpRequest } from "./request.ts";
@@ -19,6 +19,7 @@ const EXPOSED = [
   "X-Consul-Results-Filtered-By-ACLs",
   "X-Proconsul-At",
   CLUSTER_HEADER,
+  IN_MEMORY_HEADER,
   ERROR_HEADER,
   "X-Proconsul-Expires-At",
   "X-Proconsul-Warning",

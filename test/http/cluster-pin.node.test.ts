@@ -32,7 +32,7 @@ test("all agents give one cluster ID, also after a restart, and a server that re
   stray.wipe();
   await stray.restart();
   const early = await send(stray, "GET", `kv/a?stale&proconsul-cluster=${id}`);
-  assert.deepEqual([early.header("X-Proconsul-Error"), early.header(HEADER)], ["no-leader", null]);
+  assert.deepEqual([early.header("X-Proconsul-Error"), early.header(HEADER)], ["no-leader/wrong-server", null]);
   await stray.crash();
   await stray.start(makeConfiguration([{ id: stray.id, address: stray.address, voter: true }]));
   const refused = await send(stray, "PUT", `kv/b?proconsul-cluster=${id}`);

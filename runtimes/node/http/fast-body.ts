@@ -16,6 +16,9 @@ const OVERLOADED: FullCode = "rate-limited/overloaded";
 /** True if the rest of the request's body must stay unread, because that would cost half as much as serving it. */
 export const isShed = ({ headers }: Reply): boolean => headers.includes(OVERLOADED);
 
+/** True for an error that asks for its connection to be closed. */
+export const endsConnection = ({ status, headers }: Reply): boolean => status > 420 && headers.includes("Connection");
+
 /** A paused socket goes on reading until its buffer is full. This fills it, and is skipped afterwards. */
 let filler = Buffer.alloc(0);
 

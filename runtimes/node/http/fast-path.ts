@@ -8,7 +8,7 @@ import type { HttpRequest } from "../../../src/http/request.ts";
 import { tooLarge } from "../../../src/http/web-request.ts";
 import { alreadyGone } from "../../../src/rpc/request.ts";
 import { andThen } from "../../../src/util/and-then.ts";
-import { ArrivingBody, isShed, SHED_LINGER_MS } from "./fast-body.ts";
+import { ArrivingBody, endsConnection, isShed, SHED_LINGER_MS } from "./fast-body.ts";
 import type { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts";
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { beginsHeartbeat } from "./heartbeats.ts";
@@ -305,7 +305,13 @@ export class PlainConnection {
       const answer = this.#options.handle(request);
       const isPipelined = at < bytes.length;
       const isLast = this.#isLast || this.#connection.isDraining;
-      if (answer instanceof Promise || !isPipelined || isLast || answer.body instanceof ReadableStream) {
+      if (
+        answer instanceof Promise ||
+        !isPipelined ||
+        isLast ||
+        endsConnection(answer) ||
+        answer.body instanceof ReadableStream
+      ) {
         this.#isBusy = true;
         this.#isAwaited = true;
         if (isPipelined) this.#waiting = bytes.subarray(at);
@@ -411,8 +417,8 @@ export class PlainConnection {
   }
 
   /** A stop closes the connection only after a reply that has said so. */
-  #lastLines(): string {
-    this.#connection.hasLastReply = this.#connection.isDraining;
+  #lastLines(reply: Reply): string {
+    this.#connection.hasLastReply = this.#connection.isDraining || endsConnection(reply);
     return this.#options.lastLines.text(this.#isLast);
   }
 
@@ -439,7 +445,7 @@ export class PlainConnection {
   /** Sends a streamed body with chunked encoding. */
   async #pump(reply: Reply, body: ReadableStream<Uint8Array>): Promise<void> {
     const socket = this.#socket;
-    const head = `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#lastLines()}`;
+    const head = `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#lastLines(reply)}`;
     socket.write(head.slice(this.#endProbes()), "latin1");
     this.#isEndless = isEndless(body);
     if (this.#isEndless && this.#isHalf) socket.destroySoon();
@@ -460,6 +466,6 @@ export class PlainConnection {
   }
 
   #write(reply: Reply): void {
-    writeReply(this.#socket, reply, this.#lastLines(), this.#endProbes());
+    writeReply(this.#socket, reply, this.#lastLines(reply), this.#endProbes());
   }
 }

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isEndless, type Reply } from "../../../src/http/reply.ts";
 import { connectionOf } from "../sockets/connection.ts";
-import { DISCARDED_MS_MAX, isShed, SHED_LINGER_MS } from "./fast-body.ts";
+import { DISCARDED_MS_MAX, endsConnection, isShed, SHED_LINGER_MS } from "./fast-body.ts";
 import { closeAtEnd } from "./node-request.ts";
 import { pump } from "./stream-reply.ts";
 
@@ -16,7 +16,7 @@ export function write(reply: Reply, message: IncomingMessage, response: ServerRe
   }
   const { body } = reply;
   const connection = connectionOf(message.socket);
-  connection.hasLastReply = connection.isDraining;
+  connection.hasLastReply = connection.isDraining || endsConnection(reply);
   if (connection.hasLastReply) response.shouldKeepAlive = false;
   const isUnread =
     !message.complete &&
