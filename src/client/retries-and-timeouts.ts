@@ -243,6 +243,8 @@ export const SWEEP_AFTER_MS = 3_000;
 export const REPEAT_PAUSE_MAX_MS = 1_000;
 /** A call that does not wait out an outage makes this many more attempts than there are addresses. */
 export const SPARE_ATTEMPTS = 2;
+/** A call that is refused by another cluster is repeated this often at once, to reach a balancer's other backends. */
+export const MISDIRECTED_MAX = 8;
 /** At most this many repeats accumulate. It covers all that a process has in flight when its server dies. */
 export const REPEATS_MAX = 200;
 /** Each call earns this share of a repeat. */

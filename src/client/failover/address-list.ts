@@ -1,5 +1,6 @@
 // What a process knows about its addresses: which one it uses, which cluster they belong to, and how many repeats it
 // may send. At the edge this is only data, because one request must not touch the promises or signals of another.
+import { CLUSTER_HEADER, CLUSTER_WAIT_MS, IN_MEMORY_HEADER } from "../../types/cluster-pin.ts";
 import { type Clock, isEdgeRuntime, type Sleep, startTimer } from "../clock.ts";
 import { HEDGE_MS, OWED_MS, REPEATS_MAX, REPEATS_PER_CALL, REPEATS_PER_MS } from "../retries-and-timeouts.ts";
 import { type ForeignReplyTest, foreignReplyTest } from "../strangers.ts";
@@ -39,6 +40,12 @@ export class AddressList {
   readonly all: readonly Address[];
   /** The pinned cluster, or "" until an agent has named one. */
   cluster = "";
+  /** Whether its data ends with its servers' processes. */
+  #isInMemory = false;
+  /** The first failure since its last reply. Time without calls says nothing about it. */
+  #missedSince: number | undefined;
+  /** Another cluster, after whose reply the pinned one has answered at the same address. */
+  #stray = "";
   readonly #clock: Clock;
   /** Chosen at the first call, because a Worker has no random numbers before that. */
   #current: Address | undefined;
@@ -85,13 +92,39 @@ export class AddressList {
     for (const look of Array.from(this.#followers)) look();
   }
 
-  /** Notes any reply. The pin changes only when all addresses agree on another cluster. */
+  /** Notes any reply. The first that names a cluster pins it. */
   replied(address: Address, { ok, headers }: Response): void {
-    const cluster = headers?.get("X-Proconsul-Cluster");
+    const cluster = headers?.get(CLUSTER_HEADER);
     address.owesSince = undefined;
     address.repliedAt = this.#clock.wall();
+    if (cluster && cluster === (this.cluster ||= cluster)) {
+      if (address.cluster && address.cluster !== cluster) this.#stray = address.cluster;
+      this.#isInMemory = headers.has(IN_MEMORY_HEADER);
+      this.#missedSince = undefined;
+    }
     if (cluster || ok) address.cluster = cluster ?? "";
-    if (cluster && (!this.cluster || this.all.every((each) => each.cluster === cluster))) this.cluster = cluster;
+  }
+
+  /** Notes an attempt that the pinned cluster has not answered. */
+  missed(): void {
+    this.#missedSince ??= this.#clock.now();
+  }
+
+  /**
+   * Pins the cluster at this address, if the pinned one is gone.
+   * @param sinceMs since when a call has tried in vain to reach the pinned one
+   * @param hasInsisted whether that call was repeated, so that it was not mere chance which backends it reached
+   */
+  follow({ cluster }: Address, sinceMs: number, hasInsisted: boolean): void {
+    const { all } = this;
+    const missedSince = this.#missedSince ?? Infinity;
+    if (missedSince > sinceMs) return;
+    // One address that agrees with itself shows nothing: it may be a balancer.
+    const isAgreed = all.length > 1 && all.every((each) => each.cluster === cluster);
+    const isRebuilt = isAgreed && hasInsisted && cluster !== this.#stray;
+    if (!isRebuilt && !this.#isInMemory && this.#clock.now() - missedSince < CLUSTER_WAIT_MS) return;
+    this.cluster = cluster;
+    this.#missedSince = undefined;
   }
 
   /** Calls `move` when calls have left `address` for one that answers, unless the result is called first. */

@@ -9,6 +9,7 @@ import {
   HEDGE_BYTES_PER_MS,
   HEDGE_MS,
   KEYLESS_MS,
+  MISDIRECTED_MAX,
   PAUSE_MS,
   REPEAT_PAUSE_MAX_MS,
   RESTARTS_MAX,
@@ -20,7 +21,7 @@ import type { Address, AddressList } from "./address-list.ts";
 import { movable, sweep } from "./connections.ts";
 import type { Slot, Slots } from "./slots.ts";
 import { type Form, judgeError, judgeReply, type Verdict } from "./verdict.ts";
-import { CLUSTER_PARAM } from "../../types/cluster-pin.ts";
+import { CLUSTER_HEADER, CLUSTER_PARAM, MISDIRECTED } from "../../types/cluster-pin.ts";
 
 /** What a call sends, and how. */
 export interface Plan {
@@ -75,6 +76,9 @@ export class Call implements Carried {
   #doubt: Verdict | undefined;
   /** The last refusal by another cluster. It tells more than a dead address does. */
   #foreign: Verdict | undefined;
+  /** How often it has been repeated at once at an address that refused it, and since when it has been refused. */
+  #misdirected = 0;
+  #refusedSince: number | undefined;
   /** How many failures in a row waiting would not mend. */
   #lasting = 0;
   #failingSince: number | undefined;
@@ -178,27 +182,40 @@ export class Call implements Carried {
 
   #decide(attempt: Attempt, verdict: Verdict): void {
     const { list, ready, only } = this.#plan;
-    const { address, form, cluster } = attempt;
+    const { address, form } = attempt;
     const { kind, reply } = verdict;
     const isClean = !this.isInDoubt;
     if (kind === "final" || (kind === "answer" && isClean)) return this.#answer(address, reply!);
     if (isClean && (kind === "keyless" || kind === "expired")) return this.#startAgain(address, verdict);
     if (kind === "expired") return this.#expire(attempt);
 
-    const isForeign = reply?.response.status === 421;
     const isSpent = isStream(ready.init.body);
-    // With this reply, all addresses have agreed on another cluster.
-    if (isForeign && isClean && !isSpent && cluster !== list.cluster && this.#restarts++ < RESTARTS_MAX)
-      return this.#send(address);
-    if (isForeign && reply.response.headers.has("X-Proconsul-Cluster")) {
-      reply.text = `${address.url} belongs to another cluster than the one that this process reached first: ${UNPIN}`;
-      this.#foreign = verdict;
-    }
-    if (!only && (kind === "down" || isForeign || !reply)) list.failed(address);
+    if (reply?.response.headers?.get(CLUSTER_HEADER) !== list.cluster) list.missed();
+    if (verdict.isMisdirected && this.#passOver(attempt, verdict, isSpent)) return this.#send(address);
+    if (!only && (kind === "down" || !reply)) list.failed(address);
     if (reply && reply.text === undefined) reply.response.body?.cancel?.().catch(() => {});
     if (form !== "read" && verdict.mayHaveWritten) this.#doubt = kind === "answer" ? unconfirmed() : verdict;
     if (isSpent || (form === "plain" && this.#doubt)) this.#end(verdict);
     else this.#repeat(attempt, verdict);
+  }
+
+  /** After a refusal by an agent outside the call's cluster. Returns true to repeat it there at once, and for free. */
+  #passOver({ address, cluster }: Attempt, verdict: Verdict, isSpent: boolean): boolean {
+    const { list, clock, only } = this.#plan;
+    const reply = verdict.reply!;
+    this.#refusedSince ??= clock.now();
+    const hasInsisted = this.#misdirected >= MISDIRECTED_MAX;
+    if (reply.response.status === MISDIRECTED) {
+      reply.text = `${address.url} belongs to another cluster than the one that this process reached first: ${UNPIN}`;
+      this.#foreign = verdict;
+      if ((hasInsisted || isSpent) && cluster === list.cluster) list.follow(address, this.#refusedSince, hasInsisted);
+    }
+    const hasMoved = cluster !== list.cluster;
+    const isLast = !!only || this.#tried.includes(this.#next());
+    if (isSpent || !(hasMoved ? !this.isInDoubt : isLast && !hasInsisted)) return false;
+    this.#misdirected = hasMoved ? 0 : this.#misdirected + 1;
+    this.#tried.splice(this.#tried.lastIndexOf(address), 1);
+    return true;
   }
 
   /** Every attempt has provably done nothing, so the write may take another key, or none. */
@@ -228,8 +245,8 @@ export class Call implements Carried {
   }
 
   /** Plans the attempt after a failed one, or gives up. */
-  #repeat({ sentAt }: Attempt, verdict: Verdict): void {
-    const { clock, patienceMs } = this.#plan;
+  #repeat({ sentAt, cluster }: Attempt, verdict: Verdict): void {
+    const { list, clock, patienceMs } = this.#plan;
     const nowMs = clock.now();
     const tookMs = nowMs - sentAt;
     // The time for which a blocking query was held is no failure.
@@ -237,14 +254,16 @@ export class Call implements Carried {
     // Agents wait for a leader before they report none. A timeout would hide that, and leave a write unknown.
     const neededMs = verdict.reply && !this.#waitEndsAt ? tookMs + HEDGE_MS / 2 : 0;
     this.#lastStartAt = (this.#failingSince ??= nowMs) + patienceMs - neededMs;
-    const mayPass = verdict.kind === "down" || (this.#doubt && verdict.reply?.response.status === 429);
+    // A write in doubt cannot follow the client to another cluster.
+    const isDown = verdict.kind === "down" && !(verdict.isMisdirected && cluster !== list.cluster);
+    const mayPass = isDown || (this.#doubt && verdict.reply?.response.status === 429);
     this.#lasting = mayPass ? 0 : this.#lasting + 1;
 
     const next = this.#next();
     const isNew = !this.#tried.includes(next);
     if (this.#isHopeless(isNew) || (nowMs > this.#lastStartAt && this.#tried.length > 1)) return this.#giveUp(verdict);
-    // A refused connection has cost the servers nothing.
-    const isFree = !verdict.reply && !verdict.mayHaveWritten;
+    // A refused connection, or another cluster's refusal, has cost the servers nothing.
+    const isFree = verdict.isMisdirected || (!verdict.reply && !verdict.mayHaveWritten);
     if (isNew && (isFree || this.#spend())) this.#send(next);
     else this.#pause(verdict);
   }

@@ -1,4 +1,5 @@
 // Which requests may be repeated, and what the end of one attempt means.
+import { CLUSTER_HEADER, MISDIRECTED } from "../../types/cluster-pin.ts";
 import { isStream, wasUnsent } from "../call-fetch.ts";
 import { isOutage, mayHaveWritten, reachedNoLeader } from "../outage.ts";
 import type { Received } from "../received.ts";
@@ -37,6 +38,8 @@ export interface Verdict {
   readonly kind: "final" | "answer" | "down" | "odd" | "keyless" | "expired";
   /** Whether a write may have been done. */
   readonly mayHaveWritten: boolean;
+  /** An agent of another cluster, or of none, has refused it unread. */
+  readonly isMisdirected?: boolean;
   readonly reply?: Received;
   readonly error?: unknown;
   readonly address?: string;
@@ -49,6 +52,7 @@ const DOWN = /^(not?-leader|unreachable|timeout|outcome-unknown|disk-full|storag
 export function judgeReply(reply: Received, form: Form, isStranger: boolean, outcomes?: readonly number[]): Verdict {
   const { status, headers } = reply.response;
   const code = headers?.get("X-Proconsul-Error");
+  const isMisdirected = headers?.get(CLUSTER_HEADER) ? status === MISDIRECTED : code === "no-leader/wrong-server";
   const kindOf = (): Verdict["kind"] => {
     if (form === "keyed") {
       const said = headers?.get("X-Proconsul-Idempotency");
@@ -57,13 +61,14 @@ export function judgeReply(reply: Received, form: Form, isStranger: boolean, out
       // Consul and agents up to 0.6.0 lack the path, and a proxy may allow only those that it knows.
       if (status === 404 || status === 405 || (status === 403 && isStranger)) return "keyless";
     }
-    if (status === 421) return "odd";
+    if (isMisdirected) return "down";
+    if (status === MISDIRECTED) return "odd";
     if (!isStranger && (status < 500 || status === 501 || outcomes?.includes(status))) return "answer";
     if (status > 501 || DOWN.test(code ?? "") || reachedNoLeader(reply.text)) return "down";
     // Consul gives status 500 to outages and to bad input alike.
     return isStranger || (!code && isOutage({ status, body: reply.text })) ? "odd" : "answer";
   };
-  return { kind: kindOf(), mayHaveWritten: mayHaveWritten(reply), reply };
+  return { kind: kindOf(), mayHaveWritten: mayHaveWritten(reply), isMisdirected, reply };
 }
 
 /** Judges an attempt that got none. */

@@ -185,6 +185,7 @@ test("it stays with its cluster until all addresses agree on another", async () 
 
 test("a write in doubt does not go on to another cluster", async () => {
   const { cluster, get, put } = setUp({}, { addresses: ["a"] });
+  cluster.inMemory = ["one"];
   await get();
   cluster.fates["a"] = (serve) => {
     serve();

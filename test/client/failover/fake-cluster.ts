@@ -32,6 +32,7 @@ export const FATES = {
   doneThen502: done(() => new Response("Bad Gateway", { status: 502 })),
   doneThenUnknown: done(() => reply(500, "leadership lost", { "X-Proconsul-Error": "outcome-unknown" })),
   noLeader: () => reply(500, "No cluster leader"),
+  fenced: () => reply(500, "No cluster leader", { "X-Proconsul-Error": "no-leader/wrong-server" }),
   denied: () => reply(403, "ACL not found"),
   shed: () => reply(429, "overloaded"),
   crowded: () => reply(429, "Your IP is issuing too many concurrent connections"),
@@ -50,6 +51,8 @@ export class FakeCluster {
   readonly slots: Map<string, { sequence: number; start: number }> = new Map();
   fates: Record<string, Fate> = {};
   ids: Record<string, string> = {};
+  /** The clusters of `-dev` agents. */
+  inMemory: string[] = [];
   isFull = false;
   /** How far the store's clock is ahead. */
   skewMs = 0;
@@ -78,6 +81,7 @@ export class FakeCluster {
     const isOther = (url.searchParams.get("proconsul-cluster") || id) !== id;
     const response = isOther ? reply(421, "other") : isStrict ? this.#strict(url, init) : this.#plain(url, init);
     response.headers.set("X-Proconsul-Cluster", id);
+    if (this.inMemory.includes(id)) response.headers.set("X-Proconsul-In-Memory", "true");
     return response;
   }
 
