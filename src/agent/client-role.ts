@@ -4,6 +4,7 @@ import type { Peer } from "../rpc/peer-calls.ts";
 import { ping } from "../rpc/ping.ts";
 import { ReadReplicaList } from "../rpc/read-replica-list.ts";
 import { ServerList } from "../rpc/server-list.ts";
+import type { Successor } from "../rpc/which-cluster.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";
 import { serverTags } from "./pool/member-tags.ts";
 import type { Role } from "./role.ts";
@@ -43,6 +44,10 @@ export class ClientRole implements Role {
 
   get rememberedServers(): readonly string[] {
     return this.#cluster.remembered.all.map(({ address }) => address);
+  }
+
+  follow(successor: Successor): Promise<boolean> {
+    return this.#cluster.follow(successor);
   }
 
   loadTags(): Promise<Tags | undefined> {

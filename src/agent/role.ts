@@ -1,6 +1,7 @@
 // The one difference between a server and a client agent, as the rest of the agent sees it.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
 import type { Upstream } from "../rpc/route-dependencies.ts";
+import type { Successor } from "../rpc/which-cluster.ts";
 import type { Server } from "../server/server.ts";
 import type { Part } from "./agent-part.ts";
 import type { Wan } from "./wan/wan.ts";
@@ -16,6 +17,8 @@ export interface Role extends Part {
   readonly upstream: Upstream;
   /** On a client agent: the addresses of its cluster's servers, also of those that are not in the pool. */
   readonly rememberedServers?: readonly string[];
+  /** On a client agent: see `ClientCluster.follow`. */
+  follow?(successor: Successor): Promise<boolean>;
   /** Loads the stored cluster id. Returns the member tags, unless they are the configured ones. */
   loadTags(): Promise<Tags | undefined>;
   /** Runs once the LAN pool has started. */

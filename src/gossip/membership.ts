@@ -275,7 +275,9 @@ export function onDead(core: GossipCore, update: Dead): void {
 export function onReplaced(core: GossipCore, name: string): void {
   const member = core.table.get(name);
   if (member === undefined || member === core.self) return core.drop("unknown-member");
-  onDead(core, { type: "dead", name, incarnation: member.incarnation, from: core.name });
+  // The name of one that has failed already is free at once.
+  if (member.state === "dead") member.changedMs -= core.timings.deadNodeReclaimMs;
+  else onDead(core, { type: "dead", name, incarnation: member.incarnation, from: core.name });
 }
 
 /** The claim itself is not believed now, because its sender may have stopped since. */

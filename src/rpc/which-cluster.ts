@@ -24,6 +24,16 @@ export interface Affiliation extends Peer {
   readonly isInLog?: boolean;
 }
 
+/** What a server from `init -rebuild` says of itself. Believe it only from one that has shown its certificate. */
+export interface Successor {
+  readonly cluster: string;
+  readonly gossipAddress: string;
+  /** The node IDs of the servers in its backup. They name the cluster that it succeeds. */
+  readonly replaces: readonly string[];
+  /** It has asked every agent that it can reach, and none has had an answer from those servers. */
+  readonly isConfirmed: boolean;
+}
+
 /** True if the first server's Raft configuration has the second one's node ID or address. */
 export const countsOn = ({ servers }: Affiliation, { id, address }: Peer): boolean =>
   servers.some((each) => each.id === id || each.address === address);

@@ -1,23 +1,23 @@
 // Keeps a client agent with its cluster. It learns the ID from its first servers, names it in every forwarded call,
 // and advertises it in a tag, by which the pools of other clusters refuse it. It changes its cluster only when each of
-// its servers answers for another one, or has been silent for two minutes. src/agent/DESIGN.md has the reasons.
+// its servers answers for another one or has been silent for two minutes, or when a rebuild has replaced them.
+// src/agent/DESIGN.md has the reasons.
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
-import { askCluster } from "../../rpc/which-cluster.ts";
+import { askCluster, type Successor } from "../../rpc/which-cluster.ts";
+import { CLUSTER_WAIT_MS } from "../../types/cluster-pin.ts";
 import { strayWarning } from "../../types/stray-server.ts";
 import { backoffMs } from "../../util/backoff.ts";
-import { joinHostPort } from "../../util/ip-address.ts";
 import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import type { LanPools } from "./choose-lan-pool.ts";
 import { CLUSTER_ID_BLOB, CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
 import { formerServerAddresses, serverWithId } from "./known-servers.ts";
-import { splitHostPort } from "./member-address.ts";
 import { memberTags } from "./member-tags.ts";
 import { clientPauseMs, ServerSeeker } from "./rejoin-without-server.ts";
-import { type RememberedServer, RememberedServers, SILENCE_MS } from "./remembered-servers.ts";
+import { type RememberedServer, RememberedServers } from "./remembered-servers.ts";
 
 /** The parts of the agent that `ClientCluster` uses. */
 export interface ClusteredAgent extends AgentBasics {
@@ -47,7 +47,10 @@ export class ClientCluster {
   readonly #asking = new Map<string, Promise<void>>();
   /** The warnings that have been logged about this cluster. */
   readonly #warned = new Set<string>();
-  readonly #startedMs: number;
+  /** When it began to wait for a cluster of which it knows no server. */
+  #startedMs: number;
+  /** The gossip address of the rebuilt server that it has followed, until it has met that. */
+  #successors: readonly string[] = [];
   #absentTimer: Timer | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
@@ -108,7 +111,29 @@ export class ClientCluster {
     if (this.#isStopped) return;
     if (this.#agent.lan.gossip !== null) this.#followPool();
     if (this.servers.length === 0) this.#seeker.lost();
+    else this.#successors = [];
     this.#changed();
+  }
+
+  /** Moves to a cluster that replaces this agent's, once its own servers have failed. False if one still answers. */
+  async follow({ cluster, gossipAddress, replaces, isConfirmed }: Successor): Promise<boolean> {
+    const { log, timers, lan } = this.#agent;
+    const { cluster: own, all } = this.remembered;
+    if (cluster === own || !all.some(({ id = "" }) => replaces.includes(id))) return true;
+    if ((await Promise.all(all.map((server) => this.#clusterOf(server)))).includes(own)) return false;
+    // One unanswered question is not enough, so the pool must have failed them too.
+    const isListed = this.remembered.all.some(({ heardMs }) => heardMs === Infinity);
+    if (!isConfirmed || isListed || this.remembered.cluster !== own || this.#isStopped) return true;
+    log.warn("this client's cluster is gone: it follows the rebuilt one", { cluster });
+    this.#warned.clear();
+    this.#startedMs = timers.now;
+    this.#successors = [gossipAddress];
+    // The new server may have the name of an old one.
+    for (const { name } of all) lan.gossip?.replaced(name);
+    this.remembered.reset(cluster);
+    this.serversChanged();
+    this.#seeker.hurry();
+    return true;
   }
 
   stop(): Promise<void> {
@@ -172,7 +197,7 @@ export class ClientCluster {
     if (cluster === "" || this.#isStopped) return;
     const awaited = all.length === 0 ? [this.#startedMs] : all.flatMap((each) => (each.isGone ? [] : each.heardMs));
     if (awaited.length === 0) return this.#giveUp("none of its servers has the data any more");
-    const untilMs = Math.max(...awaited) + SILENCE_MS;
+    const untilMs = Math.max(...awaited) + CLUSTER_WAIT_MS;
     if (timers.now >= untilMs) return this.#dropTag("no server was seen for two minutes");
     if (untilMs < Infinity) this.#timer = timers.at(untilMs, () => this.#decide());
     if (this.#tag.value === cluster) return;
@@ -206,25 +231,10 @@ export class ClientCluster {
     const own = this.remembered.all.map(({ gossipAddress }) => gossipAddress);
     const known = [...own, ...formerServerAddresses(lan.serverMembers)];
     void this.#askWhere(() => true);
-    const result = await lan.seek([...new Set([...known, ...config.retryJoin.addresses])]);
+    const result = await lan.seek([...new Set([...this.#successors, ...known, ...config.retryJoin.addresses])]);
     const others = result.failures.filter(({ address, reason }) => reason === "vetoed" && !known.includes(address));
-    await Promise.all(others.map(({ address }) => this.#findMoved(splitHostPort(address).host)));
     if (others.length > 0 && own.length > 0 && this.#tag.value !== "") this.#warn(STAYS, others[0]!.address);
     return result;
-  }
-
-  /** A server with a fixed node ID may return empty at a new address, and then nothing answers at its old one. */
-  async #findMoved(host: string): Promise<void> {
-    const { cluster, all } = this.remembered;
-    for (const port of new Set(all.map(({ address }) => splitHostPort(address).port))) {
-      const said = await askCluster(this.#agent.network.client, joinHostPort(host, port));
-      if (typeof said === "string" || said.cluster === cluster) continue;
-      const server = all.find(({ id, isGone }) => id === said.id && !isGone);
-      // It could also be a copy of a server that still runs.
-      if (server === undefined || (await this.#clusterOf(server)) === cluster) continue;
-      server.isGone = true;
-      this.#decide();
-    }
   }
 
   /** Asks some of the remembered servers which cluster they are in. */

@@ -260,7 +260,7 @@ export class GossipPool {
     });
   }
 
-  /** Marks a member as failed, because another agent has taken its place. */
+  /** Marks a member as failed, or frees the name of a failed one, because another agent has taken its place. */
   replaced(name: string): void {
     this.#dispatch({ type: "replaced", name });
   }

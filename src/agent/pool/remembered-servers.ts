@@ -2,6 +2,7 @@
 // does not leave the agent with nothing but `retry_join`, which may lead to a server that has lost its data.
 import { hideJoinSecrets } from "../../config/cloud-join.ts";
 import type { MemberView } from "../../gossip/types.ts";
+import { CLUSTER_WAIT_MS } from "../../types/cluster-pin.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { Logger } from "../telemetry/logger.ts";
@@ -11,9 +12,6 @@ import { DEV_TAG, serverTags } from "./member-tags.ts";
 
 const BLOB = "cluster-servers";
 const SERVERS_MAX = 64;
-
-/** How long a client agent waits for a server that may still have the data. */
-export const SILENCE_MS = 120_000;
 
 interface StoredServer {
   /** Its node ID. */
@@ -111,7 +109,7 @@ export class RememberedServers {
     for (const server of absent) server.heardMs = Math.min(server.heardMs, now);
     const mayReturn = ({ name, heardMs }: RememberedServer): boolean => {
       const member = members.find((each) => each.name === name);
-      return member === undefined ? now - heardMs < SILENCE_MS : member.status !== "left";
+      return member === undefined ? now - heardMs < CLUSTER_WAIT_MS : member.status !== "left";
     };
     this.all = [...live, ...(live.length === 0 ? absent : absent.filter(mayReturn))].slice(0, SERVERS_MAX);
     if (live.length > 0) this.#save();

@@ -15,6 +15,7 @@ import {
 } from "./endpoints.ts";
 import { rotationNotice, rotationStep, rotationSurvey } from "./lock-out/endpoints.ts";
 import { lockOutRoutes } from "./lock-out/routes.ts";
+import { rebuildNotice } from "./rebuild/notice.ts";
 import { recoveryEndpoints, recoveryRoutes } from "./rebuild/routes.ts";
 import { invitationRoutes } from "./routes.ts";
 
@@ -37,5 +38,5 @@ export const setupApi: Api = {
     rotationSurvey,
     ...recoveryEndpoints,
   ],
-  memberActions: [rotationNotice],
+  memberActions: [rotationNotice, rebuildNotice],
 };

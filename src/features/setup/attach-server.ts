@@ -62,6 +62,6 @@ export async function attachServer(agent: Agent): Promise<Part> {
     (await import("./rebuild/issue-recovery-file.ts")).recoveryIssuer(agent, signer),
   );
   const recall = await platform.blobs.read(FILES.recall);
-  if (recall !== null) server.add((await import("./rebuild/recall-members.ts")).recalling(agent, text(recall)));
+  if (recall !== null) server.add(await (await import("./rebuild/recall-members.ts")).recalling(agent, text(recall)));
   return signer.own;
 }

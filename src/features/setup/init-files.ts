@@ -25,6 +25,8 @@ export const FILES = {
   backupKey: "backup.key",
   /** Makes a rebuilt server call the nodes of its catalog, at the gossip ports that it lists. */
   recall: "recall-members.json",
+  /** The node IDs of the servers that a rebuilt server replaces, while client agents may follow it at once. */
+  replaces: "replaced-servers.json",
   /** The time of a rebuild that replaces the original. It lets this server take over invited Workers. */
   rebuiltAt: "rebuilt-at",
   /** The advertised address, if it was given and the machine has had it. So it is not one behind NAT. */

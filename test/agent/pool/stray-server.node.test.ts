@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { CLUSTER_ID_BLOB } from "../../../src/agent/pool/cluster-id.ts";
 import { encode } from "../../../src/codec/value.ts";
+import { rebuildNotice, SUCCESSOR_PATH } from "../../../src/features/setup/rebuild/notice.ts";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent } from "../../../src/index.ts";
-import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
+import { callAction, FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
+import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { examine, found } from "../../features/setup/doctor-support.ts";
 import { Cluster, Node } from "../../server/cluster.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
@@ -146,11 +148,8 @@ for (const [title, options, keepsId] of [
     assert.equal(logged(client, /cluster is gone/), 1);
   });
 
-for (const [servers, outcome, status] of [
-  [1, "follows its only server", 404],
-  [3, "waits for the others, and does not follow a server", 500],
-] as const)
-  test(`a client agent ${outcome} that returns empty at a new address, with its node ID`, async (t) => {
+for (const servers of [1, 3])
+  test(`a client agent waits two minutes if one of ${servers} returns empty at a new address, with its node ID`, async (t) => {
     const { cluster, joins, s1, client } = await tutorial(t, { servers });
     // In its first life, it would draw the same cluster ID.
     const moved = Object.assign(new Node(cluster, cluster.nodes.length, "server"), {
@@ -166,8 +165,49 @@ for (const [servers, outcome, status] of [
     cluster.nodes.push(moved);
     await moved.start(null);
     await cluster.advance(30_000);
-    assert.equal(await send(client, "GET"), status);
+    assert.equal(await send(client, "GET"), 500);
+    await cluster.advance(120_000);
+    assert.equal(await send(client, "GET"), 404);
   });
+
+test("a client agent does not follow a server that claims to be a rebuild, and has no certificate", async (t) => {
+  const { cluster, s1, client } = await tutorial(t, { servers: 1 });
+  const before = idOf(client);
+  const other = await cluster.join();
+  await s1.crash();
+  await cluster.advance(30_000);
+  const { network } = other.running!.agent;
+  const claim = { cluster: idOf(other), gossipAddress: other.serfAddress, replaces: [s1.id], isConfirmed: true };
+  network.dispatcher.serve(SUCCESSOR_PATH, () => encode(claim));
+  const peer = { id: client.id, address: client.serfAddress };
+  const notice = newRequest(rebuildNotice, other.address, askedBy(""));
+  await cluster.run(callAction({ client: network.memberClient, peer, leaderOnly: false, holdMs: 0 }, notice));
+  await cluster.advance(10_000);
+  assert.equal(idOf(client), before);
+});
+
+test("a client agent follows only a confirmed rebuild of its own servers, once those have failed", async (t) => {
+  const { cluster, s1, client } = await tutorial(t, { servers: 1 });
+  const before = idOf(client);
+  // It has the old server's name, which a pool usually keeps for half a minute.
+  const other = Object.assign(new Node(cluster, cluster.nodes.length, "server"), { name: s1.name, life: 2 });
+  cluster.nodes.push(other);
+  await other.start(null);
+  await cluster.until(() => idOf(other) !== "", "it has an ID");
+  const claim = { cluster: idOf(other), gossipAddress: other.serfAddress, replaces: [s1.id], isConfirmed: true };
+  const tell = (changed = {}) => cluster.run(client.running!.agent.role.follow!({ ...claim, ...changed }));
+  assert.equal(await tell(), false);
+  await s1.crash();
+  await tell();
+  assert.equal(idOf(client), before, "the pool still lists its server");
+  await cluster.advance(10_000);
+  await tell({ isConfirmed: false });
+  await tell({ replaces: [other.id] });
+  assert.equal(idOf(client), before);
+  await tell();
+  assert.equal(await send(client, "GET"), 404);
+  assert.equal(idOf(client), idOf(other));
+});
 
 test("a client agent that has left a -dev server can be joined to another at once", async (t) => {
   const cluster = new Cluster({

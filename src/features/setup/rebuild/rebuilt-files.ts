@@ -19,11 +19,15 @@ export interface RebuiltFiles {
 
 /** It writes nothing. @throws as `rebuiltStore` */
 export function rebuiltFiles(rebuild: Rebuild, config: AgentConfig, host: SigningHost): RebuiltFiles {
-  const { seed, tokens, management } = rebuiltStore(rebuild, config, host);
+  const { seed, tokens, management, replaces } = rebuiltStore(rebuild, config, host);
   const { recovery } = rebuild;
   const { datacenter, primaryDatacenter, gossipKey, authority, caSecrets, hasMesh, rotation, backup } = recovery;
   const keys = backup?.keys ?? [];
   const keyFile = keys.length > 0 && { key_file: `${config.dataDir}/${FILES.backupKey}` };
+  const takeOver = [
+    [FILES.rebuiltAt, String(Math.floor(host.wall()))],
+    [FILES.replaces, JSON.stringify(replaces)],
+  ] as const;
   return {
     welcome: {
       datacenter,
@@ -43,7 +47,7 @@ export function rebuiltFiles(rebuild: Rebuild, config: AgentConfig, host: Signin
     files: [
       [FILES.managementToken, `${management}\n`],
       [FILES.recall, JSON.stringify(recovery.gossipPorts)],
-      ...(rebuild.isRehearsal ? [] : [[FILES.rebuiltAt, String(Math.floor(host.wall()))] as const]),
+      ...(rebuild.isRehearsal ? [] : takeOver),
       ...(keyFile ? [[FILES.backupKey, `${keys.join("\n")}\n`] as const] : []),
     ],
   };

@@ -33,6 +33,8 @@ export interface Rebuilt {
   readonly seed: ServerSeed;
   readonly tokens: Readonly<Record<"agent" | "dns", string>>;
   readonly management: string;
+  /** The node IDs of the backup's servers. */
+  readonly replaces: readonly string[];
 }
 
 /** It changes `store`. @throws OperationalError if the server's name belongs to another node. */
@@ -48,9 +50,8 @@ export function rebuiltStore(
   };
   // Without a timeline, the leader starts one of its own, and leaves the old one alone.
   store.restored(index, { ...store.lasting(), timeline: null, migration: null, writes: [] });
-  for (const { Node: node } of store.nodes().value)
-    if (store.instance(node, "consul") !== null)
-      apply({ type: "catalog.deregister", node, serviceId: "", checkId: "" });
+  const servers = store.nodes().value.filter(({ Node }) => store.instance(Node, "consul") !== null);
+  for (const { Node: node } of servers) apply({ type: "catalog.deregister", node, serviceId: "", checkId: "" });
   if (store.nodeNamed(config.nodeName) !== null)
     throw new OperationalError(
       "conflict",
@@ -84,5 +85,6 @@ export function rebuiltStore(
     seed: { nodeId, term: point.term, name: nameOf(point), snapshot },
     tokens: { agent: agent.SecretID, dns: dns.SecretID },
     management: management.SecretID,
+    replaces: servers.map(({ ID }) => ID).filter((id) => id !== ""),
   };
 }
