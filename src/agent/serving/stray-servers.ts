@@ -86,9 +86,9 @@ export class StrayServers implements ServerPart {
 
   /** Finds out who is at a server's address now. */
   async check({ address }: Pick<Peer, "address">): Promise<void> {
-    const { timers } = this.#options;
-    // Gossip does not know a witness, and its own refusals say enough.
-    if (address.includes("://") || timers.now < (this.#nextMs.get(address) ?? 0)) return;
+    const { timers, cluster } = this.#options;
+    // A question to a witness is billed, and its refusals say enough.
+    if ((address.includes("://") && cluster.value !== "") || timers.now < (this.#nextMs.get(address) ?? 0)) return;
     this.#nextMs.set(address, Infinity);
     await this.#ask(address);
     this.#nextMs.set(address, timers.now + ASK_MS);
@@ -98,7 +98,7 @@ export class StrayServers implements ServerPart {
   async #ask(address: string): Promise<boolean> {
     const { client, cluster } = this.#options;
     const said = await askCluster(client, address, cluster.own);
-    if (said !== "silent" && !this.accepts(said)) this.#report(said);
+    if (said !== "silent" && !this.accepts(said)) this.#report({ ...said, address });
     return said !== "silent";
   }
 
@@ -107,10 +107,11 @@ export class StrayServers implements ServerPart {
     const { cluster, server, config, timers } = this.#options;
     const isWanted = (): boolean => cluster.value === "" && server.leading && server.raft.term === term;
     while (isWanted()) {
-      const others = server.group.servers.filter(({ id, witness }) => id !== config.nodeId && witness !== true);
+      const others = server.group.servers.filter(({ id }) => id !== config.nodeId);
       const answered = await Promise.all(others.map(({ address }) => this.#ask(address)));
       if (!isWanted()) return;
-      const silent = others.find((_, at) => !answered[at]);
+      // A witness of 0.7.0 cannot say.
+      const silent = others.find(({ witness }, at) => !answered[at] && witness !== true);
       if (silent === undefined) {
         cluster.adopt(smallestId(server.raft.configuration));
         const fields = { cluster: cluster.value };

@@ -13,6 +13,7 @@ import type { Message, RequestVote, SnapshotPoint, VoteResponse } from "../../ra
 import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 import { type Peer, PeerDispatcher } from "../../rpc/peer-calls.ts";
 import { isOwnCluster } from "../../rpc/raft-cluster.ts";
+import { type Affiliation, CLUSTER_PATH } from "../../rpc/which-cluster.ts";
 import { wrongServer } from "../../rpc/errors.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
@@ -192,6 +193,18 @@ export class Witness {
       // The group dropped this witness. It can rejoin only with a new id.
       await this.#options.forget();
       return NOTHING;
+    });
+    // A server that has lost its file `cluster-id` may have nobody else to ask.
+    dispatcher.serve(CLUSTER_PATH, () => {
+      const { servers, cluster: inLog } = this.raft.configuration;
+      const own: Affiliation = {
+        ...this.#identity,
+        address: "",
+        name: "witness",
+        servers,
+        isInLog: inLog !== undefined,
+      };
+      return encode(own);
     });
     dispatcher.serve(WITNESS_PATH, async (from, body) => encode(await this.#obey(from, orderOf(body) as WitnessOrder)));
   }
