@@ -43,6 +43,8 @@ export class Alerting implements ServerPart {
   #diskAtMs = -Infinity;
   #isStarted = false;
   #hadThree = false;
+  /** How long this server has followed a leader that asks for no report, as one with receivers does each minute. */
+  #unaskedMs = 0;
   #beatAtMs = -Infinity;
   /** The last beat was left out, because alerts were blocked. */
   #isBeatOwed = false;
@@ -78,7 +80,10 @@ export class Alerting implements ServerPart {
   }
 
   serve(dispatcher: PeerDispatcher): void {
-    dispatcher.serve(REPORT_PATH, () => encodedReport(this.#host));
+    dispatcher.serve(REPORT_PATH, () => {
+      this.#unaskedMs = 0;
+      return encodedReport(this.#host);
+    });
   }
 
   started(): void {
@@ -233,6 +238,9 @@ export class Alerting implements ServerPart {
     void this.#checkDisk();
     if (settings.receivers.length === 0) return;
     this.#hadThree ||= votersOf(server) >= 3;
+    this.#unaskedMs = server.leader === null || server.leading ? 0 : this.#unaskedMs + POLL_MS;
+    if (this.#unaskedMs === 3 * MINUTE_MS)
+      this.#host.log.warn("no alerts are sent", { reason: "the leader has no receivers" });
     // A new server that waits for the others has never had a leader.
     const isAdrift = server.leader === null && !server.isVirgin;
     (this.#unrecorded ??= new Unrecorded(this.#host)).report(isAdrift, this.#storageTrouble);
