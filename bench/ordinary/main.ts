@@ -97,7 +97,7 @@ async function compareKeyForms(side: string, command: readonly string[]): Promis
   const forms = new Map<string, readonly [Workload, Datacenter]>();
   for (const [form, workload] of Object.entries(KEY_FORMS)) {
     const datacenter = await startDatacenter(command);
-    // This raises the format version, which the header does not.
+    // On 0.7.0 this raises the format version, which the header does not.
     await until("strict write", () =>
       datacenter.leader.ask("PUT", `/v1/once/kv/first?once-key=k&once-start=${Date.now()}`, 1),
     );

@@ -430,7 +430,7 @@ c1    127.0.0.1:8301  failed  build=1.2.3:abc,dc=dc1,role=node,vsn=2
   keygen: { line: "keygen", out: "BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc=\n", asked: [] },
   version: {
     line: "version",
-    out: "Proconsul v1.2.3-dev\nRevision abcdef0\nBuild Date 2026-01-02T03:04:05Z\nProtocol 2 spoken by default, understands 2 to 3\nLevel 1-5 between servers\n",
+    out: "Proconsul v1.2.3-dev\nRevision abcdef0\nBuild Date 2026-01-02T03:04:05Z\nProtocol 2 spoken by default, understands 2 to 3\nLevel 1-6 between servers\n",
   },
   "version -format=json": {
     line: "version -format=json",
@@ -451,7 +451,7 @@ c1    127.0.0.1:8301  failed  build=1.2.3:abc,dc=dc1,role=node,vsn=2
     },
     "Level": {
         "Min": 1,
-        "Max": 5
+        "Max": 6
     }
 }
 `,

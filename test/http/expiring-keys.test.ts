@@ -30,7 +30,6 @@ const entry = async (agent: TestAgent, key: string) => {
   return reply.status === 404 ? null : reply.json()[0];
 };
 const names = async (agent: TestAgent) => (await agent.fetch("GET", "/v1/kv/?keys")).json();
-const level = (agent: TestAgent) => agent.agent.server.state.level;
 const session = async (agent: TestAgent) => (await agent.fetch("PUT", "/v1/session/create", {})).json().ID;
 
 /** Makes `key` overdue, and stops 500 ms before its sweep. */
@@ -61,7 +60,7 @@ testAgent("a TTL is a duration or a number of seconds", async (agent) => {
   assert.equal(Results[0].KV.ExpiresAt, iso(90_000));
 });
 
-testAgent("a bad TTL or counter gets 400, writes nothing and leaves the level", async (agent) => {
+testAgent("a bad TTL or counter gets 400 and writes nothing", async (agent) => {
   const { lastIndex } = agent.agent.server.state;
   for (const ttl of ["", "0", "0s", "-5", "-5s", "999ms", "87673h", "7d", "1e3", "NaN", ".", "1.2.3", "5 s"]) {
     const replies = [
@@ -81,7 +80,7 @@ testAgent("a bad TTL or counter gets 400, writes nothing and leaves the level", 
   ];
   for (const operation of operations)
     assert.equal((await txn(agent, { Key: "a", ...operation })).status, 400, JSON.stringify(operation));
-  assert.deepEqual([agent.agent.server.state.lastIndex, level(agent)], [lastIndex, 1]);
+  assert.equal(agent.agent.server.state.lastIndex, lastIndex);
 });
 
 testAgent("as in Consul, a put ignores an empty ttl, and a lock operation ignores any", async (agent) => {
@@ -93,7 +92,7 @@ testAgent("as in Consul, a put ignores an empty ttl, and a lock operation ignore
     await agent.advance(2000);
     assert.equal((await entry(agent, "a")).Session, lock === "acquire" ? id : undefined);
   }
-  assert.deepEqual([await names(agent), level(agent)], [["a", "plain"], 1]);
+  assert.deepEqual(await names(agent), ["a", "plain"]);
 });
 
 testAgent("no read returns a key from its deadline on, even from a cache and before the sweep", async (agent) => {
@@ -238,7 +237,7 @@ testAgent("a value that is no counter fails the whole transaction, and is not qu
 });
 
 testAgent(
-  "write access is enough, and a refused token does not raise the level",
+  "write access is enough",
   async (agent) => {
     const root = { "x-consul-token": "root" };
     await agent.fetch("PUT", "/v1/acl/policy", { Name: "app", Rules: 'key_prefix "app/" { policy = "write" }' }, root);
@@ -249,8 +248,8 @@ testAgent(
       (await agent.fetch("PUT", "/v1/txn", [{ KV: { Verb: "increment", Key, By: 1 } }], app)).status,
       (await agent.fetch("PUT", "/v1/txn", [{ KV: { Verb: "expire", Key, TTL: 5 } }], app)).status,
     ];
-    assert.deepEqual([await statuses("other"), level(agent)], [[403, 409, 409], 2]);
-    assert.deepEqual([await statuses("app/n"), level(agent)], [[200, 200, 200], 4]);
+    assert.deepEqual(await statuses("other"), [403, 409, 409]);
+    assert.deepEqual(await statuses("app/n"), [200, 200, 200]);
   },
   { settings: { acl: { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } } } },
 );

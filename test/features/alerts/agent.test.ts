@@ -233,12 +233,12 @@ test("Alertmanager gets the open alerts again every minute, and the heartbeat is
   });
 });
 
-test("without receivers nothing is written and the level stays, even with a heartbeat", () =>
+test("without receivers nothing is written, even with a heartbeat", () =>
   withAlerts({ heartbeat_url: "https://beat.example.com/x" }, async (agent, got) => {
     await setInstance(agent, "web-1", "critical");
     await agent.advance(61_000);
     const { state } = agent.agent.server;
-    assert.deepEqual([state.level, state.alerts(), got.of("beat").length], [1, [], 2]);
+    assert.deepEqual([state.alerts(), got.of("beat").length], [[], 2]);
     assert.equal((await statusAt(agent)).State, "off");
     assert.equal((await agent.fetch("PUT", "/v1/alerts/test/hook")).status, 404);
   }));
@@ -250,7 +250,7 @@ test("a reload turns alerts on, renames a receiver, and turns them off", () =>
     await agent.advance(20_000);
     await reload(agent, { ...ONE, clear_after: "10s" });
     await agent.advance(11_000);
-    assert.deepEqual([got.events(), agent.agent.server.state.level], [["opened web outage"], 3]);
+    assert.deepEqual(got.events(), ["opened web outage"]);
     assert.throws(
       () => agent.running.reload({ ...agent.agent.config, alerts: unreadable }),
       /receivers\[0\]\.url_file/,

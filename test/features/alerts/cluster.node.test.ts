@@ -136,33 +136,24 @@ test("a server without a leader reports that by itself after a minute", async ()
   await cluster.stop();
 });
 
-test("alerts wait until all servers can take the level, and the leader says why and who differs", async () => {
-  const { cluster, leader, got, about, followers } = await started(3, { config: {} });
+test("the first receiver works while a server is down, and the leader says who differs", async () => {
+  const { cluster, leader, about, followers } = await started(3, { config: {} });
   await followers[0]!.crash();
   leader.running!.reload({ ...leader.running!.agent.config, alerts });
   await setInstance(api(leader), "web-1", "critical");
-  const logged = (text: string) => (): boolean => leader.logs.some(({ message }) => message.startsWith(text));
-  await cluster.until(logged("no alerts are sent"), "the warning");
-  const { State, Reason } = await statusAt(api(followers[1]!));
-  assert.match(
-    `${State}: ${Reason}`,
-    /^blocked: Alerts cannot start until all servers are up and support format version 3/,
-  );
-  assert.deepEqual([leader.server.state.level, got.all], [1, []]);
-  await followers[0]!.restart();
   await cluster.until(() => about("web").length === 1, "the alert", 60_000);
-  assert.ok(logged("a server has other receivers")());
-  await cluster.untilEqual();
+  assert.ok(leader.logs.some(({ message }) => message.startsWith("a server has other receivers")));
   await cluster.stop();
 });
 
-test("a server whose leader knows no alerts says so", async () => {
+test("a server says so if its leader has no receivers, and only then", async () => {
   const { cluster, leader, followers } = await started(2, { config: {} });
   const [{ running, logs }] = followers as [Node];
-  leader.running!.agent.endpoints.delete("alerts.status");
+  const warnings = () => logs.filter(({ message }) => message === "no alerts are sent").length;
   running!.reload({ ...running!.agent.config, alerts });
-  const { State, Reason } = await statusAt(api(followers[0]!));
-  assert.match(`${State}: ${Reason}`, /^blocked: The leader runs a version without alerts/);
-  await cluster.until(() => logs.some(({ message }) => message === "no alerts are sent"), "the warning", 70_000);
+  await cluster.until(() => warnings() === 1, "the warning", 200_000);
+  leader.running!.reload({ ...leader.running!.agent.config, alerts });
+  await cluster.advance(400_000);
+  assert.equal(warnings(), 1);
   await cluster.stop();
 });

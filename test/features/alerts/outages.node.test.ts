@@ -88,41 +88,37 @@ test("a rolling deployment sends nothing, and one instance in a crash loop does"
     assert.deepEqual(got.events(), ["opened web critical"]);
   }));
 
-for (const level of [3, 4])
-  test(`a service that vanishes is missed by those who name it, until it is retired (level ${level})`, () =>
-    withAlerts(ALL, async (agent, got) => {
-      await agent.agent.server.write({ type: "level.set", level });
-      for (const id of ["web-1", "wiki-1", "worker-1"]) await setInstance(agent, id, "passing");
-      await agent.advance(60_000);
-      await drop(agent, "worker-1");
-      await agent.advance(600_000);
-      await manage(agent, "PUT", "alerts/retire/wiki");
-      for (const id of ["web-1", "wiki-1"]) await drop(agent, id);
-      await agent.advance(1_200_000);
-      assert.deepEqual(got.all.map(({ to }) => to).sort(), ["named", "starred"]);
-      assert.match(got.all[0]!.json.data.summary, /^web has no instance left\. .* proconsul alerts retire web$/);
-      assert.equal(JSON.parse((await manage(agent, "PUT", "alerts/retire/wbe")).text).Known, false);
-      assert.equal(JSON.parse((await manage(agent, "PUT", "alerts/retire/web")).text).Known, true);
-      await agent.advance(120_000);
-      assert.deepEqual(got.events("named"), ["opened web outage", "closed web gone"]);
-      assert.match(got.all.at(-1)!.json.data.summary, /was retired/);
-    }));
+test(`a service that vanishes is missed by those who name it, until it is retired`, () =>
+  withAlerts(ALL, async (agent, got) => {
+    for (const id of ["web-1", "wiki-1", "worker-1"]) await setInstance(agent, id, "passing");
+    await agent.advance(60_000);
+    await drop(agent, "worker-1");
+    await agent.advance(600_000);
+    await manage(agent, "PUT", "alerts/retire/wiki");
+    for (const id of ["web-1", "wiki-1"]) await drop(agent, id);
+    await agent.advance(1_200_000);
+    assert.deepEqual(got.all.map(({ to }) => to).sort(), ["named", "starred"]);
+    assert.match(got.all[0]!.json.data.summary, /^web has no instance left\. .* proconsul alerts retire web$/);
+    assert.equal(JSON.parse((await manage(agent, "PUT", "alerts/retire/wbe")).text).Known, false);
+    assert.equal(JSON.parse((await manage(agent, "PUT", "alerts/retire/web")).text).Known, true);
+    await agent.advance(120_000);
+    assert.deepEqual(got.events("named"), ["opened web outage", "closed web gone"]);
+    assert.match(got.all.at(-1)!.json.data.summary, /was retired/);
+  }));
 
-for (const level of [3, 4])
-  test(`an alert outlives its last instance: for a day, or for good if the receiver names it (level ${level})`, () =>
-    withAlerts(ALL, async (agent, got) => {
-      await setInstance(agent, "web-1", "critical");
-      await agent.advance(60_000);
-      await drop(agent, "web-1");
-      await agent.advance(1_000_000);
-      await agent.agent.server.write({ type: "level.set", level });
-      await agent.advance(85_000_000);
-      assert.deepEqual(got.events(), ["opened web outage"]);
-      await agent.advance(600_000);
-      await setInstance(agent, "web-2", "passing");
-      await agent.advance(61_000);
-      assert.deepEqual([got.events()[1], got.events("named")[1]], ["closed web gone", "closed web recovered"]);
-    }));
+test(`an alert outlives its last instance: for a day, or for good if the receiver names it`, () =>
+  withAlerts(ALL, async (agent, got) => {
+    await setInstance(agent, "web-1", "critical");
+    await agent.advance(60_000);
+    await drop(agent, "web-1");
+    await agent.advance(1_000_000);
+    await agent.advance(85_000_000);
+    assert.deepEqual(got.events(), ["opened web outage"]);
+    await agent.advance(600_000);
+    await setInstance(agent, "web-2", "passing");
+    await agent.advance(61_000);
+    assert.deepEqual([got.events()[1], got.events("named")[1]], ["closed web gone", "closed web recovered"]);
+  }));
 
 async function three() {
   const got = new Receivers();

@@ -516,7 +516,6 @@ test("a backup keeps deadlines, so a restore brings back only the expiring keys 
   assert.deepEqual([await status("used"), await status("due")], [200, 404]);
 
   assert.match(await server.cli(`restore -yes -at=${index}`), /^0: [^]*\nThe restore brings back 1 expiring key\.\n/);
-  // A new datacenter is below the level of expiring keys.
   const rebuilt = await serve(t, storage, {}, { config: {}, startMs: server.platform.wall() });
   assert.match(await rebuilt.cli(`restore -yes -at=${index} s3://b`), /^0: /);
   for (const each of [server, rebuilt]) {

@@ -17,7 +17,7 @@ const consul = (Config: object = {}): object => ({ Provider: "consul", Config })
 test("the Connect CA is created once, on first use", async (t) => {
   const id = "11111111-2222-3333-4444-555555555555";
   const agent = await start(t, { settings: { connect: { ca_config: { cluster_id: id, leaf_cert_ttl: "2h" } } } });
-  assert.equal(agent.agent.server.state.level, 1);
+  assert.equal(agent.agent.server.state.ca().value, null);
   const [roots, again] = await Promise.all([rootsOf(agent), rootsOf(agent)]);
   assert.deepEqual(again, roots);
   assert.equal(roots.TrustDomain, `${id}.consul`);

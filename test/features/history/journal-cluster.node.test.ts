@@ -15,7 +15,7 @@ const rowsAt = (node: Node, datacenter = ""): Promise<JournalRow[]> =>
   node.cluster.run(clientOf(node).changes.recent({ kinds: ["kv"], consistency: "stale", datacenter }));
 
 for (const enabled of [false, true])
-  test(`a server that was down rebuilds the same journal rows as the leader, at feature level ${enabled ? 2 : 1}`, async () => {
+  test(`a server that was down rebuilds the same journal rows as the leader, ${enabled ? "with" : "without"} ACLs`, async () => {
     const cluster = await Cluster.start(3, { config: { acl: aclOn({ enabled }) } });
     const leader = await cluster.untilLeader();
     const follower = cluster.nodes.find((node) => node !== leader) as Node;

@@ -44,10 +44,9 @@ function helpers(agent: TestAgent) {
 }
 
 withAgent("virtual IPs start at their first use, and last while a service is in the mesh", {}, async (mesh) => {
-  const { native, virtual, get, put, fetch, agent } = mesh;
+  const { native, virtual, get, put, fetch } = mesh;
   assert.equal(await virtual("db"), undefined);
   await native("db");
-  assert.equal(agent.server.state.level, 1);
   assert.equal((await get("catalog/service/db"))[0].ServiceTaggedAddresses, undefined);
   assert.equal(await virtual("db"), "240.0.0.1");
   const listed = await get("catalog/service/db");
@@ -78,7 +77,6 @@ withAgent(
 withAgent("there are no virtual IPs without connect.enabled", { connect: { enabled: false } }, async (mesh) => {
   await mesh.native("db");
   assert.equal(await mesh.virtual("db"), undefined);
-  assert.equal(mesh.agent.server.state.level, 1);
 });
 
 withAgent("a manual virtual IP belongs to one service", {}, async ({ native, get, put }) => {

@@ -116,18 +116,14 @@ test("the autopilot settings in config files apply only to a new cluster", async
   assert.equal((await agent.fetch("GET", AUTOPILOT)).json().MaxTrailingLogs, 7);
 });
 
-test("autopilot's Enterprise settings are stored, and setting one raises the cluster's feature level", async () => {
-  const level = () => agent.agent.server.state.level;
-  const before = level();
+test("autopilot's Enterprise settings are stored", async () => {
   const body = { MaxTrailingLogs: 9, RedundancyZoneTag: "z", UpgradeVersionTag: "v", DisableUpgradeMigration: true };
   const empty = { ...body, RedundancyZoneTag: "", UpgradeVersionTag: "", DisableUpgradeMigration: false };
   const read = async () => (await agent.fetch("GET", AUTOPILOT)).json();
   assert.equal((await agent.fetch("PUT", AUTOPILOT, empty)).status, 200);
   const { ModifyIndex } = await read();
   assert.equal((await agent.fetch("PUT", `${AUTOPILOT}?cas=${ModifyIndex + 1}`, body)).json(), false);
-  assert.equal(level(), before);
   assert.equal((await agent.fetch("PUT", `${AUTOPILOT}?cas=${ModifyIndex}`, body)).json(), true);
-  assert.equal(level(), 3);
   for (const written of [body, empty, { ...empty, UpgradeVersionTag: "w" }]) {
     await agent.fetch("PUT", AUTOPILOT, written);
     await agent.fetch("PUT", "/v1/snapshot", (await agent.fetch("GET", "/v1/snapshot")).bytes);

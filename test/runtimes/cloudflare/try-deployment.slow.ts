@@ -138,7 +138,7 @@ describe("the script that tries a deployment", { concurrency: true }, () => {
       for (const answer of ["n\n", ""]) {
         const { code, said, requests } = await tryDeployment(shared, [], { answer });
         assert.deepEqual([code, requests], [1, []]);
-        assert.match(said, /rows written[^]*history[^]*format version 4[^]*Go on\?/);
+        assert.match(said, /rows written[^]*history[^]*Go on\?/);
       }
     });
 

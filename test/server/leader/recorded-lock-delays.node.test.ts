@@ -15,7 +15,7 @@ const DELETE_CHECK = { Check: { Verb: "delete", Check: { Node: "app", CheckID: "
 async function start(t: TestContext, size: number, format = 6) {
   const skewMs = new Map<string, number>();
   const cluster = await Cluster.start(size, {
-    config: { minFormatVersion: format, maxFormatVersion: format },
+    config: { maxFormatVersion: format },
     platformOf: ({ name, cluster: own }) => ({ wall: () => Date.UTC(2030, 0) + own.nowMs + (skewMs.get(name) ?? 0) }),
   });
   t.after(() => cluster.stop());

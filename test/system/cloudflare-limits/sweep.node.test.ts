@@ -211,7 +211,7 @@ test("the delay of a thousand locks takes one row, outlasts sleep and eviction, 
     { ...put(75_100, "kv/7?acquire=<next>"), as: "late" },
     { atMs: 80_100, as: "swept" },
   ];
-  const options = { variables: { CONFIG: "min_format_version = 6" }, limits: FREE_PLAN, sleepsAfterMs: 0 };
+  const options = { limits: FREE_PLAN, sleepsAfterMs: 0 };
   const seen: Seen = await runStage(await bundle(), options, "playTimeline", {
     steps: [{ atMs: 0, path: "status/leader" }, ...steps],
   });

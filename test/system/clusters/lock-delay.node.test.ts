@@ -7,8 +7,7 @@ import { GroupProcesses } from "./group.ts";
 const DELAY_MS = 20_000;
 
 test("nobody gets a lock during its delay, although every server is killed", async (t) => {
-  const words = ["-hcl", "min_format_version = 6"];
-  const group = await GroupProcesses.start(["node", "node", "node"], { raftMultiplier: 1, words });
+  const group = await GroupProcesses.start(["node", "node", "node"], { raftMultiplier: 1 });
   t.after(() => group.stop());
   const put = (path: string, body?: object): Promise<string> =>
     eventually(
@@ -21,9 +20,6 @@ test("nobody gets a lock during its delay, although every server is killed", asy
     );
   const create = async (): Promise<string> =>
     JSON.parse(await put("session/create", { LockDelay: `${DELAY_MS}ms`, NodeChecks: [] })).ID;
-  await eventually("format 6", async () =>
-    /"level": ?"6"/.test((await (await group.leader()).send("GET", "/v1/agent/self")).text),
-  );
   const holder = await create();
   const next = await create();
   assert.equal(await put(`kv/job?acquire=${holder}`), "true");

@@ -5,6 +5,7 @@ import { decodeMessage } from "../../../src/dns/message.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import type { Reply } from "../../../src/index.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
+import { CLUSTER_MARK, isRaftPath, NO_LOG } from "../../../src/rpc/raft-cluster.ts";
 import type { AnyEndpoint } from "../../../src/rpc/request.ts";
 import { concat, text as textOf, utf8 } from "../../../src/util/bytes.ts";
 import { isJson } from "../../../src/util/json.ts";
@@ -207,7 +208,8 @@ class Trial {
 
   /** Sends bytes as another agent would. */
   async #peer(path: string, body: Uint8Array): Promise<Uint8Array | null> {
-    const call = this.#agent.running.peer(path, concat([encodeRequestHead({ ...CALLER, path }), body]), "203.0.113.9");
+    const head = encodeRequestHead({ ...CALLER, path: isRaftPath(path) ? path + CLUSTER_MARK + NO_LOG : path });
+    const call = this.#agent.running.peer(path, concat([head, body]), "203.0.113.9");
     return this.#within(ANSWER_MS, call);
   }
 

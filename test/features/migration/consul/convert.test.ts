@@ -60,16 +60,15 @@ test("converting a recorded Consul snapshot to our rows and back keeps every row
   }
 });
 
-test("a Consul snapshot's Enterprise autopilot settings are imported at feature level 3, and otherwise reported as skipped", async () => {
-  const convert = async (RedundancyZoneTag: string, level: number) => {
+test("a Consul snapshot's Enterprise autopilot settings are imported", async () => {
+  const convert = async (RedundancyZoneTag: string) => {
     const record = { MinQuorum: 3, RedundancyZoneTag, DisableUpgradeMigration: false, UpgradeVersionTag: "" };
-    const { rows, leftOut } = await readConsulState(stateOf([[TYPE.Autopilot, record]]), undefined, level);
+    const { rows, leftOut } = await readConsulState(stateOf([[TYPE.Autopilot, record]]));
     const [header] = rows.records(1);
     return [plain(header).version, rows.of("autopilot").get("")?.RedundancyZoneTag, leftOut.map(({ What }) => What)];
   };
-  assert.deepEqual(await convert("", 3), [1, undefined, []]);
-  assert.deepEqual(await convert("zone", 3), [3, "zone", []]);
-  assert.deepEqual(await convert("zone", 2), [1, undefined, ["values of Autopilot.RedundancyZoneTag"]]);
+  assert.deepEqual(await convert(""), [1, undefined, []]);
+  assert.deepEqual(await convert("zone"), [3, "zone", []]);
 });
 
 test("Consul records that cannot be imported are reported and preserved for a migration back", async () => {
