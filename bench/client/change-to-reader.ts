@@ -7,7 +7,7 @@ import { startAgent } from "../../test/support/process.ts";
 
 const ROUNDS = 1_000;
 const WARM_UP_ROUNDS = 300;
-/** Versions before 0.4.0 watch no more keys than this. */
+/** The rounds change at most this many different keys. */
 const CHANGED_MAX = 150;
 
 const [otherPath] = process.argv.slice(2);

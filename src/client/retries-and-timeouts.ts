@@ -117,7 +117,7 @@ export const BATCH_MAX = 32;
 export const BATCH_CHARS_MAX = 6_000;
 /** After such a request fails, or an answer does not fit in it, feeds refresh alone for this long. */
 export const BATCH_PAUSE_MS = 60_000;
-/** A server that does not know such requests is asked again after this time, since it may have been upgraded. */
+/** A server that does not know such requests is asked again after this time, since Proconsul may have replaced it. */
 export const BATCH_UNKNOWN_MS = 3_600_000;
 
 /** `watch` retries after 5 s, 20 s, 45 s and so on. It also polls this often if a query does not block. */

@@ -28,7 +28,7 @@ export const autopilotSetCommand: CommandDescriptor<AutopilotSet, boolean> = {
       MaxTrailingLogs: input.MaxTrailingLogs,
       MinQuorum: input.MinQuorum,
       ServerStabilizationTime: input.ServerStabilizationTime,
-      // Older servers drop them, and one of those may be the leader that proposed them.
+      // In logs from below that level, they were dropped.
       ...(tx.tables.level >= ENTERPRISE_LEVEL && enterpriseSettings(input)),
       CreateIndex: before?.CreateIndex ?? tx.index,
       ModifyIndex: tx.index,

@@ -43,7 +43,7 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
   if (!isKeyPart(input.ID) || !isKeyPart(input.Node) || !ids.every(isKeyPart)) {
     return { code: "invalid-request", message: "Invalid session: a name must not contain a NUL character" };
   }
-  // A leader up to 0.6.0 copies the field from a newer agent's request into the log, and then ignores it.
+  // Logs from below that level may have the field, which was ignored then.
   const outlivesNode = input.OutlivesNode === true && tx.tables.level >= OUTLIVING_LEVEL;
   if (!outlivesNode && nodes.get(input.Node) === undefined)
     return { code: "refused", message: "Missing node registration" };

@@ -196,7 +196,7 @@ function written(outcome: KVEntry | null | Refusal, failure: string): Outcome {
 function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
   const { key, value, flags, index, session, seen } = operation;
   if (operation.verb === "set") return [shown(kvSet(tx, key, value, flags), null)];
-  // Below that level, older servers apply the same entry, and find the verb unknown.
+  // In logs from below that level, the verb was unknown.
   if (isAddedVerb(operation.verb) && tx.tables.level >= EXPIRY_LEVEL) return runAddedVerb(tx, operation);
   const entry = liveEntry(tx, key) ?? undefined;
   switch (operation.verb) {

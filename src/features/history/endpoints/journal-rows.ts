@@ -18,7 +18,7 @@ declare type _Keys = KeyFields<{ ExpiresAtMs: "shown on the row that gave a key 
 /** Lists of changes end up on screens and in logs, so they leave out values that look like secrets. */
 export const SECRET_NAME: RegExp = /secret|password|token|credential/i;
 
-/** Released programs know only `JournalKind`. So rows of alerts are sent only to those who ask for that kind. */
+/** Programs expect only `JournalKind`. So rows of alerts are sent only to those who ask for that kind. */
 export type RowKind = JournalKind | "alert";
 
 /** Whether a request for these kinds gets a row. An empty list means the usual kinds. */
