@@ -260,6 +260,7 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "ca.introduce",
     "datacenter.list",
     "doctor.clock",
+    "doctor.format",
     "doctor.pace",
     "doctor.settings",
     "federation.get",

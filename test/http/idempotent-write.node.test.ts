@@ -99,15 +99,14 @@ for (const old of ["all servers", "one server"])
     assert.equal((await ask(client, "GET", "/v1/kv/n?raw")).text, "2");
   });
 
-test("the header raises no format, and a held format refuses the strict form", async (t) => {
-  const agent = await startTestAgent({ settings: { max_format_version: 4 } });
-  t.after(() => agent.stop());
-  assert.equal(verdict(await agent.fetch("PUT", "/v1/kv/a", "x", KEY)), "200 ignored");
-  assert.equal(agent.agent.server.state.level, 1);
-  assert.equal(verdict(await agent.fetch("PUT", "/v1/txn", INCREMENT, KEY)), "200 ignored");
-  const refused = await agent.fetch("PUT", strict("kv/a", agent.platform.wall()));
-  assert.match(`${verdict(refused)} ${refused.text}`, /^412 unsupported .*max_format_version/);
-});
+for (const limit of [0, 4])
+  test(`both forms work from the first request, with max_format_version = ${limit}`, async (t) => {
+    const agent = await startTestAgent({ settings: { max_format_version: limit } });
+    t.after(() => agent.stop());
+    assert.equal(verdict(await agent.fetch("PUT", "/v1/txn", INCREMENT, KEY)), "200 honoured");
+    assert.equal(verdict(await agent.fetch("PUT", "/v1/txn", INCREMENT, KEY)), "200 honoured again");
+    assert.equal(verdict(await agent.fetch("PUT", strict("kv/a", agent.platform.wall()))), "200 honoured");
+  });
 
 test("only the same key, token, method, URL and body are a repeat, and no header is refused", async (t) => {
   const { ask } = await single(t);

@@ -120,7 +120,7 @@ export class Cluster {
     const { config, configOf, makerOf } = this.options;
     const isHeld = nodes.some((node) => ({ ...config, ...configOf?.(node) }).maxFormatVersion);
     const servers = nodes.map(({ id, address }) => ({ id, address, voter: true }));
-    return makeConfiguration(servers, isHeld || makerOf ? undefined : nodes[0]!.id);
+    return makeConfiguration(servers, isHeld || makerOf ? undefined : nodes[0]?.id);
   }
 
   /** Starts one group of `size` servers per datacenter, and waits until all servers know each other. */

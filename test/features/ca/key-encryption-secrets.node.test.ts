@@ -5,6 +5,7 @@ import { loadPki } from "../../../src/features/ca/pki/index.ts";
 import { SECRET_PATH } from "../../../src/features/ca/key-encryption-secrets.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
+import { CLUSTER_MARK } from "../../../src/rpc/raft-cluster.ts";
 import type { CaRecord } from "../../../src/types/ca.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
@@ -70,7 +71,7 @@ test("the CA secret is shared only with servers, so signing survives a change of
     from: client.id,
     address: client.address,
     to: "",
-    path: SECRET_PATH,
+    path: SECRET_PATH + CLUSTER_MARK + leader.server.raft.configuration.cluster,
   });
   const reply = await leader.running?.peer(SECRET_PATH, Buffer.concat([head, Buffer.from(id)]), client.host);
   assert.throws(() => decodeReply(reply as Uint8Array), /only servers of this group/);

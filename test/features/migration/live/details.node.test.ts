@@ -59,6 +59,10 @@ test("a live migration keeps the tokens of machines from init, and the record of
   for (const token of [machine, other])
     await w.cluster.run(consul.write({ type: "acl.token-set", token, isNew: true }));
   await w.step("copy");
+  // A copy does not record what a token is for, as `init` does.
+  for (const [key, row] of consul.state.rowsOf("tokenPurposes"))
+    for (const node of w.cluster.serversOf(w.leader.datacenter))
+      if (node !== w.consul) node.server.state["tables"].writeRow(TABLE_BY_NAME.get("tokenPurposes")!, key, null, row);
   for (const { AccessorID: id } of [machine, other])
     await w.cluster.run(consul.write({ type: "acl.token-delete", id }));
   // A Consul that has tokens, but no record of a bootstrap.
