@@ -3,6 +3,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
+import { poolConstructors } from "../../src/agent/pool/pool-constructors.ts";
 import type { AgentConfig, ConfigResult, ListenAddress } from "../../src/config/agent-config.ts";
 import type { AgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
@@ -10,10 +11,11 @@ import type { ConfigSource } from "../../src/config/merge.ts";
 import { idleSettingWarnings } from "../../src/config/idle-settings.ts";
 import { exposureWarning, cannotJoinAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
+import { type AgentOptions, features } from "../../src/features/all.ts";
 import { FILES, secretSettings } from "../../src/features/setup/init-files.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
-import { createAgent, type RunningAgent } from "../../src/index.ts";
+import { type RunningAgent, startAgent } from "../../src/http/running-agent.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -47,6 +49,7 @@ import { setAsideIfAsked } from "./storage/set-aside.ts";
 import { textFiles, type TextFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { withoutSecret } from "../../src/util/shown-path.ts";
+import { upgradeCheck } from "./upgrade-check.ts";
 import { readableError } from "./file-error.ts";
 import { SERVERS_IGNORE_HANDED_SOCKETS } from "./workarounds.ts";
 
@@ -209,7 +212,7 @@ export class AgentInstance {
         listenGateway(async () => (await started).gateway, at),
       );
     }
-    const running = await createAgent({
+    const options: AgentOptions = {
       config,
       platform,
       stopped: (exitCode) => {
@@ -219,7 +222,8 @@ export class AgentInstance {
       introToken: () => readIntroToken(config),
       migration: async (agent) => (await import("./consul-transport.ts")).loadMigration(agent),
       backupStore,
-    });
+    };
+    const running = await startAgent(options, { pools: poolConstructors, features: [...features, upgradeCheck] });
     this.#running = running;
     // Before any listener opens, or an early request would be told that there are no files to reload.
     running.agent.onReload = () => this.#reload(running);

@@ -11,6 +11,8 @@ export interface Veto {
   text: string;
   /** The member belongs to another pool, and so does the sender that reported it. */
   isStranger?: true;
+  /** It says nothing about a sender that only reported the member. */
+  isPersonal?: true;
 }
 
 /** The host of `host:port`, `[host]:port` or `host`. */
@@ -48,8 +50,8 @@ function brokenRule(
   for (const rule of rules) {
     const value = record.tags[rule.tag] ?? "";
     let other = "";
-    if (rule.type === "one-of") {
-      if (rule.values.includes(value)) continue;
+    if ("values" in rule) {
+      if (rule.values.includes(value) === (rule.type === "one-of")) continue;
     } else if (rule.type === "agree") {
       // Members without the `by` tag are ignored, except for the joiner.
       const counts = ({ name, tags }: MemberRecord): boolean => name === joiner || tags[rule.by.tag] === rule.by.value;
@@ -79,6 +81,7 @@ function brokenRule(
       reason: "vetoed",
       text,
       ...(rule.type === "agree" && joiner !== null ? { isStranger: true as const } : {}),
+      ...(rule.type === "none-of" ? { isPersonal: true as const } : {}),
     };
   }
   return null;

@@ -249,7 +249,7 @@ export class Gossip {
   #merge(from: string, state: PoolState, isJoin: boolean, eventsFrom: number | null): Veto | null {
     const joiner = isJoin || isMissed(this.#core, from) ? this.#core.name : null;
     this.#core.isHearing = true;
-    const veto = mergeState(this.#core, state, joiner, isJoin, eventsFrom);
+    const veto = mergeState(this.#core, from, state, joiner, isJoin, eventsFrom);
     this.#core.isHearing = false;
     return veto;
   }

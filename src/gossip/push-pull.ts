@@ -64,7 +64,7 @@ export function onDigest(core: GossipCore, request: number, { from, target, salt
   // Only its whole state shows whether a stranger belongs to this pool.
   if (target !== core.name || isMissed(core, from))
     return core.respond(request, { type: "refused", reason: "wrong-target", text: "send the whole state" });
-  mergeState(core, state, null, false, null);
+  mergeState(core, from, state, null, false, null);
   const own = hashes.length === 0 ? [] : digestOf(core, salt, hashes.length);
   const parts = own.flatMap((hash, part) => (hash === hashes[part] ? [] : [part]));
   const rows = partsOf(core, salt, hashes.length, parts, from);
@@ -81,7 +81,7 @@ export function pushParts(core: GossipCore, address: string, digest: Digest, ans
 /** Merges the caller's state, then replies with the result, so that the reply includes any refutation. */
 export function onPushPull(core: GossipCore, request: number, message: PushPull): void {
   const joiner = message.join || isMissed(core, message.from) ? message.from : null;
-  const veto = mergeState(core, message.state, joiner, message.join, null);
+  const veto = mergeState(core, message.from, message.state, joiner, message.join, null);
   if (veto !== null) return core.respond(request, { type: "refused", reason: veto.reason, text: veto.text });
   // A large state is not sent back to the joiner that has just brought it.
   const isLarge = joiner !== null && message.state.members.length > LARGE_POOL;
@@ -102,6 +102,7 @@ export function isMissed(core: GossipCore, name: string): boolean {
  */
 export function mergeState(
   core: GossipCore,
+  from: string,
   state: PoolState,
   joiner: string | null,
   isJoin: boolean,
@@ -113,7 +114,7 @@ export function mergeState(
     const veto = vetoOf(record, core.admission, fresh, joiner);
     if (veto === null) continue;
     core.drop(veto.reason);
-    if (isJoin || veto.isStranger === true) return veto;
+    if (veto.isPersonal === true ? record.name === from : isJoin || veto.isStranger === true) return veto;
     vetoed.add(record.name);
   }
   if (state.time > 0) core.clock.witness(state.time - 1);

@@ -320,6 +320,7 @@ export interface GossipLimits {
 /**
  * An admission rule.
  * - `one-of`: the tag must have one of the values.
+ * - `none-of`: the tag must have none of the values. Other members may still list one that breaks this rule.
  * - `unique`: no other member may have the same value, unless it has left.
  * - `agree`: members that have the tag and share a value of `within` must agree on the tag. Only a joiner and those
  *   matching `by` count. If the local member has the tag, its value decides, at every change. Otherwise the live
@@ -328,7 +329,7 @@ export interface GossipLimits {
  * `message` may use the placeholders `{name}`, `{value}`, `{within}` and `{other}` (the conflicting member).
  */
 export type MergeRule =
-  | { type: "one-of"; tag: string; values: readonly string[]; message: string }
+  | { type: "one-of" | "none-of"; tag: string; values: readonly string[]; message: string }
   | {
       type: "agree";
       tag: string;

@@ -54,6 +54,7 @@ const ALLOWED: Record<string, number> = {
   "src/client/outage.ts": 5,
   "src/client/received.ts": 1,
   "src/client/registration/at-agent.ts": 1,
+  "src/agent/pool/older-agents.ts": 1,
   "src/client/routing/chain-transport.ts": 1,
   "src/client/send-once.ts": 1,
   "src/client/strangers.ts": 3,

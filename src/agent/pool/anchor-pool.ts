@@ -13,6 +13,7 @@ import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { isUuid, text, utf8 } from "../../util/bytes.ts";
 import { toUserMap } from "../../util/user-map.ts";
+import { hasOlderTags, olderMessage } from "./older-agents.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
 import { CLOSED, decodeLeafMessage, encodeMessage, type AnchorMessage, type LeafRecord } from "./leaf-messages.ts";
 import type { Logger } from "../telemetry/logger.ts";
@@ -206,6 +207,7 @@ export class AnchorPool implements LanPool {
   #fault(link: AnchorLink, name: string, tags: Tags): string | null {
     const { datacenter } = this.#options;
     if (tags["dc"] !== datacenter) return `this is datacenter '${datacenter}', not '${tags["dc"] ?? ""}'`;
+    if (hasOlderTags(tags)) return olderMessage(`Member '${name}'`);
     if (tags["role"] !== "node") return "only clients may join, not servers";
     if (name === "" || name.length > NAME_CHARS_MAX) return "its node name is empty or too long";
     const id = tags["id"] ?? "";

@@ -34,7 +34,7 @@ import type { PoolSettings } from "./gossip-settings.ts";
 import { JoinAddresses } from "./join-addresses.ts";
 import { plainIp, splitHostPort } from "./member-address.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
-import { type PoolMemory, SavedMembers } from "./saved-members.ts";
+import { type PoolMemory, SAVED_MEMBERS, SavedMembers } from "./saved-members.ts";
 import { StateExchanges } from "./state-exchanges.ts";
 import { WanRejoin } from "./wan-rejoin.ts";
 
@@ -164,7 +164,7 @@ export class GossipPool {
     this.#keeper = kind === "lan" ? null : this.#makeKeeper(logs.logger("agent"));
     this.#snapshot = new SavedMembers({
       blobs: platform.blobs,
-      name: kind === "lan" ? "serf/local.snapshot" : "serf/remote.snapshot",
+      name: SAVED_MEMBERS[kind],
       timers,
       log: this.#log,
       memory: () => this.#memory(),
@@ -366,7 +366,7 @@ export class GossipPool {
     const isJoin = message.type === "push-pull" && message.join;
     return new Promise((resolve) => {
       this.#open.set(++this.#lastId, (answer) => {
-        if (isJoin && answer.type === "refused") this.#refusals.note(from, answer.text);
+        if (answer.type === "refused" && (isJoin || answer.reason === "vetoed")) this.#refusals.note(from, answer.text);
         resolve(answer);
       });
       this.#dispatch({ type: "request", id: this.#lastId, from: plainIp(from), message });

@@ -1,5 +1,7 @@
-// The rules by which a pool refuses a member: another datacenter, another cluster, a segment or a duplicate node ID.
+// The rules by which a pool refuses a member: another datacenter, another cluster, a segment, a duplicate node ID or
+// a version before 0.7.0.
 import type { MergeRule } from "../../gossip/types.ts";
+import { OLDER_LEVELS, olderMessage } from "./older-agents.ts";
 import { CLUSTER_TAG } from "./cluster-id.ts";
 import { DATACENTER_ADVICE } from "./datacenter-label.ts";
 
@@ -18,6 +20,13 @@ const CLUSTER_RULE: MergeRule = {
     "correct the address that it joins (it forgets its old cluster when it has seen no server for two minutes)",
 };
 
+const VERSION_RULE: MergeRule = {
+  type: "none-of",
+  tag: "levels",
+  values: OLDER_LEVELS,
+  message: olderMessage("Member '{name}'"),
+};
+
 /** The rules of the LAN pool. */
 export function lanRules(datacenter: string): MergeRule[] {
   return [
@@ -27,6 +36,7 @@ export function lanRules(datacenter: string): MergeRule[] {
       values: [datacenter],
       message: `Member '{name}' part of wrong datacenter '{value}'; this one is '${datacenter}'. ${DATACENTER_ADVICE}`,
     },
+    VERSION_RULE,
     CLUSTER_RULE,
     {
       type: "one-of",
@@ -41,5 +51,6 @@ export function lanRules(datacenter: string): MergeRule[] {
 /** The rules of the WAN pool. */
 export const WAN_RULES: readonly MergeRule[] = [
   { type: "one-of", tag: "role", values: ["consul"], message: "Member '{name}' is not a server" },
+  VERSION_RULE,
   CLUSTER_RULE,
 ];

@@ -20,6 +20,8 @@ import {
   type LeafMessage,
 } from "./leaf-messages.ts";
 import { PingedSocket } from "./pinged-socket.ts";
+import { hasOlderTags, olderMessage } from "./older-agents.ts";
+import { isServer } from "./member-tags.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
 import { EVENT_WORDS } from "./event-words.ts";
@@ -283,6 +285,10 @@ export class LeafPool implements LanPool {
   }
 
   #welcome(members: readonly MemberView[]): void {
+    if (members.some(({ tags }) => isServer(tags) && hasOlderTags(tags))) {
+      this.#entering?.(olderMessage("The Worker"));
+      return this.#link?.close();
+    }
     this.#isAttached = true;
     this.#wasAttached = true;
     const names = new Set(members.map(({ name }) => name));

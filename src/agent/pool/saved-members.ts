@@ -15,6 +15,9 @@ export interface PoolMemory {
   hasLeft: boolean;
 }
 
+/** The files of the two pools. */
+export const SAVED_MEMBERS = { lan: "serf/local.snapshot", wan: "serf/remote.snapshot" } as const;
+
 /** Minimum time between writes, which batches the changes of a large pool. */
 const WRITE_INTERVAL_MS = 1000;
 /** A larger file is written less often, so that a pool that keeps changing costs at most 32 KB/s. */

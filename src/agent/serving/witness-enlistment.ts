@@ -8,6 +8,7 @@ import type { Server } from "../../server/server.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "../../server/witness/witness-orders.ts";
 import { OperationalError } from "../../types/error.ts";
 import { FLOOR_LEVEL } from "../../version.ts";
+import { isOlderPeer, olderMessage } from "../pool/older-agents.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 
 /** Dependencies of `WitnessEnlistment`. */
@@ -17,6 +18,7 @@ export interface WitnessKeeperOptions {
   readonly server: Pick<Server, "group" | "leading">;
   readonly cluster: Pick<ClusterId, "value">;
   readonly client: PeerClient;
+  readonly config: { readonly datacenter: string };
   readonly timers: Timers;
   log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
 }
@@ -32,6 +34,8 @@ export class WitnessEnlistment {
   #isStopped = false;
   /** The last logged error, to avoid repeating it. */
   #lastError = "";
+  /** This leader has seen that the witness is not from before 0.7.0. */
+  #isChecked = false;
 
   constructor(options: WitnessKeeperOptions) {
     this.#options = options;
@@ -46,6 +50,7 @@ export class WitnessEnlistment {
         "error",
         `the group has the witness ${known.address}, but this server has no such setting and cannot call it: give it the same "witness" as the other server`,
       );
+    this.#isChecked = false;
     if (address !== null) this.#later(address, 0);
   }
 
@@ -83,11 +88,13 @@ export class WitnessEnlistment {
       const counted = servers.filter(({ id }) => !group.isReadReplica(id));
       const isPair = counted.length === 2 && counted.every(({ voter }) => voter);
       if (!isPair) return;
+      await this.#refuseOlder(address, null);
       const { id } = await this.#enlist(address);
       this.#options.log("info", "adding the witness to the group", { id, address });
       await group.change({ kind: "add", id, address, witness: true });
       return;
     }
+    if (!this.#isChecked) await this.#refuseOlder(address, known.id);
     const isFine = group.health.servers.some(({ id, healthy }) => id === known.id && healthy);
     if (isFine && known.address === address) return;
     const { id } = await this.#enlist(address);
@@ -95,6 +102,18 @@ export class WitnessEnlistment {
     this.#options.log("warn", "the witness has changed: replacing the old one", { id: known.id, by: id });
     if (id === known.id) await group.change({ kind: "add", id, address });
     else await group.change({ kind: "remove", id: known.id });
+  }
+
+  /** @param id is removed from the group if the witness is too old. */
+  async #refuseOlder(address: string, id: string | null): Promise<void> {
+    const { client, config, server } = this.#options;
+    this.#isChecked = !(await isOlderPeer(client, { address, datacenter: config.datacenter }));
+    if (this.#isChecked) return;
+    // Without the witness, the group needs both servers.
+    const { servers } = server.group.health;
+    if (id !== null && servers.every((each) => each.healthy || each.id === id))
+      await server.group.change({ kind: "remove", id });
+    throw new OperationalError("unsupported", olderMessage("The witness"));
   }
 
   /** The highest level that the group's witness supports, or null if it does not answer. */

@@ -1,13 +1,16 @@
 // Tracks datacenters reached through a gateway (`remote_datacenters`). They do not gossip, so each is pinged, with
 // backoff on failure. The ping measures liveness and distance and verifies the configured name; a datacenter with the
 // wrong name gets no requests. No pings are sent if either side hibernates. Requests then detect failures.
+// A datacenter from before 0.7.0 gets no requests either.
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { BILLED, PING_PATH } from "../../rpc/ping.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-calls.ts";
 import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
+import { OperationalError } from "../../types/error.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import type { Random } from "../../util/random.ts";
+import { isOlderPeer, olderMessage } from "../pool/older-agents.ts";
 import type { Logger } from "../telemetry/logger.ts";
 
 /** Dependencies of `Gateways`. */
@@ -35,11 +38,12 @@ const NOTHING = new Uint8Array(0);
 
 interface Gateway {
   readonly name: string;
-  readonly peer: Peer;
+  readonly peer: Peer & { readonly datacenter: string };
   readonly token: string;
   readonly sleeps: boolean;
   /** It has said that it is a Worker. */
   isBilled: boolean;
+  isOlder: boolean;
   /** Removed or replaced by a reload. The result of its pending ping is ignored. */
   isGone: boolean;
   /** Null before the first answer or failure. */
@@ -69,7 +73,7 @@ export class Gateways {
   }
 
   #begin(gateway: Gateway): void {
-    if (!gateway.sleeps && !this.#options.isSleeper) void this.#ping(gateway);
+    if (!this.#options.isSleeper) void this.#ping(gateway);
   }
 
   /** Applies a reloaded list. Unchanged gateways keep their state; new or changed ones are pinged immediately. */
@@ -109,9 +113,10 @@ export class Gateways {
 
   /** The datacenters for the router. A gateway that has not been pinged yet counts as alive. */
   get datacenters(): KnownDatacenter[] {
-    return this.#gateways.map(({ name, peer, isAlive, distanceMs }) => ({
+    return this.#gateways.map(({ name, peer, isAlive, isOlder, distanceMs }) => ({
       name,
-      servers: [{ peer, name: `gateway.${name}`, isAlive: isAlive !== false, distanceMs }],
+      servers: isOlder ? [] : [{ peer, name: `gateway.${name}`, isAlive: isAlive !== false, distanceMs }],
+      ...(isOlder && { advice: olderMessage("It") }),
     }));
   }
 
@@ -127,9 +132,12 @@ export class Gateways {
 
   async #ping(gateway: Gateway): Promise<void> {
     const { client, timers, random, now } = this.#options;
-    const startedMs = now();
     let nextMs: number;
     try {
+      if (gateway.isAlive !== true) gateway.isOlder = await isOlderPeer(client, gateway.peer);
+      if (gateway.isOlder) throw new OperationalError("unsupported", olderMessage(`Datacenter '${gateway.name}'`));
+      if (gateway.sleeps) return gateway.isAlive === false ? this.#setAlive(gateway, true, null) : undefined;
+      const startedMs = now();
       const reply = await client.call(gateway.peer, PING_PATH, NOTHING, TIMEOUT_MS);
       if (this.#isStopped || gateway.isGone) return;
       this.#measured(gateway, now() - startedMs);
@@ -138,7 +146,7 @@ export class Gateways {
       nextMs = INTERVAL_MS;
       this.#setAlive(gateway, true, null);
     } catch (error) {
-      if (this.#isStopped || gateway.isGone) return;
+      if (this.#isStopped || gateway.isGone || (gateway.sleeps && !gateway.isOlder)) return;
       nextMs = backoffMs(gateway.failures++, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
       this.#setAlive(gateway, false, error);
     }
@@ -174,6 +182,7 @@ const fresh = ({ name, address, token, sleeps = false }: RemoteDatacenter): Gate
   token,
   sleeps,
   isBilled: false,
+  isOlder: false,
   isGone: false,
   isAlive: null,
   why: "",

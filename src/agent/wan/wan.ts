@@ -279,8 +279,8 @@ export class Wan {
   others(): KnownDatacenter[] {
     const pool = this.#pool;
     const own = pool?.coordinate ?? null;
-    const others = new Map<string, { name: string; servers: KnownServer[] }>();
-    for (const { name, servers } of this.#gateways.datacenters) others.set(name, { name, servers: [...servers] });
+    const others = new Map<string, KnownDatacenter & { servers: KnownServer[] }>();
+    for (const each of this.#gateways.datacenters) others.set(each.name, { ...each, servers: [...each.servers] });
     for (const member of pool?.members ?? []) {
       const server = serverTags(member);
       if (server === null || server.datacenter === this.#options.config.datacenter || member.status === "left")

@@ -78,3 +78,16 @@ test("a leaf agent reconnects to a lost anchor, unless it was stopped", async ()
     assert.equal(time.timers.pending, 0, when);
   }
 });
+
+test("a leaf agent does not attach to a Worker from before 0.7.0", async () => {
+  const { pool, time, sockets } = new Setting();
+  await pool.start();
+  await time.advance(0);
+  const tags = { ...pool.self.tags, role: "consul", levels: "1-4" };
+  sockets[0]!.message(encodeMessage({ type: "welcome", members: [{ ...pool.self, name: "worker", tags }] }));
+  await time.advance(0);
+  assert.equal(pool.members.length, 1);
+  await time.advance(2000);
+  assert.equal(sockets.length, 2, "it tries again");
+  await pool.stop();
+});

@@ -9,7 +9,9 @@ import { loadSnapshot } from "../../../server/snapshots/snapshot-store.ts";
 import { StateStore } from "../../../state/store.ts";
 
 /** A single server commits all of its log when it starts. @throws OperationalError if the data is damaged. */
-export async function replayStored(data: StoppedServer): Promise<{ store: StateStore; configuration: Configuration }> {
+export async function replayStored(
+  data: Omit<StoppedServer, "close">,
+): Promise<{ store: StateStore; configuration: Configuration }> {
   // The log must then reach back to an older snapshot, which `reconcileLog` checks.
   const skipDamaged = (): void => {};
   const snapshot = await loadSnapshot(data, skipDamaged);

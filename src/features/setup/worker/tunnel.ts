@@ -1,11 +1,13 @@
 // One server's link to one invited Worker. The server opens every connection, so it needs no open port and no
 // certificate that Cloudflare trusts. Its calls are HTTPS requests, and the Worker's calls come over a WebSocket.
 import type { Agent } from "../../../agent/agent.ts";
+import { isOlderPeer, olderMessage } from "../../../agent/pool/older-agents.ts";
 import { PingedSocket } from "../../../agent/pool/pinged-socket.ts";
 import type { Timer } from "../../../host/timers.ts";
 import type { Peers } from "../../../platform.ts";
 import { encodeError } from "../../../rpc/envelope.ts";
 import { GatewayPeers, wordsOf } from "../../../rpc/gateway-outgoing.ts";
+import { PeerClient } from "../../../rpc/peer-calls.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { backoffMs } from "../../../util/backoff.ts";
 import { TUNNEL_PATH } from "./invitation.ts";
@@ -40,6 +42,24 @@ export interface InvitedWorker {
   readonly token: string;
 }
 
+function gatewayTo({ platform, timers }: Agent, { token }: InvitedWorker): GatewayPeers {
+  const key = proofOf("server", token);
+  return new GatewayPeers({
+    others: platform.peers,
+    fetch: (request) => platform.fetch(request),
+    timers,
+    token: () => key,
+  });
+}
+
+/** True if the Worker runs a version before 0.7.0. @throws as `isOlderPeer`. */
+export function isOlderWorker(agent: Agent, worker: InvitedWorker): Promise<boolean> {
+  const { config, datacenter, network, timers } = agent;
+  const identity = { id: config.nodeId, datacenter, address: "" };
+  const client = new PeerClient(identity, gatewayTo(agent, worker), network.client.requestIds, timers);
+  return isOlderPeer(client, { address: worker.address, datacenter: worker.datacenter });
+}
+
 /** Connects at once, and again whenever the socket closes, until `stop`. */
 export class Tunnel implements Peers {
   readonly worker: InvitedWorker;
@@ -57,18 +77,11 @@ export class Tunnel implements Peers {
 
   /** @param changed called when `fault` has changed */
   constructor(agent: Agent, worker: InvitedWorker, rebuiltMs: number, changed: () => void) {
-    const { platform, timers } = agent;
     this.worker = worker;
     this.#agent = agent;
     this.#changed = changed;
     this.#rebuiltMs = rebuiltMs;
-    const key = proofOf("server", worker.token);
-    this.#gateway = new GatewayPeers({
-      others: platform.peers,
-      fetch: (request) => platform.fetch(request),
-      timers,
-      token: () => key,
-    });
+    this.#gateway = gatewayTo(agent, worker);
     void this.#connect();
   }
 
@@ -113,6 +126,7 @@ export class Tunnel implements Peers {
         .then(refusalIn);
       const refusal = await timers.within(TIMEOUT_MS, asking, () => new Error("no answer in time"));
       if (refusal !== null) this.#retry(refusal);
+      else if (await isOlderWorker(this.#agent, this.worker).catch(() => false)) this.#retry(olderMessage("It"));
       else if (!this.#isStopped) this.#open(url.replace(/^http/, "ws"), headers);
     } catch (error) {
       this.#retry(wordsOf(error));

@@ -1,0 +1,19 @@
+// What agents from before 0.7.0 say about themselves.
+import { encodeError } from "../../../src/rpc/envelope.ts";
+import { OperationalError } from "../../../src/types/error.ts";
+import type { TestMember } from "./pool-network.ts";
+
+/** The message, after the name of whoever is refused. */
+export const OLDER =
+  "runs a version of Proconsul before 0.7.0, which this version cannot work with: upgrade every agent";
+
+/** The reply of an older witness or gateway to a call for another node ID. */
+export const olderReply = (): Uint8Array =>
+  encodeError(new OperationalError("unreachable", "agent nobody is not here: this is 11111111"));
+
+/** Starts a member that reports these levels, or none as 0.1.0 does. */
+export async function startOlder(member: TestMember, levels: string | null): Promise<void> {
+  const { levels: _own, ...tags } = member.pool.self.tags;
+  member.isUp = true;
+  await member.pool.start(levels === null ? tags : { ...tags, levels });
+}
