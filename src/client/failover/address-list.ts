@@ -28,7 +28,7 @@ export class Address {
 
   /** Whether a write should try the strict form here. */
   takesKeys(datacenter: string, nowMs: number): boolean {
-    // Consul and agents up to 0.6.0 fail its CORS preflight, and a page cannot tell that from a lost reply.
+    // Consul fails its CORS preflight, and a page cannot tell that from a lost reply.
     const { origin = "" } = globalThis as { origin?: string };
     if (!this.cluster && origin.startsWith("http") && !`${this.url}/`.startsWith(`${origin}/`)) return false;
     return nowMs >= (this.keylessUntil.get(datacenter) ?? nowMs);

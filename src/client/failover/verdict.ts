@@ -58,7 +58,7 @@ export function judgeReply(reply: Received, form: Form, isStranger: boolean, out
       const said = headers?.get("X-Proconsul-Idempotency");
       if (said === "honoured") return "final";
       if (status === 412) return said === "expired" ? said : "keyless";
-      // Consul and agents up to 0.6.0 lack the path, and a proxy may allow only those that it knows.
+      // Consul lacks the path, and a proxy may allow only those that it knows.
       if (status === 404 || status === 405 || (status === 403 && isStranger)) return "keyless";
     }
     if (isMisdirected) return "down";
