@@ -77,8 +77,8 @@ test("beside a server of 0.7.0, OutlivesNode makes the same session on all, whoe
   const cluster = await Cluster.start(3, { makerOf: ({ name }) => (name === "s1" ? released : createAgent) });
   t.after(() => cluster.stop());
   await cluster.advance(8000);
-  await cluster.run(cluster.leader!.running!.agent.serverRole.forming.reachLevel(OUTLIVING_LEVEL, "the test"));
-  for (const next of cluster.nodes.slice(0, 2)) {
+  // A leader of this version comes first, and brings the format that such sessions need.
+  for (const next of cluster.nodes.slice(0, 2).toReversed()) {
     if (cluster.leader !== next) await send(next, "POST", `operator/raft/transfer-leader?id=${next.id}`);
     await cluster.untilLeader([next]);
     for (const node of cluster.nodes) assert.equal((await info(node, await create(node))).OutlivesNode, true);

@@ -42,7 +42,7 @@ interface Answer {
 export class Reads implements Checker {
   readonly name = "reads";
   readonly #reference: Reference;
-  readonly #floors: Floors;
+  readonly #floors: Floors | null;
   readonly #versions = new Map<string, Version[]>();
   readonly #shown = new WeakMap<Server, number>();
   #answers: Answer[] = [];
@@ -50,8 +50,9 @@ export class Reads implements Checker {
   /** The number of reads checked. */
   judged = 0;
 
-  constructor(reference: Reference) {
-    this.#floors = new Floors(reference);
+  /** @param hasFloors false in tests of the other rules. */
+  constructor(reference: Reference, hasFloors: boolean = true) {
+    this.#floors = hasFloors ? new Floors(reference) : null;
     this.#reference = reference;
     reference.onCommitted(({ changes, index }) => {
       for (const change of changes) {
@@ -67,7 +68,7 @@ export class Reads implements Checker {
   begin(sim: Sim, key: string, node: SimNode): Read {
     const { server } = node;
     const all = node.isFar === true ? everyServer(sim) : null;
-    const floor = this.#floors.of(sim, node);
+    const floor = this.#floors?.of(sim, node) ?? 0;
     return { key, node, server, committed: this.#reference.index, shown: this.#shownBy(server), floor, all };
   }
 
@@ -93,7 +94,7 @@ export class Reads implements Checker {
 
   /** Must run after the reference has seen the entries that the answers may reflect. */
   step(sim: Sim): void {
-    this.#floors.step(sim);
+    this.#floors?.step(sim);
     if (this.#answers.length === 0) return;
     const answers = this.#answers;
     this.#answers = [];
@@ -137,7 +138,7 @@ export class Reads implements Checker {
         "prefix of stale reads",
         `${what}, but this server has shown the state of ${read.shown} before, and the key changed at ${since}`,
       );
-    if (since <= read.floor)
+    if (this.#floors !== null && since <= read.floor)
       sim.fail(
         this.#floors.name,
         `${what}, but the key changed at ${since}, and no answer may be older than ${read.floor}`,

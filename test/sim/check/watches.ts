@@ -160,8 +160,8 @@ export class Watches implements Checker {
       if (server === null || waiting === undefined) continue;
       for (const asked of waiting) {
         if (asked.dueMs !== null || asked.server !== server) continue;
-        // A server answers nothing from its store until it has caught up.
-        if (!server.reads.catchUp.isDone) continue;
+        // A server answers nothing from its store until it has caught up. The fakes of tests have no such state.
+        if ((server as Partial<Server>).reads?.catchUp.isDone === false) continue;
         if (server.state.lastIndex >= this.#reference.nextChange(asked.question, asked.index))
           asked.dueMs = punctualMs(node, sim.now);
       }
