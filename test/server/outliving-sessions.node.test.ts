@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { createAgent } from "../../src/index.ts";
-import { OUTLIVING_LEVEL } from "../../src/version.ts";
 import { startTestAgent, type TestBody } from "../support/agent.ts";
 import { releasedMaker } from "../system/upgrades/released.ts";
 import { Cluster, type Node } from "./cluster.ts";
@@ -21,7 +20,6 @@ async function raised(t: TestContext) {
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
   await cluster.advance(3000);
-  await cluster.run(leader.running!.agent.serverRole.forming.reachLevel(OUTLIVING_LEVEL, "the test"));
   return { cluster, leader, other: cluster.nodes.find((node) => node !== leader)! };
 }
 
@@ -65,7 +63,6 @@ test("the rules for its node's name still guard a session without a node", async
   const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
   const { fetch, agent, stop } = await startTestAgent({ settings: { acl } });
   t.after(stop);
-  await agent.serverRole.forming.reachLevel(OUTLIVING_LEVEL, "the test");
   const body = { ...OUTLIVING, Node: "gone" };
   const { ID } = (await fetch("PUT", "/v1/session/create?token=root", body)).json();
   for (const path of ["create", `renew/${ID}`, `destroy/${ID}`])

@@ -77,14 +77,9 @@ for (const [title, own, other] of [
     await tryActions(far, "dc1", leader);
     const current = own === toolFile() ? leader : client;
     const old = current === leader ? client : leader;
-    const maintenance = await current.send("PUT", `/v1/agent/maintenance?enable=true&node=${old.name}`);
-    assert.match(`${maintenance.status} ${maintenance.text}`, /^501 .*(before 0.2.0|upgrade the servers)/);
-    const journal = await current.send("GET", `/v1/watch/changes?dc=${old === leader ? "dc1" : "dc2"}`);
-    assert.match(`${journal.status} ${journal.text}`, /^501 .*upgrade the servers/);
-    for (const path of ["kv/a?at=1s&", "history?"]) {
-      const past = await current.send("GET", `/v1/${path}dc=${old === leader ? "dc1" : "dc2"}`);
-      assert.match(`${past.status} ${past.text}`, /^501 .*upgrade the servers/);
-    }
+    assert.equal((await current.send("PUT", `/v1/agent/maintenance?enable=true&node=${old.name}`)).status, 200);
+    await until(leader, `/v1/health/node/${old.name}`, /_node_maintenance/);
+    await until(current, `/v1/history/kv/a?dc=${old === leader ? "dc1" : "dc2"}`, /"Index"/);
     const installed = await client.send("POST", "/v1/operator/keyring", JSON.stringify({ Key: keyOf(2) }));
     assert.deepEqual(installed, { status: 200, text: "" });
     const pools = JSON.parse((await far.send("GET", "/v1/operator/keyring")).text) as {
