@@ -12,14 +12,10 @@ export function escapeName(name: string): string {
 
 /** Falls back to the escaped names that 0.1.0 wrote. `before` is the folder it used, if that differs. */
 export function withEscaped(store: ClientStorage, before: ClientStorage = store): ClientStorage {
-  return withOlder(store, async (name) => {
+  const older: ClientStorage["get"] = async (name) => {
     const escaped = escapeName(name.replace(/^\/+/, ""));
     return before === store && escaped === name ? null : before.get(escaped);
-  });
-}
-
-/** Makes reads fall back to `older`, which finds data that an earlier version wrote elsewhere. */
-function withOlder(store: ClientStorage, older: ClientStorage["get"]): ClientStorage {
+  };
   return {
     async get(name) {
       try {

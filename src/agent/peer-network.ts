@@ -3,7 +3,6 @@ import type { AgentConfig } from "../config/config-types.ts";
 import type { Peers, TlsConnection } from "../platform.ts";
 import { CallDrain } from "../rpc/drain-forwarded.ts";
 import { serveAction } from "../rpc/serve-forwarded.ts";
-import { SNAPSHOT_PART_PATH } from "../rpc/forward-request.ts";
 import { type GatewayCaller, GatewayDispatcher } from "../rpc/gateway-incoming.ts";
 import { PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/deduplicate-commands.ts";
@@ -97,12 +96,7 @@ export class PeerNetwork implements Part {
       this.client.requestIds.forMembers(),
       timers,
     );
-    this.gateway = new GatewayDispatcher({
-      dispatchers: this.behindGateway,
-      token: config.gatewayToken,
-      paths: [SNAPSHOT_PART_PATH],
-      refusals,
-    });
+    this.gateway = new GatewayDispatcher({ dispatchers: this.behindGateway, token: config.gatewayToken, refusals });
   }
 
   /** Lets the members of the LAN pool call `memberActions`. */

@@ -2,7 +2,7 @@
 // and token. These calls are not sealed. They rely on TLS, which a proxy or the runtime terminates.
 import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
-import { FORWARD_PATH } from "./forward-request.ts";
+import { FORWARD_PATH, SNAPSHOT_PART_PATH } from "./forward-request.ts";
 import { PING_PATH } from "./ping.ts";
 import { encodeError } from "./envelope.ts";
 import type { PeerDispatcher } from "./peer-calls.ts";
@@ -27,12 +27,12 @@ export interface GatewayDispatcherOptions {
   readonly dispatchers: Readonly<Record<GatewayCaller, PeerDispatcher>>;
   /** The token that callers must present, or "" to allow any caller. */
   readonly token: string;
-  /** Paths to allow in addition to forwarded requests and pings. */
-  readonly paths: readonly string[];
   readonly refusals: RefusalLog;
 }
 
 const UNAUTHORIZED = 401;
+/** All that a gateway serves. */
+const PATHS: ReadonlySet<string> = new Set([FORWARD_PATH, PING_PATH, SNAPSHOT_PART_PATH]);
 const NOT_FOUND = 404;
 
 /** Handles incoming calls from other datacenters. */
@@ -40,13 +40,11 @@ export class GatewayDispatcher {
   /** Set by the HTTP API before the agent starts. */
   guard: GatewayGuard | null = null;
   readonly #options: GatewayDispatcherOptions;
-  readonly #paths: ReadonlySet<string>;
   #token = "";
   #shown = utf8("");
 
   constructor(options: GatewayDispatcherOptions) {
     this.#options = options;
-    this.#paths = new Set([FORWARD_PATH, PING_PATH, ...options.paths]);
     this.setToken(options.token);
   }
 
@@ -63,7 +61,7 @@ export class GatewayDispatcher {
    */
   refusal(path: string, authorization: string | null, from: string): number | null {
     const { refusals } = this.#options;
-    if (!this.#paths.has(path)) return NOT_FOUND;
+    if (!PATHS.has(path)) return NOT_FOUND;
     if (this.#token === "" || isSame(utf8(authorization ?? ""), this.#shown)) return null;
     refusals.note(
       from,
@@ -77,7 +75,7 @@ export class GatewayDispatcher {
   /** Handles an allowed call from the IP address `from`. Never rejects: errors are encoded in the reply. */
   handle(path: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
     const caller = from === SAME_WORKER ? "unchecked" : this.guard?.mayWrite(from) === false ? "reader" : "writer";
-    if (this.#paths.has(path)) return this.#options.dispatchers[caller].handle(path, bytes, from);
+    if (PATHS.has(path)) return this.#options.dispatchers[caller].handle(path, bytes, from);
     const error = new OperationalError("unsupported", `a gateway does not accept calls to ${path}`);
     return Promise.resolve(encodeError(error));
   }

@@ -27,10 +27,7 @@ interface Answer {
 }
 
 /** The result of asking one server. */
-interface Comparison {
-  readonly flaw: string;
-  readonly differs: boolean;
-}
+type Comparison = Pick<Answer, "flaw" | "differs">;
 
 /** Answers the leader's questions. @param open gives this server's archive, with its current keys */
 export function serveAgreement({ server, config }: BackupHost, dispatcher: PeerDispatcher, open: () => Archive): void {
