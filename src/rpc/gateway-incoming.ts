@@ -31,9 +31,9 @@ export interface GatewayDispatcherOptions {
 }
 
 const UNAUTHORIZED = 401;
+const NOT_FOUND = 404;
 /** All that a gateway serves. */
 const PATHS: ReadonlySet<string> = new Set([FORWARD_PATH, PING_PATH, SNAPSHOT_PART_PATH]);
-const NOT_FOUND = 404;
 
 /** Handles incoming calls from other datacenters. */
 export class GatewayDispatcher {
