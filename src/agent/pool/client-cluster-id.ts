@@ -30,6 +30,8 @@ export interface ClusteredAgent extends AgentBasics {
 
 /** The pause between questions to an absent server doubles, up to this many pauses of a search. */
 const PAUSES_MAX = 16;
+/** Before it follows a rebuild, it waits this long for a silent server. */
+const LAST_QUESTION_MS = 1500;
 const GONE = "this client's cluster is gone: it may now join another with the same datacenter name";
 const STAYS =
   "retry_join leads to another cluster, but this agent stays with its own while one of its servers may have the data. " +
@@ -120,7 +122,8 @@ export class ClientCluster {
     const { log, timers, lan } = this.#agent;
     const { cluster: own, all } = this.remembered;
     if (cluster === own || !all.some(({ id = "" }) => replaces.includes(id))) return true;
-    if ((await Promise.all(all.map((server) => this.#clusterOf(server)))).includes(own)) return false;
+    const said = all.map((server) => Promise.race([this.#clusterOf(server), timers.sleep(LAST_QUESTION_MS)]));
+    if ((await Promise.all(said)).includes(own)) return false;
     // One unanswered question is not enough, so the pool must have failed them too.
     const isListed = this.remembered.all.some(({ heardMs }) => heardMs === Infinity);
     if (!isConfirmed || isListed || this.remembered.cluster !== own || this.#isStopped) return true;

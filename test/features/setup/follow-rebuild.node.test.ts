@@ -37,11 +37,15 @@ async function datacenter(t: TestContext) {
   return { s1, token, clients, rebuild, untilWith };
 }
 
-for (const name of ["s1", "s2"])
-  test(`client agents follow their only server to a new address, as ${name}`, async (t) => {
+for (const [name, signal] of [
+  ["s1", "SIGKILL"],
+  ["s2", "SIGSTOP"],
+] as const)
+  test(`client agents follow their only server to a new address, as ${name} after ${signal}`, async (t) => {
     const { s1, token, clients, rebuild, untilWith } = await datacenter(t);
-    await s1.kill();
-    const next = await rebuild(name);
+    s1.signal(signal);
+    const next = await rebuild(name, "-rehearse=false");
+    await next.until("it leads", () => /leadership acquired/.test(next.log));
     await inTime(15_000, "they follow", untilWith(next));
     for (const { log } of clients) assert.match(log, /follows the rebuilt one/);
     await next.untilNodes(token, ["c1", "c2", name]);

@@ -24,6 +24,8 @@ const ROUNDS_TO_MAX = 40;
 /** One that answers tells of all that it knows. */
 const CALLED_AT_ONCE = 32;
 const TOLD_AT_ONCE = 128;
+/** A machine that is lost too holds up a round of notices for this long. A later reply still counts. */
+const NOTICE_WAIT_MS = 2000;
 
 const OUTLIVED =
   "the original cluster still answers its client agents, so they stay with it. If this server is a drill, stop it. " +
@@ -71,9 +73,10 @@ export async function recalling(agent: Agent, file: string): Promise<ServerPart>
         if (isStopped) return;
         const target = { client: network.memberClient, peer: { id: "", address }, leaderOnly: false, holdMs: 0 };
         // Agents up to 0.7.0 do not know the call.
-        await callAction(target, request).catch(({ code }: OperationalError) => {
+        const told = callAction(target, request).catch(({ code }: OperationalError) => {
           if (code === "conflict") replaces = [];
         });
+        await Promise.race([told, timers.sleep(NOTICE_WAIT_MS)]);
       }
     };
     await Promise.all(Array.from({ length: TOLD_AT_ONCE }, work));
