@@ -1,4 +1,5 @@
 // Lists every small cluster, and everything that can happen to one of its members.
+import { DISK_PARTS } from "./disk-cases.ts";
 
 /** An ordinary server, `-dev`, and `-dev -data-dir`. */
 const KINDS = ["durable", "dev", "dev-disk"] as const;
@@ -21,10 +22,19 @@ const FAULTS = [
   "returns as a client agent",
 ] as const;
 
-export interface Case {
+/** The servers of a cluster, and their settings. */
+export interface Setup {
   readonly title: string;
+  /** Its part of the sweep, from `TITLES`. */
+  readonly part: string;
   readonly kinds: readonly Kind[];
   readonly way: (typeof WAYS)[number];
+  readonly hasWitness?: boolean;
+  /** Every server has `max_format_version = 5`, so only the file `cluster-id` names the cluster. */
+  readonly isHeld?: boolean;
+}
+
+export interface Case extends Setup {
   /** "s1" to "s3", or "c1" for the client agent. */
   readonly victim: string;
   readonly fault: (typeof FAULTS)[number];
@@ -44,11 +54,11 @@ function* cases(): Generator<Case> {
       for (const victim of [...kinds.map((_, at) => `s${at + 1}`), "c1"])
         for (const fault of FAULTS)
           if (victim !== "c1" || fault !== "returns as a client agent")
-            yield { title: `${kinds.join(" ")}, ${way}: ${victim} ${fault}`, kinds, way, victim, fault };
+            yield { title: `${kinds.join(" ")}, ${way}: ${victim} ${fault}`, part: way, kinds, way, victim, fault };
     }
 }
 
 export const CASES: readonly Case[] = [...cases()];
 
 /** The parts of the sweep. Each is a job, so that they share the cores. */
-export const TITLES: readonly string[] = WAYS;
+export const TITLES: readonly string[] = [...WAYS, ...DISK_PARTS];

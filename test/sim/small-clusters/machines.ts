@@ -9,7 +9,7 @@ import { Network } from "../network.ts";
 import { SimAgent } from "../sim-agent.ts";
 import { Streams } from "../streams.ts";
 import { Trace } from "../trace.ts";
-import type { Case, Kind } from "./cases.ts";
+import type { Kind, Setup } from "./cases.ts";
 
 const FLAGS = {
   durable: ["-server", "-data-dir=data"],
@@ -18,7 +18,14 @@ const FLAGS = {
   client: ["-data-dir=data"],
 };
 
-const hostOf = (name: string): string => `10.0.${name === "c1" ? 1 : 0}.${name.slice(1)}`;
+/** Gossip has then missed a member, and has tried to reconnect. */
+export const AWAY_MS = 40_000;
+const RESUME_MS = 45_000;
+const PAUSE_MS = 500;
+
+export const WITNESS = "w1";
+
+const hostOf = (name: string): string => `10.0.${"scw".indexOf(name[0]!)}.${name.slice(1)}`;
 
 export class Machines {
   readonly events: EventQueue = new EventQueue();
@@ -27,11 +34,13 @@ export class Machines {
   readonly serverNames: readonly string[];
   /** What has gone wrong. */
   readonly problems: string[] = [];
+  /** The agents that have stopped by themselves because another cluster has their node ID. */
+  readonly resigned: Set<SimAgent> = new Set();
   readonly streams: Streams;
-  readonly #case: Case;
+  readonly #case: Setup;
   readonly #network: Network;
 
-  constructor(given: Case, seed: number) {
+  constructor(given: Setup, seed: number) {
     this.#case = given;
     this.serverNames = given.kinds.map((_, at) => `s${at + 1}`);
     this.streams = new Streams(seed);
@@ -72,6 +81,10 @@ export class Machines {
     const host = hostOf(name);
     const flags = [`-node=${name}`, `-node-id=${id}`, `-bind=${host}`, "-serf-wan-port=-1", ...this.#flags(name, kind)];
     const report = (_agent: SimAgent, text: string): void => void this.problems.push(`${name}: ${text}`);
+    const { hasWitness, isHeld } = this.#case;
+    const settings = isHeld ? { max_format_version: 5 } : {};
+    // The setting takes only a URL, which the simulator's network does not know.
+    const config = hasWitness ? { witness: { address: `${hostOf(WITNESS)}:8300`, token: "" } } : {};
     const agent = new SimAgent({
       name,
       id,
@@ -81,17 +94,26 @@ export class Machines {
       random,
       datacenter: "dc1",
       isFederated: false,
-      kind: kind === "client" ? "client" : "server",
+      kind: name === WITNESS ? "witness" : kind === "client" ? "client" : "server",
       network: this.#network,
       hasStreams: false,
-      config: () => testConfig({ flags }),
+      config: () => testConfig({ flags, settings, config }),
       archive: () => assert.fail("a small cluster has no backups"),
       touched: () => {},
-      stopped: (which, why) => void (why.includes("its node ID still belongs") || report(which, why)),
+      stopped: (which, why) =>
+        void (why.includes("its node ID still belongs") ? this.resigned.add(which) : report(which, why)),
       bug: report,
     });
     this.agents.set(name, agent);
     agent.start(undefined);
+  }
+
+  /** Waits until a condition holds. If it does not in time, that is the run's problem. */
+  async demand(problem: string, holds: () => boolean | Promise<boolean>, withinMs: number = RESUME_MS): Promise<void> {
+    const { events, problems } = this;
+    const deadline = events.after(withinMs, () => problems.push(problem));
+    while (!(await holds())) await events.sleep(PAUSE_MS);
+    events.cancel(deadline);
   }
 
   #flags(name: string, kind: Kind | "client"): string[] {

@@ -1,8 +1,7 @@
 // `npm run sim -- --small-clusters [--only REGEX] [--seed N] [--trace]`: runs the cases whose titles match.
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { CASES } from "./cases.ts";
-import { runCase } from "./run-case.ts";
+import { ALL_CASES, runCase } from "./run-case.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -13,7 +12,7 @@ const { values: flags } = parseArgs({
   },
 });
 
-const chosen = CASES.filter(({ title }) => new RegExp(flags.only).test(title));
+const chosen = ALL_CASES.filter(({ title }) => new RegExp(flags.only).test(title));
 let failed = 0;
 for (const each of chosen) {
   const problem = await runCase(each, Number(flags.seed));

@@ -1,29 +1,33 @@
 // Forms one small cluster, lets one thing happen to one member, and watches what the client agent answers.
 import { setImmediate } from "node:timers/promises";
+import { utf8 } from "../../../src/util/bytes.ts";
+import { crc32c } from "../../../src/util/crc32c.ts";
 import type { SimDisk } from "../disk.ts";
 import { rest } from "../event-queue.ts";
 import { guardGlobals } from "../guards.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import { between } from "../streams.ts";
 import { type Case, CASES } from "./cases.ts";
-import { Machines } from "./machines.ts";
+import { DISK_CASES, type DiskCase } from "./disk-cases.ts";
+import { DiskRun } from "./disk-run.ts";
+import { AWAY_MS, Machines } from "./machines.ts";
 
-const RESUME_MS = 45_000;
 /** Autopilot has then given and taken its votes. */
 const SETTLE_MS = 20_000;
-/** Gossip has then missed a member, and has tried to reconnect. */
-const AWAY_MS = 40_000;
-const PAUSE_MS = 500;
+
+export const ALL_CASES: readonly (Case | DiskCase)[] = [...CASES, ...DISK_CASES];
 
 /** Returns what went wrong, with the agents' last log lines, or null. */
-export async function runCase(given: Case, seed: number): Promise<string | null> {
+export async function runCase(given: Case | DiskCase, seed: number): Promise<string | null> {
   await setImmediate();
-  const machines = new Machines(given, seed * CASES.length + CASES.indexOf(given));
+  const own = "victim" in given ? CASES.indexOf(given) : crc32c(utf8(given.title)) >>> 8;
+  const machines = new Machines(given, seed * CASES.length + own);
   const { events, problems, agents } = machines;
   const release = guardGlobals();
   try {
     const ends: unknown[] = [];
-    new Run(given, machines).play().then(
+    const run = "victim" in given ? new Run(given, machines) : new DiskRun(given, machines);
+    run.play().then(
       () => ends.push(null),
       (error: unknown) => problems.push(String(error)),
     );
@@ -59,8 +63,8 @@ class Run {
       machines.start(name);
       await events.sleep(between(streams.of("starts"), 0, 1000));
     }
-    await this.#demand("no cluster forms", async () => (await this.#status("PUT", "first")) === 200);
-    await this.#demand("a server does not join", () => serverNames.every((name) => has(machines.at(name), "first")));
+    await machines.demand("no cluster forms", async () => (await this.#status("PUT", "first")) === 200);
+    await machines.demand("a server does not join", () => serverNames.every((name) => has(machines.at(name), "first")));
     await events.sleep(SETTLE_MS);
     for (const { log } of machines.agents.values())
       if (log.some(({ message }) => /without data|another cluster/.test(message))) throw new Error("a false alarm");
@@ -100,7 +104,8 @@ class Run {
     this.#machines.restart(victim, "client");
     const hasForgotten = ({ server }: SimAgent): boolean =>
       server!.state.instance(victim, "consul") === null && !server!.group.servers.some((each) => each.id === id);
-    if (this.#hasQuorum) await this.#demand("it stays a server", () => this.#holders.every(hasForgotten), 30_000);
+    if (this.#hasQuorum)
+      await this.#machines.demand("it stays a server", () => this.#holders.every(hasForgotten), 30_000);
   }
 
   async #leave(name: string): Promise<void> {
@@ -128,7 +133,7 @@ class Run {
   }
 
   async #untilWritable(problem: string, isOwed: boolean = this.#hasQuorum || this.#isRebuilt): Promise<void> {
-    if (isOwed) await this.#demand(problem, () => this.#write());
+    if (isOwed) await this.#machines.demand(problem, () => this.#write());
   }
 
   async #keepAsking(): Promise<void> {
@@ -155,13 +160,6 @@ class Run {
   #status(method: string, key: string): Promise<number> {
     const reply = this.#machines.at("c1").request(method, `/v1/kv/${key}`, method === "PUT" ? "x" : undefined);
     return reply.then(({ status }) => status).catch(() => 0);
-  }
-
-  async #demand(problem: string, holds: () => boolean | Promise<boolean>, withinMs = RESUME_MS): Promise<void> {
-    const { events, problems } = this.#machines;
-    const deadline = events.after(withinMs, () => problems.push(problem));
-    while (!(await holds())) await events.sleep(PAUSE_MS);
-    events.cancel(deadline);
   }
 }
 

@@ -1,8 +1,7 @@
-// A few cases of `npm run sim -- --small-clusters`, each of which fails on 0.6.0. sweep.slow.ts runs them all.
+// A few cases of `npm run sim -- --small-clusters`, each of which fails on 0.6.0 or 0.7.0. sweep.slow.ts runs them all.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CASES } from "./cases.ts";
-import { runCase } from "./run-case.ts";
+import { ALL_CASES, runCase } from "./run-case.ts";
 
 for (const title of [
   "durable durable durable, expect-1: s1 returns empty at once",
@@ -14,11 +13,18 @@ for (const title of [
   "dev durable, expect-1: s2 returns empty with its node ID",
   "durable durable dev, expect-all: s3 stops",
   "durable dev dev-disk, expect-first: s1 leaves",
+  ...["newest format", "format 5"].flatMap((format) => [
+    `three servers, expect-1, fixed IDs, ${format}: all stop, s1 returns empty, s2 loses cluster-id`,
+    `two servers and a witness, expect-all, fixed IDs, ${format}: rebuilt`,
+    `three servers, expect-all, fixed IDs, ${format}: rebuilt, s1 gets its old disk`,
+    `three servers, expect-1, fixed IDs, ${format}: rebuilt, s2 gets its old disk`,
+  ]),
+  "one server, expect-1, new IDs, newest format: s1 loses cluster-id",
 ])
   test(`small clusters: ${title}`, async () =>
     assert.equal(
       await runCase(
-        CASES.find((each) => each.title === title)!,
+        ALL_CASES.find((each) => each.title === title)!,
         1,
       ),
       null,

@@ -2,11 +2,11 @@
 // Runner: 1 core, a job for each title in cases.ts
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { CASES, TITLES } from "./cases.ts";
-import { runCase } from "./run-case.ts";
+import { TITLES } from "./cases.ts";
+import { ALL_CASES, runCase } from "./run-case.ts";
 
 for (const title of TITLES)
   describe(title, () => {
-    for (const each of CASES.filter(({ way }) => way === title))
+    for (const each of ALL_CASES.filter(({ part }) => part === title))
       test(`small clusters: ${each.title}`, async () => assert.equal(await runCase(each, 1), null));
   });
