@@ -106,3 +106,13 @@ export async function write(agent: ServerProcess, key: string): Promise<boolean>
   const reply = await agent.send("PUT", `/v1/kv/${key}`, "value").catch(() => null);
   return reply?.text.trim() === "true";
 }
+
+/** The flag that gives "s1" to "s9" a node ID that outlasts its disk. */
+export const fixedId = (name: string): string => `-node-id=00000000-0000-4000-8000-00000000000${name.at(-1)}`;
+
+/** The cluster ID that an agent shows to programs, or null if it shows none. */
+export async function clusterIdAt({ base }: Pick<ServerProcess, "base">, token = ""): Promise<string | null> {
+  const reply = await fetch(`${base}/v1/agent/members?proconsul-cluster=`, { headers: { "X-Consul-Token": token } });
+  await reply.arrayBuffer();
+  return reply.headers.get("X-Proconsul-Cluster");
+}
