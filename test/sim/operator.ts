@@ -1,5 +1,6 @@
 // A simulated human operator, who uses the public API. It replaces servers that lost their disk with empty ones under
 // new ids, and removes retired servers. It also vetoes faults that exceed what Raft can survive.
+import { isVoter } from "../../src/raft/configuration.ts";
 import { RELEASED_LEVEL } from "./releases.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { pick } from "./streams.ts";
@@ -84,6 +85,8 @@ export class Operator {
     if (!world.fired.has("level-rise")) world.fire("level-rise");
     for (const agent of world.servers) {
       if (!agent.isReleased) continue;
+      if (isVoter(world.group, agent.id))
+        world.fail("the level rises only when every voter supports it", `${agent.name} runs 0.7.0`);
       world.trace(`the operator upgrades ${agent.name}`);
       agent.isReleased = false;
       world.crash(agent, UPGRADE_MS);

@@ -1,7 +1,7 @@
 // The simulated world: machines, the network between them, the operator, and virtual time. It is what faults act upon and
 // what workloads and checkers see (`Sim`).
 import type { AgentConfig } from "../../src/config/agent-config.ts";
-import { makeConfiguration } from "../../src/raft/configuration.ts";
+import { isVoter, makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration } from "../../src/raft/types.ts";
 import type { Random } from "../../src/util/random.ts";
 import { testConfig } from "../support/agent.ts";
@@ -271,7 +271,7 @@ export class World implements Sim {
   mayGoBack(agent: SimAgent): boolean {
     if (this.scenario.upgradeTo === RELEASED_LEVEL) return true;
     if (agent.isReadReplica || this.level > RELEASED_LEVEL) return false;
-    return this.servers.some((other) => other !== agent && other.isReleased && !other.retired);
+    return this.servers.some((other) => other !== agent && other.isReleased && !other.retired && isVoter(this.group, other.id));
   }
 
   agentOf(id: string): SimAgent | undefined {

@@ -7,13 +7,13 @@ const edit = (file: string, find: string, replace: string): Edit => ({ file: `sr
 export const AGENT_BUGS: readonly Bug[] = [
   {
     name: "level-rises-without-asking",
-    what: "the servers' level rises while one is down that may be of an older version",
+    what: "the servers' level rises although one runs an older version",
     upgrade: true,
     edits: [
       edit(
         "agent/serving/group-level.ts",
-        "      isProven &&= answer !== undefined && before.get(id) === answer.life;\n",
-        "",
+        'unheld < CLUSTER_ID_LEVEL ? "version" : "setting"',
+        'unheld < CLUSTER_ID_LEVEL ? null : "setting"',
       ),
     ],
   },
