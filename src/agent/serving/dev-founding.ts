@@ -34,23 +34,15 @@ export interface DevFoundingOptions extends Pick<ServerOptions, "log"> {
   members(): readonly MemberView[];
   /** True once other servers may have counted this one towards `bootstrap_expect`. */
   hasPledged(): boolean;
-  /** As `GroupForming.first`. */
-  first(given: Configuration): Configuration;
+  foundAlone(): void;
 }
 
 /**
  * Founds a group if the search finds none. Of several servers that search together, the smallest id does. It also waits
  * beside a client agent whose servers are down, or a server that expects peers, since a new group would take them over.
  */
-export function devFounding({
-  config,
-  timers,
-  server,
-  members,
-  hasPledged,
-  first,
-  log,
-}: DevFoundingOptions): ServerPart {
+export function devFounding(options: DevFoundingOptions): ServerPart {
+  const { config, timers, server, members, hasPledged, foundAlone, log } = options;
   let timer: Timer | null = null;
   let hasExplained = false;
   const goesFirst = ({ status, tags }: MemberView): boolean => {
@@ -69,7 +61,7 @@ export function devFounding({
       return wait();
     }
     log("warn", "found no cluster to join, so this -dev server starts its own");
-    server.bootstrap(first(groupOfOne(config)));
+    foundAlone();
   };
   return {
     started() {

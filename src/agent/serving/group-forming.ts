@@ -101,13 +101,19 @@ export class GroupForming implements ServerPart {
   firstAtStart(given: Configuration | undefined): Configuration | null {
     const { config } = this.#options;
     this.cluster.forget();
-    if (given !== undefined) return given.servers.length === 0 ? null : this.first(given);
+    if (given !== undefined) return given.servers.length === 0 ? null : this.#first(given);
     const isAlone = (config.dev && !looksForGroup(config)) || config.bootstrap || config.bootstrapExpect === 1;
-    return isAlone ? this.first(groupOfOne(config)) : null;
+    return isAlone ? this.#first(groupOfOne(config)) : null;
+  }
+
+  /** Starts a cluster of this server alone, unless it has a log. */
+  foundAlone(): void {
+    const { server, config } = this.#options;
+    if (server.isVirgin) server.bootstrap(this.#first(groupOfOne(config)));
   }
 
   /** Gives an ID to a first configuration on which no servers have pledged. Several must all arrive at the same. */
-  first(given: Configuration): Configuration {
+  #first(given: Configuration): Configuration {
     const isAlone = given.servers.length === 1;
     const id = given.cluster ?? (isAlone ? uuid(this.#options.platform.random(16)) : smallestId(given));
     const isRecorded = isAlone ? this.level.own.max >= CLUSTER_ID_LEVEL : given.cluster !== undefined;

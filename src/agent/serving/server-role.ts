@@ -163,7 +163,7 @@ export class ServerRole implements Role {
           server,
           members: () => lan.pool.members,
           hasPledged: () => forming.hasPledged,
-          first: (given) => forming.first(given),
+          foundAlone: () => forming.foundAlone(),
         }),
       );
   }

@@ -1,8 +1,6 @@
 // Starts a new group on the server where `init` ran first, and creates that server's own tokens. The permission is a
 // file that is then deleted, so a server that loses its log cannot found a second datacenter.
-import { ACL_LEVEL } from "../../acl/rights.ts";
 import type { Agent } from "../../agent/agent.ts";
-import { groupOfOne } from "../../agent/serving/dev-founding.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { text } from "../../util/bytes.ts";
 import { registrationAccess, watchAccess } from "./adopt/adopted-tokens.ts";
@@ -41,7 +39,7 @@ export async function founding(agent: Agent, watchToken: WatchToken | null): Pro
   };
   const step = (): void => {
     // A first server that was killed before it deleted the file may never lead again.
-    if (isBusy || server.state.level < ACL_LEVEL || !(server.leading || aclDuties.isSetUp)) return;
+    if (isBusy || !(server.leading || aclDuties.isSetUp)) return;
     isBusy = true;
     finish().catch(async (error: unknown) => {
       log.warn("failed to finish the new datacenter, will retry", { error });
@@ -51,7 +49,7 @@ export async function founding(agent: Agent, watchToken: WatchToken | null): Pro
     });
   };
   return {
-    started: () => server.bootstrap(groupOfOne(config)),
+    started: () => agent.serverRole.forming.foundAlone(),
     led: step,
     commandDone: step,
   };
