@@ -4,6 +4,7 @@ import type { Exposure } from "../util/describe-exposure.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import type { BrokenLink, RefusedCluster } from "../types/broken-link.ts";
 import type { EmptiedVoters } from "../types/emptied-voters.ts";
+import type { FormatHoldUp } from "../types/format-hold-up.ts";
 import type { RouteHealth } from "../types/route-health.ts";
 import type { QuotaReport } from "../types/usage.ts";
 import type { XdsUnobeyedLists } from "../types/xds.ts";
@@ -117,14 +118,6 @@ export interface StrayServer {
   Address: string;
   /** An agent of the cluster that counts on it. */
   From: string;
-}
-
-/** A server or witness that keeps its datacenter from the newest format version. */
-export interface FormatHoldUp {
-  Name: string;
-  Witness: boolean;
-  /** It runs an older version, has `max_format_version`, or does not answer. */
-  Cause: "version" | "setting" | "silent";
 }
 
 /** An address of the agent that its machine does not have. */

@@ -1,5 +1,6 @@
 // Who keeps the datacenter from the newest format version.
-import { type Facts, type FormatHoldUp, Unknown } from "./facts.ts";
+import type { FormatHoldUp } from "../types/format-hold-up.ts";
+import { type Facts, Unknown } from "./facts.ts";
 import type { Verdict } from "./finding.ts";
 
 function wordsFor({ Witness, Cause }: FormatHoldUp): [why: string, remedy: string] {

@@ -35,7 +35,7 @@ export interface Successor {
 }
 
 /** True if the first server's Raft configuration has the second one's node ID or address. */
-export const countsOn = ({ servers }: Affiliation, { id, address }: Peer): boolean =>
+const countsOn = ({ servers }: Affiliation, { id, address }: Peer): boolean =>
   servers.some((each) => each.id === id || each.address === address);
 
 /**

@@ -21,7 +21,7 @@ const SAVED = /^Without rights\. Notes that the recovery file was saved at (\d{4
 /** Ends the description of a token whose machine is gone. */
 export const ABSENCE: RegExp = /; node gone: day (\d{1,9}) of \d+ on (\S+)$/;
 /** Starts the name of the alert that stands for a retirement. */
-export const RETIRED = "retired ";
+const RETIRED = "retired ";
 
 /** What a token's description says that it is for, or null. */
 export function describedPurpose(token: Unindexed<AclToken>): TokenPurpose | null {

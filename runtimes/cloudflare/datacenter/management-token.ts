@@ -3,7 +3,6 @@
 // The services and checks that were registered with the secret follow it to the next one.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
 import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
-import { ACL_LEVEL } from "../../../src/acl/rights.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { hashedToken, managementToken } from "../../../src/acl/new-token.ts";
 import type { StoredTable } from "../../../src/platform.ts";
@@ -57,7 +56,6 @@ export class ManagementToken {
 
   get #isCurrent(): boolean {
     const { state, federation } = this.#server;
-    if (state.level < ACL_LEVEL) return false;
     const { SecretID: stored = "", Local = this.#isInvited } = state.aclToken(ACCESSOR_ID).value ?? {};
     if (stored === this.#secret && Local === this.#isInvited) return true;
     // A secret that is also a token of the machines stays theirs.
@@ -72,7 +70,7 @@ export class ManagementToken {
     const server = this.#server;
     if (!this.#isCurrent) await server.aclDuties?.settingUp;
     const old = this.#hasFollowed ? [] : this.#noteSecret();
-    if (server.state.level >= ACL_LEVEL && !this.#isCurrent) await this.#replace();
+    if (!this.#isCurrent) await this.#replace();
     if (!this.#isCurrent) throw new OperationalError("refused", "The ACL system is not set up yet: try again");
     if (old.length > 0) {
       await this.#agent.local.replaceTokens(old, this.#secret);

@@ -95,7 +95,7 @@ export function isServer(tags: Tags): boolean {
 /** Reports whether a server's tags are those of a read replica. */
 export const isReadReplica = (tags: Tags): boolean => tags.read_replica === "1" || tags.nonvoter === "1";
 
-/** The highest level that a member supports. Version 0.1.0 has no such tag. */
+/** The highest level that a member supports. */
 export const highestLevel = ({ levels = "1" }: Tags): number => Number(levels.split("-").at(-1));
 
 /** Caches parsed tags, which every request needs. A member keeps the same tags object until its tags change. */

@@ -6,7 +6,7 @@ import type { Hello } from "./server-hello.ts";
 
 /** @param hellos this server's own, and those of the servers that answer. Null if there is no such voter. */
 export function emptiedVoters(hellos: readonly Hello[]): EmptiedVoters | null {
-  const views = hellos.flatMap(({ state, configuration, hasHadLeader = state === "working" }) =>
+  const views = hellos.flatMap(({ configuration, hasHadLeader }) =>
     hasHadLeader ? viewOf(configuration, hellos) : [],
   );
   // A server may have an outdated configuration, so the most hopeful one counts.

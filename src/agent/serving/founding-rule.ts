@@ -49,7 +49,7 @@ function enough(candidates: readonly Candidate[]): readonly Candidate[] {
   return content.some(({ expect }) => expect > 1) ? content : [];
 }
 
-/** Leaves out the `-dev` servers unless they are needed or pledged, because a pledge must wait for one that vanishes. */
+/** Leaves out the `-dev` servers unless they are needed or pledged, since a pledge waits for one that vanishes. */
 export function counted(candidates: readonly Candidate[], pledge: readonly Founder[]): readonly Candidate[] {
   const durable = candidates.filter(({ isDev }) => isDev !== true);
   const areNeeded = enough(durable).length === 0;

@@ -1,7 +1,7 @@
 // Moves an upgraded group to the newest level (`LEVELS` in version.ts), once its servers and its witness support that
 // and no `max_format_version` holds it. After that, older versions can no longer take part.
 import type { AgentConfig } from "../../config/config-types.ts";
-import type { FormatHoldUp } from "../../doctor/facts.ts";
+import type { FormatHoldUp } from "../../types/format-hold-up.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";

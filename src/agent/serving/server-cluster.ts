@@ -114,7 +114,7 @@ export class ServerCluster implements RaftCluster {
     return serverWithId(lan.serverMembers, from.id)?.tags[CLUSTER_TAG] === this.value;
   }
 
-  /** Takes note of what a server says of itself. A log that has lost its file gets the ID from a server of its group. */
+  /** A log that has lost its file gets the ID from a server of its group. */
   heard(other: Affiliation): void {
     const { own } = this;
     const isFellow = lists(own.servers, other.id) && lists(other.servers, own.id);

@@ -102,7 +102,7 @@ export class StrayServers implements ServerPart {
     return said !== "silent";
   }
 
-  /** A leader whose file is lost chooses an ID only when all have answered, since a second one would split the group. */
+  /** A leader without an ID chooses one only when all have answered, since a second would split the group. */
   async #recoverId(term: number): Promise<void> {
     const { cluster, server, config, timers } = this.#options;
     const isWanted = (): boolean => cluster.value === "" && server.leading && server.raft.term === term;

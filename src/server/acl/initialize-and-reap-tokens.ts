@@ -3,7 +3,6 @@ import type { AclPolicy, AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anonymousToken, builtinPolicies } from "../../acl/builtin-records.ts";
 import { ANONYMOUS_SECRET_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
-import { ACL_LEVEL } from "../../acl/rights.ts";
 import { managementToken } from "../../acl/new-token.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Change } from "../../state/change.ts";
@@ -82,11 +81,6 @@ export class AclDuties implements ServerPart {
     this.#release();
   }
 
-  /** Raising the group's level changes no row that could be watched. */
-  commandDone(): void {
-    if (this.#isSetUpDue) this.#next();
-  }
-
   changed(changes: readonly Change[]): void {
     if (!changes.some(({ table }) => table === "aclTokens")) return;
     if (this.#isActive) this.#next();
@@ -106,7 +100,7 @@ export class AclDuties implements ServerPart {
   /** True if the store has every record that a leader creates. */
   get isSetUp(): boolean {
     const { state, federation } = this.#host.server;
-    if (state.level < ACL_LEVEL || this.#missingToken !== undefined) return false;
+    if (this.#missingToken !== undefined) return false;
     if (!federation.isPrimary) return true;
     // Data from a Consul without ACLs can have the anonymous token, and no policy.
     if (state.aclPolicy(GLOBAL_MANAGEMENT_ID).value === null) return false;
@@ -139,7 +133,7 @@ export class AclDuties implements ServerPart {
   /** Starts the write that is due, or sets the timer for the next one. */
   #next(): void {
     const { server, timers, platform } = this.#host;
-    if (!this.#isActive || this.#isWriting || server.state.level < ACL_LEVEL) return;
+    if (!this.#isActive || this.#isWriting) return;
     timers.cancel(this.#timer);
     const nowMs = platform.wall();
     this.#isSetUpDue &&= !this.isSetUp;

@@ -86,7 +86,7 @@ export function accessAfterRestore(
   request: AccessRequest,
   passed: PassedTokens | null = null,
 ): { rows: AccessRows; report: AccessReport } {
-  const theirs = withoutOthersLinks(state, state.datacenterFacts === null ? snapshot : withoutMarks(snapshot));
+  const theirs = withoutOthersLinks(state, withoutMarks(snapshot));
   const LinksLeftOff = outsideLinksOf(purposesIn(snapshot), request.datacenters);
   const tokens = [...theirs.aclTokens.values()].filter(isNamed);
   const passedKnown = passed?.known ?? 0;
@@ -113,9 +113,8 @@ export function accessAfterRestore(
   const isSame = theirAnonymous === undefined || sameData(linksOf(theirAnonymous), linksOf(anonymous));
   const isTaken = rows.aclTokens.get(ANONYMOUS_ACCESSOR_ID) === theirAnonymous;
   const isImport = request.isFromInit && (Mode === "replace" || added > 0);
-  // A Worker rewrites a snapshot before it raises its own level.
-  const facts = state.datacenterFacts ?? (passed && theirs.datacenterFacts.get("")) ?? null;
-  markBootstrap(state, rows, theirs, isImport && facts === null);
+  const facts = state.datacenterFacts;
+  markBootstrap(state, rows, theirs);
   if (facts !== null) {
     rows.datacenterFacts.set("", { ...facts, HasImported: facts.HasImported || isImport });
     carryPurposes(state, rows, theirs, passed !== null);
@@ -214,12 +213,10 @@ const withoutMarks = (rows: AccessRows): AccessRows =>
     : { ...rows, aclTokens: new Map([...rows.aclTokens].filter(([, token]) => describedMark(token) === null)) };
 
 /** A bootstrap is never forgotten. Below level 4, a changed ModifyIndex tells `isFirstImport` of this import. */
-function markBootstrap(state: StateStore, rows: AccessRows, theirs: AccessRows, isImport: boolean): void {
+function markBootstrap(state: StateStore, rows: AccessRows, theirs: AccessRows): void {
   const ours = accessRows(state, ["aclBootstrap"]).aclBootstrap.get("");
   const mark = rows.aclBootstrap.get("") ?? ours ?? (rows.aclTokens.size > 1 ? theirs.aclBootstrap.get("") : undefined);
-  if (mark === undefined) return;
-  const ModifyIndex = isImport ? Math.max(mark.ModifyIndex, mark.CreateIndex + 1) : mark.ModifyIndex;
-  rows.aclBootstrap.set("", { ...mark, ModifyIndex });
+  if (mark !== undefined) rows.aclBootstrap.set("", mark);
 }
 
 function replaced(

@@ -69,10 +69,7 @@ export class Leading {
 
   changed(changes: readonly Change[]): void {
     const isOwn = changes[0]?.table.startsWith("alert") === true;
-    // The conversion to level 4 ends with alerts.
-    if (isOwn || changes.at(-1)?.table === "alerts") this.dispatcher.changed(changes);
-    // Findings from before that conversion have the old form, and would be stored in it again.
-    if (changes.some(({ table, before }) => table === "datacenterFacts" && before === null)) this.look();
+    if (isOwn) this.dispatcher.changed(changes);
     // An alert that closes makes room for another.
     if (isOwn ? this.#isFull : this.#findings.note(changes) || this.#steers(changes) || this.#comesOrGoes(changes))
       this.look();

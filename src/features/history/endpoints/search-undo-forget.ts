@@ -14,7 +14,6 @@ import type { HistorySubject, JournalRow } from "../../../types/journal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { Uint64 } from "../../../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../../../util/shape-check.ts";
-import { EXPIRY_LEVEL } from "../../../version.ts";
 import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
 import {
   isAskedFor,
@@ -296,7 +295,7 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
  * not show what it deleted, so the route has asked the journal about all but the last moment.
  */
 function isUndisturbed(state: StateStore, { key, recurse, cas, writes }: UndoArgs): boolean {
-  if (!recurse || state.level < EXPIRY_LEVEL) return false;
+  if (!recurse) return false;
   const written = new Set(writes.map((write) => write.key));
   const changes = state.kvChangesAfter({ key, recurse, index: cas });
   return changes?.every(({ Key, Entry }) => ifLasting(Entry) === null && !written.has(Key)) === true;

@@ -3,7 +3,7 @@ import { toRead } from "../../../acl/rights.ts";
 import type { AgentAction } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { highestLevel } from "../../../agent/pool/member-tags.ts";
-import type { FormatHoldUp } from "../../../doctor/facts.ts";
+import type { FormatHoldUp } from "../../../types/format-hold-up.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { LEVELS } from "../../../version.ts";

@@ -8,7 +8,7 @@ import { conflict } from "../lock-out/rotation.ts";
 import type { Signer } from "../lock-out/signer.ts";
 import { changesBetween, fingerprintOf, formatRecovery, losesBackup, type Recovery } from "./recovery-file.ts";
 import type { RecoveryIssuer } from "./routes.ts";
-import { markSaved, savedMark } from "./saved-mark.ts";
+import { savedMark } from "./saved-mark.ts";
 
 const PORTS_MAX = 16;
 const WAN_SERVERS_MAX = 16;
@@ -51,7 +51,7 @@ function recoveryOf(agent: Agent, signer: Signer): Recovery {
 
 /** The issuer of one server. It works only while that server leads. */
 export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
-  const { server, platform, resolver, log, datacenter } = agent;
+  const { server, resolver, log, datacenter } = agent;
   return {
     status() {
       const mark = savedMark(server.state, datacenter);
@@ -76,7 +76,7 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
       const recovery = recoveryOf(agent, signer);
       if (fingerprint !== fingerprintOf(recovery)) throw conflict("The keys have changed: save the file again");
       const mark = { savedMs: recovery.savedMs, fingerprint };
-      await server.write(markSaved(server.state, datacenter, mark, platform), "recovery file saved");
+      await server.write({ type: "setup.set-facts", saved: mark }, "recovery file saved");
       return true;
     },
   };

@@ -9,12 +9,12 @@ import type { Command } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uuid } from "../../../util/bytes.ts";
+import { FLOOR_LEVEL } from "../../../version.ts";
 import { quote } from "../../../util/quote.ts";
 import { stateToRestore } from "../../backup/archive/state-for-restore.ts";
 import type { SigningHost } from "../agent-ca.ts";
 import { newToken, workerTokens } from "../machine-tokens.ts";
 import type { Recovery } from "./recovery-file.ts";
-import { markSaved } from "./saved-mark.ts";
 
 /** What a datacenter is rebuilt from. */
 export interface Rebuild {
@@ -50,6 +50,7 @@ export function rebuiltStore(
   };
   // Without a timeline, the leader starts one of its own, and leaves the old one alone.
   store.restored(index, { ...store.lasting(), timeline: null, migration: null, writes: [] });
+  apply({ type: "level.set", level: FLOOR_LEVEL });
   const servers = store.nodes().value.filter(({ Node }) => store.instance(Node, "consul") !== null);
   for (const { Node: node } of servers) apply({ type: "catalog.deregister", node, serviceId: "", checkId: "" });
   if (store.nodeNamed(config.nodeName) !== null)
@@ -74,7 +75,7 @@ export function rebuiltStore(
   const placed = { ...global, Local: datacenter !== primaryDatacenter };
   const management = { ...placed, Hash: tokenHash(placed) };
   for (const token of [agent, dns, management]) apply({ type: "acl.token-set", token, isNew: true });
-  apply(markSaved(store, datacenter, { savedMs, fingerprint }, host));
+  apply({ type: "setup.set-facts", saved: { savedMs, fingerprint } });
 
   // A new ID gives the group a new cluster id, by which agents refuse an old server that returns.
   const nodeId = uuid(host.random(16));
