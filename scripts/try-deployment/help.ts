@@ -15,8 +15,7 @@ const SNAPSHOT = `
   process's memory, and is neither stored nor restored. To avoid that, pass --skip snapshot.`;
 
 /** The costs and lasting effects of the steps with these names. */
-export const costsOf = (steps: readonly string[]): string =>
-  EVERY_RUN + (steps.includes("snapshot") ? SNAPSHOT : "");
+export const costsOf = (steps: readonly string[]): string => EVERY_RUN + (steps.includes("snapshot") ? SNAPSHOT : "");
 
 /** The text of `--help`. */
 export const HELP: string = `Usage: npm run try:deployment -- [options]

@@ -271,7 +271,9 @@ export class World implements Sim {
   mayGoBack(agent: SimAgent): boolean {
     if (this.scenario.upgradeTo === RELEASED_LEVEL) return true;
     if (agent.isReadReplica || this.level > RELEASED_LEVEL) return false;
-    return this.servers.some((other) => other !== agent && other.isReleased && !other.retired && isVoter(this.group, other.id));
+    return this.servers.some(
+      (other) => other !== agent && other.isReleased && !other.retired && isVoter(this.group, other.id),
+    );
   }
 
   agentOf(id: string): SimAgent | undefined {
