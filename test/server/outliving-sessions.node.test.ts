@@ -61,7 +61,7 @@ test("a session that outlives its node needs none, survives a restore, and ends 
 
 test("the rules for its node's name still guard a session without a node", async (t) => {
   const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
-  const { fetch, agent, stop } = await startTestAgent({ settings: { acl } });
+  const { fetch, stop } = await startTestAgent({ settings: { acl } });
   t.after(stop);
   const body = { ...OUTLIVING, Node: "gone" };
   const { ID } = (await fetch("PUT", "/v1/session/create?token=root", body)).json();

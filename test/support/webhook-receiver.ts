@@ -23,7 +23,7 @@ export interface Message {
 }
 
 /** @throws unless the signature is right */
-export function verified({ headers, body }: Arrival, secret = SECRET): Message {
+export function verified({ headers, body }: Arrival, secret: string = SECRET): Message {
   return { ...(new Webhook(secret).verify(body, headers) as Message), id: headers["webhook-id"]! };
 }
 

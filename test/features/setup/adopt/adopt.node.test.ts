@@ -201,7 +201,7 @@ test("under a strict umask, the agent's user can read the lock file of an adopti
 test("a first server makes its tokens although an open Consul's data has the anonymous one", async (t) => {
   const log = new MemoryLogStore();
   const open = await startTestAgent({ log });
-  const { server, serverRole } = open.running.agent;
+  const { server } = open.running.agent;
   await server.write({ type: "acl.initialize", policies: [], anonymous: anonymousToken(1), management: null });
   await open.stop();
   const dc = await datacenter(t, "init", { log });
