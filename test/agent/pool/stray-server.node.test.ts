@@ -119,6 +119,18 @@ for (const lost of ["disk", "log"])
     assert.deepEqual([s2, s3, client].map(idOf), [before, before, before]);
   });
 
+for (const keepsId of [false, true])
+  for (const awayMs of [0, 300, 5000, 60_000])
+    test(`a follower that returns empty after ${awayMs} ms, with ${keepsId ? "its" : "a new"} node ID, is fenced at once`, async (t) => {
+      const { cluster, s1, s2 } = await tutorial(t);
+      await cluster.run(s1.fetch("POST", `/v1/operator/raft/transfer-leader?id=${s2.id}`));
+      await cluster.advance(2000);
+      await s1.crash();
+      await cluster.advance(awayMs);
+      await returnEmpty([s1], keepsId);
+      await cluster.until(() => s1.server.fence !== null, "it is fenced", 200);
+    });
+
 test("a server refuses a call that names another cluster, and serves one that names none", async (t) => {
   const { cluster, s1, client } = await tutorial(t, { servers: 1 });
   const call = (named: object) => {

@@ -116,9 +116,13 @@ test("the first TTL works on the data of 0.7.0 in format 3, and real alarms swee
   assert.equal(await worker.text("/v1/kv/lasting?raw"), "old");
 });
 
-test("max_format_version in CONFIG refuses a TTL", async (t) => {
-  const worker = await start(t, { bindings: { CONFIG: "max_format_version = 3" } });
-  const reply = await worker.put("/v1/kv/code?ttl=1h", "x");
-  assert.match(`${reply.status} ${await reply.text()}`, /^503 .*max_format_version/);
-  assert.equal(await (await worker.put("/v1/kv/code", "x")).text(), "true");
+test("a new Worker starts at format 6, or at 5 with max_format_version in CONFIG, and takes a TTL", async (t) => {
+  for (const [CONFIG, level] of [
+    ["", "6"],
+    ["max_format_version = 3", "5"],
+  ]) {
+    const worker = await start(t, { bindings: { CONFIG } });
+    assert.equal(await (await worker.put("/v1/kv/code?ttl=1h", "x")).text(), "true");
+    assert.equal((await (await worker.fetch("/v1/agent/self")).json()).Stats.consul.level, level);
+  }
 });
