@@ -95,7 +95,10 @@ const FOLDED = "The finding above must be fixed first";
 /** Runs every check. */
 export function judge(facts: Facts): Report {
   const report: Report = { Findings: [], Unchecked: [], Passed: [] };
-  const causes = [...strayServers(facts), ...withAddressCause(facts, firstCauses(facts))];
+  const { agent } = facts;
+  // A stray server has no leader for that reason alone.
+  const isStray = !(agent instanceof Unknown) && agent.Strays?.some(({ Name }) => Name === agent.Node) === true;
+  const causes = [...strayServers(facts), ...(isStray ? [] : withAddressCause(facts, firstCauses(facts)))];
   const isLost = causes.length > 0 && isLeaderless(facts);
   const isCause = (check: string): boolean => causes.some(({ Check }) => Check === check);
   report.Findings.push(...causes);

@@ -8,7 +8,7 @@ export const strayServers = ({ agent }: Facts): Cause[] =>
   (agent instanceof Unknown ? [] : (agent.Strays ?? [])).map(({ Name, Address, From }) => ({
     Check: "stray-server",
     Severity: "critical",
-    Problem: `The server ${Name} (${Address}) belongs to another cluster than ${From}, so whoever asks it directly gets other data.`,
+    Problem: `The server ${Name} (${Address}) belongs to another cluster than ${From}, and lacks that cluster's data.`,
     Remedy: `${strayRemedy(Name)}.`,
     Commands: [],
   }));

@@ -58,6 +58,8 @@ export interface ServerOptions extends ServerSettings {
   member(id: string): ServerMember | null;
   /** The other live servers of the LAN pool, whether the group has them or not. */
   others?(): readonly Peer[];
+  /** As in `MembershipSettings`. */
+  isStray(address: string): boolean;
   /** Why no leader can be elected, if the other servers' replies show that. Otherwise "". */
   whyLeaderless?(): string;
   /** Where the server's metrics go. */

@@ -12,4 +12,4 @@ export const strayWarning = (name: string): string =>
 
 /** What the stray server itself says. */
 export const claimedWarning = (name: string): string =>
-  `another cluster counts on this server, which no longer has its data. ${strayRemedy(name)}`;
+  `another cluster counts on this server, which lacks that cluster's data. ${strayRemedy(name)}`;

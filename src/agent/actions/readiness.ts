@@ -53,6 +53,8 @@ export const readiness: AgentAction<{ readonly isStale: boolean; readonly wantsN
     if (wantsNotice) agent.staysUntilMs = timers.now + NOTICE_MS;
     if (role.server?.reads.catchUp.isDone === false)
       throw notReady("no-leader", "this server has not caught up with a leader since its start");
+    if (role.server?.fence)
+      throw notReady("no-leader", 'another cluster counts on this server: run "proconsul doctor"');
     if (isStale && role.server !== null) return;
     const isOpen = await unlessLost(probe(agent, isStale), (giveUp) => {
       const timer = timers.after(PROBE_MS_MAX, () => giveUp(noLeader()));

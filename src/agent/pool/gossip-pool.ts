@@ -111,8 +111,8 @@ export class GossipPool {
   remembered: PoolMemory["members"] = [];
   /** The agent left in its last run, so it does not return to the saved members. */
   staysOut = false;
-  /** It neither calls nor answers, so the others take it for failed. */
-  isMuted = false;
+  /** While it is set, this member makes no call and refuses all with this text. The others take it for failed. */
+  mutedFor: string | null = null;
   #forgetting: Timer | null = null;
   #times = { member: 0, event: 0 };
 
@@ -360,7 +360,8 @@ export class GossipPool {
     }
     const message = opened === null ? null : decodeRequest(opened);
     if (message === null) return { type: "refused", reason: "malformed", text: "malformed request" };
-    if (!this.#isStarted || this.#host.stopped || this.isMuted)
+    if (this.mutedFor !== null) return { type: "refused", reason: "left", text: this.mutedFor };
+    if (!this.#isStarted || this.#host.stopped)
       return { type: "refused", reason: "left", text: `'${this.#gossip.name}' is not in the pool` };
     if (this.#open.size >= OPEN_REQUESTS_MAX) return { type: "refused", reason: "left", text: "too many requests" };
     const isJoin = message.type === "push-pull" && message.join;
@@ -458,7 +459,7 @@ export class GossipPool {
 
   async #call(effect: GossipEffect & { type: "call" }): Promise<void> {
     const muted = { type: "failed", id: effect.id, reason: "unreachable" } as const;
-    this.#dispatch(await (this.isMuted ? muted : this.#calls.call(effect)));
+    this.#dispatch(await (this.mutedFor !== null ? muted : this.#calls.call(effect)));
   }
 
   get #isInCompany(): boolean {

@@ -27,7 +27,7 @@ export interface GroupFormingOptions extends Pick<ServerOptions, "log">, AgentBa
   readonly client: PeerClient;
   readonly lan: LanPools;
   readonly server: Server;
-  clusterIdChanged(): void;
+  tagsChanged(): void;
 }
 
 /** One server's part in that. */
@@ -48,7 +48,7 @@ export class GroupForming implements ServerPart {
     this.#options = options;
     const file = (this.#file = new ClusterId({
       blobs: platform.blobs,
-      changed: options.clusterIdChanged,
+      changed: options.tagsChanged,
       failed: (error) => log("error", "failed to write the cluster's id", { error }),
     }));
     const cluster = (this.cluster = new ServerCluster({ ...options, file }));
@@ -85,12 +85,14 @@ export class GroupForming implements ServerPart {
   async load(): Promise<void> {
     await this.#file.load();
     await this.#founders.load();
+    await this.strays.fence.load();
   }
 
   /** Applies `max_format_version`. */
   reload({ maxFormatVersion }: AgentConfig): void {
     if (maxFormatVersion === this.level.limit) return;
     this.level.limit = maxFormatVersion;
+    this.#options.tagsChanged();
     this.directory.memberChanged();
   }
 

@@ -6,8 +6,12 @@ import type { Timers } from "../../host/timers.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";
 import { CLUSTER_ID_LEVEL, FLOOR_LEVEL, LEVELS } from "../../version.ts";
+import type { LanPools } from "../pool/choose-lan-pool.ts";
 import type { ServerCluster } from "./server-cluster.ts";
 import type { Hello, SpokenLevels } from "./server-hello.ts";
+
+/** Marks a server with a hold. That then lasts while the server is down, even if autopilot has removed it. */
+export const HOLD_TAG = "format_hold";
 
 /** Each question to a witness is a billed request. */
 const ASK_WITNESS_MS = 20_000;
@@ -17,6 +21,7 @@ export interface GroupLevelOptions extends Pick<ServerOptions, "log"> {
   readonly config: AgentConfig;
   readonly timers: Timers;
   readonly server: Server;
+  readonly lan: LanPools;
   readonly cluster: ServerCluster;
   /** After a restart the server may have another version. */
   readonly bootId: string;
@@ -54,12 +59,16 @@ export class GroupLevel {
 
   /** On the leader: who keeps the group from the newest level, as of the last round of polling. */
   get holdUps(): FormatHoldUp[] {
-    const { group } = this.#options.server;
-    if (this.#options.cluster.isInLog) return [];
-    return group.servers.flatMap(({ id, address, witness = false }) => {
-      const Cause = witness ? this.#witnessCause : this.#causeAt(id);
-      return Cause === null ? [] : [{ Name: group.nameOf(id) || address, Witness: witness, Cause }];
-    });
+    const { server, cluster, lan } = this.#options;
+    if (cluster.isInLog) return [];
+    const found = new Map<string, FormatHoldUp>();
+    for (const { id, address, witness: Witness = false } of server.group.servers) {
+      const Cause = Witness ? this.#witnessCause : this.#causeAt(id);
+      if (Cause !== null) found.set(id, { Name: server.group.nameOf(id) || address, Witness, Cause });
+    }
+    for (const { name: Name, status, tags } of lan.serverMembers)
+      if (status !== "left" && HOLD_TAG in tags) found.set(tags["id"]!, { Name, Witness: false, Cause: "setting" });
+    return [...found.values()];
   }
 
   get #witnessCause(): FormatHoldUp["Cause"] | null {

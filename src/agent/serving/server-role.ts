@@ -35,6 +35,7 @@ import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { devFounding, looksForGroup } from "./dev-founding.ts";
 import { DevVote } from "./dev-vote.ts";
 import { FormerServers } from "./former-servers.ts";
+import { HOLD_TAG } from "./group-level.ts";
 import { GroupForming } from "./group-forming.ts";
 import { passOnLastVote } from "./last-voter.ts";
 import { failoverOf } from "./prepared-query-failover.ts";
@@ -117,13 +118,14 @@ export class ServerRole implements Role {
       replicationToken: (to) => this.replicationToken(to),
       member: (id) => this.#serverMember(id),
       others: () => this.forming.peers,
+      isStray: (address) => this.forming.strays.isAt(address),
       whyLeaderless: () => this.forming.strays.advice || emptiedAdvice(this.forming.directory.emptied),
     }));
     const forming = (this.forming = new GroupForming({
       ...shared,
       lan,
       server,
-      clusterIdChanged: () => this.#retag(),
+      tagsChanged: () => this.#retag(),
     }));
     this.#reconciler = new MemberReconciler({
       ...shared,
@@ -145,6 +147,7 @@ export class ServerRole implements Role {
     const parts = [
       forming,
       forming.strays,
+      forming.strays.fence,
       this.#reconciler,
       this.#leaderNews(),
       forming.witness,
@@ -344,6 +347,7 @@ export class ServerRole implements Role {
   get #tags(): Tags {
     const tags = Object.assign(memberTags(this.#agent.config, this.#agent.moreTags), this.#devVote?.tags);
     if (this.forming.cluster.value !== "") tags[CLUSTER_TAG] = this.forming.cluster.value;
+    if (this.forming.level.own.unheld !== undefined) tags[HOLD_TAG] = "1";
     return tags;
   }
 

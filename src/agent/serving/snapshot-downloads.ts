@@ -83,7 +83,7 @@ export class SnapshotDownloads {
   /** Stages a snapshot. @throws OperationalError `no-leader` if it must be current and that cannot be confirmed. */
   async open(stale: boolean): Promise<SnapshotDownload> {
     const { server, platform, holdMs } = this.#options;
-    if (!stale && !(await server.reads.untilCurrent(holdMs))) throw noLeader();
+    if (!stale && (server.fence || !(await server.reads.untilCurrent(holdMs)))) throw server.fence ?? noLeader();
     // In front of Consul the store is an old copy, which must not pass for a snapshot.
     checkFence(server.state, {}, false);
     const { state } = server;

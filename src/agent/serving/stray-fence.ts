@@ -5,9 +5,11 @@ import type { Timer } from "../../host/timers.ts";
 import type { PeerClient } from "../../rpc/peer-calls.ts";
 import { type Affiliation, askCluster } from "../../rpc/which-cluster.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
+import type { ServerPart } from "../../server/server-part.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
-import { claimedWarning } from "../../types/stray-server.ts";
+import { claimedWarning, strayWarning } from "../../types/stray-server.ts";
+import { text, utf8 } from "../../util/bytes.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import type { ServerCluster } from "./server-cluster.ts";
@@ -17,8 +19,11 @@ const ASK_MS = 1000;
 const LASTS_MS = 10_000;
 const ASKED_MAX = 16;
 
+/** Holds the addresses that are being asked, so that a restart opens no gap. */
+const BLOB = "claimed-by";
+
 /** The dependencies of `StrayFence`. */
-export interface StrayFenceOptions extends Pick<ServerOptions, "log">, Pick<AgentBasics, "config" | "timers"> {
+export interface StrayFenceOptions extends Pick<ServerOptions, "log">, AgentBasics {
   readonly client: PeerClient;
   readonly lan: LanPools;
   readonly server: Server;
@@ -26,10 +31,10 @@ export interface StrayFenceOptions extends Pick<ServerOptions, "log">, Pick<Agen
 }
 
 /** The fence of one server. */
-export class StrayFence {
+export class StrayFence implements ServerPart {
   readonly #options: StrayFenceOptions;
   /** The addresses of the other cluster's servers. Empty while nobody is asked. */
-  #addresses: readonly string[] = [];
+  addresses: readonly string[] = [];
   #confirmedMs = -Infinity;
   #timer: Timer | null = null;
   #isStopped = false;
@@ -38,9 +43,23 @@ export class StrayFence {
     this.#options = options;
   }
 
+  async load(): Promise<void> {
+    const { platform, lan } = this.#options;
+    // Nobody can claim a Worker, which would pay for this read at each wake-up.
+    const kept = lan.gossip === null ? null : await platform.blobs.read(BLOB);
+    if (kept !== null) this.addresses = text(kept).split("\n").slice(0, ASKED_MAX);
+  }
+
+  started(): void {
+    if (this.addresses.length === 0) return;
+    this.#confirmedMs = this.#options.timers.now;
+    this.#set();
+    void this.#round();
+  }
+
   /** Called when a server of another cluster says that it counts on this one. */
   claimedBy(other: Affiliation): void {
-    if (this.#addresses.length > 0 || !this.#mayBeStray) return;
+    if (this.addresses.length > 0 || !this.#mayBeStray) return;
     this.#follow(other);
     void this.#round();
   }
@@ -59,7 +78,16 @@ export class StrayFence {
   #follow({ address, servers }: Affiliation): void {
     const { own } = this.#options.cluster;
     const all = new Set([address, ...servers.map((each) => each.address)]);
-    this.#addresses = [...all].filter((each) => each !== own.address && !each.includes("://")).slice(0, ASKED_MAX);
+    this.#keep([...all].filter((each) => each !== own.address && !each.includes("://")).slice(0, ASKED_MAX));
+  }
+
+  #keep(addresses: readonly string[]): void {
+    const { platform, log } = this.#options;
+    const lines = addresses.toSorted().join("\n");
+    if (lines === this.addresses.toSorted().join("\n")) return;
+    this.addresses = addresses;
+    const saving = lines === "" ? platform.blobs.delete(BLOB) : platform.blobs.write(BLOB, utf8(lines));
+    saving.catch((error: unknown) => log("warn", `failed to write ${BLOB}`, { error }));
   }
 
   async #round(): Promise<void> {
@@ -77,13 +105,13 @@ export class StrayFence {
       this.#confirmedMs = listsThis(said) ? timers.now : -Infinity;
       this.#set();
     };
-    await Promise.all(this.#addresses.map(ask));
+    await Promise.all(this.addresses.map(ask));
     if (this.#isStopped) return;
     this.#set();
     if (claim !== null) this.#follow(claim);
     if (this.#mayBeStray && (claim !== null || this.#options.server.fence !== null))
       this.#timer = timers.after(ASK_MS, () => void this.#round());
-    else this.#addresses = [];
+    else this.#keep([]);
   }
 
   #set(): void {
@@ -93,7 +121,7 @@ export class StrayFence {
     if (isFenced) log("error", "this server serves only stale reads while another cluster lists it as a voter");
     else log("info", "no other cluster's leader lists this server any more, so it serves again");
     // Otherwise client agents would find it, and be kept from their cluster.
-    if (lan.gossip !== null) lan.gossip.isMuted = isFenced;
+    if (lan.gossip !== null) lan.gossip.mutedFor = isFenced ? strayWarning(config.nodeName) : null;
     const why = `No cluster leader: ${claimedWarning(config.nodeName)}`;
     server.fence = isFenced ? new OperationalError("no-leader", why, { status: 503 }) : null;
   }

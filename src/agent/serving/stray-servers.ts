@@ -14,6 +14,8 @@ import { StrayFence, type StrayFenceOptions } from "./stray-fence.ts";
 
 /** The least time between two questions to one address. */
 const ASK_MS = 1000;
+/** Covers the restart of a stray server. */
+const FOUND_MS = 60_000;
 /** A warning is repeated this often while its cause lasts. */
 const WARN_MS = 600_000;
 /** Far above any real number of servers. */
@@ -29,15 +31,17 @@ export interface StrayServersOptions extends StrayFenceOptions {
 export class StrayServers implements ServerPart {
   /** The last server of another cluster that counts on this one. */
   claimant: Peer | null = null;
+  readonly fence: StrayFence;
   readonly #options: StrayServersOptions;
-  readonly #fence: StrayFence;
   /** When each address may be asked again. */
   readonly #nextMs = new TwoGenerationCache<string, number>(KEPT_MAX);
+  /** When a cluster of one server last answered at each address. */
+  readonly #foundMs = new TwoGenerationCache<string, number>(KEPT_MAX);
   readonly #warnedMs = new TwoGenerationCache<string, number>(KEPT_MAX);
 
   constructor(options: StrayServersOptions) {
     this.#options = options;
-    this.#fence = new StrayFence(options);
+    this.fence = new StrayFence(options);
   }
 
   serve(dispatcher: PeerDispatcher): void {
@@ -65,13 +69,14 @@ export class StrayServers implements ServerPart {
     void this.#recoverId(this.#options.server.raft.term);
   }
 
-  stop(): void {
-    this.#fence.stop();
-  }
-
   /** Why this server finds no leader, if another cluster has taken the place of its own. Otherwise "". */
   get advice(): string {
     return this.claimant === null ? "" : claimedWarning(this.#options.config.nodeName);
+  }
+
+  /** True if a server that is a cluster of its own has lately answered there. */
+  isAt(address: string): boolean {
+    return this.#options.timers.now - (this.#foundMs.get(address) ?? -Infinity) < FOUND_MS;
   }
 
   /** Takes note of what a server says of itself. Returns false if it belongs to another cluster. */
@@ -81,6 +86,7 @@ export class StrayServers implements ServerPart {
     cluster.heard(other);
     if (!cluster.isForeign(other)) return true;
     lan.serverReplaced(other.address);
+    if (other.servers.length === 1) this.#foundMs.set(other.address, this.#options.timers.now);
     return false;
   }
 
@@ -135,7 +141,7 @@ export class StrayServers implements ServerPart {
     if (!isStrayFrom(cluster.own, other)) return;
     this.claimant = other;
     this.#warn(claimedWarning(config.nodeName), other);
-    this.#fence.claimedBy(other);
+    this.fence.claimedBy(other);
   }
 
   #warn(message: string, { name, address }: Pick<Affiliation, "name" | "address">): void {

@@ -21,6 +21,8 @@ export interface MembershipSettings {
   cleanupDeadServers: boolean;
   minQuorum: number;
   stabilizationMs: number;
+  /** True if a server that is a cluster of its own answers at this address. */
+  isStray?(address: string): boolean;
 }
 
 /** Returns the next change, or null if none is needed. */
@@ -73,10 +75,13 @@ function changeOfServers(
       !voter && !readReplica && healthy && stableMs >= settings.stabilizationMs,
   );
   if (stable !== undefined) return { kind: "promote", id: stable.id };
-  const dead = servers.filter((server) => isDead(server, settings) || isReplaced(server, servers));
+  const voters = servers.filter(({ voter }) => voter).length + (hasWitness ? 1 : 0);
+  // A stray server is fenced only while it is a voter. From an odd number, its removal gains no fault tolerance.
+  const isKept = ({ voter, memberStatus, address }: ServerHealth): boolean =>
+    voter && voters % 2 === 1 && memberStatus !== "left" && settings.isStray?.(address) === true;
+  const dead = servers.filter((server) => (isDead(server, settings) && !isKept(server)) || isReplaced(server, servers));
   const learner = dead.find(({ voter }) => !voter);
   if (learner !== undefined) return { kind: "remove", id: learner.id };
-  const voters = servers.filter(({ voter }) => voter).length + (hasWitness ? 1 : 0);
   const deadVoters = dead.length;
   // No minimum applies to a server that left, even one of two. The live voters only need a majority without it.
   const leaver = dead.find(({ memberStatus }) => memberStatus === "left");

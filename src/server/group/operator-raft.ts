@@ -20,9 +20,10 @@ export const LOST_PATH = "/raft/1/lost";
 export interface GroupHost
   extends
     Omit<RecoveryHost, "nameOf" | "change" | "address">,
-    Pick<ServerOptions, "ownAddress" | "member" | "healthThresholds" | "care" | "timings"> {
+    Pick<ServerOptions, "ownAddress" | "member" | "healthThresholds" | "care" | "timings" | "isStray"> {
   readonly server: RecoveryHost["server"] & {
     readonly state: StateStore;
+    readonly fence?: Error | null;
     readonly writes: { changeGroup(change: ConfigurationChange): unknown };
   };
 }
@@ -70,9 +71,9 @@ export class RaftMembers implements ServerGroup, ServerPart {
 
   /** On the leader, makes the next autopilot change. A failure is retried after the next health check. */
   async #care(health: GroupHealth): Promise<void> {
-    const { server: self, care, log } = this.#host;
+    const { server: self, care, isStray, log } = this.#host;
     if (this.#caring || !self.leading) return;
-    const change = nextChange(health, membershipSettings(self.state, care));
+    const change = nextChange(health, { ...membershipSettings(self.state, care), isStray });
     if (change === null) return;
     const server = health.servers.find(({ id }) => id === change.id);
     const fields = { id: change.id, name: server?.name ?? "", address: server?.address ?? "" };
@@ -143,7 +144,7 @@ export class RaftMembers implements ServerGroup, ServerPart {
   }
 
   get leader(): string | null {
-    return this.#host.consensus().raft.leader;
+    return this.#host.server.fence ? null : this.#host.consensus().raft.leader;
   }
 
   /** True from a log write that failed on a full disk until the next successful one. */

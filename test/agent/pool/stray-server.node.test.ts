@@ -131,6 +131,51 @@ for (const keepsId of [false, true])
       await cluster.until(() => s1.server.fence !== null, "it is fenced", 200);
     });
 
+test("a fenced server says why, and stays fenced through a restart until its old cluster removes it", async (t) => {
+  const { cluster, s1, s2, s3 } = await tutorial(t);
+  await returnEmpty([s1]);
+  await cluster.until(() => s1.server.fence !== null, "it is fenced");
+  await s1.crash();
+  await s1.restart();
+  assert.notEqual(s1.server.fence, null);
+  const said = async (path: string) => (await cluster.run(s1.fetch("GET", `/v1/${path}`))).text;
+  for (const path of ["status/ready", "status/ready?stale", "snapshot"])
+    assert.match(await said(path), /another cluster counts on this server/, path);
+  assert.equal((await said("status/leader")).trim(), '""');
+  const critical = (await examine(s1)).Findings.filter(({ Severity }) => Severity === "critical");
+  assert.ok(
+    critical.some(({ Check }) => Check === "stray-server") && critical.every(({ Check }) => Check !== "quorum"),
+  );
+
+  assert.equal(
+    await send(await cluster.untilLeader([s2, s3]), "DELETE", `operator/raft/peer?address=${s1.address}`),
+    200,
+  );
+  await cluster.until(() => s1.server.fence === null, "it serves again", 5000);
+  await cluster.advance(5000);
+  await s1.crash();
+  await s1.restart();
+  assert.equal(s1.server.fence, null);
+});
+
+test("of five servers, autopilot keeps a stray one as a voter, and so fenced, until another takes its place", async (t) => {
+  const { cluster, joins, s1, s2 } = await tutorial(t, { servers: 5 });
+  await cluster.advance(20_000);
+  await returnEmpty([s1]);
+  await cluster.advance(120_000);
+  assert.deepEqual([s2.server.group.servers.length, await send(s1, "PUT")], [5, 503]);
+
+  const added = new Node(cluster, cluster.nodes.length, "server");
+  cluster.nodes.push(added);
+  joins.set(added, [s2]);
+  await added.start(null);
+  await cluster.until(
+    () => s2.server.group.servers.every(({ address }) => address !== s1.address),
+    "it is removed",
+    60_000,
+  );
+});
+
 test("a server refuses a call that names another cluster, and serves one that names none", async (t) => {
   const { cluster, s1, client } = await tutorial(t, { servers: 1 });
   const call = (named: object) => {

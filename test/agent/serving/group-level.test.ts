@@ -23,7 +23,16 @@ function leaderOf(...ids: string[]) {
   const witness = { level: null, asked: 0 };
   const timers = { now: 0 };
   const witnessLevel = async () => (witness.asked++, witness.level);
-  const options = { config: { maxFormatVersion: 0 }, timers, server, cluster, bootId: "a1", witnessLevel, log() {} };
+  const options = {
+    config: { maxFormatVersion: 0 },
+    lan: { serverMembers: [] },
+    timers,
+    server,
+    cluster,
+    bootId: "a1",
+    witnessLevel,
+    log() {},
+  };
   const level = new GroupLevel(options as never);
   const round = (answers: object) => level.heard(new Map(Object.entries(answers)));
   const rounds = async (answers: object) => {

@@ -84,6 +84,18 @@ for (const size of [1, 3]) {
     });
 }
 
+test("a hold outlasts its server's removal by autopilot, until that server has left", async (t) => {
+  const { cluster } = await start(t, 4, [], { configOf: ({ name }) => ({ maxFormatVersion: name === "s4" ? 5 : 0 }) });
+  await cluster.advance(5000);
+  await cluster.nodes[3]!.crash();
+  const leader = await cluster.untilLeader(cluster.nodes.slice(0, 3));
+  await cluster.until(() => leader.server.group.servers.length === 3, "it is removed", 60_000);
+  await cluster.advance(60_000);
+  assert.deepEqual([leader.server.state.level, await holdUps(leader)], [5, ["the server s4 has max_format_version."]]);
+  await send(leader, "PUT", "agent/force-leave/s4");
+  await cluster.until(() => leader.server.state.level === 6, "format 6", 15_000);
+});
+
 test("founders beside one of 0.7.0 agree on the ID, and start below format 6", async (t) => {
   const { cluster } = await start(t, 3, ["s2"]);
   await cluster.advance(15_000);

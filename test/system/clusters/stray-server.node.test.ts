@@ -49,8 +49,8 @@ describe("a client agent stays with its data when the first server returns empty
 
   test("if it restarts, and that server has a fixed node ID", options, async (t) => {
     const scene = await returnEmpty(t, { signal: "SIGTERM", hasFixedId: true });
-    // That server stops when the leader calls it by its ID, so the others may never meet it.
-    await assertStays(scene, () => !scene.stray.isRunning && namesRemedy(scene.stray.log));
+    await assertStays(scene);
+    assert.ok(namesRemedy(scene.stray.log), scene.stray.log);
   });
 });
 
@@ -92,7 +92,7 @@ const hasWarned = ({ log }: ServerProcess): boolean =>
   log.split("\n").some((line) => line.includes("belongs to another cluster") && namesRemedy(line));
 
 /** Uses the client agent until the stray server has been noticed. A request may fail, but no answer may be wrong. */
-async function assertStays({ agents, survivors, client }: Scene, hasStopped?: () => boolean): Promise<void> {
+async function assertStays({ agents, survivors, client }: Scene): Promise<void> {
   const acknowledged: string[] = [];
   const useUntil = (what: string, holds: () => boolean): Promise<void> =>
     agents.until(what, async () => {
@@ -104,10 +104,8 @@ async function assertStays({ agents, survivors, client }: Scene, hasStopped?: ()
       if (await write(client, key)) acknowledged.push(key);
       return holds();
     });
-  if (hasStopped === undefined) {
-    await useUntil("the client agent logs the stray server and the remedy", () => hasWarned(client));
-    await useUntil("a surviving server logs the stray server and the remedy", () => survivors.some(hasWarned));
-  } else await useUntil("the stray server stops, and logs the remedy", hasStopped);
+  await useUntil("the client agent logs the stray server and the remedy", () => hasWarned(client));
+  await useUntil("a surviving server logs the stray server and the remedy", () => survivors.some(hasWarned));
   const wanted = acknowledged.length + WRITES;
   await useUntil("writes go on", () => acknowledged.length >= wanted);
   await agents.until("the surviving servers have every acknowledged write", async () => {

@@ -26,7 +26,11 @@ export async function askClusters(agent: Agent): Promise<StrayServer[]> {
     return replies.filter((said) => typeof said === "object");
   };
   const remembered = role.rememberedServers ?? [];
-  const all = await ask([...remembered, ...known.flatMap((each) => each?.address ?? [])]);
+  const all = await ask([
+    ...remembered,
+    ...(forming?.strays.fence.addresses ?? []),
+    ...known.flatMap((each) => each?.address ?? []),
+  ]);
   const own = forming === null ? all.filter((said) => said.cluster === cluster) : [forming.cluster.own];
   // A client agent that has restarted may not know all servers of the group.
   all.push(...(await ask(own.flatMap(({ servers }) => servers.map(({ address }) => address)))));
