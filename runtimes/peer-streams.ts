@@ -1,7 +1,7 @@
 // Calls between agents over streams. Each address has one stream for each kind of call, so no kind waits behind
 // another. Streams open in the background. A call uses a separate HTTP request if no stream is open, if its body is too
 // large for one, or if it is gossip, which goes to many agents. Writes of one key keep their order either way.
-import type { CallKind, CallTracker, OutgoingConnection, Peers, PlannedCall } from "../src/platform.ts";
+import type { CallKind, OutgoingConnection, Peers, PlannedCall } from "../src/platform.ts";
 import { SMALL_BYTES_MAX } from "../src/rpc/link/paced-queue.ts";
 import { SingleCall } from "../src/rpc/link/single-call.ts";
 import type { WriteTicket } from "../src/rpc/link/write-order.ts";
@@ -35,15 +35,7 @@ export class StreamPeers implements Peers {
     return Object.values(this.#streams).flatMap((all) => [...all.values()].filter(({ isOpen }) => isOpen)).length;
   }
 
-  call(
-    address: string,
-    path: string,
-    body: Uint8Array,
-    timeoutMs: number,
-    _sending?: () => void,
-    _datacenter?: string,
-    tracker?: CallTracker,
-  ): Promise<Uint8Array> {
+  readonly call: Peers["call"] = (address, path, body, timeoutMs, _sending, _datacenter, tracker) => {
     const call = { path, body, timeoutMs, tracker };
     if (!isPeerPath(path)) return this.#request(address, call);
     const stream = this.#streamTo(address, tracker?.kind ?? "request");
@@ -53,7 +45,7 @@ export class StreamPeers implements Peers {
     if (tracker?.kind !== "control") return this.#callBeside(stream, address, call);
     stream.open(tracker.link);
     return this.#request(address, call);
-  }
+  };
 
   connectionFor({ address, path, body, tracker }: PlannedCall): OutgoingConnection | null {
     const stream = this.#streams[tracker?.kind ?? "request"].get(address);

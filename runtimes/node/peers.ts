@@ -3,7 +3,7 @@
 // them.
 import { Agent, type AgentOptions, type IncomingMessage, request, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { CallTracker, Peers } from "../../src/platform.ts";
+import type { Peers } from "../../src/platform.ts";
 import { SingleCall } from "../../src/rpc/link/single-call.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { type ErrorOptions, OperationalError } from "../../src/types/error.ts";
@@ -109,15 +109,7 @@ class HttpPeers implements Peers {
     this.#others = connectionPool({ keepAlive: reuses }, dial);
   }
 
-  call(
-    address: string,
-    path: string,
-    body: Uint8Array,
-    timeoutMs: number,
-    _sending?: () => void,
-    _datacenter?: string,
-    tracker?: CallTracker,
-  ): Promise<Uint8Array> {
+  readonly call: Peers["call"] = (address, path, body, timeoutMs, _sending, _datacenter, tracker) => {
     return new Promise((resolve, reject) => {
       const { host, port } = splitAddress(address);
       let isConnected = false;
@@ -170,7 +162,7 @@ class HttpPeers implements Peers {
       });
       call.end(body);
     });
-  }
+  };
 }
 
 /** Creates this runtime's transport for calls to other agents. */

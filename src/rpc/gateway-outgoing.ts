@@ -50,15 +50,7 @@ export class GatewayPeers implements Peers {
   }
 
   /** @throws as `Peers.call`. */
-  call(
-    address: string,
-    path: string,
-    body: Uint8Array,
-    timeoutMs: number,
-    sending?: () => void,
-    datacenter?: string,
-    tracker?: CallTracker,
-  ): Promise<Uint8Array> {
+  readonly call: Peers["call"] = (address, path, body, timeoutMs, sending, datacenter, tracker) => {
     const { others, token } = this.#options;
     const secret = address.startsWith("http") ? token(address) : null;
     if (secret === null && address.includes(WITNESS_PREFIX))
@@ -68,7 +60,7 @@ export class GatewayPeers implements Peers {
     return secret === null
       ? others.call(address, path, body, timeoutMs, sending, datacenter, tracker)
       : this.#post(address, path, body, timeoutMs, secret, tracker);
-  }
+  };
 
   /** Ends a late call itself. An abort may not end the fetch if its Request has been garbage-collected. */
   #post(

@@ -89,15 +89,7 @@ export class SealedPeers implements Peers {
   }
 
   /** @throws as `Peers.call`; `refused` if the peer does not accept this agent's sealed calls. */
-  async call(
-    address: string,
-    path: string,
-    body: Uint8Array,
-    timeoutMs: number,
-    sending?: () => void,
-    datacenter?: string,
-    tracker?: CallTracker,
-  ): Promise<Uint8Array> {
+  readonly call: Peers["call"] = async (address, path, body, timeoutMs, sending, datacenter, tracker) => {
     const { seal, now } = this.#options;
     const connection = this.#peers.connectionFor?.({ address, path, body, datacenter, tracker }) ?? null;
     if (connection !== null && this.#proofs.isProven(connection)) {
@@ -144,7 +136,7 @@ export class SealedPeers implements Peers {
       `${address}: the agent at this address kept changing, or did not reply in time`,
       { subcode: "no-answer" },
     );
-  }
+  };
 
   async #open(
     address: string,

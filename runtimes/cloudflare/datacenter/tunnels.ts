@@ -93,15 +93,7 @@ class Tunnels implements Peers, TunnelEvents {
     return Array.from(known, ([name, servers]) => ({ name, servers, advice: ADVICE }));
   }
 
-  async call(
-    address: string,
-    path: string,
-    body: Uint8Array,
-    timeoutMs: number,
-    _sending?: () => void,
-    _datacenter?: string,
-    tracker?: CallTracker,
-  ): Promise<Uint8Array> {
+  readonly call: Peers["call"] = async (address, path, body, timeoutMs, _sending, _datacenter, tracker) => {
     const socket = this.#open.find((each) => SCHEME + endOf(each).id === address);
     if (socket === undefined) throw new OperationalError("unreachable", `${address}: it is not connected`);
     // A counter would start again after a sleep, and a late reply could then answer the wrong call.
@@ -132,7 +124,7 @@ class Tunnels implements Peers, TunnelEvents {
       timers.cancel(timer);
       this.#pending.delete(id);
     }
-  }
+  };
 
   opened(socket: ObjectSocket): void {
     const { id, datacenter } = endOf(socket);
