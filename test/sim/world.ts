@@ -364,7 +364,7 @@ export class World implements Sim {
     const { joining } = this.scenario.settings;
     const servers = this.nodes.map(({ id, address }) => ({ id, address, voter: true }));
     const isMixed = this.nodes.some(({ isReleased }) => isReleased);
-    const group = makeConfiguration(servers, isMixed ? undefined : servers[0]!.id);
+    const group = makeConfiguration(servers, isMixed ? undefined : servers[0]?.id);
     const start = (node: SimAgent, given: Configuration | null): void =>
       this.setup === null ? node.start(given) : this.start(node);
     // With mixed values, forming/suite.ts starts them.

@@ -21,6 +21,7 @@ const TESTED_ELSEWHERE = new Map([
   ["Restoring into a Worker", "runtimes/cloudflare/restore.slow.ts"],
   ["ACL tokens after a restore", "features/setup/restores.node.test.ts"],
   ["Move an unsecured datacenter into a secure one", "features/setup/restores.node.test.ts"],
+  ["When client agents follow", "features/setup/follow-rebuild.node.test.ts"],
   ["Rebuild without `init`", "features/backup/processes.slow.ts"],
   ["A stalled disk", "runtimes/node/storage/stalled-disk.node.test.ts"],
   ["A moved or replaced data directory", "runtimes/node/storage/moved-data.node.test.ts"],
