@@ -43,9 +43,8 @@ export const OUTLIVING_LEVEL = 5;
 /** From this level, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here. */
 export const CLUSTER_ID_LEVEL = 6;
 
-/** Formats `LEVELS` for display and for tags: "1" or "1-2". */
-export const levelsText = (): string =>
-  LEVELS.min === LEVELS.max ? String(LEVELS.max) : `${LEVELS.min}-${LEVELS.max}`;
+/** Formats `LEVELS` for display and for tags. */
+export const levelsText = (): string => `${LEVELS.min}-${LEVELS.max}`;
 
 /**
  * The error for data from a newer version. It reveals none of the content.

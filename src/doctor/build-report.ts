@@ -15,7 +15,7 @@ import {
 } from "./agent-checks.ts";
 import { alerts } from "./alerts-check.ts";
 import { backups } from "./backup-check.ts";
-import { clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
+import { clocks, failureTolerance, formatVersion, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 import { firstCauses, isLeaderless } from "./first-causes.ts";
@@ -31,7 +31,6 @@ import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
 import { routes } from "./route-checks.ts";
 import { speed } from "./speed-check.ts";
-import { formatVersion } from "./format-check.ts";
 import { strayServers } from "./stray-servers.ts";
 
 /** The output of `doctor -format=json`. */

@@ -103,7 +103,7 @@ export const haveOneOrigin = (anonymous?: AclToken | null, other?: AclToken | nu
   anonymous?.CreateTime === other?.CreateTime;
 
 /** When an alert's service lost its last instance, or 0. That was the third field of a made-up instance. */
-export const goneMsIn = (instances: StoredAlert["Instances"]): number => Number(instances[0]?.[2] ?? 0);
+const goneMsIn = (instances: StoredAlert["Instances"]): number => Number(instances[0]?.[2] ?? 0);
 
 /** The service that this row of `alerts` retires, or null. */
 export const retiredBy = (alert: StoredAlert | null): string | null =>

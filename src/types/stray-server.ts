@@ -12,4 +12,5 @@ export const strayWarning = (name: string): string =>
 
 /** What the stray server itself says. */
 export const claimedWarning = (name: string): string =>
-  `another cluster counts on this server, which lacks that cluster's data. ${strayRemedy(name)}`;
+  `another cluster counts on this server, which lacks that cluster's data. ${strayRemedy(name)}. ` +
+  'If it should stay apart, run "proconsul operator raft remove-peer" for its address in the other cluster';

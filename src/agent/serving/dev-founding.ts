@@ -32,17 +32,15 @@ export interface DevFoundingOptions extends Pick<ServerOptions, "log"> {
   readonly server: Server;
   /** The members of the LAN pool. */
   members(): readonly MemberView[];
-  /** True once other servers may have counted this one towards `bootstrap_expect`. */
-  hasPledged(): boolean;
-  foundAlone(): void;
+  /** Once it has pledged, other servers may have counted this one towards `bootstrap_expect`. */
+  readonly forming: { readonly hasPledged: boolean; foundAlone(): void };
 }
 
 /**
  * Founds a group if the search finds none. Of several servers that search together, the smallest id does. It also waits
  * beside a client agent whose servers are down, or a server that expects peers, since a new group would take them over.
  */
-export function devFounding(options: DevFoundingOptions): ServerPart {
-  const { config, timers, server, members, hasPledged, foundAlone, log } = options;
+export function devFounding({ config, timers, server, members, forming, log }: DevFoundingOptions): ServerPart {
   let timer: Timer | null = null;
   let hasExplained = false;
   const goesFirst = ({ status, tags }: MemberView): boolean => {
@@ -53,7 +51,7 @@ export function devFounding(options: DevFoundingOptions): ServerPart {
   const wait = (): void => void (timer = timers.after(SEARCH_MS, decide));
   const decide = (): void => {
     if (!server.isVirgin) return;
-    if (hasPledged()) return wait();
+    if (forming.hasPledged) return wait();
     const member = members().find(goesFirst)?.name;
     if (member !== undefined) {
       if (!hasExplained) log("info", WAITS, { member });
@@ -61,7 +59,7 @@ export function devFounding(options: DevFoundingOptions): ServerPart {
       return wait();
     }
     log("warn", "found no cluster to join, so this -dev server starts its own");
-    foundAlone();
+    forming.foundAlone();
   };
   return {
     started() {

@@ -1,8 +1,10 @@
 // What servers tell each other when they poll (bootstrap-polling.ts).
-import { isConfiguration } from "../../raft/configuration.ts";
+import { isConfiguration, NO_SERVERS } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Member } from "../../server/leader/member-to-catalog.ts";
+import { sameData } from "../../state/deep-equal.ts";
 import { isUuid } from "../../util/bytes.ts";
+import { type Form, integer, list, map, nullable, optional, record, text } from "../../util/shape-check.ts";
 import type { Levels } from "../../version.ts";
 
 /** The levels that a server reports. */
@@ -49,46 +51,33 @@ export const unwrapped = (said: unknown): Hello =>
 /** True if the server has `read_replica`. */
 export const isReadReplica = ({ server }: Member): boolean => server?.meta["read_replica"] === "true";
 
+const where =
+  (holds: (value: unknown) => boolean): Form<unknown> =>
+  (value) =>
+    holds(value) ? null : "";
+const name = where((value) => typeof value === "string" && value !== "");
+
+const helloForm = record<Omit<Hello, "expect" | "isDev" | "hasHadLeader">>({
+  member: record<Member>({
+    name,
+    id: where((id) => typeof id === "string" && isUuid(id)),
+    address: name,
+    datacenter: name,
+    // A server always reports itself as alive.
+    status: where((status) => status === "alive"),
+    server: nullable(record({ port: integer, meta: map(text) })),
+  }),
+  address: text,
+  ownExpect: integer,
+  first: nullable(where(isConfiguration)),
+  state: where((state) => state === "empty" || state === "begun" || state === "working"),
+  configuration: where((said) => isConfiguration(said) || sameData(said, NO_SERVERS)),
+  knows: list(text),
+  reached: optional(list(text)),
+  cluster: text,
+  proposal: text,
+  levels: record<SpokenLevels>({ min: integer, max: integer, life: text, group: integer, unheld: optional(integer) }),
+});
+
 /** Validates a received `Hello`. */
-export function isHello(hello: unknown): hello is Hello {
-  if (typeof hello !== "object" || hello === null) return false;
-  const { member, address, state, configuration, knows, cluster, ownExpect, first, reached, proposal, levels } =
-    hello as Record<string, unknown>;
-  const isKnown = state === "empty" || state === "begun" || state === "working";
-  // An empty server sends an empty configuration, which `isConfiguration` rejects.
-  const { servers } = (configuration ?? {}) as { servers?: unknown };
-  const isEmpty = Array.isArray(servers) && servers.length === 0;
-  return (
-    isKnown &&
-    isMember(member) &&
-    typeof address === "string" &&
-    typeof cluster === "string" &&
-    typeof proposal === "string" &&
-    isLevels(levels) &&
-    (isEmpty || isConfiguration(configuration)) &&
-    Number.isInteger(ownExpect) &&
-    (first === null || isConfiguration(first)) &&
-    (reached === undefined || isIdList(reached)) &&
-    isIdList(knows)
-  );
-}
-
-function isLevels(said: unknown): boolean {
-  const { min, max, life, group, unheld = max } = (said ?? {}) as Partial<SpokenLevels>;
-  return [min, max, group, unheld].every((level) => Number.isSafeInteger(level)) && typeof life === "string";
-}
-
-const isIdList = (ids: unknown): boolean => Array.isArray(ids) && ids.every((id) => typeof id === "string");
-
-function isMember(member: unknown): member is Member {
-  if (typeof member !== "object" || member === null) return false;
-  const { name, id, address, datacenter, status, server } = member as Record<string, unknown>;
-  if (![name, id, address, datacenter].every((text) => typeof text === "string" && text !== "")) return false;
-  // A server always reports itself as alive.
-  if (status !== "alive" || !isUuid(id as string)) return false;
-  if (server === null) return true;
-  if (typeof server !== "object") return false;
-  const { port, meta } = server as Record<string, unknown>;
-  if (!Number.isInteger(port) || typeof meta !== "object" || meta === null || Array.isArray(meta)) return false;
-  return Object.values(meta).every((text) => typeof text === "string");
-}
+export const isHello = (hello: unknown): hello is Hello => helloForm(hello as Hello) === null;

@@ -159,16 +159,7 @@ export class ServerRole implements Role {
     const members = (): MemberView[] => lan.serverMembers;
     const configuration = (): Configuration => server.raft.configuration;
     server.add((this.#devVote = new DevVote({ config, configuration, members, tagsChanged: () => this.#retag() })));
-    if (looksForGroup(config))
-      server.add(
-        devFounding({
-          ...shared,
-          server,
-          members: () => lan.pool.members,
-          hasPledged: () => forming.hasPledged,
-          foundAlone: () => forming.foundAlone(),
-        }),
-      );
+    if (looksForGroup(config)) server.add(devFounding({ ...shared, server, forming, members: () => lan.pool.members }));
   }
 
   /** The leader, to which this server forwards writes. */

@@ -31,7 +31,6 @@ import {
 } from "./datacenter-link.ts";
 import { JoinGuard } from "./join-guard.ts";
 import { kvLink } from "./kv-link.ts";
-import { RECORDS_LEVEL } from "../../version.ts";
 
 /** How long the stamp of a deleted key is retained, and how often to check for expired stamps. */
 const REMEMBERED_MS = 7 * 24 * 3_600_000;
@@ -152,9 +151,7 @@ export class Federation implements FederationView {
     const { status } = this;
     const refused = this.refusedCluster();
     this.#hurryResting();
-    const { state } = this.#host.server;
-    // Below that level there are no Workers, and the list would scan all tokens.
-    const invited = state.level < RECORDS_LEVEL ? [] : state.purposedTokens().filter(opensLink);
+    const invited = this.#host.server.state.purposedTokens().filter(opensLink);
     const workers = invited.map(({ Datacenter }) => Datacenter);
     return { ...status, ...(refused && { refused }), ...(workers.length > 0 && { workers }) };
   }

@@ -1,7 +1,7 @@
 // Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
 // from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
-import { goneMsIn, retiredBy } from "../../../state/before-level-4.ts";
+import { retiredBy } from "../../../state/before-level-4.ts";
 import type { Change } from "../../../state/change.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
@@ -47,8 +47,7 @@ const isNamed = ({ services }: ReceiverConfig, name: string): boolean =>
   services.some((each) => fold(each) === fold(name));
 
 /** When the service of this alert lost its last instance, or 0. */
-export const goneMsOf = ({ Instances, GoneMs }: Pick<StoredAlert, "Instances" | "GoneMs">): number =>
-  GoneMs ?? goneMsIn(Instances);
+export const goneMsOf = ({ GoneMs = 0 }: Pick<StoredAlert, "GoneMs">): number => GoneMs;
 
 /** When the alert ends for the receivers that do not name its service exactly. Infinity if there are none. */
 export function lapsesAtMs(alert: StoredAlert, receivers: readonly ReceiverConfig[]): number {
