@@ -44,6 +44,10 @@ test("simulator: read replicas never vote, and every server ends with its config
   await passes(makeScenario(1, faultKinds, { readReplicas: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 
+test("simulator: a new leader does not repeat a lock delay after the key was locked again", async () => {
+  await passes(makeScenario(1482038859, faultKinds, { readReplicas: true }));
+});
+
 for (const name of readdirSync(SCENARIOS).filter((file) => file.endsWith(".json")))
   test(`simulator: scenario ${name} passes all checks`, async () => {
     await passes(JSON.parse(readFileSync(new URL(name, SCENARIOS), "utf8")) as Scenario);

@@ -109,7 +109,7 @@ export class LeaderDuties implements ServerPart {
   /** True while `key` may not be locked, because its last holder's session has ended. */
   isLockDelayed(key: string): boolean {
     const { platform, server } = this.#host;
-    // A new leader repeats the end of a delay. If the lock was taken meanwhile, its holder must not be refused.
+    // A restore can bring back a holder, which must not be refused.
     if (this.#recordedDelays.has(key)) return server.state.kvGet(key).value?.Session === undefined;
     return this.#lockDelays.delayed(key, platform.now());
   }

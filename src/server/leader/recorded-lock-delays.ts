@@ -47,7 +47,11 @@ export class RecordedLockDelays {
 
   /** True while the key's delay runs. */
   has(key: string): boolean {
-    return this.#platform.now() < (this.#endsByKey.get(key) ?? -Infinity);
+    const endMs = this.#endsByKey.get(key);
+    if (endMs === undefined || this.#platform.now() < endMs) return endMs !== undefined;
+    // The row must go before the next lock is in the log, or a later leader would repeat the delay.
+    this.#checkpoint(Infinity).catch(() => {});
+    return false;
   }
 
   /** Starts to count a row down. */
@@ -86,7 +90,7 @@ export class RecordedLockDelays {
       row.dueMs = this.#nextDueMs(row.endMs, nowMs);
       if (row.endMs > nowMs || this.#rows.get(id) !== row) continue;
       this.#rows.delete(id);
-      for (const key of row.keys) if (!this.has(key)) this.#endsByKey.delete(key);
+      for (const key of row.keys) if (this.#endsByKey.get(key)! <= nowMs) this.#endsByKey.delete(key);
     }
     this.#firstDueMs = Infinity;
     for (const { dueMs } of this.#rows.values()) this.#firstDueMs = Math.min(this.#firstDueMs, dueMs);

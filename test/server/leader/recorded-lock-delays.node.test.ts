@@ -183,7 +183,7 @@ test("a restore keeps the running delays, and resumes those of the snapshot", as
   }
 });
 
-test("a new leader that repeats the end of a delay does not refuse the next holder", async (t) => {
+test("the next lock removes the row of a delay that is over", async (t) => {
   const dc = await start(t, 1);
   const holder = await dc.create({ LockDelay: "3100ms" });
   const next = await dc.create();
@@ -192,8 +192,19 @@ test("a new leader that repeats the end of a delay does not refuse the next hold
   await dc.cluster.advance(3100);
   assert.equal(await dc.acquire(next), true);
   await dc.restartLeader();
-  assert.equal(dc.rows().length, 1);
+  assert.equal(dc.rows().length, 0);
   assert.equal(await dc.acquire(next), true);
+});
+
+test("a new leader does not repeat a delay whose key has been locked and released since", async (t) => {
+  const { cluster, abandon, create, acquire, put } = await start(t, 3);
+  const next = await create();
+  const startMs = await abandon();
+  await cluster.advance(startMs + DELAY_MS - cluster.nowMs);
+  while (!(await acquire(next))) await cluster.advance(1);
+  await put(`kv/k?release=${next}`);
+  await cluster.leader!.crash();
+  assert.equal(await acquire(next), true);
 });
 
 test("at format 5 the leader keeps a delay by itself, and writes nothing for it", async (t) => {
