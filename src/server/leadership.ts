@@ -19,7 +19,7 @@ export interface LeadershipHost extends Pick<ServerOptions, "timers" | "log"> {
   readonly server: {
     readonly raft: Omit<Raft, "step">;
     readonly appliedIndex: number;
-    readonly reads: { readonly catchUp: { check(): void } };
+    readonly reads: { readonly catchUp: { check(): void; aim(logIndex: number): void } };
     readonly writes: { readonly isReadOnly: boolean };
     readonly state: { readonly level: number };
     write(command: Command): Promise<unknown>;
@@ -88,9 +88,10 @@ export class ServerLeadership {
 
   /** Starts to lead if this server is elected and has caught up. */
   establish(): void {
-    if (this.#role !== "leader" || this.#isLeading || this.#isRaising || this.#fence !== null) return;
+    if (this.#role !== "leader" || this.#isLeading || this.#isRaising) return;
     const { raft, appliedIndex, reads, writes } = this.#host.server;
     if (raft.commitIndex > appliedIndex || raft.termAt(appliedIndex) !== raft.term) return;
+    if (this.#fence !== null) return reads.catchUp.aim(appliedIndex);
     if (this.#isLevelLow && !writes.isReadOnly && this.#raisedTerm !== raft.term) return void this.#raise();
     this.#isLeading = true;
     this.#host.instruments.established();

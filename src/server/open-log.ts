@@ -16,7 +16,7 @@ import type { ServerOptions } from "./server-options.ts";
 /** What the log is connected to. */
 export interface LogHost extends Pick<
   ServerOptions,
-  "id" | "platform" | "timers" | "timings" | "trailingEntries" | "log" | "slowLink" | "failed"
+  "id" | "platform" | "timers" | "timings" | "trailingEntries" | "log" | "slowLink" | "isStray" | "failed"
 > {
   readonly server: {
     readonly store: AppliedStore;
@@ -51,7 +51,9 @@ export async function openLog(host: LogHost): Promise<Consensus> {
       probe: (other, holdMs, told) => {
         const address = server.addressOf(other);
         if (address === null) return;
-        platform.knock?.(address, holdMs, (isOpen) => {
+        platform.knock?.(address, holdMs, (isAccepted) => {
+          // A stray server at that address is no stalled member.
+          const isOpen = isAccepted && !host.isStray(address);
           if (isOpen) reports.peerStalled(other);
           told(isOpen);
         });

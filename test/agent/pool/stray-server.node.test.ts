@@ -131,6 +131,14 @@ for (const keepsId of [false, true])
       await cluster.until(() => s1.server.fence !== null, "it is fenced", 200);
     });
 
+test("a leader that returns empty at once is not taken for a stalled one", async (t) => {
+  const { cluster, s1, s2, s3 } = await tutorial(t);
+  for (const { running } of [s2, s3]) running!.agent.platform.knock = (_address, _holdMs, told) => told(true);
+  assert.ok(s1.server.leading);
+  await returnEmpty([s1]);
+  await cluster.until(() => s1.server.fence !== null, "the others have elected a leader", 2500);
+});
+
 test("a fenced server says why, and stays fenced through a restart until its old cluster removes it", async (t) => {
   const { cluster, s1, s2, s3 } = await tutorial(t);
   await returnEmpty([s1]);
@@ -142,6 +150,7 @@ test("a fenced server says why, and stays fenced through a restart until its old
   for (const path of ["status/ready", "status/ready?stale", "snapshot"])
     assert.match(await said(path), /another cluster counts on this server/, path);
   assert.equal((await said("status/leader")).trim(), '""');
+  assert.equal(await send(s1, "GET", "kv/a?stale"), 404);
   const critical = (await examine(s1)).Findings.filter(({ Severity }) => Severity === "critical");
   assert.ok(
     critical.some(({ Check }) => Check === "stray-server") && critical.every(({ Check }) => Check !== "quorum"),
