@@ -161,7 +161,7 @@ function wordsFor({ Witness, Cause }: FormatHoldUp): [why: string, remedy: strin
   if (Cause === "setting")
     return [
       "has max_format_version",
-      "Once you no longer need to downgrade, remove that setting and reload, or force-leave the server if it is gone.",
+      "Once you no longer need to downgrade, remove that setting, and reload or deploy. If that server is gone, force-leave it.",
     ];
   if (Cause === "silent") return ["does not answer the leader", "Start it, or remove it from the cluster."];
   return ["runs an older version", Witness ? "Deploy its Worker with the new version." : "Upgrade it."];

@@ -90,7 +90,8 @@ test("a Worker that is in use", async (t) => {
     await edge.deploy({ PROCONSUL_INVITATION: invitation });
     await s1.until("it has tried", () => s1.log.includes("failed to connect to an invited Worker"));
     await ask(s1, "GET catalog/nodes?dc=edge", { status: 500 });
-    assert.deepEqual([...paths], [TUNNEL_PATH]);
+    // The ping asks for its version, with the same key.
+    assert.deepEqual([...paths], [TUNNEL_PATH, "/rpc/1/ping"]);
     assert.equal(await opens(parseWorkerInvitation(invitation)!.key), false);
   });
 
