@@ -1,6 +1,7 @@
 // The rules by which a pool refuses a member: another datacenter, another cluster, a segment, a duplicate node ID or
 // a version before 0.7.0.
 import type { MergeRule } from "../../gossip/types.ts";
+import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { OLDER_LEVELS, olderMessage } from "./older-agents.ts";
 import { CLUSTER_TAG } from "./cluster-id.ts";
 import { DATACENTER_ADVICE } from "./datacenter-label.ts";
@@ -16,7 +17,7 @@ const CLUSTER_RULE: MergeRule = {
   by: SERVER_TAG,
   message:
     "Member '{name}' is in a different cluster from '{other}', though both call their datacenter '{within}': rename one of the " +
-    "datacenters or, if they should be one cluster, start the new servers with empty data directories and without -bootstrap; on a client, " +
+    `datacenters or, to merge, stop each server whose data you give up, remove any -bootstrap, ${JOIN_AS_NEW}; on a client, ` +
     "correct the address that it joins (it forgets its old cluster when it has seen no server for two minutes)",
 };
 

@@ -65,6 +65,7 @@ test("another cluster with the same datacenter name can join neither the LAN poo
           /Member 's1[^']*' is in a different cluster from 's2[^']*', though both call their datacenter 'dc1'/,
         );
         assert.match(said, /rename one of the datacenters/);
+        assert.match(said, /each server whose data you give up.*join-as-new.*for two minutes\)/);
         assert.match(logged, /is in a different cluster from/);
         for (const pool of [false, true]) assert.equal(members(other, pool).length, 1);
       },
