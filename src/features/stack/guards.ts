@@ -35,12 +35,19 @@ export function addStops(stack: Stack, survey: Survey, plan: StackPlan, waivers:
   if (!waivers.overwrite) plan.stops.push(...handStops(plan, survey.live));
 }
 
-function addEnvironment({ name, env }: Stack, { ledger, owned }: Survey, plan: StackPlan, waivers: Waivers): void {
+function addEnvironment(
+  { name, env, records }: Stack,
+  { ledger, owned }: Survey,
+  plan: StackPlan,
+  waivers: Waivers,
+): void {
   const last = ledger.headingOf(name)?.Env ?? env;
   if (last === env || owned.size === 0) return;
   const flag = (each: string): string => (each === "" ? "no -env" : `-env ${quote(each)}`);
   const change = `This datacenter was applied with ${flag(last)}, and now has ${flag(env)}.`;
-  if (waivers.switchEnv) plan.notes.push(`${change} It is switched.`);
+  // An empty folder has no environment to name.
+  const isEnded = waivers.overwrite && waivers.deleteAll && records.length === 0 && env === "";
+  if (waivers.switchEnv || isEnded) plan.notes.push(`${change} It is switched.`);
   else plan.stops.push(`${change} Check the address. To switch, add -switch-env.`);
 }
 
