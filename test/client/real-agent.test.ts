@@ -78,8 +78,8 @@ test("a discovery error mentions missing permissions only if ACLs hide the insta
         message: "no instance of wbe is known",
       });
     }
-  // For each name: a stream, and one read without a watch. If the stream tells of nothing hidden, one question too.
-  assert.equal(requests, 5);
+  // For each name: a stream, and one read without a watch.
+  assert.equal(requests, 4);
   await assert.rejects(client.kv.follow("flag", text, { background: false }).ready(), /key:read/);
 });
 

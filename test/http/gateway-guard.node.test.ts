@@ -236,7 +236,8 @@ test("an endpoint that declares too little does not compile, and its kind still 
     { ...kvPut, gateway: { route: "/v1/kv/*", isWrite: true } },
   ];
   const settings = { http_config: { block_endpoints: ["/v1/snapshot"] } };
-  for (const endpoint of endpoints) {
+  for (const declared of endpoints) {
+    const endpoint = { ...declared, gateway: declared.gateway ?? { route: null } } as AnyEndpoint;
     assert.equal(refusal(settings, endpoint, {}), null);
     assert.equal(refusal(settings, endpoint, {}, false), endpoint.kind === "query" ? null : "permission-denied");
   }

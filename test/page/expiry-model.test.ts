@@ -13,6 +13,7 @@ import {
 } from "../../page/model/key-writes.ts";
 import type { KeyEntry } from "../../page/model/keys.ts";
 import { notDuringMigration } from "../../src/endpoint/kv-expiring.ts";
+import { fullCodeOf } from "../../src/types/error.ts";
 
 const at = (seconds: number): string => new Date(seconds * 1000).toISOString();
 const content = { Value: "eA==", Flags: 0 };
@@ -86,7 +87,7 @@ test("web page: time left and refusals are in plain words", () => {
   assert.equal(conflictText(edit(expiring, {}), missing, 0), "k was changed by someone else.");
   assert.equal(conflictText(edit(expiring, {}), missing, 60_000), "k has expired.");
   assert.match(ttlRefusal('Failed to parse body: json: unknown field "TTL"')!, /^Keys cannot expire here/);
-  assert.match(ttlRefusal(notDuringMigration().message)!, /migrate finish/);
+  assert.match(ttlRefusal(notDuringMigration().message, fullCodeOf(notDuringMigration()))!, /migrate finish/);
   assert.equal(ttlRefusal("No cluster leader"), null);
 });
 

@@ -27,7 +27,9 @@ for (const enabled of [false, true])
     await manage(api(follower), "PUT", "kv/d", "1");
     await cluster.untilEqual();
     const rows = await rowsAt(follower);
-    assert.equal(rows.map(({ Key }) => Key).join(""), "abcd");
+    // The first two writes ran at once, so the log decided their order.
+    const indexOf = (key: string): number => leader.server.state.kvGet(key).value!.ModifyIndex;
+    assert.equal(rows.map(({ Key }) => Key).join(""), indexOf("a") < indexOf("b") ? "abcd" : "bacd");
     assert.deepEqual(rows, await rowsAt(leader));
     assert.deepEqual(
       rows.map(({ By }) => By?.Agent),

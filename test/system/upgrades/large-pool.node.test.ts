@@ -41,7 +41,7 @@ test("in a large gossip pool, agents of this version and of 0.7.0 sync digests w
 
     // Members that have left make the table large, and leave the four agents as each other's only partners.
     const updates = Array.from({ length: 210 }, (_, at): Update[] => [
-      { type: "alive", incarnation: 1, member: { ...recordOf(`gone-${at}`), tags: { dc: "dc1" } } },
+      { type: "alive", incarnation: 1, member: { ...recordOf(`gone-${at}`), tags: { dc: "dc1", levels: "1-5" } } },
       { type: "dead", name: `gone-${at}`, incarnation: 1, from: `gone-${at}` },
     ]).flat();
     const news = concat([requestHead(SCOPE), encodeRequest({ type: "rumours", from: "s1", updates })]);

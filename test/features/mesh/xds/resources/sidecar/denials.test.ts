@@ -10,7 +10,6 @@ test("sidecars deny by default if their agent or the servers do, unless the serv
   const [off, on] = [false, true].map((enabled) => ({ acl: { enabled, default_policy: "deny" } }));
   const unset = false;
   const explicit = true;
-  const old = undefined;
   for (const [settings, defaultAllow, isExplicit, allows] of [
     [{}, true, unset, true],
     [{ default_intention_policy: "allow" }, false, explicit, false],
@@ -19,10 +18,8 @@ test("sidecars deny by default if their agent or the servers do, unless the serv
     [off, true, unset, false],
     [on, true, unset, false],
     [on, true, explicit, true],
-    [off, true, old, false],
-    [on, true, old, true],
   ] as const) {
-    const servers = { isEnabled: true, defaultAllow, ...(isExplicit !== undefined && { isExplicit }) };
+    const servers = { isEnabled: true, defaultAllow, isExplicit };
     assert.equal(
       sidecarsAllow(testConfig({ settings: { ...settings } }), servers),
       allows,
