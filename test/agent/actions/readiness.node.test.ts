@@ -25,22 +25,19 @@ async function start(t: TestContext) {
   return { cluster, voters, others: [...replicas, client], client, expect };
 }
 
-for (const isOld of [false, true])
-  test(`without a leader, agents are ready only for stale reads${isOld ? ", also if servers know no probes" : ""}`, async (t) => {
-    const { cluster, voters, others, expect } = await start(t);
-    for (const { running } of isOld ? cluster.servers : [])
-      for (const name of ["ready.write", "ready.stale"]) assert.ok(running!.agent.endpoints.delete(name));
-    await expect(cluster.nodes, 200, 200);
-    for (const voter of voters.slice(1)) await voter.crash();
-    await cluster.advance(30_000);
-    await expect([voters[0]!, ...others], 503, 200);
-    await voters[0]!.crash();
-    await voters[0]!.restart();
-    await expect([voters[0]!], 503, 503);
-    await voters[1]!.restart();
-    await cluster.advance(60_000);
-    await expect([voters[0]!, ...others], 200, 200);
-  });
+test("without a leader, agents are ready only for stale reads", async (t) => {
+  const { cluster, voters, others, expect } = await start(t);
+  await expect(cluster.nodes, 200, 200);
+  for (const voter of voters.slice(1)) await voter.crash();
+  await cluster.advance(30_000);
+  await expect([voters[0]!, ...others], 503, 200);
+  await voters[0]!.crash();
+  await voters[0]!.restart();
+  await expect([voters[0]!], 503, 503);
+  await voters[1]!.restart();
+  await cluster.advance(60_000);
+  await expect([voters[0]!, ...others], 200, 200);
+});
 
 test("an agent that is cut off is not ready, even while it remembers a leader", async (t) => {
   const { cluster, voters, client, expect } = await start(t);

@@ -212,12 +212,14 @@ test("the delay of a thousand locks takes one row, outlasts sleep and eviction, 
     { atMs: 80_100, as: "swept" },
   ];
   const options = { limits: FREE_PLAN, sleepsAfterMs: 0 };
-  const seen: Seen = await runStage(await bundle(), options, "playTimeline", {
-    steps: [{ atMs: 0, path: "status/leader" }, ...steps],
-  });
-  assert.deepEqual([seen.early!.body.trim(), seen.late!.body.trim()], ["false", "true"]);
+  const play = async (some: TimedStep[]): Promise<Seen> =>
+    runStage(await bundle(), options, "playTimeline", { steps: [{ atMs: 0, path: "status/leader" }, ...some] });
+  const locked = await play(steps);
+  assert.deepEqual([locked.early!.body.trim(), locked.late!.body.trim()], ["false", "true"]);
+  assert.equal(locked.late!.rows.lockDelays, undefined, "a lock that comes before the alarm removes the row");
+  const seen = await play(steps.filter(({ as }) => as !== "late"));
   assert.deepEqual([seen.ended!.rows.lockDelays, seen.ended!.rows["lock-delays"]], [1, undefined]);
   assert.equal(seen.swept!.rows.lockDelays, undefined);
   assert.equal(used(seen, "ended", "early", "rowsWritten"), 0);
-  assert.deepEqual([used(seen, "ended", "swept", "alarms"), used(seen, "late", "swept", "rowsWritten")], [1, 4]);
+  assert.deepEqual([used(seen, "ended", "swept", "alarms"), used(seen, "early", "swept", "rowsWritten")], [1, 4]);
 });
