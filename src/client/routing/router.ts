@@ -140,7 +140,7 @@ export class Router {
       const known = target.peek();
       if (known.value.length && (!visit || pool.has(visit, true))) {
         for (const [skipped, cause] of unread) this.#warnOfSkipping(skipped, cause);
-        for (const skipped of own.slice(0, own.indexOf(given))) void this.#warnIfHidden(skipped);
+        for (const skipped of own.slice(0, own.indexOf(given))) this.#warnIfHidden(skipped);
         return pool;
       }
       if (known.source !== "none") continue;
@@ -213,8 +213,8 @@ export class Router {
     target.hasWarned = true;
   }
 
-  /** ACLs make a target look empty. With a watch, finding that out takes a read, so no call waits for it. */
-  async #warnIfHidden(given: ChainTarget): Promise<void> {
+  /** ACLs make a target look empty, so a failover would otherwise have no visible cause. */
+  #warnIfHidden(given: ChainTarget): void {
     const target = this.target(given);
     const { source, value } = target.peek();
     if (target.wasAskedWhy || source !== "server" || value.length) return;
