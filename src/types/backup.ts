@@ -26,3 +26,6 @@ export interface BackupStatus {
   /** The newest of those, even if it is over. */
   LastFailure?: { Message: string; AgeMs: number };
 }
+
+/** In the `Reason` of a leader that refuses to start an archive without a key. */
+export const NO_KEY = "nothing is stored without a key";

@@ -20,3 +20,8 @@ export interface RefusedCluster {
   /** In epoch milliseconds. */
   AtMs: number;
 }
+
+/** What to do about a new one-way rule that would cost the receiver keys of its own. */
+export const OWN_KEYS_REMEDY: string =
+  "To keep them, give the kv_replication rule another to_prefix, or write them at the source. " +
+  "To give them up, delete them, or add overwrite = true to the rule. Reload the servers after a change of the rule";

@@ -3,7 +3,7 @@
 import type { Coded, ErrorCode, ErrorSubcode } from "./error.ts";
 
 /** These have no code. Either only Consul says them, or they stand in a body of Consul's form. */
-type Uncoded = "index-stale" | "ttl-unknown" | "mesh-resource-unknown" | "about-token";
+type Uncoded = "index-stale" | "ttl-unknown" | "mesh-resource-unknown" | "about-token" | "not-registered";
 
 /** What a caller can ask of an error. */
 export type Meaning = ErrorCode | ErrorSubcode | Uncoded;
@@ -23,6 +23,7 @@ const PHRASES: Readonly<Partial<Record<Meaning, RegExp>>> = {
   "kind-unknown": /invalid config entry kind/i,
   "index-stale": /stale|^failed (?:index check|to check index)/,
   "ttl-unknown": /unknown field "TTL"|unknown KV operation|-expiring needs a TTL/,
+  "not-registered": /^Unknown (?:service|check) ID/,
   "mesh-resource-unknown": /Invalid ACL resource.*mesh/,
 };
 

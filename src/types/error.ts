@@ -44,9 +44,9 @@ export type ErrorSubcode =
   | "wrong-server"
   /** With `refused`: the reply is a redirect, whose status the runtime hides. */
   | "redirected"
-  /** With `rate-limited`: the storage has used up a quota, and takes nothing more until that is renewed. */
+  /** With `rate-limited` or `outcome-unknown`: the storage takes nothing more until its quota is renewed. */
   | "quota"
-  /** With `rate-limited`: the agent has shed the request. */
+  /** With `rate-limited`: the request was shed. With `outcome-unknown`: Cloudflare failed it, perhaps too late. */
   | "overloaded"
   /** With `permission-denied`: the request's token is unknown, deleted or expired. */
   | "token-unknown"
@@ -68,6 +68,8 @@ export type ErrorSubcode =
   | "replica-cut-off"
   /** With `conflict`: replication waits for an operator to accept a loss. */
   | "awaits-follow"
+  /** With `conflict`: a new one-way rule would delete or replace keys of the receiver. */
+  | "own-keys"
   /** With `unsupported`: ACLs are off. */
   | "acls-disabled"
   /** With `refused`: `connect.enabled` is off. */

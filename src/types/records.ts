@@ -189,8 +189,11 @@ export interface KVRule {
   Since: number;
 }
 
-/** A rule as written in configuration files. */
+/** A rule before it takes effect. */
 export type KVRuleInput = Omit<KVRule, "Since">;
+
+/** A rule as written in configuration files. `Overwrite` is not stored, since it matters only until the first copy. */
+export type KVRuleSetting = KVRuleInput & { Overwrite?: true };
 
 /** A datacenter's federation state. There is at most one record. */
 export interface Federation extends Indexed {

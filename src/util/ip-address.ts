@@ -17,6 +17,9 @@ export interface IpNetwork {
 export const plainAddress = (address: string): string =>
   /^::ffff:[\d.]+$/i.test(address) ? address.slice("::ffff:".length) : address;
 
+/** True for the text of a loopback address, also as a dual-stack socket shows it. */
+export const isLoopback = (address: string): boolean => /^(?:(?:::ffff:)?127\.[\d.]+|::1)$/i.test(address);
+
 /** Parses an address without brackets, port or zone. Returns null if it is invalid. */
 export function parseIp(text: string): IpAddress | null {
   if (text.includes(":")) return parseIpv6(text);

@@ -1,6 +1,7 @@
 // How an agent divides its memory. On a machine, each use gets a share of the machine's or container's limit, and the
 // rest is for the runtime and the store. A Durable Object has a `MemoryBudget` instead, which also limits the tables
-// and the size of a reply.
+// and the size of a reply. The table of idempotency keys takes about 28 MiB at most. It has no share, because
+// all servers must refuse the same writes (state/commands/idempotency.ts).
 
 const MIB = 1024 * 1024;
 
