@@ -21,6 +21,9 @@ export function tokenHash(token: Pick<AclToken, keyof AclGrants | "Roles" | "Des
   return digest([token.Description, locality, ...ids(token.Policies), ...ids(token.Roles), ...identities(token)]);
 }
 
+/** Recognises a token's secret without keeping it. */
+export const secretHash = (secret: string): string => digest([secret]);
+
 const ids = (links: readonly AclLink[] = []): string[] => links.map((link) => link.ID);
 
 function identities({ ServiceIdentities = [], NodeIdentities = [], TemplatedPolicies = [] }: AclGrants): string[] {

@@ -2,15 +2,19 @@
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import { ANONYMOUS_ACCESSOR_ID } from "./builtin.ts";
-import { hasNames } from "./policy.ts";
+import { hasNames, type Rule } from "./policy.ts";
 import type { Need } from "./rights.ts";
 
 /** The accessor of a token that could not be resolved. */
 export const UNRESOLVED_ACCESSOR = "unresolved";
 
-/** The 403 for a token that does not meet a need. Alternatives of the need are not mentioned. */
-export function permissionDenied(accessorId: string, need: Need): OperationalError {
-  const lacks = `lacks permission '${need.resource}:${need.access}'${subjectOf(need)}`;
+/**
+ * The 403 for a token that does not meet a need. Alternatives of the need are not mentioned.
+ * @param otherCase the rule that refuses it, if that is for another spelling of the name
+ */
+export function permissionDenied(accessorId: string, need: Need, otherCase?: Rule): OperationalError {
+  const why = otherCase ? `, because its rule for ${quote(otherCase.name)} applies: lookups ignore case` : "";
+  const lacks = `lacks permission '${need.resource}:${need.access}'${subjectOf(need)}${why}`;
   const reason =
     accessorId === ANONYMOUS_ACCESSOR_ID
       ? `anonymous token ${lacks}. The anonymous token is used implicitly when a request does not specify a token.`

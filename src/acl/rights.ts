@@ -32,6 +32,8 @@ export interface Need {
   readonly access: Access;
   /** `prefix`: the access is needed on every name that starts with `name`. `any`: on at least one name. */
   readonly scope?: "prefix" | "any";
+  /** A rule that denies the name in another case also refuses it. */
+  readonly ignoresCase?: true;
   /** An alternative permission that also meets this need. */
   readonly or?: Need;
 }
@@ -66,6 +68,9 @@ export const toRead = (resource: Resource, name = ""): Need => ({ resource, name
 
 /** The need to write a resource. */
 export const toWrite = (resource: Resource, name = ""): Need => ({ resource, name, access: "write" });
+
+/** The need to put an instance under a service's name. Lookups ignore case, so `Web` would be listed as `web`. */
+export const toRegister = (service: string): Need => ({ ...toWrite("service", service), ignoresCase: true });
 
 /** The need to list the keys under a prefix. It is always met unless `enable_key_list_policy` is set. */
 export const toList = (prefix: string): Need => ({ resource: "key", name: prefix, access: "list" });

@@ -1,6 +1,6 @@
 // Finds the rule that applies to a name, among the merged rules of one resource. Lookups allocate nothing, unless
 // there are `NamedRules`.
-import type { Rule } from "./policy.ts";
+import { mergePolicies, type Rule } from "./policy.ts";
 import type { Access } from "./rights.ts";
 
 interface Prefix {
@@ -21,12 +21,17 @@ export function grants({ disposition }: Rule, access: Access): boolean {
   return disposition === access || disposition === "write" || (disposition === "list" && access === "read");
 }
 
+/** Only A-Z, as in the store. */
+const lowerCase = (name: string): string => name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+
 /** The rules of one resource. Each lookup returns undefined if the default policy decides. */
 export class RuleIndex {
   readonly #rules: readonly Rule[];
   readonly #exact = new Map<string, Rule>();
   readonly #prefixes: Prefix[] = [];
   readonly #named: NamedRules | undefined;
+  /** The rules that deny or allow writing, with their names in lower case. Built when it is first needed. */
+  #folded: RuleIndex | undefined;
 
   /** @param rules in the order that `mergePolicies` returns. */
   constructor(rules: readonly Rule[], named?: NamedRules) {
@@ -45,6 +50,19 @@ export class RuleIndex {
   /** The exact rule for a name, or else the rule with the longest prefix. */
   forName(name: string): Rule | undefined {
     return this.#exact.get(name) ?? this.#named?.forName(name) ?? this.#longestPrefix(name)?.rule;
+  }
+
+  /** The rule that denies a name if case is ignored. Only a narrower rule that allows writing lifts it. */
+  denialInAnyCase(name: string): Rule | undefined {
+    if (this.#folded === undefined) {
+      const rules = this.#rules.filter(({ disposition }) => disposition === "deny" || disposition === "write");
+      const folded = rules.map((rule) => ({ ...rule, name: lowerCase(rule.name) }));
+      this.#folded = new RuleIndex(mergePolicies([folded]), this.#named);
+    }
+    const rule = this.#folded.forName(lowerCase(name));
+    if (rule?.disposition !== "deny") return undefined;
+    // Named rules are not folded, and a rule for the exact name is narrower than any prefix.
+    return rule.isPrefix && this.#named?.forName(name) !== undefined ? undefined : rule;
   }
 
   /** The deciding rule for access to all names under a prefix. If any rule there denies access, it wins. */

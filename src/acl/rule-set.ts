@@ -67,8 +67,15 @@ export class RuleSet {
 
   /** True if the need or one of its alternatives is met. */
   meets(need: Need): boolean {
-    if (this.waives(need) || this.allows(need.resource, need.name, need.access, need.scope)) return true;
+    const isAllowed = this.waives(need) || this.allows(need.resource, need.name, need.access, need.scope);
+    if (isAllowed && this.againstOtherCase(need) === undefined) return true;
     return need.or !== undefined && this.meets(need.or);
+  }
+
+  /** The rule for another spelling of the name that refuses a need which ignores case. */
+  againstOtherCase({ resource, name, access, ignoresCase }: Need): Rule | undefined {
+    if (ignoresCase !== true || !this.allows(resource, name, access)) return undefined;
+    return this.#indexes.get(resource)?.denialInAnyCase(name);
   }
 
   /** True for the need to list keys while `enable_key_list_policy` is off. */
