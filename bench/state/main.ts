@@ -2,7 +2,7 @@
 // catalog, watches and idempotency keys. It uses one thread and no I/O.
 //   node --expose-gc bench/state/main.ts [keys, default 1000000]      (bun and deno run it too)
 
-import { randomBytes } from "node:crypto";
+import { randomBytes, randomUUID } from "node:crypto";
 import process from "node:process";
 import type { Command } from "../../src/state/command.ts";
 import { KEYS_MAX } from "../../src/state/commands/idempotency.ts";
@@ -11,7 +11,7 @@ import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck, Node, NodeService, Session, Unindexed } from "../../src/types/records.ts";
 import { allocate } from "../../src/util/byte-pool.ts";
-import { IDEMPOTENCY_LEVEL } from "../../src/version.ts";
+import { LEVELS } from "../../src/version.ts";
 
 const keyCount = Number(process.argv[2] ?? 1_000_000);
 const VALUE_BYTES = 200;
@@ -264,11 +264,12 @@ function benchWatches(): void {
 function benchIdempotencyKeys(kind: string, command: () => Command): void {
   const store = new StateStore();
   let index = 1;
-  store.apply(++index, { type: "level.set", level: IDEMPOTENCY_LEVEL });
+  store.apply(++index, { type: "level.set", level: LEVELS.max });
   const hash = (): string => randomBytes(18).toString("base64");
+  const owners = Array.from({ length: 16 }, () => randomUUID());
   const before = usedBytes();
   for (let i = 0; i < KEYS_MAX; i++) {
-    const idempotency = { id: hash(), request: hash(), sequence: 0, startMs: null };
+    const idempotency = { id: hash(), request: hash(), sequence: 0, startMs: Date.now(), owner: owners[i % 16]! };
     store.apply(++index, { ...command(), atMs: Date.now(), idempotency });
   }
   const bytes = usedBytes() - before;
@@ -288,6 +289,12 @@ benchIdempotencyKeys("increments", () => ({
   type: "txn",
   operations: [{ ...INCREMENT, key: "key", value: allocate(0) }],
 }));
+let written = 0;
+benchIdempotencyKeys("deletes and large reads, at both limits", () => {
+  const read = { ...INCREMENT, verb: "get", key: "key", value: allocate(0) } as const;
+  const operations = [{ ...read, verb: "set", value: randomBytes(100_000) } as const, read];
+  return written++ % 470 === 0 ? { type: "txn", operations } : { type: "kv.delete", key: "key" };
+});
 const width = Math.max(...rows.map(([what]) => what.length));
 const report = rows.map(([what, result, unit]) => `${what.padEnd(width)}  ${result.padStart(12)}  ${unit}`);
 process.stdout.write(`${keyCount.toLocaleString("en")} keys\n${report.join("\n")}\n`);

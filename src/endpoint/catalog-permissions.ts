@@ -1,6 +1,6 @@
 // The permissions that changes to the catalog need. They depend on what is stored: replacing a service also needs
 // write access to the service that had its ID.
-import { type Need, type Rights, toWrite } from "../acl/rights.ts";
+import { type Need, type Rights, toRegister, toWrite } from "../acl/rights.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/commands/catalog.ts";
 import { sameData } from "../state/deep-equal.ts";
 import { fold } from "../state/row-key.ts";
@@ -32,10 +32,13 @@ export function nodeNeeds(state: StateStore, { Node: name, ID: id }: Pick<Node, 
   );
 }
 
-/** The permissions needed to write a service. */
-export function serviceNeeds(state: StateStore, node: string, service: NamedService): Need[] {
-  const others = [proxied(service), state.instance(node, service.ID || service.Service)?.Service ?? ""];
-  return [service.Service, ...others.filter((name) => name !== "")].map((name) => toWrite("service", name));
+/** The permissions needed to write a service, or to delete it. */
+export function serviceNeeds(state: StateStore, node: string, service: NamedService, isDeletion = false): Need[] {
+  const destination = proxied(service);
+  const replaced = state.instance(node, service.ID || service.Service);
+  const names = destination === "" ? [service.Service] : [service.Service, destination];
+  const needs = names.map((name) => (isDeletion ? toWrite("service", name) : toRegister(name)));
+  return replaced === null ? needs : [...needs, toWrite("service", replaced.Service)];
 }
 
 /**
@@ -57,7 +60,7 @@ function placeNeeds(
     beside.findLast(({ ID, Service }) => fold(ID || Service) === fold(ServiceID)) ?? state.instance(node, ServiceID);
   const needs = service === null ? nodeNeeds(state, { Node: node, ID: "" }) : [toWrite("service", service.Service)];
   // A node's check that names a service is listed among that service's checks.
-  if (service === null && ServiceName !== "") needs.push(toWrite("service", ServiceName));
+  if (service === null && ServiceName !== "") needs.push(toRegister(ServiceName));
   return needs;
 }
 

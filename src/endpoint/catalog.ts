@@ -4,10 +4,17 @@ import type { FieldSet } from "../filter/field-types.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/record-fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { CommandResult } from "../state/command.ts";
-import type { CatalogDeregister, CatalogRegister } from "../state/commands/catalog.ts";
+import {
+  type CatalogDeregister,
+  type CatalogRegister,
+  sameCheck,
+  sameNode,
+  sameService,
+} from "../state/commands/catalog.ts";
 import { requireRoomForTags } from "../state/storage/room-for-tags.ts";
 import type { NodeServices, Read, ServiceInstance } from "../state/reads/results.ts";
 import type { StateStore } from "../state/store.ts";
+import { isHeartbeat } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import { INSTANCES_TOPIC } from "../state/tables/services.ts";
 import { refused } from "../types/error.ts";
@@ -16,7 +23,14 @@ import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
 import { filtered, sorted, type Work } from "../util/interruptible-work.ts";
 import { deregisterNeeds, nodeNeeds, refuseDeregister, registerNeeds } from "./catalog-permissions.ts";
-import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
+import {
+  anyToken,
+  type CommandEndpoint,
+  keyOf,
+  type PrepareContext,
+  type Prepared,
+  type QueryEndpoint,
+} from "./endpoint.ts";
 import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./filter-and-sort.ts";
 import { nodeServiceShape, serviceNodeShape } from "./api-format.ts";
 import { seesInstance, seesNode, seesService, visibleAmong, withFields } from "./acl-filter.ts";
@@ -28,7 +42,7 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
   kind: "command",
   name: "catalog.register",
   gateway: { route: "/v1/catalog/register", isWrite: true, values: null },
-  isSheddable: () => true,
+  isSheddable: (request) => !hasHeartbeat(request),
   isBatchable: true,
   replay: written,
   // As in Consul, anybody may resend an unchanged node. But only its owner's request reaches the log.
@@ -53,9 +67,33 @@ export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {
       checks,
       skipNodeUpdate,
     };
+    if (hasHeartbeat(command) && onlyRenews(context, command)) return { answer: true, isRenewal: true };
     return { command, reply: written };
   },
 };
+
+/** A forwarded request may be malformed. */
+const hasHeartbeat = (request: CatalogRegister): boolean =>
+  Array.isArray(request?.checks) && request.checks.some((check) => check && isHeartbeat(check));
+
+/** Restarts the TTLs of a registration's heartbeats. True if it changes nothing else, and so needs no log entry. */
+function onlyRenews(context: PrepareContext, { node, service, checks }: CatalogRegister): boolean {
+  const { state } = context;
+  const renewed = checks.filter((check) => isHeartbeat(check) && context.renewHeartbeat(node.Node, check.CheckID));
+  if (service === null || renewed.length < checks.length) return false;
+  const storedNode = state.nodeNamed(node.Node);
+  const instance = state.instance(node.Node, service.ID);
+  if (storedNode === null || instance?.ID !== service.ID) return false;
+  const ofService = { ServiceName: service.Service, ServiceTags: service.Tags };
+  return (
+    sameNode(storedNode, node) &&
+    sameService(instance, service) &&
+    checks.every(
+      (check) =>
+        check.Node === node.Node && sameCheck(state.check(node.Node, check.CheckID).value!, { ...check, ...ofService }),
+    )
+  );
+}
 
 function checkRegistration({ node, service, skipNodeUpdate }: CatalogRegister): void {
   checkNode(node.Node, node.ID);

@@ -114,6 +114,8 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
    * and must return an `answer` as it is.
    */
   replay?(result: CommandResult): R;
+  /** For a write that takes several commands, each with a key: which one this is. */
+  stepOf?(state: StateStore, args: A): "first" | "later" | null;
   /**
    * Checks the arguments against the leader's store and builds the command, or answers without the log. Anything that
    * depends on time or randomness is decided here, so that all servers apply the same thing.
@@ -123,7 +125,13 @@ export interface CommandEndpoint<A, R> extends Guarded<A, R, StateStore> {
   prepare(
     context: PrepareContext,
     args: A,
-    request?: { readonly asker: Asker; readonly write: WriteName | null; readonly by?: Author | undefined },
+    request?: {
+      readonly asker: Asker;
+      readonly write: WriteName | null;
+      readonly by?: Author | undefined;
+      /** The accessor ID of the asker. Empty without ACLs. */
+      readonly accessor?: string;
+    },
   ): Prepared<R>;
 }
 
@@ -134,7 +142,8 @@ export const mayBatch = <A>({ isBatchable, wide }: CommandEndpoint<A, unknown>, 
 /** A command to propose with the function that reads its result, or an answer that needs no log entry. */
 export type Prepared<R> =
   | { readonly command: Command; readonly reply: (result: CommandResult) => R }
-  | { readonly answer: R | Promise<R> };
+  /** `isRenewal` keeps it out of the log even with an idempotency key, because a late repeat expires by itself. */
+  | { readonly answer: R | Promise<R>; readonly isRenewal?: true };
 
 /** What the leader provides to `prepare`. */
 export interface PrepareContext {
@@ -147,6 +156,10 @@ export interface PrepareContext {
   lockDelayed(key: string): boolean;
   /** Restarts a session's TTL. */
   renewSession(session: Session): void;
+  /** Restarts the TTL of a check of type "heartbeat". False if it is missing, or its expiry is already in the log. */
+  renewHeartbeat(node: string, checkId: string): boolean;
+  /** Reports that there was no room for an idempotency key. */
+  keyRefused(): void;
   readonly datacenter: string;
   /** The servers that share the log. */
   readonly group: ServerGroup;

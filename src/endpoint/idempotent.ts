@@ -1,4 +1,5 @@
 // Derives the endpoint for writes with an idempotency key from the plain one.
+import { sha256 } from "@noble/hashes/sha2.js";
 import type { Command, CommandResult } from "../state/command.ts";
 import {
   type IdempotencyKey,
@@ -7,10 +8,12 @@ import {
   type KeyRefusal,
 } from "../state/commands/idempotency.ts";
 import type { StateStore } from "../state/store.ts";
+import { forgottenStarts } from "../state/tables/forgotten-starts.ts";
 import type { KeptWrite } from "../state/tables/idempotency-keys.ts";
 import { type ErrorCode, invalid, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
-import type { CommandEndpoint, Prepared } from "./endpoint.ts";
+import { hex, utf8 } from "../util/bytes.ts";
+import type { CommandEndpoint, PrepareContext, Prepared } from "./endpoint.ts";
 import type { CommandChecks } from "./gateway-checks.ts";
 import { refuseDuringMigration } from "./kv-expiring.ts";
 
@@ -78,11 +81,22 @@ function derive<A, R>(plain: CommandEndpoint<A, R>): KeyedEndpoint<A, R> {
       const { state } = context;
       const first = firstOf(state, call);
       if (first !== undefined) return { answer: answerOf(plain, { verdict: "replayed", result: first.Result }) };
-      if (state.held?.isFillingUp === true) return { answer: { verdict: "full" } };
+      // A write of several steps should be refused before the first, or not at all.
+      const step = plain.stepOf?.(state, call.args);
+      const owner = state.level >= forgottenStarts.level ? ownerOf(request) : "";
+      if ((step !== "later" && state.held?.isFillingUp === true) || (step === "first" && !state.hasSpareKeys(owner))) {
+        context.keyRefused();
+        return { answer: { verdict: "full" } };
+      }
       refuseDuringMigration(state);
-      return withKey(plain, call, state, plain.prepare(context, call.args, request));
+      return withKey(plain, call, owner, context, plain.prepare(context, call.args, request));
     },
   };
+}
+
+/** Whose share of the table a write takes. Without ACLs, apps may still send tokens of their own. */
+function ownerOf({ accessor = "", asker = "" }: { accessor?: string; asker?: string } = {}): string {
+  return accessor !== "" || asker === "" ? accessor : hex(sha256(utf8(asker)).subarray(0, 4));
 }
 
 /** The write that a call repeats. @throws OperationalError if it has no valid key. */
@@ -94,14 +108,16 @@ function firstOf(state: StateStore, call: Keyed<unknown>): KeptWrite | undefined
 function withKey<A, R>(
   plain: CommandEndpoint<A, R>,
   { key: { id, request, sequence, startMs }, args }: Keyed<A>,
-  state: StateStore,
+  owner: string,
+  context: PrepareContext,
   prepared: Prepared<R>,
 ): Prepared<KeyedAnswer<R>> {
-  const needs = plain.needs(args, state);
+  const needs = plain.needs(args, context.state);
   // It writes nothing however often it comes, and anybody may send it, so it must take no room.
-  if ("answer" in prepared && !needs.some(({ access }) => access === "write"))
+  if ("answer" in prepared && (prepared.isRenewal || !needs.some(({ access }) => access === "write")))
     return { answer: andThen(prepared.answer, (value): KeyedAnswer<R> => ({ verdict: "honoured", value })) };
   const idempotency: IdempotencyKey = { id, request, sequence, startMs };
+  if (owner !== "") idempotency.owner = owner;
   if (needs.some(({ resource }) => resource !== "key")) idempotency.needs = needs;
   const command =
     "answer" in prepared ? ({ type: "idempotency.answer", answer: prepared.answer } as Command) : prepared.command;
@@ -109,7 +125,9 @@ function withKey<A, R>(
     command: { ...command, idempotency },
     reply(result) {
       if (!result.ok) throw new OperationalError(result.error.code, result.error.message);
-      return answerOf(plain, result.value as unknown as KeyedResult);
+      const keyedResult = result.value as unknown as KeyedResult;
+      if (keyedResult.lacksRoom === true) context.keyRefused();
+      return answerOf(plain, keyedResult);
     },
   };
 }

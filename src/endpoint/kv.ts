@@ -6,6 +6,7 @@ import type { Expiry } from "../state/kv-deadlines.ts";
 import type { LockSeen } from "../state/commands/kv.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/storage/ordered-map.ts";
 import type { Read } from "../state/reads/results.ts";
+import { linkKey } from "../state/commands/federation.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry, Uint64 } from "../types/records.ts";
@@ -200,6 +201,8 @@ export const kvDelete: CommandEndpoint<KvDeleteArgs, boolean> = {
   gateway: { route: "/v1/kv/*", subject: "key", isWrite: true, values: null },
   isBatchable: true,
   replay: applied,
+  stepOf: (state, args) =>
+    args.isRest === true ? "later" : args.recurse && batchOf(state, args) === DELETED_IN_A_BATCH ? "first" : null,
   needs: ({ key, recurse }) => [recurse ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key)],
   prepare({ state }, args): Prepared<boolean> {
     const { key, recurse, cas } = args;
@@ -221,6 +224,8 @@ export function copyProblem(state: StateStore, key: string, isTree: boolean): st
   const rule = state.copyOf(key, isTree);
   if (rule === null) return null;
   const { ToPrefix, From, Prefix } = rule;
+  // Until the first copy, the keys there are this datacenter's own.
+  if (state.link(linkKey(rule)).value === null && state.hasKeys(ToPrefix)) return null;
   return `${JSON.stringify(ToPrefix)} is a copy of ${JSON.stringify(Prefix)} in datacenter ${From}: write it there (kv_replication)`;
 }
 

@@ -38,7 +38,8 @@ function getNeed(operation: TxnOperation, state: StateStore): Need {
 /** The permissions needed for any operation except `get`. */
 function operationNeeds(operation: TxnOperation, all: readonly TxnOperation[], state: StateStore): Need[] {
   if (operation.kind === "node") return nodeNeeds(state, operation.node);
-  if (operation.kind === "service") return serviceNeeds(state, operation.service.Node, operation.service);
+  if (operation.kind === "service")
+    return serviceNeeds(state, operation.service.Node, operation.service, operation.verb.startsWith("delete"));
   if (operation.kind === "check") {
     const { verb, check } = operation;
     const deleted =

@@ -7,6 +7,8 @@ import type { SavedKeySummary } from "./storage/key-summary.ts";
 import type { SavedDeadlines } from "./kv-deadlines.ts";
 import type { QueuedMessage } from "./tables/alert-messages.ts";
 import type { StoredAlert } from "./tables/alerts.ts";
+import type { Span } from "./tables/forgotten-starts.ts";
+import type { InitialToken } from "./tables/initial-tokens.ts";
 import type { DelayedKeys } from "./tables/lock-delays.ts";
 import type { Timeline } from "./tables/timeline.ts";
 
@@ -36,8 +38,9 @@ export interface Lasting {
   alertMessages: readonly QueuedMessage[];
   writes: readonly SenderRecord[];
   level: number;
-  /** The latest start of a write with an idempotency key. */
-  latestStartMs?: number;
+  /** The starts of the writes with an idempotency key. */
+  usedStarts?: readonly Span[];
   /** Former holders of locks may still be running, whatever the backup says. */
   lockDelays?: readonly DelayedKeys[];
+  deletedInitialTokens?: readonly InitialToken[];
 }

@@ -2,6 +2,7 @@
 // is pure and synchronous, so two stores that applied the same commands have the same `hash()`. See DESIGN.md.
 
 import type { CaRecord } from "../types/ca.ts";
+import type { FullKeys } from "../types/full-keys.ts";
 import type { Migration } from "../types/migration.ts";
 import type {
   AutopilotConfig,
@@ -20,7 +21,9 @@ import { convertToLevel4 } from "./before-level-4.ts";
 import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
 import { growthOf, type Written } from "./commands/growth.ts";
-import { dropKeys, type IdempotencyKey, latestStartMs, repeatedBy } from "./commands/idempotency.ts";
+import { usedStarts } from "./commands/forgotten-starts.ts";
+import { hasSpareKeys, type IdempotencyKey, keptKeys, keysRestored, repeatedBy } from "./commands/idempotency.ts";
+import { putInitialTokens } from "./commands/initial-token.ts";
 import { addLockDelays } from "./commands/lock-delay.ts";
 import type { HeldRows } from "./storage/held-rows.ts";
 import { federationRestored } from "./commands/federation.ts";
@@ -141,9 +144,9 @@ export class StateStore extends AclReads {
     this.skip(indexAfterJump(index, command));
     const { once, idempotency } = command;
     // The result of a write with a key is kept only under that key.
-    const isKept = idempotency !== undefined && this.repeatedBy(idempotency) !== undefined;
-    const before = once === undefined || isKept ? undefined : this.#writes.resultOf(once);
-    if (before !== undefined) return { result: before as Result, changes: [], topics: [] };
+    const before = once === undefined ? undefined : this.#writes.resultOf(once);
+    if (before !== undefined && (idempotency === undefined || this.repeatedBy(idempotency) === undefined))
+      return { result: before as Result, changes: [], topics: [] };
     const tx = new Transaction(this.tables, this.appliedIndex, command.atMs);
     const result = applyCommand(tx, this.topics, command);
     if (once !== undefined) this.#writes.add(once, result);
@@ -160,11 +163,21 @@ export class StateStore extends AclReads {
     return repeatedBy(this.tables, key);
   }
 
+  /** Whether the table of idempotency keys has room for this owner's write of many steps. */
+  hasSpareKeys(owner: string): boolean {
+    return hasSpareKeys(this.tables, owner);
+  }
+
+  /** What that table holds. */
+  get keptKeys(): FullKeys {
+    return keptKeys(this.tables);
+  }
+
   /** When the next kept result is due, or Infinity. On storage, it reads no row while there is none. */
   get firstResultDeadlineMs(): number {
     if (this.held !== null && !this.held.mark?.bytes["idempotencyKeys"]) return Infinity;
     const keys = this.tables.idempotencyKeys;
-    return keys.records.size === 0 ? Infinity : keys.firstDeadlineMs(this.wall());
+    return keys.total.keys === 0 ? Infinity : keys.firstDeadlineMs(this.wall());
   }
 
   /** The group's level: see `LEVELS` in version.ts. */
@@ -216,8 +229,9 @@ export class StateStore extends AclReads {
       alertMessages: this.alertMessages(),
       writes: this.#writes.records(),
       level: this.level,
-      latestStartMs: latestStartMs(this.tables),
+      usedStarts: usedStarts(this.tables),
       lockDelays: this.lockDelays(),
+      deletedInitialTokens: this.tables.initialTokens.all().filter(({ IsDeleted }) => IsDeleted),
     };
   }
 
@@ -233,8 +247,9 @@ export class StateStore extends AclReads {
       tx.write({ table: "migration", key: "", before: this.migration, after: migration });
     timelineRestored(tx, timeline);
     alertsRestored(tx, lasting.alerts, lasting.alertMessages);
-    dropKeys(tx, this.tables.idempotencyKeys.all(), lasting.latestStartMs);
+    keysRestored(tx, lasting.usedStarts ?? []);
     addLockDelays(tx, lasting.lockDelays ?? []);
+    putInitialTokens(tx, lasting.deletedInitialTokens ?? []);
     if (level >= RECORDS_LEVEL) convertToLevel4(tx);
     this.#settle(tx);
   }

@@ -18,7 +18,7 @@ import { Floor } from "./tombstone.ts";
 /** A smaller table is loaded even if the store is overfull, and this much of a larger one may be read row by row. */
 const SMALL_BYTES = 256 * 1024;
 /** A restore carries the rows of these tables over, so they must not depend on the old storage. */
-const LASTING: ReadonlySet<string> = new Set<TableName>(["alerts", "alertMessages", "lockDelays"]);
+const LASTING: ReadonlySet<string> = new Set<TableName>(["alerts", "alertMessages", "lockDelays", "initialTokens"]);
 
 /* oxlint-disable typescript/no-unsafe-declaration-merging */
 /** Each table is a property, such as `tables.nodes`. The static block of the class defines the getters. */

@@ -318,7 +318,11 @@ class Place {
   #lead(): void {
     const rules = this.#store.federation().value?.Rules ?? [];
     this.kinds = rules.map(
-      (rule) => new KVKind({ datacenter: this.name, rests: this.#rests, state: () => this.#store }, rule),
+      (rule) =>
+        new KVKind(
+          { datacenter: this.name, rests: this.#rests, state: () => this.#store, mayOverwrite: () => true },
+          rule,
+        ),
     );
   }
   /** Simulates a new leader, which has only the store from a snapshot. */

@@ -63,7 +63,12 @@ const LEVEL_1: Command[] = [
 /** Puts a row into every table. Append a command for each new table. */
 const COMMANDS: Command[] = [
   ...LEVEL_1,
+  { type: "level.set", level: 5 },
+  { ...kv.set("once"), atMs: 1, idempotency: { id: "a", request: "r", sequence: 0, startMs: 1 } },
+  { type: "idempotency.expire", limit: 9, atMs: 70_000 },
   { type: "level.set", level: LEVELS.max },
+  { type: "config.set", entry: { Kind: "mesh", Name: "own" }, cas: null },
+  { type: "acl.note-initial-token", hash: "h" },
   ...Object.values(ACL_COMMANDS).filter(({ type }) => !type.endsWith("-delete")),
   CA_SET,
   { type: "migration.set", epoch: 0, record: { ...NO_MIGRATION, Phase: "done" }, minIndex: 0, raisesIndexes: false },
@@ -77,7 +82,7 @@ const COMMANDS: Command[] = [
   ...[1, 70_000].map((atMs) => ({
     ...kv.set("once"),
     atMs,
-    idempotency: { id: `${atMs}`, request: "r", sequence: 0, startMs: atMs },
+    idempotency: { id: `${atMs}`, request: "r", sequence: 0, startMs: atMs + 2, owner: "o" },
   })),
   { type: "idempotency.expire", limit: 9, atMs: 70_000 },
   register("holder"),

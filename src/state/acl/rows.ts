@@ -6,6 +6,7 @@ import type { Refusal } from "../commands/descriptor.ts";
 import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
 import type { Transaction } from "../commands/in-progress.ts";
+import { initialTokenDeleted } from "../commands/initial-token.ts";
 import { setPurpose } from "../commands/token-purpose.ts";
 
 type AclTable = "aclTokens" | "aclPolicies" | "aclRoles" | "aclAuthMethods" | "aclBindingRules";
@@ -23,7 +24,10 @@ export function dropAclRow(tx: Transaction, table: AclTable, id: string): string
   const before = tx.tables[table].get(id);
   if (before === null) return null;
   tx.write({ table, key: fold(id), before, after: null } as Change);
-  if (table === "aclTokens") setPurpose(tx, id, null);
+  if ("SecretID" in before) {
+    setPurpose(tx, id, null);
+    initialTokenDeleted(tx, before.SecretID);
+  }
   return id;
 }
 

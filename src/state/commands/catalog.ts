@@ -81,7 +81,7 @@ function nameReserved(tx: Transaction, input: Unindexed<Node>, allowWithoutId: b
 }
 
 /** True if the registration matches the stored node. Names are compared case-insensitively. */
-function sameNode(existing: Node, input: Unindexed<Node>): boolean {
+export function sameNode(existing: Node, input: Unindexed<Node>): boolean {
   return (
     fold(existing.Node) === fold(input.Node) &&
     existing.ID === input.ID &&
@@ -130,7 +130,7 @@ export function ensureService(tx: Transaction, input: Unindexed<NodeService>): R
 }
 
 /** True if the registration matches the stored service. */
-function sameService(existing: NodeService, input: Unindexed<NodeService>): boolean {
+export function sameService(existing: NodeService, input: Unindexed<NodeService>): boolean {
   return (
     existing.Service === input.Service &&
     existing.Port === input.Port &&
@@ -229,7 +229,8 @@ export function ensureCheck(tx: Transaction, input: Unindexed<HealthCheck>): Ref
   return null;
 }
 
-function sameCheck(a: HealthCheck, b: HealthCheck): boolean {
+/** True if two checks of one node match. */
+export function sameCheck(a: HealthCheck, b: Unindexed<HealthCheck>): boolean {
   return (
     a.CheckID === b.CheckID &&
     a.Status === b.Status &&

@@ -8,6 +8,7 @@ import { sameRecord } from "../deep-equal.ts";
 import { configKey, isKeyPart } from "../row-key.ts";
 import { casMatches } from "./kv.ts";
 import { notPrimary } from "../primary.ts";
+import { ownEntries } from "../tables/own-entries.ts";
 import type { Transaction } from "./in-progress.ts";
 
 /** Writes an entry unless it is unchanged. Returns false if `cas` does not match. */
@@ -50,7 +51,14 @@ export const configSetCommand: CommandDescriptor<ConfigSet, boolean> = {
     entry: record<Pick<ConfigEntryInput, "Kind" | "Name">>({ Kind: text, Name: text }),
     cas: nullable(uint64),
   },
-  apply: (tx, { entry, cas }) => notPrimary(tx) ?? configSet(tx, entry, cas),
+  apply(tx, { entry, cas }) {
+    const outcome = notPrimary(tx) ?? configSet(tx, entry, cas);
+    // Once the primary has moved, the datacenters are known to be joined.
+    const isFirst = tx.tables.level >= ownEntries.level && tx.tables.ownEntries.record === null;
+    if (outcome === true && isFirst && (tx.tables.federation.record?.Primary ?? null) === null)
+      tx.write({ table: "ownEntries", key: "", before: null, after: { SinceIndex: tx.index } });
+    return outcome;
+  },
 };
 
 export interface ConfigDelete {

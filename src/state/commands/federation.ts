@@ -134,6 +134,8 @@ export const replicateCommand: CommandDescriptor<Replicate, boolean> = {
   fields: { epoch: integer, commands: list(configChangeForm), primary: nullable(primaryForm) },
   apply(tx, { epoch, commands, primary }, topics) {
     if (!followsEpoch(tx, epoch)) return false;
+    const own = tx.tables.ownEntries.record;
+    if (own !== null) tx.write({ table: "ownEntries", key: "", before: own, after: null });
     for (const each of commands) {
       if (each.type === "config.delete") configDelete(tx, each.kind, each.name, null);
       else {

@@ -3,6 +3,7 @@
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { KVEntry, Uint64 } from "../../types/records.ts";
 import { text, utf8 } from "../../util/bytes.ts";
+import { CLUSTER_ID_LEVEL } from "../../version.ts";
 import { type Refusal, refuse } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
 import { deadlineAfter } from "./kv-expiry.ts";
@@ -23,8 +24,8 @@ function countIn(value: Uint8Array): number | null {
 }
 
 /**
- * Adds to a counter, which starts at 0. `flags` and `ttlMs` apply only to a new key. A refusal does not quote the
- * value, because errors reach logs.
+ * Adds to a counter, which starts at 0. `flags` apply only to a new key, and `ttlMs` only to one without a deadline or
+ * a lock. A refusal does not quote the value, because errors reach logs.
  */
 export function kvIncrement(
   tx: Transaction,
@@ -37,6 +38,7 @@ export function kvIncrement(
   if (count === null) return failure("its value is not a decimal integer within ±(2^53 - 1)");
   if (!Number.isSafeInteger(count + by)) return failure("the sum would not be within ±(2^53 - 1)");
   const value = utf8(String(count + by));
-  if (before !== null) return kvSet(tx, key, value, before.Flags, before.ExpiresAtMs);
-  return kvSet(tx, key, value, flags, ttlMs === undefined ? undefined : deadlineAfter(tx, ttlMs));
+  const takesTtl = before === null || (before.Session === undefined && tx.tables.level >= CLUSTER_ID_LEVEL);
+  const deadline = before?.ExpiresAtMs ?? (takesTtl && ttlMs !== undefined ? deadlineAfter(tx, ttlMs) : undefined);
+  return kvSet(tx, key, value, before?.Flags ?? flags, deadline);
 }

@@ -32,3 +32,4 @@ export { levelSetCommand, tombstoneReapCommand } from "./upkeep.ts";
 export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";
 export { idempotencyAnswerCommand, idempotencyExpireCommand } from "./idempotency.ts";
 export { lockDelayCheckpointCommand } from "./lock-delay.ts";
+export { noteInitialTokenCommand } from "./initial-token.ts";

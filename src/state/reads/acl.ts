@@ -24,6 +24,7 @@ import type { DatacenterFacts } from "../tables/datacenter-facts.ts";
 import { INVITATIONS_TOPIC } from "../tables/invitations.ts";
 import type { TokenPurpose } from "../tables/token-purposes.ts";
 import { FederationReads } from "./federation.ts";
+import type { InitialToken } from "../tables/initial-tokens.ts";
 
 /** The ACL reads of `StateStore`. */
 export class AclReads extends FederationReads {
@@ -44,6 +45,10 @@ export class AclReads extends FederationReads {
   /** The earliest ExpirationTime of any token, or null if no token expires. */
   aclNextExpiry(): number | null {
     return this.tables.aclTokens.expiring(1)[0]?.ExpirationTime ?? null;
+  }
+  /** What is known of a secret in `initial_management`. */
+  initialToken(secretHash: string): InitialToken | null {
+    return this.tables.initialTokens.records.get(secretHash) ?? null;
   }
   /** The index of the last bootstrap, or 0 if there was none. */
   aclResetIndex(): number {

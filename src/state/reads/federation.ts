@@ -14,6 +14,10 @@ export class FederationReads extends CatalogReads {
   federation(): Read<Federation | null> {
     return this.read(this.tables.federation.record, FEDERATION_TOPIC);
   }
+  /** True if config entries were written here, and none has been copied since. */
+  get hasOwnEntries(): boolean {
+    return this.tables.ownEntries.record !== null;
+  }
   /** True if there is a two-way rule, so that writes may need stamps. */
   get stamping(): boolean {
     return this.tables.federation.twoWay.length > 0;

@@ -123,6 +123,12 @@ export class KVReads extends BaseReads {
     const value = rangeAfter(this.tables, args, this.appliedIndex);
     return { value, index: this.#kv.prefixIndex(prefix), topics: [kvPrefixTopic(prefix)] };
   }
+  /** True if any key has this prefix. */
+  hasKeys(prefix: string): boolean {
+    let isFound = false;
+    this.visitKeys(prefix, prefix, () => !(isFound = true));
+    return isFound;
+  }
   /** Calls `visit` for each key under a prefix, starting at `from`, until it returns false. */
   visitKeys(prefix: string, from: string, visit: (key: string) => boolean): void {
     this.#kv.entries.visitKeys(from, prefixEnd(prefix), visit);

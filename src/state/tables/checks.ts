@@ -27,6 +27,9 @@ export function checkStateTopic(status: CheckStatus | string): string {
 /** The topics of these states are never reaped. */
 const STANDING_STATES: ReadonlySet<string> = new Set(["passing", "warning", "critical"]);
 
+/** True for a check that the leader makes critical unless it is written again within its `Definition.TTL`. */
+export const isHeartbeat = (check: Pick<HealthCheck, "Type">): boolean => check.Type === "heartbeat";
+
 /** The form of a check in a command. */
 export const checkForm: Form<Unindexed<HealthCheck>> = formOf(CHECK_FIELDS);
 

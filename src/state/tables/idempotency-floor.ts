@@ -1,4 +1,5 @@
 // The table that says, in a single row, up to which start the store may have forgotten idempotency keys.
+// From format 6 it no longer rises: see forgotten-starts.ts.
 
 import { integer, record } from "../../util/shape-check.ts";
 import { SingleRowTable } from "../storage/row-table.ts";

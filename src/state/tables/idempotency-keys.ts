@@ -4,11 +4,13 @@ import type { Need } from "../../acl/rights.ts";
 import type { ErrorCode } from "../../types/error.ts";
 import { anyMap, type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
 import { createOrderedMap, type OrderedMap } from "../storage/ordered-map.ts";
-import { RowTable } from "../storage/row-table.ts";
-import type { TableDescriptor } from "../table-descriptor.ts";
+import { type Packed, RowPacker } from "../storage/row-packer.ts";
+import type { Table, TableDescriptor, TableSnapshot } from "../table-descriptor.ts";
 
 /** How long a result is kept. */
 export const KEPT_MS = 60_000;
+/** A row this far in the future comes from a wrong clock. */
+const FAR_MS = 10 * KEPT_MS;
 
 /** The result of any command. */
 export type KeptResult = { ok: true; value: unknown } | { ok: false; error: { code: ErrorCode; message: string } };
@@ -22,6 +24,10 @@ export interface KeptWrite {
   Sequence: number;
   /** The latest start of any write with this key, or 0 if none had one. */
   StartMs: number;
+  /** From format 6, the earliest such start. */
+  FirstStartMs?: number | undefined;
+  /** From format 6, whose share of the table it counts towards. */
+  Owner?: string | undefined;
   AppliedMs: number;
   /** Null once the history has forgotten a value in it. */
   Result: KeptResult | null;
@@ -31,34 +37,112 @@ export interface KeptWrite {
   Needs?: readonly Need[] | undefined;
 }
 
-const padded = (ms: number): string => String(Math.max(0, Math.floor(ms))).padStart(16, "0");
+/** A part of the table. */
+export interface Share {
+  keys: number;
+  bytes: number;
+}
 
-class KeptWriteTable extends RowTable<KeptWrite> {
-  bytes = 0;
-  readonly #byTime: OrderedMap<KeptWrite> = createOrderedMap();
+/** Rows are found by the second in which they were applied, because a tree with a key for each takes more memory. */
+const secondOf = (ms: number): string => String(Math.max(0, Math.ceil(ms / 1000))).padStart(13, "0");
 
-  override write(key: string, before: KeptWrite | null, after: KeptWrite | null): void {
-    super.write(key, before, after);
-    if (before !== null) this.#byTime.delete(padded(before.AppliedMs) + key);
-    if (after !== null) this.#byTime.set(padded(after.AppliedMs) + key, after);
-    this.bytes += (after?.Bytes ?? 0) - (before?.Bytes ?? 0);
+/** A stand-in is held as it is. */
+type Held = Packed | { standIn: KeptWrite };
+
+function unpacked(packer: RowPacker, ID: string, held: Held): KeptWrite {
+  if (typeof held === "object" && "standIn" in held) return held.standIn;
+  const row = { ID, ...(packer.unpack(held) as Omit<KeptWrite, "ID">) };
+  if (row.Owner !== undefined) row.Owner = packer.lengthen(row.Owner);
+  return row;
+}
+
+class KeptWriteTable implements Table<KeptWrite> {
+  readonly total: Share = { keys: 0, bytes: 0 };
+  /** By owner. */
+  readonly shares: Map<string, Share> = new Map();
+  readonly #rows: OrderedMap<Held> = createOrderedMap();
+  /** For each ID, how many milliseconds before that second's end it was applied. */
+  readonly #bySecond: OrderedMap<Map<string, number>> = createOrderedMap();
+  #packer = new RowPacker();
+  #holdsStandIns = false;
+
+  holdsStandIns(): void {
+    this.#holdsStandIns = true;
   }
 
-  /** Up to `limit` rows whose time is over. So are those that a wrong clock has put far into the future. */
+  get(id: string): KeptWrite | undefined {
+    const held = this.#rows.get(id);
+    return held === undefined ? undefined : unpacked(this.#packer, id, held);
+  }
+
+  write(id: string, before: KeptWrite | null, after: KeptWrite | null): void {
+    if (before !== null) this.#count(id, before, -1);
+    if (after === null) this.#rows.delete(id);
+    else {
+      this.#count(id, after, 1);
+      this.#rows.set(id, this.#holdsStandIns ? { standIn: after } : this.#packed(after));
+    }
+    if (this.#rows.size === 0) this.#packer = new RowPacker();
+  }
+
+  #packed(row: KeptWrite): Packed {
+    return this.#packer.pack({ ...row, ID: undefined, Owner: row.Owner && this.#packer.shorten(row.Owner) });
+  }
+
+  #count(id: string, { Owner = "", Bytes, AppliedMs }: KeptWrite, sign: 1 | -1): void {
+    const share = this.shares.get(Owner) ?? { keys: 0, bytes: 0 };
+    for (const each of [share, this.total]) {
+      each.keys += sign;
+      each.bytes += sign * Bytes;
+    }
+    if (share.keys === 0) this.shares.delete(Owner);
+    else this.shares.set(Owner, share);
+    const second = secondOf(AppliedMs);
+    const ids = this.#bySecond.get(second) ?? new Map<string, number>();
+    if (ids.size === 0) this.#bySecond.set(second, ids);
+    if (sign > 0) ids.set(id, (Number(second) * 1000 - AppliedMs) | 0);
+    else if (ids.delete(id) && ids.size === 0) this.#bySecond.delete(second);
+  }
+
+  snapshot(): TableSnapshot<KeptWrite> {
+    const rows = this.#rows.snapshot();
+    const packer = this.#packer;
+    return {
+      *scan() {
+        for (const [id, held] of rows.scan()) yield [id, unpacked(packer, id, held)];
+      },
+    };
+  }
+
+  /** All rows, unpacked one at a time. The table may be written meanwhile. */
+  *rows(): Generator<KeptWrite> {
+    for (const [, row] of this.snapshot().scan()) yield row;
+  }
+
+  /** Up to `limit` rows whose time is over, oldest first, and then those that a wrong clock has put far ahead. */
   due(nowMs: number, limit: number): KeptWrite[] {
-    const rows: KeptWrite[] = [];
-    const take = (row: KeptWrite): boolean => rows.length < limit && rows.push(row) < limit;
-    this.#byTime.visit(null, padded(nowMs - KEPT_MS + 1), take);
-    this.#byTime.visit(padded(nowMs + 10 * KEPT_MS), null, take);
-    return rows;
+    const lastMs = Math.floor(nowMs) - KEPT_MS;
+    const farMs = Math.floor(nowMs) + FAR_MS;
+    const due: KeptWrite[] = [];
+    const taking = (isDue: (ms: number) => boolean) => (ids: Map<string, number>, second: string) => {
+      if (due.length >= limit) return false;
+      const endMs = Number(second) * 1000;
+      const oldestFirst = [...ids].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1));
+      for (const [id, earlyMs] of oldestFirst)
+        if (due.length < limit && isDue(endMs - earlyMs)) due.push(this.get(id)!);
+      return true;
+    };
+    const old = taking((ms) => ms <= lastMs);
+    const far = taking((ms) => ms >= farMs);
+    this.#bySecond.visit(null, secondOf(lastMs + 1000), old);
+    this.#bySecond.visit(secondOf(farMs), null, far);
+    return due;
   }
 
-  /** When the next row is due, or Infinity. */
+  /** When the next rows are due. The table must not be empty. */
   firstDeadlineMs(nowMs: number): number {
-    const row = this.due(nowMs, 1)[0];
-    if (row !== undefined && row.AppliedMs > nowMs) return 0;
-    for (const [, { AppliedMs }] of this.#byTime.scan(null, null)) return AppliedMs + KEPT_MS;
-    return Infinity;
+    if (Number(this.#bySecond.last()![0]) * 1000 - 1000 >= nowMs + FAR_MS) return 0;
+    return Number(this.#bySecond.first()![0]) * 1000 + KEPT_MS;
   }
 }
 
@@ -75,6 +159,8 @@ export const idempotencyKeys: TableDescriptor<KeptWrite, KeptWriteTable> = {
     Request: text,
     Sequence: integer,
     StartMs: integer,
+    FirstStartMs: optional(integer),
+    Owner: optional(text),
     AppliedMs: integer,
     Result: nullable(anyMap),
     Bytes: integer,

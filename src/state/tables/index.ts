@@ -33,3 +33,6 @@ export { retirements } from "./retirements.ts";
 export { idempotencyKeys } from "./idempotency-keys.ts";
 export { idempotencyFloor } from "./idempotency-floor.ts";
 export { lockDelays } from "./lock-delays.ts";
+export { initialTokens } from "./initial-tokens.ts";
+export { ownEntries } from "./own-entries.ts";
+export { forgottenStarts } from "./forgotten-starts.ts";
