@@ -2,13 +2,14 @@
 // then follows changes by index. Its position is committed with each batch, so the next leader resumes there. It
 // rescans if the source's history changes, or if the source has reaped deletions that the link has not seen.
 // A one-way link makes the copy equal to the source. A two-way link chooses between versions by their stamps. Locks are
-// never replicated.
+// never replicated. A new one-way link first scans without writing, and stops if it would cost a key that is here.
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
 import { sameData } from "../state/deep-equal.ts";
 import { linkKey } from "../state/commands/federation.ts";
 import type { Feed } from "../state/reads/kv-replication-feed.ts";
 import type { KVReplicate, KVVersion } from "../state/commands/kv-replication-apply.ts";
 import type { StateStore } from "../state/store.ts";
+import { OWN_KEYS_REMEDY } from "../types/broken-link.ts";
 import type { KeyFields } from "../types/key-fields.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
 import { equal } from "../util/bytes.ts";
@@ -33,6 +34,8 @@ export interface KVHere {
    */
   readonly rests?: boolean;
   state(): StateStore;
+  /** True if the rule's setting lets it delete or replace keys that were here before it. */
+  mayOverwrite(): boolean;
 }
 
 const START: Position = { Identity: "", Phase: "compare", Index: 0, After: "", Via: [] };
@@ -49,6 +52,8 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   #idle = 0;
   /** The current scan covers local writes to the copy up to this index. */
   #comparedFrom = 0;
+  /** How far the scan that writes nothing has come. It outlasts a failure. Null once that scan is over. */
+  #trial: Position | null = START;
 
   constructor(here: KVHere, rule: KVRule) {
     this.#here = here;
@@ -64,11 +69,12 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     this.#position = null;
     this.#waitIndex = 0;
     this.#idle = 0;
-    this.#comparedFrom = 0;
+    if (this.stored === null) this.#trial ??= START;
+    else this.#comparedFrom = 0;
   }
 
   get #at(): Position {
-    return this.#position ?? this.stored ?? START;
+    return this.#position ?? this.stored ?? this.#trial ?? START;
   }
 
   question(): Question {
@@ -99,6 +105,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
 
   #restart(): void {
     this.#position = START;
+    this.#trial = START;
     this.#waitIndex = 0;
   }
 
@@ -114,6 +121,8 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
       this.#restart();
       return { batch: null, next: "ask", index };
     }
+    if (this.#trial !== null && this.#rule.Mode === "one-way" && this.stored === null)
+      return this.#try(feed, at, index);
     return at.Phase === "compare" ? this.#compare(feed, at, index) : this.#follow(feed, at, index);
   }
 
@@ -126,6 +135,24 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
     if (Mode === "one-way" && Via.includes(datacenter))
       return `${From} takes ${JSON.stringify(Prefix)} from ${Via.join(", ")}: ${datacenter} would copy from itself`;
     return null;
+  }
+
+  /** One page of the scan that writes nothing. After the last one, the real scan begins. */
+  #try(feed: Feed, at: Position, index: number): ReplicationPlan<KVReplicate> | ReplicationProblem {
+    const { From, ToPrefix } = this.#rule;
+    const state = this.#here.state();
+    const isAtRisk = !this.#here.mayOverwrite() && state.hasKeys(ToPrefix);
+    const changes = isAtRisk ? [...this.#needed(feed), ...this.#gone(feed, at.After)] : [];
+    const own = changes.find(({ Key }) => state.kvGet(Key).value !== null);
+    if (own !== undefined) {
+      const loss = `would delete or replace keys that ${this.#here.datacenter} already has, such as ${JSON.stringify(own.Key)}`;
+      return { problem: `a copy of ${From} ${loss}. ${OWN_KEYS_REMEDY}`, code: "conflict/own-keys" };
+    }
+    this.#position = null;
+    this.#trial = isAtRisk && feed.More ? { ...START, Identity: feed.Identity, After: feed.After } : null;
+    return this.#trial === null && at.After === ""
+      ? this.#compare(feed, at, index)
+      : { batch: null, next: "ask", index };
   }
 
   #compare(feed: Feed, at: Position, index: number): ReplicationPlan<KVReplicate> {

@@ -16,6 +16,8 @@ export interface ReplicationPlan<B> {
 /** The reason why an answer cannot be used. */
 export interface ReplicationProblem {
   problem: string;
+  /** A full error code, if `doctor` has a remedy for it. */
+  code?: string;
 }
 
 /** One kind of replicated data. It may read the local store and track its position, but performs no I/O. */

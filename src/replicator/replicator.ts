@@ -188,7 +188,7 @@ export class Replicator<Q, R, B> {
   /** Plans and writes the next batch from the current answer. */
   #carryOn(now: number): ReplicatorEffect<Q, B>[] {
     const plan = this.#kind.plan(this.#answer as R);
-    if ("problem" in plan) return this.#fail(now, plan.problem);
+    if ("problem" in plan) return this.#fail(now, plan.problem, plan.code);
     this.#plan = plan;
     if (plan.batch === null) return this.#done(now);
     this.#isCaughtUp = false;

@@ -6,7 +6,7 @@ import type { Platform } from "../platform.ts";
 import type { Configuration, RaftTimings } from "../raft/types.ts";
 import type { Gate } from "../rpc/acl-gate.ts";
 import type { Peer, PeerClient, PeerDispatcher } from "../rpc/peer-calls.ts";
-import type { KVRuleInput } from "../types/records.ts";
+import type { KVRuleSetting } from "../types/records.ts";
 import type { Meter } from "../util/metric-instruments.ts";
 import type { Remote } from "./federation/datacenter-link.ts";
 import type { MembershipSettings } from "./group/autopilot.ts";
@@ -22,7 +22,7 @@ export interface ServerSettings {
   /** The configured `primary_datacenter`. */
   primaryDatacenter: string;
   /** `kv_replication`. */
-  kvReplication: readonly KVRuleInput[];
+  kvReplication: readonly KVRuleSetting[];
   timings: RaftTimings;
   sessionTtlMinMs: number;
   acl: AclConfig;

@@ -25,6 +25,7 @@ import { RaftMetrics } from "./consensus/raft-metrics.ts";
 import { RaftTransport } from "./consensus/raft-transport.ts";
 import { Federation } from "./federation/primary-and-replicators.ts";
 import { RaftMembers } from "./group/operator-raft.ts";
+import { KeyRefusals } from "./leader/key-refusals.ts";
 import { LeaderDuties } from "./leader/leader-duties.ts";
 import { ServerLeadership } from "./leadership.ts";
 import { MemoryGuard } from "./memory-guard.ts";
@@ -58,6 +59,7 @@ export class Server implements LocalServer {
   readonly aclDuties: AclDuties;
   readonly accessHold: AccessHold = new AccessHold();
   readonly duties: LeaderDuties;
+  readonly keyRefusals: KeyRefusals;
   readonly requests: ServerRequests;
   readonly reads: Reads;
   readonly writes: Writes;
@@ -110,7 +112,9 @@ export class Server implements LocalServer {
     this.reads = new Reads({ ...host, blocking: this.#answers.blocking });
     const memory = (this.memory = MemoryGuard.of(host));
     if (memory !== null) this.add(memory);
-    this.writes = new Writes({ ...host, memory, store, group, federation, acl, duties, accessHold: this.accessHold });
+    const keyRefusals = (this.keyRefusals = new KeyRefusals(host));
+    const { accessHold } = this;
+    this.writes = new Writes({ ...host, memory, store, group, federation, acl, duties, accessHold, keyRefusals });
     const snapshots = new SnapshotTaker({ ...host, store, taken: (point) => this.#transport.snapshotTaken(point) });
     for (const part of [this.#transport, duties, this.aclDuties, group, federation, snapshots]) this.add(part);
     // Readers come last, so that they wake to a server whose other parts know of the change.

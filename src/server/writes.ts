@@ -25,6 +25,7 @@ import { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
 import type { Federation } from "./federation/primary-and-replicators.ts";
 import type { RaftMembers } from "./group/operator-raft.ts";
+import type { KeyRefusals } from "./leader/key-refusals.ts";
 import type { LeaderDuties } from "./leader/leader-duties.ts";
 import type { MemoryGuard } from "./memory-guard.ts";
 import { emptyNode } from "./remove-node-in-steps.ts";
@@ -41,6 +42,7 @@ export interface WritesHost
   readonly acl: AclView;
   readonly accessHold: AccessHold;
   readonly duties: LeaderDuties;
+  readonly keyRefusals: KeyRefusals;
   readonly memory: MemoryGuard | null;
   readonly instruments: ServerInstruments;
   consensus(): Consensus;
@@ -107,7 +109,7 @@ export class Writes {
       store.recorder?.isOn === true
         ? [accessor, source?.remoteAddress ?? "", source?.agentName ?? nodeName]
         : undefined;
-    const prepared = endpoint.prepare(this.#context, args, { asker, write, by });
+    const prepared = endpoint.prepare(this.#context, args, { asker, write, by, accessor });
     if ("answer" in prepared) {
       sample?.add(platform.now() - startedMs);
       return prepared.answer;
@@ -200,6 +202,8 @@ function prepareContext(host: WritesHost): PrepareContext {
     newId: () => uuid(platform.random(16)),
     lockDelayed: (key) => duties.isLockDelayed(key),
     renewSession: (session) => duties.sessions.renew(session),
+    renewHeartbeat: (node, checkId) => duties.renewHeartbeat(node, checkId),
+    keyRefused: () => host.keyRefusals.add(),
     datacenter,
     group,
     federation,

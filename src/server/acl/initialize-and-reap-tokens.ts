@@ -3,11 +3,13 @@ import type { AclPolicy, AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { anonymousToken, builtinPolicies } from "../../acl/builtin-records.ts";
 import { ANONYMOUS_SECRET_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
+import { secretHash } from "../../acl/hash.ts";
 import { managementToken } from "../../acl/new-token.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
+import { initialTokens } from "../../state/tables/initial-tokens.ts";
 import { uuid } from "../../util/bytes.ts";
 import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
@@ -40,6 +42,8 @@ export class AclDuties implements ServerPart {
   #isActive = false;
   #isSetUpDue = false;
   #isWriting = false;
+  /** The initial management token cannot be noted until the format version has risen. */
+  #awaitsLevel = false;
   #timer: Timer | null = null;
   #hold: { done: Promise<void>; release(): void; timer: Timer } | null = null;
 
@@ -53,8 +57,13 @@ export class AclDuties implements ServerPart {
   }
 
   led(): void {
-    const { acl, timers, server } = this.#host;
+    const { acl, timers, server, log } = this.#host;
     if (!acl.enabled || server.state.isFrozen) return;
+    if (this.#isInitialDeleted && server.state.aclTokenBySecret(acl.tokens.initialManagement).value === null)
+      log(
+        "warn",
+        "the token in acl.tokens.initial_management has been deleted: remove the setting, or set a new secret",
+      );
     this.#isActive = true;
     this.#isSetUpDue = !this.isSetUp;
     if (this.#isSetUpDue && this.#hold === null) {
@@ -77,8 +86,13 @@ export class AclDuties implements ServerPart {
 
   lost(): void {
     this.#isActive = false;
+    this.#awaitsLevel = false;
     this.#host.timers.cancel(this.#timer);
     this.#release();
+  }
+
+  commandDone(): void {
+    if (this.#awaitsLevel && this.#host.server.state.level >= initialTokens.level) this.#next();
   }
 
   changed(changes: readonly Change[]): void {
@@ -90,6 +104,7 @@ export class AclDuties implements ServerPart {
     const secret = this.#managementSecret;
     const isIt = (change: Change): boolean =>
       change.table === "aclTokens" && change.after === null && change.before?.SecretID === secret;
+    // Only below format 6 is the secret still wanted after its deletion.
     if (this.#isActive && server.federation.isPrimary && secret !== "" && changes.some(isIt))
       log(
         "warn",
@@ -116,7 +131,28 @@ export class AclDuties implements ServerPart {
   }
 
   get #managementSecret(): string {
+    if (this.#isInitialDeleted) return "";
     return this.createsManagementOnce && this.#isFounded ? "" : this.#host.acl.tokens.initialManagement;
+  }
+
+  /** "" if there is nothing to remember. A Worker keeps its secret's token itself. */
+  get #initialHash(): string {
+    const { acl, platform } = this.#host;
+    const secret = acl.tokens.initialManagement;
+    return secret === "" || this.createsManagementOnce || platform.tables !== undefined ? "" : secretHash(secret);
+  }
+
+  get #isInitialDeleted(): boolean {
+    const hash = this.#initialHash;
+    return hash !== "" && this.#host.server.state.initialToken(hash)?.IsDeleted === true;
+  }
+
+  /** The secret's hash, if its token exists and is not noted yet. A secondary notes it too, as it may take over. */
+  get #unnotedHash(): string {
+    const { acl, server } = this.#host;
+    if (server.state.aclTokenBySecret(acl.tokens.initialManagement).value === null) return "";
+    const hash = this.#initialHash;
+    return hash !== "" && server.state.initialToken(hash) === null ? hash : "";
   }
 
   get #missingToken(): Unindexed<AclToken> | undefined {
@@ -139,8 +175,11 @@ export class AclDuties implements ServerPart {
     this.#isSetUpDue &&= !this.isSetUp;
     if (!this.#isSetUpDue) this.#release();
     const waitMs = (server.state.aclNextExpiry() ?? Infinity) - nowMs;
+    const hash = this.#unnotedHash;
+    this.#awaitsLevel = hash !== "" && server.state.level < initialTokens.level;
     if (waitMs <= 0) void this.#write({ type: "acl.token-reap", nowMs, limit: REAPED_AT_ONCE });
     else if (this.#isSetUpDue) void this.#write(this.#initialize(nowMs));
+    else if (hash !== "" && !this.#awaitsLevel) void this.#write({ type: "acl.note-initial-token", hash });
     // The timer wakes a sleeping server, whose `led` then finds the expired tokens.
     else if (waitMs < Infinity) this.#timer = timers.after(Math.min(waitMs, WAIT_MAX_MS), () => this.#next(), true);
   }

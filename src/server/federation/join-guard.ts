@@ -1,10 +1,12 @@
-// Holds back replication in a secondary that has ACLs of its own, until an operator has seen what it would delete.
-// The confirmation is not stored. After the first copy, the two have records in common, and that says the same.
+// Holds back replication in a secondary that has ACLs or config entries of its own, until an operator has seen what it
+// would delete. The confirmation is not stored. After the first copy, the two have ACL records in common, and the
+// entries no longer count as its own.
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import type { AclConfig } from "../../config/config-types.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
 import { OperationalError } from "../../types/error.ts";
 import { FOLLOW_COMMAND, type JoinPreview } from "../../types/join-preview.ts";
+import type { Primary } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
 import type { StoringHost } from "./datacenter-link.ts";
@@ -39,14 +41,30 @@ export class JoinGuard {
     const { state } = server;
     // A datacenter that has been a primary has the anonymous token. A Worker may get its ACLs and its primary at once.
     const hasOwn = state.aclToken(ANONYMOUS_ACCESSOR_ID).value !== null || (state.isStored && enableTokenReplication);
-    const mayLose = enabled && hasOwn && primary !== datacenter && !this.#isOpen;
-    const loss = mayLose ? await lossOfJoin(this.#host, primary, enableTokenReplication) : NO_LOSS;
+    const acls = !enabled || !hasOwn ? "none" : enableTokenReplication ? "all" : "rules";
+    const hasOwnEntries = this.#hasOwnEntries;
+    const mayLose = (acls !== "none" || hasOwnEntries) && primary !== datacenter && !this.#isOpen;
+    const loss = mayLose ? await lossOfJoin(this.#host, primary, acls, hasOwnEntries) : NO_LOSS;
     return { Datacenter: datacenter, PrimaryDatacenter: primary, ...loss };
   }
 
+  /** The entries of the first primary are those that the others have copied. */
+  get #hasOwnEntries(): boolean {
+    const { datacenter, server } = this.#host;
+    return server.state.hasOwnEntries && server.state.federation().value?.Primary?.Family !== datacenter;
+  }
+
   /** @throws OperationalError unless copying may start. */
-  async check(primary: string): Promise<void> {
-    if (this.#isOpen || !this.#acl.enabled) return;
+  async check({ Datacenter, Epoch }: Primary): Promise<void> {
+    const { server } = this.#host;
+    this.#isOpen ||= !this.#acl.enabled && !this.#hasOwnEntries;
+    if (!this.#isOpen) await this.#open(Datacenter);
+    // Even if there is nothing to copy, so that no later leader mistakes lag for entries of its own.
+    if (server.state.hasOwnEntries)
+      await server.write({ type: "replicate", epoch: Epoch, commands: [], primary: null }, `joined ${Datacenter}`);
+  }
+
+  async #open(primary: string): Promise<void> {
     // Another token may belong to another primary of the same name. A Worker that has left has a new anonymous token.
     const origin = this.#host.server.state.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime;
     const joined = `joined ${primary} ${origin} ${crc32c(utf8(this.#host.replicationToken(primary)))}`;
@@ -59,7 +77,7 @@ export class JoinGuard {
     if (!this.#isOpen)
       throw new OperationalError(
         "conflict",
-        `run "${FOLLOW_COMMAND}": ${Datacenter} has ACLs of its own, and a copy of ${primary} would delete or replace ${LostCount} of its records`,
+        `run "${FOLLOW_COMMAND}": ${Datacenter} has ACLs or config entries of its own, and a copy of ${primary} would delete or replace ${LostCount} of its records`,
         { subcode: "awaits-follow" },
       );
   }

@@ -24,11 +24,22 @@ const isBuiltIn = (row: GlobalAclRow): boolean => aclRowKey(row).startsWith("000
 
 const identityOf = (row: GlobalAclRow): string => ("SecretID" in row ? row.SecretID : `${row.ID} ${row.Hash}`);
 
-/** Finds no loss if the two are joined already. What differs between them is then ordinary lag. */
-export async function lossOfJoin(host: StoringHost, primary: string, withTokens: boolean): Promise<Loss> {
+const TABLES = { all: ["aclTokens", "aclPolicies", "aclRoles"], rules: ["aclPolicies", "aclRoles"], none: [] } as const;
+
+/**
+ * Finds no loss if the two are joined already. What differs between them is then ordinary lag.
+ * @param acls the ACL records that are at stake
+ */
+export async function lossOfJoin(
+  host: StoringHost,
+  primary: string,
+  acls: keyof typeof TABLES,
+  hasOwnEntries: boolean,
+): Promise<Loss> {
+  const withTokens = acls === "all";
   const { state } = host.server;
   const anonymous = state.aclToken(ANONYMOUS_ACCESSOR_ID).value;
-  const tables = (["aclTokens", "aclPolicies", "aclRoles"] as const).slice(withTokens ? 0 : 1);
+  const tables = TABLES[acls];
   const isCommon = (row: GlobalAclRow): boolean => {
     const id = aclRowKey(row);
     // Only the anonymous token tells. Other records may be left from a join that was undone.
@@ -54,7 +65,7 @@ export async function lossOfJoin(host: StoringHost, primary: string, withTokens:
       lose(KINDS[table], "SecretID" in row ? `${row.AccessorID} ${row.Description}` : row.Name, row.ModifyIndex);
     }
   // Without tokens, joined datacenters may have no record in common. Their entries must not wait after every election.
-  if (!withTokens && lost.length === 0) return NO_LOSS;
+  if (!withTokens && lost.length === 0 && !hasOwnEntries) return NO_LOSS;
 
   const question = { datacenter: primary, endpoint: configEntryList, args: { kind: "", filter: "" } };
   const { value: entries } = await askSource(host, question, AT_ONCE);

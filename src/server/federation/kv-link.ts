@@ -8,10 +8,10 @@ import type { KVRule } from "../../types/records.ts";
 import { DatacenterLink, type Link, type Pace, replicationOrigin, type StoringHost } from "./datacenter-link.ts";
 
 /** Starts the link. */
-export function kvLink(host: StoringHost, rule: KVRule, pace: Pace): Link {
+export function kvLink(host: StoringHost, rule: KVRule, pace: Pace, mayOverwrite: () => boolean): Link {
   const { datacenter, server } = host;
   const { rests } = pace;
-  const kind = new KVKind({ datacenter, rests, state: () => server.state }, rule);
+  const kind = new KVKind({ datacenter, rests, mayOverwrite, state: () => server.state }, rule);
   const { From: source, Prefix: prefix, ToPrefix: toPrefix, Mode: mode } = rule;
   /** True once we know that the source's store has a history id. */
   let isNamed = false;

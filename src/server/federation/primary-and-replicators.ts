@@ -14,12 +14,14 @@ import { type PrimaryBatch, PrimaryKind } from "../../replicator/primary.ts";
 import { newRequest } from "../../rpc/request.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command, CommandValue } from "../../state/command.ts";
+import { linkKey } from "../../state/commands/federation.ts";
 import { sameData } from "../../state/deep-equal.ts";
 import { opensLink } from "../../state/outside-links.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { RefusedCluster } from "../../types/broken-link.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { ConfigEntry, KVRuleInput, Primary } from "../../types/records.ts";
+import type { ConfigEntry, KVRuleSetting, Primary } from "../../types/records.ts";
+import { shownRecord } from "../../util/secrets.ts";
 import { aclLinkOptions, copyAcls } from "./acl-link.ts";
 import {
   askSource,
@@ -49,7 +51,7 @@ export interface FederationHost extends LinkHost {
   /** The configured `primary_datacenter`. */
   readonly primaryDatacenter: string;
   /** The configured `kv_replication` at startup. */
-  readonly kvReplication: readonly KVRuleInput[];
+  readonly kvReplication: readonly KVRuleSetting[];
   readonly acl: Pick<AclConfig, "enabled" | "enableTokenReplication">;
   readonly server: {
     readonly state: StateStore;
@@ -68,7 +70,7 @@ export class Federation implements FederationView {
   readonly joinGuard: JoinGuard;
   readonly #host: FederationHost;
   readonly #links = new Map<string, Link>();
-  #kvReplication: readonly KVRuleInput[];
+  #kvReplication: readonly KVRuleSetting[];
   /** Whether the configured rules need to be compared with the stored ones, and whether that is in progress. */
   #isRulesDue = false;
   #isSettingRules = false;
@@ -250,9 +252,10 @@ export class Federation implements FederationView {
   }
 
   /** Applies reloaded rules. On the leader they take effect immediately, and unchanged rules keep running. */
-  setKVReplication(rules: readonly KVRuleInput[]): void {
+  setKVReplication(rules: readonly KVRuleSetting[]): void {
     this.#kvReplication = rules;
     if (this.#leading) void this.#setRules();
+    for (const link of this.#links.values()) if (link.isFailing) link.hurry();
   }
 
   /** Replaces the stored rules with the leader's configured ones, so that all servers stamp the same keys. */
@@ -268,13 +271,14 @@ export class Federation implements FederationView {
     this.#isSettingRules = false;
   }
 
-  async #writeRules(kvReplication: readonly KVRuleInput[]): Promise<void> {
+  async #writeRules(kvReplication: readonly KVRuleSetting[]): Promise<void> {
     const { datacenter, server, timers, log } = this.#host;
     timers.cancel(this.#retrying);
     const stored = (server.state.federation().value?.Rules ?? []).map(({ Since: _since, ...rule }) => rule);
-    if (sameData(stored, kvReplication)) return;
+    const rules = kvReplication.map(({ Overwrite: _overwrite, ...rule }) => rule);
+    if (sameData(stored, rules)) return;
     try {
-      await server.write({ type: "federation.set", datacenter, rules: [...kvReplication] });
+      await server.write({ type: "federation.set", datacenter, rules });
       log("info", "applied the configured kv_replication rules", { rules: kvReplication.length });
     } catch (error) {
       // The next leader will store its own rules.
@@ -382,7 +386,9 @@ export class Federation implements FederationView {
     }
     for (const rule of this.#host.server.state.federation().value?.Rules ?? [])
       wanted.set(`kv ${JSON.stringify(rule)} ${this.#rests(rule.From)}`, () =>
-        kvLink(host, rule, this.#pace(rule.From, `kv ${JSON.stringify(rule)}`)),
+        kvLink(host, rule, this.#pace(rule.From, `kv ${JSON.stringify(rule)}`), () =>
+          this.#kvReplication.some((each) => each.Overwrite === true && linkKey(each) === linkKey(rule)),
+        ),
       );
     return wanted;
   }
@@ -392,7 +398,7 @@ export class Federation implements FederationView {
     const confirm = this.#confirming(primary);
     return async (isFailing) => {
       await confirm(isFailing);
-      await this.joinGuard.check(primary.Datacenter);
+      await this.joinGuard.check(primary);
     };
   }
 
@@ -431,7 +437,7 @@ export class Federation implements FederationView {
         kind: entry.Kind,
         name: entry.Name,
         primary: known.Datacenter,
-        entry,
+        entry: shownRecord(entry),
       });
   }
 

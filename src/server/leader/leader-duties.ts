@@ -1,5 +1,5 @@
-// The leader's in-memory state: session timers, lock delays, the sweep of overdue keys, tombstone reaping and waiting
-// coordinates. It tracks the store's changes and is cleared when leadership is lost.
+// The leader's in-memory state: timers of sessions and heartbeats, lock delays, the sweep of overdue keys, tombstone
+// reaping and waiting coordinates. It tracks the store's changes and is cleared when leadership is lost.
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -14,6 +14,7 @@ import type { ServerPart } from "../server-part.ts";
 import { CoordinateBatches } from "./coordinate-batches.ts";
 import { DeferredSessions } from "./deferred-sessions.ts";
 import { ExpirySweeper } from "./expiry-sweeper.ts";
+import { HeartbeatTimers } from "./heartbeat-timers.ts";
 import { LockDelays } from "./lock-delays.ts";
 import { RecordedLockDelays } from "./recorded-lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
@@ -35,6 +36,7 @@ export interface LeaderHost {
 export class LeaderDuties implements ServerPart {
   readonly #host: LeaderHost;
   readonly sessions: SessionTimers;
+  readonly #heartbeats: HeartbeatTimers;
   readonly #lockDelays: LockDelays;
   readonly #recordedDelays: RecordedLockDelays;
   readonly coordinates: CoordinateBatches;
@@ -71,6 +73,7 @@ export class LeaderDuties implements ServerPart {
         running: () => ({ count: server.state.sessions().value.length, firstAt: this.sessions.firstAt }),
       });
     this.sessions.beforeReading = () => this.#deferred?.resume();
+    this.#heartbeats = new HeartbeatTimers(host);
     this.#lockDelays = new LockDelays(StoredTimes.of(platform, "lock-delays"));
     this.#recordedDelays = new RecordedLockDelays(platform, host.timers, (command) => server.write(command));
     this.coordinates = new CoordinateBatches(host);
@@ -100,6 +103,7 @@ export class LeaderDuties implements ServerPart {
     this.sessions.clear();
     if (this.#deferred === null) this.#resumeSessions();
     else this.#deferred.start();
+    this.#heartbeats.start();
     this.#reaper.start();
     this.#sweeper.schedule();
     this.#resultSweeper.schedule();
@@ -112,6 +116,11 @@ export class LeaderDuties implements ServerPart {
     // A restore can bring back a holder, which must not be refused.
     if (this.#recordedDelays.has(key)) return server.state.kvGet(key).value?.Session === undefined;
     return this.#lockDelays.delayed(key, platform.now());
+  }
+
+  /** See `PrepareContext`. */
+  renewHeartbeat(node: string, checkId: string): boolean {
+    return this.#leading && this.#heartbeats.renew(node, checkId);
   }
 
   /** A result is kept even if its write has changed nothing. */
@@ -128,11 +137,12 @@ export class LeaderDuties implements ServerPart {
     if (hasFrozenOrThawed) this.restored();
   }
 
-  /** Restarts every session's TTL. The deadlines of keys stay. */
+  /** Restarts the TTL of every session and heartbeat. The deadlines of keys stay. */
   restored(): void {
     if (!this.#leading) return;
     this.sessions.restart(this.#host.server.state.sessions().value);
     this.#deferred?.restarted();
+    this.#heartbeats.restart();
     this.#recordedDelays.reset(this.#host.server.state.lockDelays());
     this.#sweeper.schedule();
   }
@@ -141,6 +151,7 @@ export class LeaderDuties implements ServerPart {
     this.#leading = false;
     this.sessions.clear();
     this.#deferred?.stop();
+    this.#heartbeats.stop();
     this.#lockDelays.clear();
     this.#recordedDelays.reset([]);
     this.coordinates.clear();
@@ -157,6 +168,7 @@ export class LeaderDuties implements ServerPart {
     let ended = false;
     for (const change of changes) {
       if (change.table === "lockDelays" && change.before === null) this.#recordedDelays.add(change.after!);
+      if (change.table === "checks") this.#heartbeats.changed(change.before, change.after);
       if (change.table !== "sessions") continue;
       this.#deferred?.changed();
       if (change.after !== null) this.sessions.renew(change.after);

@@ -6,7 +6,7 @@ import { aclTokenBootstrap, aclTokenClone } from "../../../src/endpoint/acl/toke
 import type { CommandEndpoint } from "../../../src/endpoint/endpoint.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { Cluster, type ClusterOptions } from "../cluster.ts";
-import { ok, ROOT, said, send, withAcls } from "./acl-cluster.ts";
+import { MANAGEMENT, ok, ROOT, said, send, withAcls } from "./acl-cluster.ts";
 
 async function start(t: TestContext, size: number, config: ClusterOptions["config"] = withAcls()): Promise<Cluster> {
   const cluster = await Cluster.start(size, { config });
@@ -32,6 +32,34 @@ test("the initial management token works on a new leader's first request, also a
     cluster.options.config = withAcls({ initial_management: "another" });
     for (const node of cluster.nodes) await node.restart();
   }
+});
+
+test("a deleted initial management token stays deleted, and a new secret lets the operator back in", async (t) => {
+  const cluster = await start(t, 3);
+  let leader = await cluster.untilLeader();
+  const restart = async (): Promise<void> => {
+    await cluster.stop();
+    for (const node of cluster.nodes) await node.restart();
+    leader = await cluster.untilLeader();
+    await cluster.advance(5000);
+  };
+  const { SecretID: other } = await ok(leader, "PUT acl/token", MANAGEMENT);
+  const { bytes: before } = await cluster.run(send(leader, "GET snapshot"));
+  await cluster.advance(5000);
+  await ok(leader, `DELETE acl/token/${(await ok(leader, "GET acl/token/self")).AccessorID}`, undefined, other);
+  await restart();
+  assert.match(await said(leader, "GET acl/tokens"), /^403/);
+  assert.ok(leader.logs.some(({ message }) => message.includes("initial_management has been deleted")));
+  await ok(leader, "PUT snapshot/restore?access=keep", before, other);
+  await restart();
+  assert.match(await said(leader, "GET acl/tokens"), /^403/);
+
+  cluster.options.config = withAcls({ initial_management: "another" });
+  await restart();
+  await ok(leader, "GET acl/tokens", undefined, "another");
+  cluster.options.config = withAcls();
+  await restart();
+  assert.match(await said(leader, "GET acl/tokens"), /^403/);
 });
 
 test("ACLs work from the first election, also while a server is down", async (t) => {

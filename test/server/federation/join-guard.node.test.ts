@@ -54,3 +54,44 @@ for (const withTokens of [true, false])
     await restart();
     assert.deepEqual(await entries(), []);
   });
+
+for (const isShared of [false, true])
+  test(`a new secondary without ACLs ${isShared ? "that would lose nothing never waits" : "keeps its config entries until it is told"}`, async (t) => {
+    let isJoined = false;
+    const cluster = new Cluster({
+      configOf: ({ datacenter }) => ({ primaryDatacenter: isJoined ? "dc1" : datacenter }),
+    });
+    t.after(() => cluster.stop());
+    for (const name of ["dc1", "dc2"]) await cluster.start(name, 1);
+    await cluster.untilLeaders();
+    await cluster.untilFederated();
+    await cluster.advance(60_000);
+    const [dc1, dc2] = cluster.nodes as [Node, Node];
+    const restart = async () => {
+      await dc2.crash();
+      await dc2.start(null);
+      await cluster.advance(60_000);
+    };
+    const entries = async () => (await ok(dc2, "GET config/service-defaults")).map(({ Name }) => Name);
+    const own = { Kind: "service-defaults", Name: "own", Meta: { password: "hush", team: "shop" } };
+    for (const node of isShared ? [dc1, dc2] : [dc2]) await ok(node, "PUT config", own);
+    isJoined = true;
+    await restart();
+    assert.deepEqual(await entries(), ["own"]);
+    const { Lost, Digest } = await ok(dc2, `GET ${PATH}`);
+    assert.deepEqual(Lost, isShared ? [] : [{ Kind: "config entry", Name: "service-defaults/own" }]);
+    if (!isShared) {
+      await ok(dc2, `PUT ${PATH}?digest=${Digest}`);
+      await cluster.advance(5000);
+      assert.deepEqual(await entries(), []);
+      await ok(dc1, "PUT config", own);
+      await cluster.advance(5000);
+      const logged = JSON.stringify(dc2.logs.filter(({ message }) => message.includes("to match the primary")));
+      assert.deepEqual([logged.includes("shop"), logged.includes("hush")], [true, false]);
+    }
+    // From now on, a difference is only lag.
+    await dc2.crash();
+    await ok(dc1, "DELETE config/service-defaults/own");
+    await restart();
+    assert.deepEqual(await entries(), []);
+  });

@@ -6,6 +6,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import type { KVRuleInput } from "../../../src/types/records.ts";
 import { text as decoded } from "../../../src/util/bytes.ts";
 import { Random } from "../../../src/util/random.ts";
+import { type } from "../../features/setup/doctor-support.ts";
 import type { TestBody, TestReply } from "../../support/agent.ts";
 import { Cluster, type Node } from "../cluster.ts";
 
@@ -112,6 +113,58 @@ test("one-way KV replication copies existing keys, new keys, flags and deletions
       { Mode, State, LagMs, Written, Deleted, Conflicts },
       { Mode: "one-way", State: "following", LagMs: 0, Written: 3, Deleted: 2, Conflicts: 0 },
     );
+  });
+});
+
+/** Both datacenters get the same 600 keys, which is more than a page. */
+async function putInBoth(cluster: Cluster): Promise<void> {
+  for (const datacenter of ["dc1", "dc2"])
+    for (let from = 0; from < 600; from += 60) {
+      const sets = Array.from({ length: 60 }, (_, at) => ({ KV: { Verb: "set", Key: `s/k${from + at}`, Value: "" } }));
+      assert.equal((await ask(cluster, leader(cluster, datacenter), "PUT", "/v1/txn", sets)).status, 200);
+    }
+}
+
+for (const [what, atSource] of [
+  ["lacks", null],
+  ["has with another value", "theirs"],
+] as const)
+  test(`a new one-way rule writes nothing while it would cost a key that the source ${what}`, async () => {
+    await withRules(1, { dc1: [], dc2: [] }, 1, async (cluster) => {
+      await putInBoth(cluster);
+      await put(cluster, "dc1", "s/a", "new");
+      await put(cluster, "dc2", "s/z", "mine");
+      if (atSource !== null) await put(cluster, "dc1", "s/z", atSource);
+      const before = keys(cluster, "dc2", "s/");
+      const { federation } = leader(cluster, "dc2").server;
+      federation.setKVReplication([oneWay("dc1", "s/")]);
+      await cluster.advance(120_000);
+      assert.equal(keys(cluster, "dc2", "s/"), before);
+      await put(cluster, "dc2", "s/k0", "");
+      const { State, LastErrorMessage } = await link(cluster, "dc2");
+      assert.equal(State, "failing");
+      assert.match(LastErrorMessage, /already has, such as "s\/z".+overwrite = true/);
+      assert.match(
+        (await type(leader(cluster, "dc2"), "doctor")).out,
+        /^ *To keep them, give the kv_replication rule/m,
+      );
+
+      federation.setKVReplication([{ ...oneWay("dc1", "s/"), Overwrite: true }]);
+      await untilKeys(cluster, "dc2", "s/", keys(cluster, "dc1", "s/"), 1000);
+    });
+  });
+
+test("a new one-way rule adopts keys that the source has too, and follows their later deletion", async () => {
+  await withRules(1, { dc1: [], dc2: [] }, 1, async (cluster) => {
+    await putInBoth(cluster);
+    await put(cluster, "dc2", "s/z", "mine");
+    leader(cluster, "dc2").server.federation.setKVReplication([oneWay("dc1", "s/")]);
+    await cluster.advance(5000);
+    await put(cluster, "dc1", "s/a", "new");
+    await put(cluster, "dc1", "s/z", "mine");
+    await untilKeys(cluster, "dc2", "s/", keys(cluster, "dc1", "s/"));
+    await remove(cluster, "dc1", "s/?recurse");
+    await untilKeys(cluster, "dc2", "s/", "");
   });
 });
 
