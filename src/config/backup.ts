@@ -11,6 +11,8 @@ export interface BackupConfig {
   snapshotEveryMs: number;
   keepMs: number;
   keyFile: string;
+  /** A new archive may be started without a key. */
+  allowsPlaintext: boolean;
   verifies: boolean;
   /** How long expired objects stay for a restore that is reading them. Only tests change it. */
   graceMs: number;
@@ -64,6 +66,8 @@ export function backupOf({ reader }: RowContext): BackupConfig | null {
     snapshotEveryMs: durationMs("backup.snapshot_every", "1m"),
     keepMs: durationMs("backup.keep", "1h"),
     keyFile,
+    // A folder's files are as private as those of the data directory.
+    allowsPlaintext: reader.bool("backup.allow_plaintext") || to.startsWith("file:"),
     verifies: verify === "on",
     graceMs: DAY_MS,
     waitingBytesMax: 64 * 1024 * 1024,

@@ -3,7 +3,8 @@
 // https://developer.hashicorp.com/consul/docs/deploy/server/cloud-auto-join
 import { eitherOf, nearest } from "../util/did-you-mean.ts";
 import type { AgentConfig } from "./config-types.ts";
-import { hidden, hidePasswords, isSecret } from "./definitions/definition-display.ts";
+import { hidden, hidePasswords } from "../util/secrets.ts";
+import { isSecret } from "./definitions/definition-display.ts";
 
 /** The keys and values of one entry. */
 export type CloudQuery = Readonly<Record<string, string | undefined>>;

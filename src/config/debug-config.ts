@@ -6,7 +6,8 @@ import { formatCidr, type IpNetwork, joinHostPort } from "../util/ip-address.ts"
 import { hideJoinSecrets } from "./cloud-join.ts";
 import { shownUrl } from "./backup.ts";
 import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "./config-types.ts";
-import { checkDisplay, hidden, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
+import { hidden } from "../util/secrets.ts";
+import { checkDisplay, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
 import { ignoredRows } from "./settings/ignored.ts";
 import type { Fields, Form, Row } from "./settings/row.ts";
 import { agentFields, configKeys } from "./schema.ts";

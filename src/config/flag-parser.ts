@@ -3,6 +3,7 @@
 import { eitherOf, nearest } from "../util/did-you-mean.ts";
 import { quote } from "../util/quote.ts";
 import { parseDuration } from "../util/duration.ts";
+import { parseBool } from "../util/parse-bool.ts";
 
 /**
  * How a flag's value is parsed. Repeated `strings` and `string-map` flags accumulate; otherwise the last value wins.
@@ -163,13 +164,6 @@ function addValue(values: Map<string, FlagValue>, spec: FlagSpec, text: string):
       return null;
     }
   }
-}
-
-/** Parses a boolean like Go's `strconv.ParseBool`. Returns null if it is invalid. */
-export function parseBool(text: string): boolean | null {
-  if (/^(1|t|T|true|TRUE|True)$/.test(text)) return true;
-  if (/^(0|f|F|false|FALSE|False)$/.test(text)) return false;
-  return null;
 }
 
 function parseNumber(type: "int" | "uint" | "float", text: string): number | bigint | null {

@@ -1,5 +1,6 @@
 // Decides whether a gRPC port may open. The agent is of use without it, so nothing here is an error, and a
 // port that is on only by default never lets in a client that the HTTP API keeps out.
+import { isLoopback } from "../util/ip-address.ts";
 import type { AgentConfig, ListenAddress } from "./config-types.ts";
 
 /** The two gRPC ports, by their fields in `ports` and `addresses`. */
@@ -59,7 +60,6 @@ export function grpcVerdict(
 function servesLeaves({ addresses, httpConfig }: AgentConfig, host: string, passesHttps: boolean): boolean {
   if (httpConfig.blockEndpoints.some((prefix) => LEAF_PATH.startsWith(prefix) || prefix.startsWith(LEAF_PATH)))
     return false;
-  const isLoopback = (each: string): boolean => /^(127\.|::1$)/.test(each);
   return [...addresses.http, ...(passesHttps ? addresses.https : [])].some(
     (api) =>
       api.type === "tcp" &&

@@ -2,12 +2,11 @@
 import type { AgentConfig } from "./config-types.ts";
 
 /** Returns a warning for each such setting. */
-export function idleSettingWarnings({ acl, journal, settings }: AgentConfig): string[] {
+export function idleSettingWarnings({ acl, settings }: AgentConfig): string[] {
   const needAcls = Object.entries({
     "acl.default_policy": acl.defaultPolicy === "deny",
     "acl.down_policy": acl.downPolicy === "deny",
     "acl.enable_key_list_policy": acl.enableKeyListPolicy,
-    "journal.old_values": journal.oldValues === "write",
   }).flatMap(([key, isSet]) => (isSet && !acl.enabled ? [key] : []));
   const warnings = needAcls.map(
     (key) => `${key} does not protect the API, because ACLs are off: set acl.enabled = true`,

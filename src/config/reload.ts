@@ -39,3 +39,18 @@ export function restartWarning(diff: ReloadDiff): string | null {
   if (diff.restart.length === 0) return null;
   return `these configuration keys changed, which takes effect only after a restart: ${diff.restart.join(", ")}`;
 }
+
+/** Whoever changes one of these and is told of success would believe in a protection that is not there. */
+const PROTECTIONS =
+  /^(?:acl\.(?:enabled|default_policy)|backup\.(?:to|key_file)|http_config\.(?:block_endpoints|allow_write_http_from)|encrypt)$/;
+
+/**
+ * Returns the error of a reload that has left a protection as it was, or null.
+ * @param hasKey `encrypt` then only follows a rotation, which `keyring` has already applied
+ */
+export function protectionFault({ restart }: ReloadDiff, hasKey: boolean): string | null {
+  const keys = restart.filter((key) => PROTECTIONS.test(key) && !(key === "encrypt" && hasKey));
+  return keys.length === 0
+    ? null
+    : `a reload cannot change ${keys.join(", ")}: restart the agent. The rest was reloaded`;
+}

@@ -6,6 +6,8 @@ import type { AgentConfig } from "./config-types.ts";
 import { exposureOf } from "./exposed-ports.ts";
 import { type InterfaceAddress, privateIpv4 } from "./address-template/network-interface.ts";
 
+const FIRST_SERVER = "-server -bootstrap-expect=1 -bind 127.0.0.1";
+
 /** Returns hints for these start-up errors, or none if the errors are clear enough. */
 export function refusalAdvice(
   { codes = new Set() }: ConfigRefusal,
@@ -15,32 +17,33 @@ export function refusalAdvice(
 ): string[] {
   const { values, lists } = flags.settings;
   const has = (...keys: string[]): boolean => keys.some((key) => values.has(key) || lists.has(key));
-  const missing: string[] = [];
   const reasons: string[] = [];
-  const add = (flag: string, why: string): void => {
-    missing.push(flag);
-    reasons.push(`${flag} (${why})`);
-  };
+  const add = (flag: string, why: string): void => void reasons.push(`${flag} (${why})`);
   if (codes.has("bootstrap-without-server")) add("-server", "only servers can bootstrap a datacenter");
   if (codes.has("no-data-dir")) add("-data-dir ./data", "where the agent keeps its state");
-  if (codes.has("several-private-ipv4")) {
+  if (reasons.length === 0 && !codes.has("several-private-ipv4")) return [];
+  const isBare = values.size + lists.size + flags.configPaths.length + flags.hcl.length === 0;
+  if (isBare && !isInvited)
+    return [
+      "To try it out, type: proconsul agent -dev (which keeps nothing)",
+      `For one server on this machine alone: proconsul agent ${FIRST_SERVER} -data-dir ./data`,
+      "For a secure datacenter that other machines can join: proconsul init",
+    ];
+  const hasOnlyFlags = !isInvited && flags.configPaths.length + flags.hcl.length === 0;
+  const isUntold = hasOnlyFlags && !has("bootstrap", "bootstrap_expect", "retry_join");
+  const isServer = has("server") || codes.has("bootstrap-without-server");
+  const isFirst = hasOnlyFlags && isServer && !has("retry_join") && Number(values.get("bootstrap_expect") ?? 1) <= 1;
+  // Without a key, anybody who reaches a server's ports can copy its data.
+  if (isFirst && !has("bind_addr", "advertise_addr", "encrypt"))
+    add("-bind 127.0.0.1", 'keeps other machines out; for a datacenter of several, use "proconsul init"');
+  else if (codes.has("several-private-ipv4")) {
     const routed = interfaces.filter((each) => each.defaultRoute === true);
     const [address] = [...privateIpv4(routed), ...privateIpv4(interfaces)];
     add(`-bind ${address}`, "the address at which other agents reach this one");
   }
-  if (missing.length === 0) return [];
-  // The advice below would start a new datacenter.
+  if (isServer && isUntold)
+    add("-bootstrap-expect=1", "the number of servers to begin with; -retry-join <address> to join others");
   if (isInvited) return [`To join by PROCONSUL_INVITATION, add ${reasons.join(" and ")}`];
-  const isBare = values.size + lists.size + flags.configPaths.length + flags.hcl.length === 0;
-  const first = "-bootstrap-expect=1";
-  if (isBare)
-    return [
-      "To try it out, type: proconsul agent -dev (which keeps nothing)",
-      `For a first server that keeps its state: proconsul agent -server ${[first, ...missing].join(" ")}`,
-    ];
-  const isUntold = flags.configPaths.length === 0 && !has("bootstrap", "bootstrap_expect", "retry_join");
-  if (has("server") && isUntold)
-    add(first, "the number of servers to begin with; -retry-join <address> to join others");
   const advice = `Add ${reasons.join(" and ")}`;
   // Such an agent would be a client without a server. In a clone, any flag ends the implied -dev.
   return isUntold && !has("server", "data_dir")
@@ -53,12 +56,13 @@ export function cannotJoinAdvice(config: AgentConfig): string | null {
   const { server, dev, bootstrap, bootstrapExpect, retryJoin } = config;
   if (dev || retryJoin.addresses.length > 0 || config.tls.isManaged) return null;
   const join = "-retry-join <address of a server>";
+  const first = `For the first server of a secure datacenter, use "proconsul init". For one on this machine alone: ${FIRST_SERVER}`;
   if (!server)
-    return `This client knows no server, so it cannot answer requests. For a development agent that keeps its data, add -dev. Otherwise start it with ${join}, or as a first server: -server -bootstrap-expect=1`;
+    return `This client knows no server, so it cannot answer requests. For a development agent that keeps its data, add -dev. Otherwise start it with ${join}. ${first}`;
   if (config.readReplica)
     return `This read replica knows no server, so it cannot answer requests. Start it with ${join}`;
   if (bootstrap || bootstrapExpect > 0) return null;
-  return `This server waits for others and has no leader until they join. Start it with -bootstrap-expect=1 if it is the first, else with ${join}`;
+  return `This server waits for others and has no leader until they join. Start it with ${join}. ${first}`;
 }
 
 /** Returns a warning for an agent with ports that anybody on the network can use, otherwise null. See `exposureOf`. */

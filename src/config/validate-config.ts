@@ -2,8 +2,8 @@
 import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
+import { hidden } from "../util/secrets.ts";
 import { FLOOR_LEVEL, LEVELS } from "../version.ts";
-import { hidden } from "./definitions/definition-display.ts";
 import { anchorRules } from "./join-by-url.ts";
 import { connectRules } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FlagSpec, type FlagValue, parseBool, parseFlags, usageText } from "../../src/config/flag-parser.ts";
+import { type FlagSpec, type FlagValue, parseFlags, usageText } from "../../src/config/flag-parser.ts";
+import { parseBool } from "../../src/util/parse-bool.ts";
 
 const specs: readonly FlagSpec[] = [
   { name: "b", type: "bool", usage: "A switch." },

@@ -17,12 +17,12 @@ test("kv_replication: rules are read from a file, with defaults for omitted fiel
     data_dir = "d"
     kv_replication = [
       { from = "DC2", prefix = "shared/" },
-      { from = "dc3", prefix = "x/", to_prefix = "from-dc3/x/" },
+      { from = "dc3", prefix = "x/", to_prefix = "from-dc3/x/", overwrite = true },
       { from = "dc2", prefix = "both/", mode = "two-way", conflict = "newest" },
     ]`;
   assert.deepEqual(built({ hcl }).kvReplication, [
     { From: "dc2", Prefix: "shared/", ToPrefix: "shared/", Mode: "one-way" },
-    { From: "dc3", Prefix: "x/", ToPrefix: "from-dc3/x/", Mode: "one-way" },
+    { From: "dc3", Prefix: "x/", ToPrefix: "from-dc3/x/", Mode: "one-way", Overwrite: true },
     { From: "dc2", Prefix: "both/", ToPrefix: "both/", Mode: "two-way" },
   ]);
 });
@@ -36,6 +36,8 @@ test("kv_replication: several datacenters may write one prefix", () => {
 const FAULTS: readonly (readonly [string, Block[], string])[] = [
   ["no datacenter", [{ prefix: "a/" }], "from must name a datacenter"],
   ["the local datacenter as the source", [{ from: "DC1", prefix: "a/" }], 'from is this datacenter itself, "dc1"'],
+  ["overwrite as a word", [{ from: "dc2", prefix: "a/", overwrite: "no" }], "overwrite must be true or false"],
+  ["overwrite in two-way mode", [{ from: "dc2", prefix: "a/", mode: "two-way", overwrite: true }], "overwrite has no"],
   ["no prefix", [{ from: "dc2" }], "prefix must not be empty"],
   ["a leading slash", [{ from: "dc2", prefix: "/a" }], "keys must not begin with a slash"],
   ["an unknown mode", [{ from: "dc2", prefix: "a/", mode: "both" }], 'mode must be "one-way" or "two-way", not "both"'],

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { archiveAccess } from "../../runtimes/node/backup/open-archive.ts";
 import { shownUrl } from "../../src/config/backup.ts";
-import { hidePasswords } from "../../src/config/definitions/definition-display.ts";
+import { hidePasswords } from "../../src/util/secrets.ts";
 
 test("URL redaction hides a password containing @, and a token used as the user name", () => {
   assert.equal(hidePasswords("https://me@corp:p@ss@host/a@b"), "https://me@corp:hidden@host/a@b");

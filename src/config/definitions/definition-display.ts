@@ -1,38 +1,16 @@
 // Formats service and check definitions for `DebugConfig` in /v1/agent/self, with secrets hidden.
 import { parseJson, stringifyJson } from "../../util/json.ts";
+import { hidden, hidePasswords, isSecretName } from "../../util/secrets.ts";
 import type { CheckDefinition } from "./check-definition.ts";
 import { proxyRecord } from "./proxy-definition.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
-/** The placeholder for a secret. */
-export const hidden: string = "hidden";
+/** True for names of settings that may hold a secret. As in Consul, any "key" counts. */
+export const isSecret = (name: string): boolean =>
+  name !== "IntroTokenFile" && (/key/i.test(name) || isSecretName(name));
 
-/** True for names of fields that may hold a secret. */
-export function isSecret(name: string): boolean {
-  return (
-    name !== "TokenLocality" && name !== "IntroTokenFile" && /key|token|secret|passw|authorization|cookie/i.test(name)
-  );
-}
-
-/** A login whose password has an unescaped `/`, `?` or `#`. A host with a port, or with `{{Port}}`, does not match. */
-const BROKEN_LOGIN = /:\/\/([^\s/?#@:[]*:)(?!\d+[/?#]|\{\{)[^\s/?#@]*[/?#]\S{0,256}@/g;
-
-const SECRET_PARAMETER =
-  /((?:token|secret|passw(?:or)?d|(?:api|access|secret)[_-]?key|[?&](?:key|sig|signature))=)[^\s&]+/gi;
 const SECRET_HEADER = /((?:authorization|cookie|-token|-key): *)[^"'\n]+/gi;
 const SECRET_FLAG = /^-(?!-?no-)[\w-]*(?:token|secret|password|api-key)$/i;
-
-/** Hides the password of every URL in `text`, and secrets given like `?token=`, `-password=` or `API_KEY=`. */
-export const hidePasswords = (text: string): string =>
-  text
-    .replace(BROKEN_LOGIN, `://$1${hidden}@`)
-    .replace(/:\/\/([^\s/?#]*)@/g, (whole, login: string, at: number, all: string) => {
-      // A user without a password is usually a token, but SSH has none.
-      if (all.endsWith("ssh", at) && !login.includes(":")) return whole;
-      const user = /^[^:]*:(?=.)/.exec(login)?.[0] ?? "";
-      return `://${user}${hidden}@`;
-    })
-    .replace(SECRET_PARAMETER, `$1${hidden}`);
 
 /** Hides the secrets in a setting's text, which may be JSON, a URL or a command. Other text stays as it is. */
 export function hideInText(text: string): string {
@@ -50,7 +28,7 @@ function hideInJson(label: string, value: unknown): unknown {
   // A switch is no secret, and a number is one only if its name ends like one, unlike `max_tokens` or `token_ttl`.
   if (typeof value === "boolean" || (typeof value === "number" && !/(?:token|secret|key|pass\w*|pwd)$/i.test(label)))
     return value;
-  if (isSecret(label) || /auth$|credential|^pass$|^pwd$/i.test(label)) return hidden;
+  if (isSecret(label) || /auth$/i.test(label)) return hidden;
   if (typeof value === "string") return hideInText(value);
   if (Array.isArray(value)) return value.map((item) => hideInJson("", item));
   if (typeof value !== "object" || value === null) return value;

@@ -92,7 +92,7 @@ class JournalRows {
    * The access that a token needs to see deleted and overwritten values of a key or config entry: "read" or "write".
    */
   oldValues: Row<"read" | "write"> = string("journal.old_values", {
-    default: "read",
+    default: "write",
     map: oneOf(["read", "write"], 'journal.old_values: use "read" or "write", not'),
   });
 }

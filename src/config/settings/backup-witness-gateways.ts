@@ -31,6 +31,8 @@ export class ClusterRows {
     string("backup.keep", { default: "30d" }),
     /** A file with one key on each line. The first key encrypts new data. A reload reads it again. */
     string("backup.key_file"),
+    /** Starts a new archive without a key, so that whoever reads the storage has every value and token. */
+    bool("backup.allow_plaintext"),
     /** With `off`, the servers do not verify their backups. */
     string("backup.verify", { default: "on" }),
   ]);
@@ -90,6 +92,12 @@ export class ClusterRows {
     default: true,
     shown: "StaticRuntimeConfig.EncryptVerifyOutgoing",
   });
+  // Not in Consul.
+  /**
+   * Says that only trusted machines can reach this server's ports. It then
+   * [talks to other machines](../operating/acl.md#servers-need-a-gossip-key-or-mutual-tls) without a key or mutual TLS.
+   */
+  trustedNetwork: Row<boolean> = bool("trusted_network", { default: false, reload });
   /** Does not save keys in the data directory. */
   disableKeyringFile: Row<boolean> = bool("disable_keyring_file", { default: false, dev: true, shown });
 }

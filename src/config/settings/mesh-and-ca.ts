@@ -1,7 +1,7 @@
 // The rows of the CA, enrolment, intentions, and the data that the agent writes to the store.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/service-mesh
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/auto-config
-import type { KVRuleInput, UserMap } from "../../types/records.ts";
+import type { KVRuleSetting, UserMap } from "../../types/records.ts";
 import { kvReplicationOf } from "../kv-replication.ts";
 import { plainObject, type RawObject } from "../syntax/raw-value.ts";
 import { datacenterOf } from "./node-and-ports.ts";
@@ -48,7 +48,7 @@ export class MeshRows {
   // ---- Other datacenters
   // Not in Consul.
   /** [Key prefixes to replicate](../operating/replication.md#kv-replication) from other datacenters. */
-  kvReplication: Row<KVRuleInput[]> = objects("kv_replication", {
+  kvReplication: Row<KVRuleSetting[]> = objects("kv_replication", {
     reload,
     map: (rules, context) => kvReplicationOf(rules, datacenterOf(context), context.reader.errors),
   });

@@ -38,6 +38,11 @@ class PerformanceRows {
   rpcHoldTimeoutMs: Row<number> = duration("performance.rpc_hold_timeout", { default: "7s", shown: "RPCHoldTimeout" });
   /** How long a server keeps its connections open after it has left. Default: 0. */
   leaveDrainTimeMs: Row<number> = duration("performance.leave_drain_time", { shown });
+  /**
+   * How long a stopping agent goes on serving while it reports that it is not ready, [for a load
+   * balancer](../operating/load-balancers.md#load-balancers-that-do-not-retry).
+   */
+  shutdownDelayMs: Row<number> = duration("performance.shutdown_delay", { default: "0s" });
   /** The time between pings to a gRPC client. 0 turns them off. */
   grpcKeepaliveIntervalMs: Row<number> = duration("performance.grpc_keepalive_interval", {
     default: "30s",
