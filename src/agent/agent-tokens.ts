@@ -103,7 +103,7 @@ export class AgentTokens {
     return this.#tokens.default;
   }
 
-  /** For the agent's node and its coordinate, and for deregistrations. */
+  /** For the agent's node and its coordinate, and the first choice for deregistrations. */
   get agent(): Asker {
     return this.#tokens.agent || this.default;
   }

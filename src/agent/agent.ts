@@ -84,6 +84,7 @@ export class Agent implements Topology {
   readOnlyStore: StateStore | null = null;
   /** It has begun to hand over or leave, so it reports that it is not ready. */
   isStopping = false;
+  #servesUntilMs = -Infinity;
   /** It has promised apps not to leave before this time, so that they can move their registrations. */
   staysUntilMs: number = -Infinity;
   /** See `CoreOptions.stopped`. */
@@ -237,17 +238,25 @@ export class Agent implements Topology {
     for (const part of this.#parts) part.reload?.(config);
   }
 
+  /** Fails the readiness probe from now on. Returns until when the agent must still serve. */
+  #beginStop(): number {
+    if (!this.isStopping) this.#servesUntilMs = this.timers.now + this.config.performance.shutdownDelayMs;
+    this.isStopping = true;
+    return this.#servesUntilMs;
+  }
+
   /** Prepares to stop. Features go first, then the role gives up its lead, and then the network drains. */
   async handOver(): Promise<void> {
-    this.isStopping = true;
+    const delayMs = this.#beginStop() - this.timers.now;
+    if (delayMs > 0) await this.timers.sleep(delayMs);
     for (const part of this.#parts.toReversed()) await part.handOver?.();
   }
 
   /** Leaves the datacenter: transfers leadership and waits until the pools have been told. */
   async leave(): Promise<void> {
-    this.isStopping = true;
+    const delayMs = Math.max(this.#beginStop(), this.staysUntilMs) - this.timers.now;
     this.log.info("leaving the datacenter");
-    if (this.timers.now < this.staysUntilMs) await this.timers.sleep(this.staysUntilMs - this.timers.now);
+    if (delayMs > 0) await this.timers.sleep(delayMs);
     await this.local.leave();
     await this.handOver();
     await this.role.leave?.();

@@ -26,9 +26,9 @@ const reapIntervalMs = 30_000;
 export type CheckInput =
   /**
    * Adds or replaces a check. `spec` must come from `boundedSpec`. `status` and `output` apply until the first result.
-   * Re-adding an unchanged check keeps its schedule but resets a TTL. `kept` restores the state after a sleep, and
-   * `isDue` makes the first run start at once. With `isElsewhere`, the check does not run here and gets its status from
-   * `told` inputs.
+   * Re-adding an unchanged check keeps its deadlines, except that `isNewTry` gives a critical one its time to recover
+   * again. `kept` restores the state after a sleep, and `isDue` makes the first run start at once. With `isElsewhere`,
+   * the check does not run here and gets its status from `told` inputs.
    */
   | {
       type: "add";
@@ -39,6 +39,7 @@ export type CheckInput =
       output: string;
       kept?: KeptCheck | undefined;
       isDue?: boolean;
+      isNewTry?: boolean;
       isElsewhere?: boolean;
     }
   | { type: "remove"; id: string }
@@ -184,7 +185,8 @@ export class CheckScheduler {
   #add(now: number, input: CheckInput & { type: "add" }, effects: CheckEffect[]): void {
     const { id, serviceId, spec, status, output, kept = null, isDue = false, isElsewhere = false } = input;
     const old = this.#entries.get(id);
-    const same = old !== undefined && spec.kind !== "ttl" && isSameSpec(old.spec, spec) ? old : null;
+    const same = old !== undefined && isSameSpec(old.spec, spec) ? old : null;
+    const running = input.isNewTry === true && status === "critical" ? null : same;
     if (same === null) this.#remove(id, effects);
     else if (same.deadline !== null) this.#deadlines.cancel(same.deadline);
     const entry: Entry = {
@@ -198,7 +200,7 @@ export class CheckScheduler {
       dueAt: same?.dueAt ?? null,
       lateMs: same?.lateMs ?? 0,
       expiry: null,
-      pushed: kept?.pushed ?? "",
+      pushed: (same ?? kept)?.pushed ?? "",
       deferredUntil: kept?.deferredUntil ?? null,
       criticalSince: null,
       reapAt: null,
@@ -210,12 +212,13 @@ export class CheckScheduler {
     };
     this.#entries.set(id, entry);
     if (isElsewhere) entry.dueAt = null;
+    else if (spec.kind === "ttl" && running !== null) entry.expiry = running.expiry;
     else if (spec.kind === "ttl") entry.dueAt = resumedExpiry(now, kept, spec.ttlMs);
     else if (spec.kind === "alias") this.#run(entry, effects, same !== null);
     else if (same === null) this.#schedule(now, entry, isDue);
-    this.#watchTtl(now, entry);
-    if (kept !== null && kept.criticalSince !== null && status === "critical")
-      this.#critical(entry, kept.criticalSince);
+    if (running === null) this.#watchTtl(now, entry);
+    const criticalSince = (running ?? kept)?.criticalSince ?? null;
+    if (criticalSince !== null && status === "critical") this.#critical(entry, criticalSince);
     this.#place(entry, effects);
   }
 
@@ -372,15 +375,14 @@ export class CheckScheduler {
     isNews: boolean = status !== entry.status,
   ): void {
     const output = this.#discardsOutput ? "" : said;
+    // A check that starts as critical has not failed yet, so its first failure is told even if it looks the same.
+    const beginsToFail = status === "critical" && entry.criticalSince === null;
     if (status !== "critical") {
       entry.criticalSince = null;
       entry.reapAt = null;
-    } else if (entry.criticalSince === null) {
-      this.#critical(entry, now);
-    }
-    if (status === entry.status && output === entry.output) return;
-    // A check starts as critical without output. Only the output tells that its first result was a failure.
-    const isFirstFailure = status === "critical" && entry.output === "";
+    } else if (beginsToFail) this.#critical(entry, now);
+    if (status === entry.status && output === entry.output && !beginsToFail) return;
+    const isFirstFailure = beginsToFail || (status === "critical" && entry.output === "");
     const sync = !isNews && !isFirstFailure && this.#updateIntervalMs > 0 ? "deferred" : "now";
     entry.status = status;
     entry.output = output;

@@ -101,3 +101,15 @@ test("leave_drain_time delays a server's stop after a leave, and is off by defau
     assert.equal(agent.stopped, 0);
   }
 });
+
+test("shutdown_delay keeps a leaving agent serving, and counts once", async (t) => {
+  const agent = await startTestAgent({ settings: { performance: { shutdown_delay: "8s" } }, mayStop: true });
+  t.after(() => agent.stop());
+  void agent.fetch("PUT", "/v1/agent/leave");
+  await agent.advance(7000);
+  assert.equal((await agent.fetch("GET", "/v1/status/ready")).status, 503);
+  assert.equal((await agent.fetch("PUT", "/v1/kv/a")).status, 200);
+  assert.equal(agent.stopped, null);
+  await agent.advance(3000);
+  assert.equal(agent.stopped, 0);
+});

@@ -267,15 +267,15 @@ test("a TTL check's long output is truncated at the end", () => {
   ]);
 });
 
-test("re-adding a TTL check restarts the TTL and keeps the status", () => {
+test("re-adding a TTL check keeps its deadline and its status", () => {
   const clock = new Clock();
   clock.add("t", ttl(1000));
   clock.advance(900);
   clock.add("t", ttl(1000), { status: "passing", output: "fine" });
-  clock.advance(999);
+  clock.advance(99);
   assert.deepEqual(clock.taken(), []);
   clock.advance(1);
-  assert.deepEqual(clock.taken(), ['1900 status t critical "TTL expired" now']);
+  assert.deepEqual(clock.taken(), ['1000 status t critical "TTL expired" now']);
 });
 
 test("an output-only check update is deferred by 0.5 to 1.5 update intervals", () => {

@@ -101,7 +101,7 @@ export class TokenRights implements Rights {
   }
 
   refusal(need: Need): OperationalError {
-    return permissionDenied(this.accessorId, need);
+    return permissionDenied(this.accessorId, need, this.#rules.againstOtherCase(need));
   }
 
   /** Calls `ended` once, soon after the rights have ended. Returns a function that cancels this. */

@@ -55,7 +55,7 @@ export const localCheckDeregister: AgentAction<string, void> = {
     const { local, platform } = agent;
     platform.tables?.requireWritable?.();
     if (local.onDemand?.oversized) return removeUnloaded(agent, "check", id, asker);
-    local.state.removeCheck(id);
+    local.state.removeCheck(id, true, tokenToStore(agent, asker));
     await local.saved("the deregistration", { check: id });
   },
 };
@@ -69,8 +69,9 @@ export const localCheckUpdate: AgentAction<
   name: "agent.check-update",
   load: loadLocal,
   needs: ({ id }, agent) => writesCheck(id, agent),
-  run(agent, { id, status, output, ifNotes }) {
+  run(agent, { id, status, output, ifNotes }, { asker }) {
     requireNotes(agent, id, ifNotes);
     agent.local.checks.updateTtl(id, status, output);
+    agent.local.tokens.heartbeat(id, tokenToStore(agent, asker));
   },
 };

@@ -1,7 +1,7 @@
 // The permissions for registering services and checks with the agent. Taking over an ID needs write access to its
 // current owner. IDs are compared case-insensitively, because the catalog ignores case and the agent deregisters with
 // its own token.
-import { type Asker, type Need, toWrite } from "../../acl/rights.ts";
+import { type Asker, type Need, toRegister, toWrite } from "../../acl/rights.ts";
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
 import { serviceChecks, type ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
@@ -36,9 +36,9 @@ export function checkIdNeeds(agent: Agent, id: string): Need[] {
 export function definitionNeeds(agent: Agent, definition: ServiceDefinition): Need[] {
   const { id, name, kind, proxy } = definition;
   return [
-    toWrite("service", name),
+    toRegister(name),
     ...serviceIdNeeds(agent, id || name),
-    ...(kind === "connect-proxy" ? [toWrite("service", proxy?.DestinationServiceName ?? "")] : []),
+    ...(kind === "connect-proxy" ? [toRegister(proxy?.DestinationServiceName ?? "")] : []),
     ...serviceChecks(definition).flatMap((check) => checkIdNeeds(agent, check.id)),
   ];
 }

@@ -113,7 +113,7 @@ export const localServiceDeregister: AgentAction<string, void> = {
     const { local, platform } = agent;
     platform.tables?.requireWritable?.();
     if (local.onDemand?.oversized) return removeUnloaded(agent, "service", id, asker);
-    local.state.removeService(id);
+    local.state.removeService(id, true, tokenToStore(agent, asker));
     await local.saved("the deregistration", { service: id });
   },
 };
@@ -129,6 +129,6 @@ export const localMaintenance: AgentAction<{ id: string; enable: boolean; reason
     const { local } = agent;
     if (enable) return local.enableMaintenance(id, reason, tokenToStore(agent, asker));
     agent.platform.tables?.requireWritable?.();
-    return local.disableMaintenance(id);
+    return local.disableMaintenance(id, tokenToStore(agent, asker));
   },
 };

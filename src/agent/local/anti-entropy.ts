@@ -1,10 +1,12 @@
 // Anti-entropy syncs the agent's services, checks and node information to the catalog, and removes this node's catalog
 // entries that the agent does not have. sync-schedule.ts decides when to sync and catalog-diff.ts what to send. This
 // file sends the requests: several services at a time, and all else one by one.
+// See "Tokens of the sync" in ../DESIGN.md.
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../state/commands/catalog.ts";
+import { errorMeans } from "../../types/error-phrases.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { HealthCheck } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
@@ -14,12 +16,14 @@ import {
   compare,
   type NodeIdentity,
   pendingKeys,
+  removal,
   requestFor,
   type SyncKey,
   type SyncRequest,
   type SyncTokens,
 } from "./catalog-diff.ts";
-import type { LocalState } from "./local-state.ts";
+import { hasFailed } from "./instance-health.ts";
+import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
 import { type SyncEffect, type SyncInput, SyncSchedule } from "./sync-schedule.ts";
 
 /** Access to the servers' catalog. Every method may throw an OperationalError, and must finish or time out. */
@@ -82,6 +86,8 @@ export class AntiEntropy {
   #hasHurried = false;
   /** Why the servers refused each record's last update. A record that is removed or replaced takes its entry along. */
   readonly #refusals = new WeakMap<object, string>();
+  /** The failing instances that were to leave the catalog, by ID. False if ACLs refused that too. */
+  readonly #withdrawn = new Map<string, boolean>();
 
   constructor(options: AntiEntropyOptions) {
     this.#options = options;
@@ -128,6 +134,11 @@ export class AntiEntropy {
     return this.#refusals.get(record);
   }
 
+  /** Sends what is pending. */
+  changed(): void {
+    this.#host.dispatch({ type: "changed" });
+  }
+
   /** Called when the node's address or metadata has changed. */
   nodeChanged(): void {
     this.#nodeInSync = false;
@@ -162,7 +173,11 @@ export class AntiEntropy {
 
   async #sync(full: boolean): Promise<void> {
     this.isSyncing = true;
-    if (full) this.hasRefusals = false;
+    if (full) {
+      this.hasRefusals = false;
+      const { services } = this.#options.local;
+      for (const [id, isGone] of this.#withdrawn) if (!isGone || !services.has(id)) this.#withdrawn.delete(id);
+    }
     // Yield, so that a caller making several changes finishes before the first one is sent.
     await Promise.resolve();
     let sent: Sent = "failed";
@@ -206,13 +221,14 @@ export class AntiEntropy {
     for (const [id, record] of local.services) record.inSync = found.services.has(id);
     for (const [id, record] of local.checks) record.inSync = found.checks.has(id);
     for (const records of [local.services, local.checks])
-      for (const record of records.values()) if (record.inSync) this.#refusals.delete(record);
+      for (const record of records.values()) if (record.inSync) this.#accepted(record);
+    for (const { ID } of remote?.services ?? []) this.#withdrawn.delete(ID);
     for (const [id, changes] of found.adopted) local.adopt(id, changes);
     for (const id of found.extraServices) {
       const checkIds = remoteChecks.flatMap(({ ServiceID, CheckID }) => (ServiceID === id ? [CheckID] : []));
-      local.removedServices.set(id, checkIds);
+      local.removedServices.found(id, checkIds);
     }
-    for (const id of found.extraChecks) local.removedChecks.add(id);
+    for (const id of found.extraChecks) local.removedChecks.found(id);
   }
 
   /** Sends everything that is out of sync, continuing after failures. Returns the worst outcome. */
@@ -236,11 +252,67 @@ export class AntiEntropy {
       if (key.kind === "node" && worst !== "ok") break;
     }
     await Promise.all(sending);
+    for (const record of local.checks.values()) {
+      const { isDenied, inSync, check } = record;
+      if (isDenied !== true || !inSync || check.ServiceID === "" || this.#withdrawn.has(check.ServiceID)) continue;
+      if (!this.#host.stopped && hasFailed(local, record) && !(await this.#withdraw(check))) return "failed";
+    }
     return worst;
   }
 
-  async #sendOne(key: SyncKey, { request, token, services, checks }: SyncRequest): Promise<Sent> {
-    const { local, catalog, logger } = this.#options;
+  /** Takes an instance out of the catalog, which cannot be told that it fails. False if that must be tried again. */
+  async #withdraw({ ServiceID: service, CheckID: check }: HealthCheck): Promise<boolean> {
+    const { local, tokens, logger } = this.#options;
+    for (const record of local.checksOf(service)) record.isDenied = true;
+    try {
+      await this.#call(removal(local.nodeName, service, "", tokens, { by: [] }));
+      this.#withdrawn.set(service, true);
+      const remedy = "It returns when it is registered, or sends a heartbeat, with a valid token";
+      logger.warn(`Removed a failing service from the catalog, because ACLs refuse its update. ${remedy}`, {
+        service,
+        check,
+      });
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      logger.warn("Cannot remove a failing service from the catalog. It needs a valid token, or else the agent does", {
+        service,
+        error,
+      });
+      if (error.code !== "permission-denied") return false;
+      this.#withdrawn.set(service, false);
+    }
+    return true;
+  }
+
+  /** Sends a request with each of its tokens, until ACLs allow one. @throws the first denial if none is allowed. */
+  async #call({ request, token, spareTokens }: SyncRequest): Promise<void> {
+    const { catalog } = this.#options;
+    let denial: OperationalError | undefined;
+    for (const each of [token, ...spareTokens])
+      try {
+        return await (request.type === "catalog.register"
+          ? catalog.register(request, each)
+          : catalog.deregister(request, each));
+      } catch (error) {
+        if (!(error instanceof OperationalError)) throw error;
+        // A token without rights to the node gets this for what is already gone.
+        if (request.type === "catalog.deregister" && errorMeans(error, "not-registered")) return;
+        if (error.code !== "permission-denied") throw error;
+        if (denial === undefined || error.subcode === "token-unresolved") denial = error;
+      }
+    throw denial!;
+  }
+
+  #accepted(record: LocalService | LocalCheck): void {
+    this.#refusals.delete(record);
+    if ("check" in record) record.isDenied = false;
+  }
+
+  async #sendOne(key: SyncKey, sync: SyncRequest): Promise<Sent> {
+    const { local, logger } = this.#options;
+    const { request, services, checks } = sync;
+    const removals = key.kind === "service" ? local.removedServices : local.removedChecks;
+    const removed = key.kind === "node" ? undefined : removals.get(key.id);
     const isRemoval = request.type === "catalog.deregister";
     const what = key.kind === "node" ? "Node info" : key.kind === "service" ? "Service" : "Check";
     const fields = key.kind === "node" ? undefined : { [key.kind]: key.id };
@@ -251,9 +323,9 @@ export class AntiEntropy {
     ].filter((record) => record !== undefined);
     let blocked = false;
     try {
-      if (isRemoval) await catalog.deregister(request, token);
-      else await catalog.register(request, token);
-      for (const record of records) this.#refusals.delete(record);
+      await this.#call(sync);
+      for (const record of records) this.#accepted(record);
+      for (const id of services.keys()) this.#withdrawn.delete(id);
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
       blocked = error.code === "permission-denied";
@@ -265,13 +337,17 @@ export class AntiEntropy {
         return error.code === "refused" ? "refused" : "failed";
       }
       this.hasRefusals = true;
+      for (const record of records) if ("check" in record) record.isDenied = true;
       const which = key.kind === "node" ? "update" : isRemoval ? "deregistration" : "registration";
       logger.warn(`${what} ${which} blocked by ACLs`, { ...fields, error });
+      // The token may be valid once its datacenter answers again, and the next full sync would not have it.
+      if (isRemoval && error.subcode === "token-unresolved") return "refused";
     }
     // A request denied by ACLs is not retried until the next full sync.
     if (isRemoval) {
-      const removals = key.kind === "service" ? local.removedServices : local.removedChecks;
-      removals.delete(request.serviceId || request.checkId);
+      // Another request for the same removal may have brought a better token.
+      const id = request.serviceId || request.checkId;
+      if (!blocked || removals.get(id) === removed) removals.delete(id);
     } else {
       const told = key.kind === "node" || (!blocked && !request.skipNodeUpdate);
       if (told && nodeVersion === this.#nodeVersion) this.#nodeInSync = true;

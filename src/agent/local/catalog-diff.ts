@@ -9,7 +9,9 @@ import { unreachable } from "../../util/assert.ts";
 import { SERVICE_FIELDS, type ServiceContent } from "../../util/catalog-fields.ts";
 import { isObject } from "../../util/is-object.ts";
 import { toUserMap } from "../../util/user-map.ts";
+import { spareHolders } from "./instance-health.ts";
 import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
+import type { Removal, TokenHolder } from "./pending-removals.ts";
 
 const serverServiceId = "consul";
 const serfHealthId = "serfHealth";
@@ -32,6 +34,8 @@ export type SyncKey = { kind: "node" } | { kind: "service"; id: string } | { kin
 export interface SyncRequest {
   request: CatalogRegister | CatalogDeregister;
   token: string;
+  /** Tried in turn while ACLs refuse the request. */
+  spareTokens: string[];
   /** Versions of the records in the request, by id. */
   services: Map<string, number>;
   checks: Map<string, number>;
@@ -39,7 +43,7 @@ export interface SyncRequest {
 
 /** Fallback tokens for records that have none. Read on each use. */
 export interface SyncTokens {
-  /** For the node itself, and for all removals. */
+  /** For the node itself, and the first choice for removals. */
   readonly agent: string;
   /** For services and checks. */
   readonly default: string;
@@ -207,7 +211,7 @@ export function pendingKeys(local: LocalView, nodeInSync: boolean): SyncKey[] {
     ...(nodeInSync ? [] : [{ kind: "node" } as const]),
     ...keys("service", local.removedServices.keys()),
     ...keys("service", outOfSync(local.services)),
-    ...keys("check", local.removedChecks),
+    ...keys("check", local.removedChecks.keys()),
     ...keys("check", outOfSync(local.checks)),
   ];
 }
@@ -228,23 +232,30 @@ export function requestFor(
     case "node":
       return nodeInSync ? null : registration(identity, false, null, [], tokens.agent);
     case "service": {
-      if (local.removedServices.has(key.id)) return removal(local.nodeName, key.id, "", tokens.agent);
+      const removed = local.removedServices.get(key.id);
+      if (removed !== undefined) return removal(local.nodeName, key.id, "", tokens, removed);
       const record = local.services.get(key.id);
       if (record === undefined || record.inSync) return null;
       const token = tokenFor(record, tokens);
       // Send checks with their service, so that it never appears without them. This requires the same token.
-      const checks: LocalCheck[] = [];
-      for (const check of local.checksOf(key.id)) {
-        if (!check.inSync && tokenFor(check, tokens) === token) checks.push(check);
-      }
-      return registration(identity, nodeInSync, record, checks, token);
+      const checks = local
+        .checksOf(key.id)
+        .filter((check) => check.isDenied === true || (!check.inSync && tokenFor(check, tokens) === token));
+      const spare = spareTokens(token, spareHolders(local, record), tokens);
+      return registration(identity, nodeInSync, record, checks, token, spare);
     }
     case "check": {
-      if (local.removedChecks.has(key.id)) return removal(local.nodeName, "", key.id, tokens.agent);
+      const removed = local.removedChecks.get(key.id);
+      if (removed !== undefined) return removal(local.nodeName, "", key.id, tokens, removed);
       const record = local.checks.get(key.id);
       if (record === undefined || record.inSync) return null;
-      const service = local.services.get(record.check.ServiceID) ?? null;
-      return registration(identity, nodeInSync, service, [record], tokenFor(record, tokens));
+      const { ServiceID } = record.check;
+      const service = local.services.get(ServiceID) ?? null;
+      // The request also registers the service, which must not appear without the checks that were refused.
+      const denied = service === null ? [] : local.checksOf(ServiceID).filter((each) => each.isDenied === true);
+      const token = tokenFor(record, tokens);
+      const spare = spareTokens(token, spareHolders(local, record), tokens);
+      return registration(identity, nodeInSync, service, [...new Set([record, ...denied])], token, spare);
     }
     default:
       return unreachable(key);
@@ -257,12 +268,17 @@ export function tokenFor(record: { token: string; source: string }, tokens: Sync
   return record.source === "local" && tokens.configFile !== "" ? tokens.configFile : tokens.default;
 }
 
+function spareTokens(first: string, holders: readonly TokenHolder[], tokens: SyncTokens): string[] {
+  return [...new Set(holders.map((each) => tokenFor(each, tokens)))].filter((token) => token !== first);
+}
+
 function registration(
   identity: NodeIdentity,
   skipNodeUpdate: boolean,
   service: LocalService | null,
   checks: readonly LocalCheck[],
   token: string,
+  spare: string[] = [],
 ): SyncRequest {
   return {
     request: {
@@ -274,6 +290,7 @@ function registration(
       skipNodeUpdate,
     },
     token,
+    spareTokens: spare,
     services: new Map(service === null ? [] : [[service.service.ID, service.version]]),
     checks: new Map(checks.map(({ check, version }) => [check.CheckID, version])),
   };
@@ -286,10 +303,18 @@ function unindexed<T extends { CreateIndex: number; ModifyIndex: number }>(
   return rest;
 }
 
-function removal(node: string, serviceId: string, checkId: string, token: string): SyncRequest {
+/** The request that removes a service, or else a check. */
+export function removal(
+  node: string,
+  serviceId: string,
+  checkId: string,
+  tokens: SyncTokens,
+  { by }: Pick<Removal, "by">,
+): SyncRequest {
   return {
     request: { type: "catalog.deregister", node, serviceId, checkId },
-    token,
+    token: tokens.agent,
+    spareTokens: spareTokens(tokens.agent, by, tokens),
     services: new Map(),
     checks: new Map(),
   };

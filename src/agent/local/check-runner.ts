@@ -178,9 +178,11 @@ export class CheckRunner {
     const { local, platform } = this.#options;
     this.#resumed = stored.load(local.checks);
     // Aliases read the other checks, so all are restored before any starts.
-    for (const [id, { status, output, deferredUntil }] of this.#resumed) {
+    for (const [id, { status, output, deferredUntil, criticalSince }] of this.#resumed) {
       local.updateCheck(id, status, output, "now");
-      local.requireCheck(id).deferred = deferredUntil !== null;
+      const record = local.requireCheck(id);
+      record.deferred = deferredUntil !== null;
+      record.hasResult = criticalSince !== null;
     }
     const { unfinished } = stored;
     const late = new Set(unfinished.ids);
@@ -195,7 +197,7 @@ export class CheckRunner {
     );
   }
 
-  #add({ check, spec }: LocalCheck, isDue = false): void {
+  #add({ check, spec, source }: LocalCheck, isDue = false): void {
     const { CheckID: id, ServiceID: serviceId, Status: status } = check;
     // Maintenance checks are never run.
     if (spec === null) return;
@@ -204,7 +206,9 @@ export class CheckRunner {
     const isElsewhere = this.#remote?.runs(spec) === true;
     if (isElsewhere || spec.kind === "ttl" || spec.kind === "alias") this.#unrun.delete(id);
     else this.#unrun.add(id);
-    this.#host.dispatch({ type: "add", id, serviceId, spec, status, output, kept, isDue, isElsewhere });
+    // An app that registers again may have restarted. A reload says nothing about the app.
+    const isNewTry = source === "remote";
+    this.#host.dispatch({ type: "add", id, serviceId, spec, status, output, kept, isDue, isNewTry, isElsewhere });
     if (isElsewhere) this.#remote?.set(id, spec);
     else this.#remote?.remove(id);
   }

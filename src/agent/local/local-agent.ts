@@ -20,10 +20,12 @@ import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner, type CheckRunnerOptions } from "./check-runner.ts";
 import { aliasQuery, aliasRights, catalogClient } from "./catalog-access.ts";
 import { ConfigOverrides, type Configured } from "./config-overrides.ts";
+import { LentTokens } from "./lent-tokens.ts";
 import { addedBytes, countsOf, type LocalSize } from "./local-size.ts";
 import { notLoaded, OnDemand, type OnDemandOptions } from "./on-demand.ts";
 import { type LocalService, LocalState } from "./local-state.ts";
 import { type Subject, undoable } from "./rollback-registration.ts";
+import { byCaller } from "./pending-removals.ts";
 import { LocalPersistence } from "./persistence.ts";
 import {
   checkRegistration,
@@ -78,6 +80,7 @@ export class LocalAgent {
   detour: CheckRunnerOptions["detour"] | null = null;
   /** Each is called after every sync with the catalog. */
   readonly afterSync: Set<() => void> = new Set();
+  readonly tokens: LentTokens;
   readonly #state: LocalState;
   readonly #options: LocalAgentOptions;
   readonly #persistence: LocalPersistence | null;
@@ -106,7 +109,9 @@ export class LocalAgent {
     });
     const isKept = config.dataDir !== "" || platform.registrations !== undefined;
     const timers = this.#sleeps ? undefined : options.timers;
-    this.#persistence = isKept ? new LocalPersistence({ platform, logger, timers }) : null;
+    const keepsRemovals = (): boolean => this.tokens.areNeededToRemove;
+    this.#persistence = isKept ? new LocalPersistence({ platform, logger, timers, keepsRemovals }) : null;
+    this.tokens = new LentTokens({ ...options, local: this.#state, persistence: this.#persistence, logger });
   }
 
   /** An agent that sleeps forgets whatever it has not saved, so it cannot save a change later. */
@@ -364,9 +369,17 @@ export class LocalAgent {
   }
 
   /** Ends the maintenance mode of a service, or of the node (""). @throws OperationalError as `saved` does. */
-  disableMaintenance(serviceId: string): Promise<void> {
-    if (serviceId === "") this.state.disableNodeMaintenance();
-    else this.state.disableServiceMaintenance(serviceId);
+  disableMaintenance(serviceId: string, token: string): Promise<void> {
+    const { state } = this;
+    const id = maintenanceId(serviceId);
+    const wasOn = state.checks.has(id);
+    if (serviceId === "") state.disableNodeMaintenance(token);
+    else state.disableServiceMaintenance(serviceId, token);
+    if (!wasOn && this.tokens.areNeededToRemove) {
+      // The servers may have refused an earlier end, and this agent cannot see whether the catalog still has it.
+      state.removedChecks.set(id, { checkIds: [], by: byCaller(token) });
+      this.#antiEntropy?.changed();
+    }
     return this.#maintenanceSaved("the end of maintenance mode", serviceId);
   }
 

@@ -13,6 +13,9 @@ import {
 } from "../../check/status-and-thresholds.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus, HealthCheck, NodeService } from "../../types/records.ts";
+import { tokensOfInstance } from "./instance-health.ts";
+import type { LocalChange, LocalCheck, LocalService } from "./local-records.ts";
+import { byCaller, PendingRemovals, type TokenHolder } from "./pending-removals.ts";
 import {
   type CheckRegistration,
   completeService,
@@ -22,46 +25,7 @@ import {
   sidecarId,
 } from "./registration.ts";
 
-/** A service of this agent. */
-export interface LocalService {
-  readonly service: NodeService;
-  /** The ACL token it is registered with; "" means the agent's. */
-  token: string;
-  readonly source: Source;
-  /** Registered as another service's sidecar, and removed with that service. */
-  readonly isSidecar: boolean;
-  /** False while the catalog may differ. */
-  inSync: boolean;
-  /** Increases with each change, so that a sync can detect that the record it sent is outdated. */
-  version: number;
-}
-
-/** A check of this agent. */
-export interface LocalCheck {
-  readonly check: HealthCheck;
-  /** The effective spec: `declared`, clamped to the agent's limits. Null for a maintenance check. */
-  readonly spec: CheckSpec | null;
-  /** The spec as it was registered. */
-  readonly declared: CheckSpec | null;
-  token: string;
-  readonly source: Source;
-  inSync: boolean;
-  /** True while an output change waits for `check_update_interval` before it is synced. */
-  deferred: boolean;
-  version: number;
-}
-
-/**
- * A change, emitted after it is applied. `persist` is true if it came from the API and must survive a restart. `record`
- * is the live record, not a copy.
- */
-export type LocalChange =
-  | { type: "service-set"; id: string; record: LocalService; persist: boolean }
-  | { type: "service-removed"; id: string; persist: boolean }
-  | { type: "check-set"; id: string; record: LocalCheck; persist: boolean; movedFrom?: string | undefined }
-  | { type: "check-removed"; id: string; serviceId: string; persist: boolean }
-  /** A new check result. `statusChanged` is false if only the output changed. */
-  | { type: "check-status"; id: string; record: LocalCheck; statusChanged: boolean; sync: "now" | "deferred" };
+export type { LocalChange, LocalCheck, LocalService };
 
 /** Options for `LocalState`. */
 export interface LocalStateOptions {
@@ -82,10 +46,10 @@ export class LocalState {
   /** By id. Read only: changes go through the methods. */
   readonly services: Map<string, LocalService> = new Map();
   readonly checks: Map<string, LocalCheck> = new Map();
-  /** Services to deregister from the catalog: service id to the ids of its checks. */
-  readonly removedServices: Map<string, readonly string[]> = new Map();
-  /** Ids of checks to deregister individually. */
-  readonly removedChecks: Set<string> = new Set();
+  /** Services to deregister from the catalog. */
+  readonly removedServices: PendingRemovals = new PendingRemovals();
+  /** Checks to deregister individually. */
+  readonly removedChecks: PendingRemovals = new PendingRemovals();
   readonly #options: LocalStateOptions;
   readonly #listeners = new Set<(change: LocalChange) => void>();
   readonly #serviceWatchers = new Map<string, Set<() => void>>();
@@ -173,32 +137,38 @@ export class LocalState {
     const record: LocalService = { service, token, source, isSidecar, inSync: false, version: this.#nextVersion() };
     this.services.set(service.ID, record);
     // This cancels any pending removal of the service, so its old checks must be deregistered individually.
-    for (const id of this.removedServices.get(service.ID) ?? []) if (!this.checks.has(id)) this.removedChecks.add(id);
+    const { checkIds = [], by = [] } = this.removedServices.get(service.ID) ?? {};
+    for (const id of checkIds) if (!this.checks.has(id)) this.removedChecks.set(id, { checkIds: [], by });
     this.removedServices.delete(service.ID);
+    // A caller's definition must not reach the catalog with the token of somebody else's earlier heartbeat.
+    if (source === "remote") for (const each of this.checksOf(service.ID)) each.heartbeat = undefined;
     this.#emit({ type: "service-set", id: service.ID, record, persist });
     for (const check of checks) this.#setCheck(check, persist);
     if (!registration.replaceExistingChecks) return;
     const named = new Set(checks.map(({ check }) => check.CheckID));
     for (const { check, spec } of this.checksOf(service.ID)) {
       // Only the operator ends maintenance mode.
-      if (spec !== null && !named.has(check.CheckID)) this.#removeCheck(check.CheckID, persist, true);
+      if (spec !== null && !named.has(check.CheckID)) this.#removeCheck(check.CheckID, persist, [{ token, source }]);
     }
   }
 
   /**
    * Removes a service with its checks and its sidecar.
    * @param persist false to leave the files on disk, as in a reload.
+   * @param caller the token of the request, if there is one. Otherwise the instance's own tokens remove it.
    * @throws OperationalError `not-found`
    */
-  removeService(id: string, persist = true): void {
-    this.requireService(id);
+  removeService(id: string, persist = true, caller?: string): void {
+    const { isSidecar } = this.requireService(id);
+    const sidecar = sidecarId(id);
+    // It goes first, because it uses the tokens of its app's heartbeats.
+    if (this.services.get(sidecar)?.isSidecar === true) this.removeService(sidecar, persist, caller);
+    const own = caller === undefined || isSidecar ? tokensOfInstance(this, id) : [];
     this.services.delete(id);
     const checkIds = this.checksOf(id).map(({ check }) => check.CheckID);
-    this.removedServices.set(id, checkIds);
+    this.removedServices.set(id, { checkIds, by: caller === undefined ? own : [...byCaller(caller), ...own] });
     this.#emit({ type: "service-removed", id, persist });
-    for (const checkId of checkIds) this.#removeCheck(checkId, persist, false);
-    const sidecar = sidecarId(id);
-    if (this.services.get(sidecar)?.isSidecar === true) this.removeService(sidecar, persist);
+    for (const checkId of checkIds) this.#removeCheck(checkId, persist, null);
   }
 
   /**
@@ -216,10 +186,10 @@ export class LocalState {
     this.#setCheck(this.#checkRecord(registration, service, token, source), persist);
   }
 
-  /** Removes a check. @throws OperationalError `not-found` */
-  removeCheck(id: string, persist = true): void {
-    this.requireCheck(id);
-    this.#removeCheck(id, persist, true);
+  /** Removes a check, as `removeService` does. @throws OperationalError `not-found` */
+  removeCheck(id: string, persist = true, caller?: string): void {
+    const { token, source } = this.requireCheck(id);
+    this.#removeCheck(id, persist, caller === undefined ? [{ token, source }] : byCaller(caller));
   }
 
   /**
@@ -233,7 +203,9 @@ export class LocalState {
     const shown = this.#options.discardCheckOutput === true ? "" : output;
     const statusChanged = check.Status !== status;
     const changed = statusChanged || check.Output !== shown;
-    if (!changed && !(record.deferred && sync === "now")) return;
+    const isRefusedGuess = record.hasResult !== true && record.isDenied === true;
+    record.hasResult = true;
+    if (!changed && !isRefusedGuess && !(record.deferred && sync === "now")) return;
     check.Status = status;
     check.Output = shown;
     record.version = this.#nextVersion();
@@ -247,6 +219,12 @@ export class LocalState {
     const record = this.checks.get(id);
     if (record === undefined || record.check.ExposedPort === port) return;
     record.check.ExposedPort = port;
+    this.resend(record);
+  }
+
+  /** Has a check synced again. */
+  resend(record: LocalCheck): void {
+    const id = record.check.CheckID;
     record.version = this.#nextVersion();
     record.inSync = false;
     this.#emit({ type: "check-status", id, record, statusChanged: false, sync: "now" });
@@ -259,8 +237,8 @@ export class LocalState {
     this.#setMaintenance(nodeMaintenanceId, "Node Maintenance Mode", notes, null, token);
   }
 
-  disableNodeMaintenance(): void {
-    this.#removeCheck(nodeMaintenanceId, true, true);
+  disableNodeMaintenance(caller = ""): void {
+    this.#removeCheck(nodeMaintenanceId, true, byCaller(caller));
   }
 
   /** Puts a service into maintenance mode. Idempotent. @throws OperationalError `not-found` */
@@ -273,9 +251,9 @@ export class LocalState {
   }
 
   /** @throws OperationalError `not-found` when there is no such service. */
-  disableServiceMaintenance(serviceId: string): void {
+  disableServiceMaintenance(serviceId: string, caller = ""): void {
     this.requireService(serviceId);
-    this.#removeCheck(serviceMaintenanceId(serviceId), true, true);
+    this.#removeCheck(serviceMaintenanceId(serviceId), true, byCaller(caller));
   }
 
   /**
@@ -313,7 +291,7 @@ export class LocalState {
     for (const check of checks) this.addCheck(check, check.token, "local", false);
     for (const [id, { source, spec }] of this.checks) {
       // Maintenance checks are set by the operator and survive a reload.
-      if (source === "local" && spec !== null && !checkIds.has(id)) this.#removeCheck(id, false, true);
+      if (source === "local" && spec !== null && !checkIds.has(id)) this.removeCheck(id, false);
     }
   }
 
@@ -373,7 +351,20 @@ export class LocalState {
       Timeout: registration.timeout,
     };
     const { spec: declared } = registration;
-    return { check, spec, declared, token, source, inSync: false, deferred: false, version: this.#nextVersion() };
+    const old = this.checks.get(id);
+    const isReloaded = source === "local" && old?.source === source && old.check.ServiceID === check.ServiceID;
+    const past = { hasResult: old?.hasResult, heartbeat: isReloaded ? old.heartbeat : undefined };
+    return {
+      check,
+      spec,
+      declared,
+      token,
+      source,
+      inSync: false,
+      deferred: false,
+      version: this.#nextVersion(),
+      ...past,
+    };
   }
 
   /** @throws OperationalError `refused` for a script or Docker check that is not allowed. */
@@ -415,7 +406,7 @@ export class LocalState {
       Notes: notes,
       Type: "maintenance",
     };
-    const marks = { inSync: false, deferred: false, version: this.#nextVersion() };
+    const marks = { inSync: false, deferred: false, hasResult: true, version: this.#nextVersion() };
     this.#setCheck({ check, spec: null, declared: null, token, source: "local", ...marks }, persist);
   }
 
@@ -433,8 +424,8 @@ export class LocalState {
     this.#emit({ type: "check-set", id, record, persist, movedFrom });
   }
 
-  /** @param deregister false if deregistering the service will remove the check from the catalog. */
-  #removeCheck(id: string, persist: boolean, deregister: boolean): void {
+  /** @param by null if deregistering the service will remove the check from the catalog. */
+  #removeCheck(id: string, persist: boolean, by: readonly TokenHolder[] | null): void {
     const record = this.checks.get(id);
     if (record === undefined) return;
     const serviceId = record.check.ServiceID;
@@ -442,7 +433,7 @@ export class LocalState {
     const ids = this.#checksOf.get(serviceId);
     ids?.delete(id);
     if (ids?.size === 0) this.#checksOf.delete(serviceId);
-    if (deregister) this.removedChecks.add(id);
+    if (by !== null) this.removedChecks.set(id, { checkIds: [], by });
     this.#emit({ type: "check-removed", id, serviceId, persist });
   }
 

@@ -35,6 +35,16 @@ export interface PersistedCheck {
   Token: string;
   Check: Pick<HealthCheck, "CheckID" | "Name" | "Notes" | "ServiceID" | "Interval" | "Timeout">;
   Spec: CheckSpec | null;
+  /** The token of its heartbeats, once `Token` is of no use. */
+  HeartbeatToken?: string | null;
+}
+
+/** A removal that has not reached the catalog. */
+export interface PersistedRemoval {
+  /** `service/` or `check/`, and then the ID. */
+  Key: string;
+  CheckIDs: string[];
+  By: { Token: string; Local: boolean }[];
 }
 
 /** A check's last result. `Expires` is in seconds since the epoch; 0 means never. */
@@ -110,6 +120,14 @@ export const persistedCheck: Decoder<PersistedCheck> = object({
   Token: string,
   Check: named(checkFields, "CheckID"),
   Spec: nullable(spec),
+  HeartbeatToken: nullable(string),
+});
+
+/** Decodes a removal record. */
+export const persistedRemoval: Decoder<PersistedRemoval> = object({
+  Key: string,
+  CheckIDs: list(string),
+  By: list(object({ Token: string, Local: bool })),
 });
 
 /** Decodes a check state record. */
@@ -140,10 +158,16 @@ export function encodeService({
 }
 
 /** Encodes a check record. */
-export function encodeCheck({ check, declared, token }: Pick<LocalCheck, "check" | "declared" | "token">): Uint8Array {
+export function encodeCheck({
+  check,
+  declared,
+  token,
+  heartbeat,
+}: Pick<LocalCheck, "check" | "declared" | "token" | "heartbeat">): Uint8Array {
   const { CheckID, Name, Notes, ServiceID, Interval, Timeout } = check;
   const Check = { CheckID, Name, Notes, ServiceID, Interval, Timeout };
-  return seal({ Token: token, Check, Spec: declared } satisfies PersistedCheck);
+  const lent = heartbeat?.isKept === true && { HeartbeatToken: heartbeat.token };
+  return seal({ Token: token, Check, Spec: declared, ...lent } satisfies PersistedCheck);
 }
 
 /** Encodes a check state record. */

@@ -1,6 +1,7 @@
 // Persists API-registered services and checks, maintenance modes and check results across restarts. Each is one blob,
 // named by the SHA-256 of its id as in Consul's data directory: `services/…`, `checks/…`, `checks/state/…`. A blob
-// holds JSON and a SHA-256 checksum line. Corrupt blobs are logged and skipped.
+// holds JSON and a SHA-256 checksum line. Corrupt blobs are logged and skipped. `removals/…` has the removals that the
+// agent could not repeat after a restart without their tokens.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CheckOutcome } from "../../check/alias.ts";
 import { isCheckStatus } from "../../check/status-and-thresholds.ts";
@@ -19,12 +20,16 @@ import {
   encodeService,
   encodeState,
   type PersistedCheck,
+  type PersistedRemoval,
+  persistedRemoval,
   type PersistedService,
   persistedCheck,
   persistedService,
   type PersistedState,
   persistedState,
+  seal,
 } from "./persisted-record.ts";
+import type { PendingRemovals } from "./pending-removals.ts";
 import { blobsIn } from "./read-folder.ts";
 import { blobPath } from "../../host/blob-path.ts";
 
@@ -34,6 +39,8 @@ export interface LocalPersistenceOptions {
   logger: Logger;
   /** Without them, a failed write is retried only with the next change. */
   timers?: Timers | undefined;
+  /** True if a removal must be stored with its tokens. */
+  keepsRemovals?(): boolean;
 }
 
 /** Maximum number of concurrent blob writes. */
@@ -46,6 +53,7 @@ export class LocalPersistence {
   readonly #blobs: Blobs;
   readonly #platform: Pick<Platform, "wall" | "tables">;
   readonly #logger: Logger;
+  readonly #keepsRemovals: () => boolean;
   /** Names of the blobs that will exist once the queue is flushed. */
   readonly #names = new Set<string>();
   /** Pending writes by blob name: the latest bytes, or null to delete. */
@@ -65,6 +73,7 @@ export class LocalPersistence {
     this.#platform = options.platform;
     this.#logger = options.logger;
     this.#timers = options.timers;
+    this.#keepsRemovals = () => options.keepsRemovals?.() === true;
   }
 
   /**
@@ -81,13 +90,41 @@ export class LocalPersistence {
     const services = await this.#load("services/", persistedService, ({ Service }) => Service.ID);
     const checks = await this.#load("checks/", persistedCheck, ({ Check }) => Check.CheckID);
     const states = await this.#load("checks/state/", persistedState, ({ CheckID }) => CheckID);
+    const removals = await this.#load("removals/", persistedRemoval, ({ Key }) => Key);
     local.setRestored(this.#shown(states));
     configure(new Set(Array.from(checks.values(), ({ Check }) => Check.CheckID)));
     for (const [name, service] of services) this.#restoreService(local, name, service, overrides);
     for (const [name, check] of checks) this.#restoreCheck(local, name, check);
     // Delete orphaned states, which would otherwise stay on disk forever.
     for (const [name, { CheckID }] of states) if (!local.checks.has(CheckID)) this.#put(name, null);
+    this.#trackRemovals("service/", local.removedServices, local.services, removals);
+    this.#trackRemovals("check/", local.removedChecks, local.checks, removals);
     this.#unsubscribe = local.subscribe((change) => this.#changed(change));
+  }
+
+  /** Restores the removals of one kind, unless the ID is in use again, and then persists their changes. */
+  #trackRemovals(
+    kind: string,
+    pending: PendingRemovals,
+    existing: ReadonlyMap<string, unknown>,
+    stored: ReadonlyMap<string, PersistedRemoval>,
+  ): void {
+    for (const [name, { Key, CheckIDs: checkIds, By }] of stored) {
+      if (!Key.startsWith(kind)) continue;
+      const id = Key.slice(kind.length);
+      const by = By.map(({ Token, Local }) => ({ token: Token, source: Local ? "local" : "remote" }) as const);
+      if (existing.has(id)) this.#put(name, null);
+      else pending.set(id, { checkIds, by });
+    }
+    pending.changed = (id, removal) => {
+      const Key = kind + id;
+      if (removal === null || !this.#keepsRemovals()) return this.#forget("removals/", Key);
+      const By = removal.by.map(({ token, source }) => ({ Token: token, Local: source === "local" }));
+      this.#put(
+        blobName("removals/", Key),
+        seal({ Key, CheckIDs: [...removal.checkIds], By } satisfies PersistedRemoval),
+      );
+    };
   }
 
   /** Persists a service or a check that has changed in place. */
@@ -161,7 +198,7 @@ export class LocalPersistence {
     this.#logger.debug("restored service definition from file", { service: ID, file: this.#path(name) });
   }
 
-  #restoreCheck(local: LocalState, name: string, { Check, Spec, Token }: PersistedCheck): void {
+  #restoreCheck(local: LocalState, name: string, { Check, Spec, Token, HeartbeatToken }: PersistedCheck): void {
     const { CheckID: id, Name, Notes, ServiceID: serviceId, Interval: interval, Timeout: timeout } = Check;
     if (local.checks.has(id)) {
       this.#logger.debug("check exists, not restoring from file", { check: id, file: this.#path(name) });
@@ -184,6 +221,8 @@ export class LocalPersistence {
           spec: Spec,
         } as const;
         local.addCheck(registration, Token, "remote", false);
+        if (typeof HeartbeatToken === "string")
+          local.requireCheck(id).heartbeat = { token: HeartbeatToken, isKept: true };
       }
       this.#logger.debug("restored health check from file", { check: id, file: this.#path(name) });
     } catch (error) {

@@ -5,10 +5,14 @@ import type { HttpProbeAnswer, HttpProbeRequest } from "../../platform.ts";
 /** The request fails on the tenth redirect. */
 const REDIRECTS_MAX = 10;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
-const SECRET = /^(cookie2?|(proxy-)?authorization|(www|proxy)-authenticate)$/i;
+/** Those of Go, and the likes of X-Consul-Token and X-Api-Key. */
+const SECRET = /^(cookie2?|(proxy-)?authorization|(www|proxy)-authenticate)$|(token|secret|password|api-?key)$/i;
 const OF_BODY = /^content-(type|encoding|language|location)$/i;
 /** A URL's scheme with its login, and its host with its port. */
 const ORIGIN = /^((?:https?:)?\/\/(?:[^/?#]*@)?)([^/?#]*)/i;
+
+/** The sign-in page of Cloudflare Access. Only Cloudflare's edge redirects there, whether or not the service is up. */
+const ACCESS_LOGIN = /^https?:\/\/[^/?#]*\/cdn-cgi\/access\/login\b/i;
 
 /** A reply with its Location header. */
 export interface Redirectable extends HttpProbeAnswer {
@@ -18,7 +22,7 @@ export interface Redirectable extends HttpProbeAnswer {
 /**
  * Sends a request and follows redirects if they are enabled.
  * @param trustsDomain sends sensitive headers also to other ports and to subdomains of the first host, as Go does.
- * @throws Error on too many redirects; any error from `send`.
+ * @throws Error on too many redirects, or if a check is sent to Cloudflare Access; any error from `send`.
  */
 export async function followRedirects(
   asked: HttpProbeRequest,
@@ -34,8 +38,15 @@ export async function followRedirects(
     void answer.body?.cancel().catch(() => {});
     if (left === 0) throw new Error(`stopped after ${REDIRECTS_MAX} redirects`);
     next = redirected(asked, next, location, answer.status, trustsDomain);
+    if (asked.isCheck && ACCESS_LOGIN.test(next.url)) throw signInError(next.url);
   }
 }
+
+/** The error of a check that a sign-in page would answer in the place of its service. */
+export const signInError = (url: string): Error =>
+  new Error(
+    `redirected to the sign-in page at ${ORIGIN.exec(url)?.[2]}: send credentials in the check's Header, or check a URL that needs none`,
+  );
 
 /** Builds the request that follows a redirect. 301, 302 and 303 turn it into a GET without a body. */
 function redirected(
@@ -60,9 +71,10 @@ function redirected(
     if (SECRET.test(name)) return isSameHost || (trustsDomain && isInDomain);
     return isReferer(name) ? hasOwnReferer : keeps || !OF_BODY.test(name);
   });
-  // A watch handler's URL may itself be a secret.
+  // A watch handler's URL may itself be a secret, and so may a check's query.
+  const query = isSameHost ? from.search : "";
   if (first.isCheck && !hasOwnReferer && (from.protocol === "http:" || to.protocol === "https:"))
-    headers.push(["Referer", `${from.protocol}//${rawFromHost ?? from.host}${from.pathname}${from.search}`]);
+    headers.push(["Referer", `${from.protocol}//${rawFromHost ?? from.host}${from.pathname}${query}`]);
   const url = rawToHost === undefined ? to.href : to.href.replace(ORIGIN, (_all, start: string) => start + rawToHost);
   return { ...asked, url, method: keeps ? asked.method : "GET", body: keeps ? asked.body : "", headers };
 }

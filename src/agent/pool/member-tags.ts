@@ -40,6 +40,9 @@ const DIGEST_TAG = "ft_digest";
 /** The tag in which a `-dev` server says where it keeps its log. */
 export const DEV_TAG = "dev";
 
+/** The tag of a `-dev` server that has started its cluster itself, in this run. */
+export const DEV_FOUNDER_TAG = "dev_founder";
+
 /** The tags of a server that wants no vote. */
 export const READ_REPLICA_TAGS: Tags = { nonvoter: "1", read_replica: "1" };
 

@@ -37,6 +37,8 @@ export class GroupForming implements ServerPart {
   readonly strays: StrayServers;
   readonly witness: WitnessEnlistment;
   readonly level: GroupLevel;
+  /** This run of the server has started its cluster, without waiting for others. */
+  hasFounded = false;
   readonly #options: GroupFormingOptions;
   readonly #file: ClusterId;
   readonly #founders: Founders;
@@ -117,6 +119,7 @@ export class GroupForming implements ServerPart {
   /** Gives an ID to a first configuration on which no servers have pledged. Several must all arrive at the same. */
   #first(given: Configuration): Configuration {
     const isAlone = given.servers.length === 1;
+    this.hasFounded = true;
     const id = given.cluster ?? (isAlone ? uuid(this.#options.platform.random(16)) : smallestId(given));
     const isRecorded = isAlone ? this.level.own.max >= CLUSTER_ID_LEVEL : given.cluster !== undefined;
     return this.cluster.founding(given, id, isRecorded);

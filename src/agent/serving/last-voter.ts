@@ -1,10 +1,11 @@
 // The only voter would take the quorum with it when it leaves. So it first gives the vote to a server that has none: a
-// `-dev` server, or a new one that autopilot has not promoted yet. A read replica is never promoted.
+// `-dev` server, or a new one that autopilot has not promoted yet. A read replica is never promoted. Nor is a server in
+// memory, whose next stop would lose what was on this one's disk, unless the cluster began there.
 import type { MemberView } from "../../gossip/types.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";
 import { serverWithId } from "../pool/known-servers.ts";
-import { DEV_TAG, isReadReplica } from "../pool/member-tags.ts";
+import { DEV_FOUNDER_TAG, DEV_TAG, isReadReplica } from "../pool/member-tags.ts";
 import { steadiness } from "./dev-vote.ts";
 
 /** How long it waits for a successor to answer and to catch up. */
@@ -14,18 +15,20 @@ const PAUSE_MS = 250;
 /** The dependencies of `passOnLastVote`. */
 export interface LastVoterOptions extends Pick<ServerOptions, "log"> {
   readonly server: Server;
+  readonly hasDisk: boolean;
   /** The servers of the LAN pool. */
   members(): readonly MemberView[];
 }
 
 /** Does nothing unless this server is the only voter. @throws OperationalError if the group cannot be changed. */
-export async function passOnLastVote({ server, members, log }: LastVoterOptions): Promise<void> {
+export async function passOnLastVote({ server, hasDisk, members, log }: LastVoterOptions): Promise<void> {
   const { group, raft, timers } = server;
   const isOnlyVoter = (): boolean => group.servers.every(({ id, voter }) => voter === (id === raft.id));
   const candidates = (): MemberView[] =>
     (isOnlyVoter() ? group.servers : [])
       .flatMap(({ id, voter }) => (voter ? [] : (serverWithId(members(), id) ?? [])))
       .filter(({ status, tags }) => status === "alive" && (tags[DEV_TAG] !== undefined || !isReadReplica(tags)))
+      .filter(({ tags }) => !hasDisk || tags[DEV_TAG] !== "memory" || tags[DEV_FOUNDER_TAG] !== undefined)
       .sort((a, b) => steadiness(b.tags[DEV_TAG]) - steadiness(a.tags[DEV_TAG]));
   const { lastIndex } = raft;
   const startedMs = timers.now;
@@ -34,9 +37,7 @@ export async function passOnLastVote({ server, members, log }: LastVoterOptions)
     raft.progress.some(
       ({ id, match, lastContactMs }) => id === tags.id && match >= lastIndex && lastContactMs > startedMs,
     );
-  while (candidates().length > 0) {
-    if (timers.now - startedMs > WAIT_MS)
-      return log("warn", "the only voter leaves, and no other server is ready to take over: start this one again");
+  while (candidates().length > 0 && timers.now - startedMs <= WAIT_MS) {
     await timers.sleep(PAUSE_MS);
     const successor = candidates().find(isReady);
     if (successor === undefined) continue;
@@ -45,4 +46,6 @@ export async function passOnLastVote({ server, members, log }: LastVoterOptions)
     log("warn", `the only voter leaves, so it hands the cluster over to ${name}${loss}`);
     return group.replaceSelf(tags.id!);
   }
+  if (isOnlyVoter() && group.servers.length > 1)
+    log("warn", "the only voter leaves, and no other server can take over: start this one again");
 }

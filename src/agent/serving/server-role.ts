@@ -22,7 +22,7 @@ import type { Random } from "../../util/random.ts";
 import { userMap } from "../../util/user-map.ts";
 import { CLUSTER_TAG } from "../pool/cluster-id.ts";
 import { serverWithId } from "../pool/known-servers.ts";
-import { catalogMember, isReadReplica, memberTags } from "../pool/member-tags.ts";
+import { catalogMember, DEV_FOUNDER_TAG, isReadReplica, memberTags } from "../pool/member-tags.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, type Role } from "../role.ts";
 import type { Logger, Logs } from "../telemetry/logger.ts";
@@ -217,7 +217,9 @@ export class ServerRole implements Role {
 
   leave(): Promise<void> {
     const log: ServerOptions["log"] = (level, message, fields) => this.#logger[level](message, fields);
-    return passOnLastVote({ server: this.server, members: () => this.#agent.lan.serverMembers, log }).catch(
+    const { config, lan } = this.#agent;
+    const hasDisk = !config.dev || config.dataDir !== "";
+    return passOnLastVote({ server: this.server, hasDisk, members: () => lan.serverMembers, log }).catch(
       (error: unknown) => log("warn", "failed to hand the cluster over", { error }),
     );
   }
@@ -337,6 +339,7 @@ export class ServerRole implements Role {
 
   get #tags(): Tags {
     const tags = Object.assign(memberTags(this.#agent.config, this.#agent.moreTags), this.#devVote?.tags);
+    if (this.#devVote !== null && this.forming.hasFounded) tags[DEV_FOUNDER_TAG] = "1";
     if (this.forming.cluster.value !== "") tags[CLUSTER_TAG] = this.forming.cluster.value;
     if (this.forming.level.own.unheld !== undefined) tags[HOLD_TAG] = "1";
     return tags;

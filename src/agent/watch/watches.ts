@@ -2,7 +2,8 @@
 // Waking from sleep is not a start.
 // The retry loop is in client/watch/blocking-watch.ts, shared with the `watch` command.
 import { watch as changesOf } from "../../client/watch/blocking-watch.ts";
-import { hideInCommand, hidePasswords } from "../../config/definitions/definition-display.ts";
+import { hideInCommand } from "../../config/definitions/definition-display.ts";
+import { hidePasswords } from "../../util/secrets.ts";
 import type { WatchDefinition, WatchHandler } from "../../config/definitions/watch-definition.ts";
 import type { Platform } from "../../platform.ts";
 import type { Uint64 } from "../../types/records.ts";

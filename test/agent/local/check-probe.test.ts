@@ -414,7 +414,7 @@ test("check output never shows a password, for any check type", async () => {
     await outputOf(http({ url: "http://me:hush@svc/a@b" }), answers),
     "HTTP GET http://me:***@svc/a@b: 200 OK Output: ",
   );
-  for (const url of ["http://svc:80/a@b", "http://[::1]/a@b", "http://svc?to=a:b@c"])
+  for (const url of ["http://svc:80/a@b", "http://[::1]/a@b"])
     assert.equal(await outputOf(http({ url }), answers), `HTTP GET ${url}: 200 OK Output: `);
   const printed = utf8("cannot reach postgres://me:hush@db/app");
   const exec = { run: async () => ({ exitCode: 2, output: printed, outputTotal: printed.length, timedOut: false }) };
@@ -428,6 +428,30 @@ test("check output never shows a password, for any check type", async () => {
   for (const login of ["me:hush", "hush", "me:p@hush", "me:p/hush", 'me:p" \\hush', "me:é$&hush"])
     for (const platform of [answers, {}]) outputs.push(await outputOf(http({ url: `http://${login}@svc/` }), platform));
   for (const output of outputs) assert.ok(output.includes("***@") && !output.includes("hush"), output);
+});
+
+test("check output shows no query value, also if the reply or an error quotes it", async () => {
+  const outputOf = async (url: string, body: string) => {
+    const request = async () => ({ status: 404, reason: "", body: new Response(body).body });
+    return (await run(http({ url }), { http: { request } })).output;
+  };
+  assert.equal(
+    await outputOf("http://svc/up?full&k=1&to=a:b@c", "1 of 1 failed: GET /up?k=1&amp;to=b."),
+    "HTTP GET http://svc/up?full&k=***&to=***: 404 Not Found Output: 1 of 1 failed: GET /up?k=***&amp;to=***.",
+  );
+  const printed = utf8("curl: (22) https://other/up?sig=hush returned 403");
+  const exec = { run: async () => ({ exitCode: 2, output: printed, outputTotal: printed.length, timedOut: false }) };
+  const outputs = [(await run(script(), { exec })).output];
+  for (const query of ["k=hush-hush", "k=hush%2Fhush", 'k=a "hush\\ hush', "k=é$&j=hush", "hush-hush-hush-hush"]) {
+    const value = query.replace("k=", "");
+    const body = [`/login?next=${encodeURIComponent(`/?${query}`)}`, `bad key ${decodeURIComponent(value)}`];
+    outputs.push(await outputOf(`http://svc/?${query}`, body.join("\n")));
+    for (const host of ["127.0.0.1:1", "[bad"]) {
+      const fetch = async ({ url }: Request) => Promise.reject(new Error(`cannot send a request to (${url})`));
+      outputs.push((await run(http({ url: `http://${host}/?${query}` }), { fetch })).output);
+    }
+  }
+  for (const output of outputs) assert.ok(output.includes("***") && !output.includes("hush"), output);
 });
 
 for (const given of [http(), tcp("a:1"), grpc(), grpc({ kind: "h2ping" })]) {

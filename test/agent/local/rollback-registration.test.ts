@@ -67,7 +67,7 @@ test("rolling back a registration restores the replaced service with its checks 
   undo();
   assert.deepEqual(shown(state), before);
   assert.equal(state.services.get("web")?.inSync, false);
-  assert.deepEqual([...state.removedChecks], ["c"]);
+  assert.deepEqual([...state.removedChecks.keys()], ["c"]);
 });
 
 test("rolling back a registration removes a new check, or returns a moved check to its service", () => {

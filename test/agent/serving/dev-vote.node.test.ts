@@ -186,8 +186,30 @@ for (const [mix, afterMs] of [
     assert.equal(cluster.leader, cluster.nodes[2]);
   });
 
-test("the only voter keeps its vote if the -dev server has died just before it leaves", async (t) => {
+test("the only voter hands its cluster to no server in memory, and has it when it returns", async (t) => {
   const cluster = await started(t, "real memory");
+  const [real, dev] = cluster.nodes as [Node, Node];
+  await put(real);
+  await cluster.run(real.running!.leave());
+  await real.crash();
+  assert.equal(await put(dev), 500);
+  assert.ok(real.logs.some(({ message }) => message.endsWith("start this one again")));
+  await dev.crash();
+  await real.restart();
+  assert.equal((await cluster.run(real.fetch("GET", "/v1/kv/a?raw"))).text, real.name);
+});
+
+test("a cluster that -dev has started in memory returns to it", async (t) => {
+  const cluster = await started(t, "memory real");
+  const [dev, real] = cluster.nodes as [Node, Node];
+  assert.equal(votes(cluster), "false true");
+  await cluster.run(real.running!.leave());
+  await real.crash();
+  assert.equal(await put(dev), 200);
+});
+
+test("the only voter keeps its vote if the -dev server has died just before it leaves", async (t) => {
+  const cluster = await started(t, "real disk");
   const [real, dev] = cluster.nodes as [Node, Node];
   await dev.crash();
   await cluster.run(real.running!.leave());
@@ -197,8 +219,8 @@ test("the only voter keeps its vote if the -dev server has died just before it l
 });
 
 test("a server that has handed over to -dev can recover its data when that one is gone", async (t) => {
-  const cluster = await started(t, "real memory");
-  const [real, dev] = cluster.nodes as [Node, Node];
+  const cluster = await started(t, "memory real");
+  const [dev, real] = cluster.nodes as [Node, Node];
   await put(real);
   await cluster.run(real.running!.leave());
   await real.crash();

@@ -5,8 +5,8 @@ import { FakeIo } from "../../cli/fake-io.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 import { runCli } from "../../support/commands.ts";
 
-async function cli(node: Node, line: string): Promise<{ code: number; text: string }> {
-  const io = new FakeIo(line.split(" "));
+async function cli(node: Node, line: string, more: object = {}): Promise<{ code: number; text: string }> {
+  const io = Object.assign(new FakeIo(line.split(" ")), more);
   Object.defineProperty(io, "fetch", {
     value: (url: string, init: RequestInit) => node.running!.fetch(new Request(url, init), "127.0.0.1"),
   });
@@ -58,7 +58,9 @@ for (const [isRenewed, awayMs] of [
       assert.equal(plan.code, 0, plan.text);
       assert.match(plan.text, /1 voter is left; 2 would be a quorum/);
     }
-    assert.match((await cli(s1, "operator raft recover")).text, /Done: s3 leads/);
+    const answering = (answer: boolean) => ({ isTerminal: () => true, confirm: async () => answer });
+    assert.match((await cli(s1, "operator raft recover", answering(false))).text, /voter is left.*Nothing was changed/);
+    assert.match((await cli(s1, "operator raft recover", answering(true))).text, /Done: s3 leads/);
     await cluster.untilLeader([s3]);
     assert.equal((await cluster.run(s3.fetch("GET", "/v1/kv/a?raw"))).text, "kept");
     if (!isRenewed) {
