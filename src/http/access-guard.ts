@@ -8,11 +8,10 @@
 import type { Agent } from "../agent/agent.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { ERROR_HEADER, OperationalError } from "../types/error.ts";
-import { type IpNetwork, networkContains, parseIp, plainAddress } from "../util/ip-address.ts";
+import { type IpNetwork, isLoopback, networkContains, parseIp, plainAddress } from "../util/ip-address.ts";
 import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
-const LOOPBACK = /^(?:127\.|::1$|::ffff:127\.)/i;
 /** Names that nobody can register in public DNS. */
 const PRIVATE_NAME = /^[^.]+$|\.(?:local|internal|test|home\.arpa)$/;
 
@@ -79,7 +78,7 @@ export class Guard {
 
   /** People open an agent on another machine under names that it cannot know, so those pass unless it has a list. */
   #checksName(request: HttpRequest, name: string): boolean {
-    if (this.#hasAllowedHosts || LOOPBACK.test(request.remoteAddress)) return true;
+    if (this.#hasAllowedHosts || isLoopback(request.remoteAddress)) return true;
     // `Sec-Fetch-Site` shows HTTPS, where the certificate has proved the name.
     const isPlain = request.header("sec-fetch-site") === null && isDirect(request);
     return isPlain && !PRIVATE_NAME.test(name) && this.#isPublished(request.remoteAddress);

@@ -157,8 +157,8 @@ export class HttpApp {
       const answer = part.answer?.(asked, path);
       if (answer) return answer.catch((error) => errorReply(error, () => {})).then((late) => this.#dress(late));
     }
-    // Consul's routes do not allow HEAD.
-    if (method === "HEAD") return this.#dress(textReply(405, "method HEAD not allowed"));
+    // Consul's routes do not allow HEAD. Some load balancers probe with it.
+    if (method === "HEAD" && path !== "/v1/status/ready") return this.#dress(textReply(405, "method HEAD not allowed"));
     return this.#dispatch(path, asked);
   }
 
@@ -194,7 +194,7 @@ export class HttpApp {
     const { platform, resolver } = this.#agent;
     const turns = turnsOf(this.#agent.timers);
     return (request) => {
-      const found = served.get(request.method);
+      const found = served.get(request.method) ?? (request.method === "HEAD" ? served.get("GET") : undefined);
       if (found === undefined) {
         if (request.method === "OPTIONS")
           return this.#dress(reply(200, ["Allow", allow, ...this.#cors.preflight(request, allow)], null));

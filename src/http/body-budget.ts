@@ -57,7 +57,7 @@ export interface Sender extends Pick<Origin, "asker" | "datacenter"> {
 
 interface Upload extends Sender {
   /** Its length, or the most that it may have. */
-  readonly bytes: number;
+  bytes: number;
   readonly read: () => Promise<Uint8Array>;
   readonly body: Deferred<Uint8Array>;
   ticket: Ticket<Upload>;
@@ -74,14 +74,23 @@ interface Upload extends Sender {
   isReleased?: boolean;
 }
 
-/** The bodies of one agent's requests. */
-export class RequestBodies {
+/** Where a listener counts large headers, from their first bytes until the reply. */
+export interface HeaderRoom {
+  /** Counts these bytes, or returns false if they do not fit. */
+  takeForHeaders(bytes: number): boolean;
+  freeHeaders(bytes: number): void;
+}
+
+/** The bodies and large headers of one agent's requests. */
+export class RequestBodies implements HeaderRoom {
   readonly #timers: Timers;
   readonly #onRefused: () => void;
   readonly #reservedMax: number;
   readonly #waitingMax: number;
   #reservedBytes = 0;
   #waitingBytes = 0;
+  /** The part of `#waitingBytes` that is headers. */
+  #headerBytes = 0;
   #isDeferred = false;
   /** The clients that have given up since shedding began. */
   #hangUps = 0;
@@ -125,6 +134,22 @@ export class RequestBodies {
     }
   }
 
+  /** Headers cannot be taken back from a running request, so they get only half of the share, and displace no body. */
+  takeForHeaders(bytes: number): boolean {
+    if (this.#headerBytes + bytes > this.#waitingMax / 2 || this.#waitingBytes + bytes > this.#waitingMax) {
+      this.#onRefused();
+      return false;
+    }
+    this.#headerBytes += bytes;
+    this.#waitingBytes += bytes;
+    return true;
+  }
+
+  freeHeaders(bytes: number): void {
+    this.#headerBytes -= bytes;
+    this.#waitingBytes -= bytes;
+  }
+
   get #hasRoom(): boolean {
     const { now } = this.#timers;
     return this.#reservedBytes < this.#reservedMax && (!this.#limit.isShedding(now) || this.#limit.hasRoom(now));
@@ -137,13 +162,45 @@ export class RequestBodies {
     if (stream === undefined) return await caller.request.body(limitBytes);
     const start = await readUpTo(() => stream.next(), SMALL_BODY_BYTES);
     if (start.isWhole) return concat(start.chunks);
-    return await this.#reserve(sender, limitBytes, async () => {
+    const upload = this.#begin(sender, limitBytes, async () => {
       const rest = await readUpTo(() => stream.next(), Infinity);
-      return concat([...start.chunks, ...rest.chunks]);
+      return concat([...start.chunks.splice(0), ...rest.chunks]);
     });
+    this.#readAhead(upload, stream, start.chunks).catch(upload.body.reject);
+    return await upload.body.promise;
   }
 
-  #reserve({ caller, asker, datacenter }: Sender, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+  /**
+   * Learns the length of a body, which meanwhile counts with what has arrived. It reads no more than a runtime might
+   * have done anyway, so a longer body waits as one of the greatest length.
+   */
+  async #readAhead(upload: Upload, stream: AsyncIterator<Uint8Array>, chunks: Uint8Array[]): Promise<void> {
+    this.#queue.remove(upload.ticket);
+    let arrived = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    while (arrived <= READ_AHEAD_BYTES) {
+      this.#update(upload, 0, arrived);
+      const next = await stream.next();
+      if (upload.isReleased === true) return;
+      if (next.done === true) {
+        upload.bytes = arrived;
+        break;
+      }
+      chunks.push(next.value);
+      arrived += next.value.length;
+    }
+    upload.ticket = this.#queue.add(upload, this.#timers.now);
+    this.#wait(upload);
+  }
+
+  #reserve(sender: Sender, bytes: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const upload = this.#begin(sender, bytes, read);
+    this.#wait(upload);
+    // A body that is here already takes no more steps than a small one, which could otherwise pass it.
+    const isHere = upload.started !== undefined && sender.caller.request.bufferedBytes === bytes;
+    return isHere ? read() : upload.body.promise;
+  }
+
+  #begin({ caller, asker, datacenter }: Sender, bytes: number, read: () => Promise<Uint8Array>): Upload {
     const upload = {
       caller,
       asker,
@@ -159,11 +216,13 @@ export class RequestBodies {
     this.#uploads.add(upload);
     caller.release = () => this.#release(upload);
     upload.forget = caller.onHangUp(() => this.#hungUp(upload));
+    return upload;
+  }
+
+  #wait(upload: Upload): void {
+    const { caller, bytes } = upload;
     this.#update(upload, 0, Math.min(bytes, Math.max(SOCKET_BYTES, caller.request.bufferedBytes ?? READ_AHEAD_BYTES)));
     if (upload.ticket.isWaiting) this.#delayed.add(upload);
-    // A body that is here already takes no more steps than a small one, which could otherwise pass it.
-    const isHere = upload.started !== undefined && caller.request.bufferedBytes === bytes;
-    return isHere ? read() : upload.body.promise;
   }
 
   async #read(upload: Upload): Promise<Uint8Array> {

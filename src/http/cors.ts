@@ -9,6 +9,7 @@ import type { HttpRequest } from "./request.ts";
 /** The headers that clients read. */
 const EXPOSED = [
   "Age",
+  "Retry-After",
   "X-Cache",
   "X-Consul-ContentHash",
   "X-Consul-Effective-Consistency",

@@ -274,14 +274,20 @@ export class Context implements Origin {
     if (this.tail !== "" || isPrefix) this.api.bodies.overtake(this, this.startedMs, isPrefix);
     if (this.idempotency === null) return this.target.command(newRequest(endpoint, args, this, read));
     const send: Send = (sent, given) => this.target.command(newRequest(sent, given, this, read));
-    return this.idempotency.run(send, endpoint, args, this.#body);
+    return this.idempotency.run(
+      send,
+      endpoint,
+      args,
+      this.#body,
+      (this.agent as Agent).platform.now() - this.startedMs,
+    );
   }
 
   /** Like `command`, but a non-empty `datacenter` from the body overrides the query string. */
   commandIn<A, R>(datacenter: string, endpoint: CommandEndpoint<A, R>, args: A): R | Promise<R> {
     const origin = this.originIn(datacenter || this.datacenter);
     const send: Send = (sent, given) => this.agent.route.command(newRequest(sent, given, origin));
-    return this.idempotency?.run(send, endpoint, args, this.#body) ?? send(endpoint, args);
+    return this.idempotency?.run(send, endpoint, args, this.#body, 0) ?? send(endpoint, args);
   }
 
   /** The origin of a request by the same asker to another datacenter. */

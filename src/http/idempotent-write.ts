@@ -23,6 +23,8 @@ const TIME_HEADER = "X-Proconsul-Time";
 export const IDEMPOTENCY_HEADERS: readonly string[] = [VERDICT_HEADER, REPLAYED_HEADER, TIME_HEADER];
 
 const KEY_BYTES_MAX = 255;
+/** The steps of a long write take a later start this often, because the servers accept one only for a minute. */
+const RESTART_MS = 10_000;
 /** These parameters do not say what is written. */
 const INCIDENTAL = /^(?:token|once-(?:key|start|sequence))$/;
 
@@ -30,6 +32,9 @@ const REFUSALS = {
   full: "The servers have no room for this idempotency key or its result. Try again later, read less in it, or send the write without /v1/once",
   expired: `The servers cannot tell whether this write came before, because once-start is too old or too far ahead, or its key has been used again. If no earlier attempt can have arrived, start again with a new key and the time in ${TIME_HEADER}`,
 };
+
+const UNFINISHED =
+  "Only a part of the tree may have been deleted, because the servers could not remember the next step. Repeat the request, or delete the rest without /v1/once";
 
 /** A request in the strict form, with the plain target. Guards and routes therefore need not know the form. */
 export class StrictRequest extends Retargeted {
@@ -53,6 +58,8 @@ export class IdempotentWrite {
   #sequence: number | null = null;
   /** A large tree is deleted by several commands. */
   #steps = 0;
+  /** Added to the start of later steps. */
+  #restartedMs = 0;
   #headers: readonly string[] = [VERDICT_HEADER, "ignored"];
 
   /** Null if the request has no key. */
@@ -70,7 +77,9 @@ export class IdempotentWrite {
 
   /** Reads the key. @throws OperationalError only for the strict form. */
   begin(routeTakesKey: boolean): void {
-    const key = (this.isStrict ? this.#query.get("once-key") : this.#request.header("idempotency-key")) ?? "";
+    const key = this.isStrict
+      ? (this.#query.get("once-key") ?? "")
+      : unquoted(this.#request.header("idempotency-key")!);
     // A header has a character for each byte.
     if (routeTakesKey && (this.isStrict ? utf8(key) : key).length <= KEY_BYTES_MAX) this.#key = key;
     if (!this.isStrict) return;
@@ -81,12 +90,25 @@ export class IdempotentWrite {
     if (this.#query.has("once-sequence")) this.#sequence = this.#number("once-sequence", "a whole number");
   }
 
-  /** Runs a command with the key. If that is refused, a request that is not strict goes on without it. */
-  async run<A, R>(send: Send, endpoint: CommandEndpoint<A, R>, args: A, body: Promise<Uint8Array> | null): Promise<R> {
+  /**
+   * Runs a command with the key. If that is refused, a request that is not strict goes on without it.
+   * @param ageMs the time since the request arrived
+   */
+  async run<A, R>(
+    send: Send,
+    endpoint: CommandEndpoint<A, R>,
+    args: A,
+    body: Promise<Uint8Array> | null,
+    ageMs: number,
+  ): Promise<R> {
     if (this.#key === "") return await send(endpoint, args);
     const key = this.#hashed(await body);
     // In the strict form, "ignored" says that nothing was written.
     this.#headers = [VERDICT_HEADER, this.isStrict && this.#steps > 0 ? "honoured" : "ignored"];
+    const withoutKey = (): R | Promise<R> => {
+      this.#key = "";
+      return send(endpoint, args);
+    };
     let answer: KeyedAnswer<R>;
     try {
       answer = await send(keyed(endpoint), { key, args });
@@ -94,15 +116,19 @@ export class IdempotentWrite {
       // After a server's error the write may have happened, with its key.
       if (!isUnsupported(error) && (!(error instanceof OperationalError) || statusOf(error) >= 500)) this.#headers = [];
       if (!isUnsupported(error)) throw error;
-      if (key.startMs === null) return await send(endpoint, args);
+      if (!this.isStrict) return await withoutKey();
       throw this.#refusal("unsupported", `The servers cannot honour idempotency keys yet (${error.message})`);
     }
     if (answer.verdict === "full" || answer.verdict === "expired") {
-      if (key.startMs === null) return await send(endpoint, args);
+      if (!this.isStrict) return await withoutKey();
       const time = answer.verdict === "expired" ? [TIME_HEADER, String(answer.timeMs)] : [];
       throw this.#refusal(answer.verdict, REFUSALS[answer.verdict], time);
     }
     this.#steps += 1;
+    // A later step must not say "honoured" for the whole.
+    if (answer.verdict === "ignored" && !this.isStrict) this.#key = "";
+    // This step was new, so no attempt had sent the next one by then.
+    if (answer.verdict === "honoured" && ageMs > this.#restartedMs + RESTART_MS) this.#restartedMs = Math.floor(ageMs);
     if (answer.verdict === "honoured") this.#headers = [VERDICT_HEADER, "honoured"];
     if (answer.verdict === "replayed") this.#headers = [VERDICT_HEADER, "honoured", REPLAYED_HEADER, "true"];
     if ("error" in answer) throw new OperationalError(answer.error.code, answer.error.message);
@@ -121,10 +147,11 @@ export class IdempotentWrite {
     const what = [method, pathOf(target), this.#query.pairs.filter(([name]) => !INCIDENTAL.test(name))];
     const content = hashOf([owner, what], body);
     const request = this.isStrict ? hashOf([content, this.#startMs, this.#sequence]) : content;
-    // Once a part has been written, the rest must not be refused.
-    if (this.#steps > 0) return { id: hashOf([request, this.#steps]), request, sequence: 0, startMs: null };
+    // Later steps are strict too, since a repeat would carry out one that was not remembered.
+    const startMs = this.#startMs === null ? null : this.#startMs + this.#restartedMs;
+    if (this.#steps > 0) return { id: hashOf([request, this.#steps]), request, sequence: 0, startMs };
     const id = this.#sequence === null ? content : hashOf(owner);
-    return { id, request, sequence: this.#sequence ?? 0, startMs: this.#startMs };
+    return { id, request, sequence: this.#sequence ?? 0, startMs };
   }
 
   #number(name: string, meaning: string): number {
@@ -134,10 +161,18 @@ export class IdempotentWrite {
   }
 
   #refusal(verdict: string, reason: string, headers: readonly string[] = []): OperationalError {
+    if (this.#steps > 0) {
+      this.#headers = [];
+      return new OperationalError("outcome-unknown", UNFINISHED);
+    }
     this.#headers = [VERDICT_HEADER, verdict, ...headers];
     return new OperationalError("refused", `${reason}. This attempt was not carried out`, { status: 412 });
   }
 }
+
+/** The text of a quoted string, without its parameters (RFC 8941, 3.3.3). Anything else is a key as it stands. */
+const unquoted = (header: string): string =>
+  /^"((?:[ !#-[\]-~]|\\["\\]){0,255})"(?:$|;)/.exec(header)?.[1]!.replaceAll(/\\(.)/g, "$1") ?? header;
 
 /** A leader of 0.7.0 cannot raise the format version, or Consul still has the data. Nothing was written. */
 const isUnsupported = (error: unknown): error is OperationalError =>

@@ -1,5 +1,5 @@
 // Parses query parameter values by Go's rules.
-import { parseBool } from "../config/flag-parser.ts";
+import { parseBool } from "../util/parse-bool.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
 import type { Context } from "./handler-context.ts";

@@ -11,6 +11,7 @@ import { loadPatterns } from "../filter/regex.ts";
 import type { TlsConnection } from "../platform.ts";
 import type { GatewayDispatcher } from "../rpc/gateway-incoming.ts";
 import { lazy } from "../util/lazy.ts";
+import type { HeaderRoom } from "./body-budget.ts";
 import { HttpApp } from "./app.ts";
 import type { Api, Feature, FeaturePart } from "./feature.ts";
 import { gatewayGuard } from "./gateway-guard.ts";
@@ -36,6 +37,8 @@ export interface RunningAgent {
   peer(path: string, bytes: Uint8Array, from: string, connection?: TlsConnection): Promise<Uint8Array>;
   /** Authorises and handles calls from datacenters that reach this one through a single address. */
   readonly gateway: GatewayDispatcher;
+  /** For listeners that see headers arrive. */
+  readonly headerRoom: HeaderRoom;
   /** Called when the platform's timer fires. */
   wake(): void;
   /** Applies the reloadable settings. @throws OperationalError for an invalid definition. */
@@ -134,6 +137,7 @@ export async function startAgent<O>(
     dns: (packet, transport, from) => agent.dns.handle(packet, transport, from),
     peer: (...call) => network.peer(...call),
     gateway: network.gateway,
+    headerRoom: app.bodies,
     wake: () => agent.wake(),
     reload: (config) => {
       refuseUnsupported(config, options.platform);

@@ -23,14 +23,14 @@ const many = (node: Node, count: number, options = {}) =>
   Array.from({ length: count }, (_, n) => upload(node, `k${n}`, options));
 
 for (const isChunked of [false, true])
-  test(`${isChunked ? "chunked " : ""}bodies wait unread for their memory, and a small one passes them`, async (t) => {
+  test(`${isChunked ? "chunked bodies wait" : "bodies wait unread"} for their memory, and a small one passes them`, async (t) => {
     const { cluster, client, server } = await slowServer(t, 0, MEMORY);
     const value = LARGE.map((_, at) => at % 251);
     const uploads = many(client, 18, { isChunked, value });
     await cluster.advance(10);
     const small = upload(client, "small", { isChunked, value: Uint8Array.of(1) });
     await cluster.advance(10);
-    assert.deepEqual([uploads.filter(({ isRead }) => isRead).length, small.isRead], [9, true]);
+    assert.deepEqual([uploads.filter(({ isRead }) => isRead).length, small.isRead], [isChunked ? 18 : 9, true]);
     for (const { reply } of uploads) assert.equal((await cluster.run(reply)).status, 200);
     assert.deepEqual((await cluster.run(server.fetch("GET", "/v1/kv/k17?raw"))).bytes, value);
   });
@@ -46,6 +46,16 @@ test("a body that has no memory to wait in is refused unread, and the memory com
     assert.deepEqual([status, header("retry-after") ?? null, stored.status], expected);
   }
   for (const { reply } of many(client, 30)) assert.equal((await cluster.run(reply)).status, 200);
+});
+
+test("chunked bodies count with what has arrived", async (t) => {
+  const { cluster, client } = await slowServer(t, 0, MEMORY);
+  const statuses = async (count: number, value: Uint8Array) => {
+    const replies = many(client, count, { isChunked: true, value }).map(({ reply }) => reply);
+    return new Set((await cluster.run(Promise.all(replies))).map(({ status }) => status));
+  };
+  assert.deepEqual(await statuses(100, LARGE), new Set([200, 429]));
+  assert.deepEqual(await statuses(200, LARGE.subarray(0, 40_000)), new Set([200]));
 });
 
 test("a large body that has arrived whole is not passed by a small one of the same turn", async (t) => {

@@ -25,7 +25,7 @@ test("an error reply has its code in a header that browsers can read", async () 
     for (const [path, token, code] of cases) {
       const reply = await fetch("GET", `/v1/${path}`, undefined, { "x-consul-token": token });
       assert.equal(reply.header("x-proconsul-error"), code, path);
-      assert.match(reply.header("access-control-expose-headers")!, /X-Proconsul-Error/);
+      assert.match(reply.header("access-control-expose-headers")!, /Retry-After.*X-Proconsul-Error/);
     }
   } finally {
     await stop();

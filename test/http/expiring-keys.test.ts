@@ -83,9 +83,20 @@ testAgent("a bad TTL or counter gets 400 and writes nothing", async (agent) => {
   assert.equal(agent.agent.server.state.lastIndex, lastIndex);
 });
 
-testAgent("as in Consul, a put ignores an empty ttl, and a lock operation ignores any", async (agent) => {
-  assert.equal((await agent.fetch("PUT", "/v1/kv/plain?ttl=", "x")).text.trim(), "true");
+testAgent("a put with an empty ttl, or with another store's name for it, is refused", async (agent) => {
+  for (const query of ["ttl=", "ttl", "cas=0&ttl=", "TTL=60", "EX=60", "expiration_ttl=60", "ttlMs=60000"]) {
+    const { status, text } = await agent.fetch("PUT", `/v1/kv/a?${query}`, "x");
+    assert.match(`${status} ${text}`, /^400 .* such as 30s/, query);
+  }
+  for (const field of [{ ttl: 60 }, { TTL: "" }, { EX: 60 }, { expirationTtl: 60 }])
+    assert.equal((await txn(agent, { Verb: "set", Key: "a", ...field })).status, 400, JSON.stringify(field));
+  assert.equal((await agent.fetch("GET", "/v1/kv/a")).status, 404);
+});
+
+testAgent("as in Consul, a lock operation ignores any ttl", async (agent) => {
   const id = await session(agent);
+  for (const lock of ["acquire", "release"])
+    assert.equal((await agent.fetch("PUT", `/v1/kv/plain?ttl=&${lock}=${id}`, "x")).text.trim(), "true");
   for (const lock of ["acquire", "release"]) {
     const reply = await agent.fetch("PUT", `/v1/kv/a?ttl=1s&${lock}=${id}`, "x");
     assert.match(reply.header("x-consul-kv-warning"), /The ttl was ignored/);
@@ -203,7 +214,7 @@ testAgent("a key that a session holds refuses a TTL with 409", async (agent) => 
   assert.deepEqual(await entry(agent, "a"), before);
 });
 
-testAgent("a counter gets its TTL only when it is created, and starts again after its deadline", async (agent) => {
+testAgent("a counter keeps its first deadline, and starts again after it", async (agent) => {
   const count = async (By: number) => {
     const { KV } = (await txn(agent, { Verb: "increment", Key: "n", By, TTL: "1500ms" })).json().Results[0];
     return [atob(KV.Value), KV.ExpiresAt];

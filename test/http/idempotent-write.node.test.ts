@@ -4,6 +4,8 @@ import { test, type TestContext } from "node:test";
 import { IdempotentWrite, StrictRequest } from "../../src/http/idempotent-write.ts";
 import { QueryString } from "../../src/http/query-string.ts";
 import { createAgent } from "../../src/index.ts";
+import { KEYS_MAX } from "../../src/state/commands/idempotency.ts";
+import type { Tables } from "../../src/state/tables.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { Cluster, type ClusterOptions, type Node } from "../server/cluster.ts";
 import { startTestAgent, type TestBody, type TestReply } from "../support/agent.ts";
@@ -27,7 +29,7 @@ async function clusterOf(t: TestContext, starting: Promise<Cluster>) {
   return { cluster, ask };
 }
 
-/** A single server in format 5. Requests have the token "root" unless they name another. */
+/** A single server. Requests have the token "root" unless they name another. */
 async function single(t: TestContext, settings = {}) {
   const agent = await startTestAgent({ settings });
   t.after(() => agent.stop());
@@ -119,6 +121,14 @@ test("only the same key, token, method, URL and body are a repeat, and no header
     ["honoured", "PUT", "/v1/kv/a", "", { ...KEY, "x-consul-token": "other" }],
     ["honoured", "PUT", "/v1/kv/a", "", { "idempotency-key": "k".repeat(255) }],
     ["ignored", "PUT", "/v1/kv/a", "", { "idempotency-key": "k".repeat(256) }],
+    ["honoured again", "PUT", "/v1/kv/a", "", { "idempotency-key": `"${"k".repeat(255)}"` }],
+    ["honoured again", "PUT", "/v1/kv/a", "", { "idempotency-key": '"k"' }],
+    ["honoured again", "PUT", "/v1/kv/a", "", { "idempotency-key": '"k";a=1' }],
+    ["honoured", "PUT", "/v1/kv/a", "", { "idempotency-key": '"k' }],
+    ["honoured", "PUT", "/v1/kv/a", "", { "idempotency-key": '"k"2' }],
+    ["honoured", "PUT", "/v1/kv/a", "", { "idempotency-key": 'a"b\\' }],
+    ["honoured again", "PUT", "/v1/kv/a", "", { "idempotency-key": '"a\\"b\\\\"' }],
+    ["ignored", "PUT", "/v1/kv/a", "", { "idempotency-key": '""' }],
     ["ignored", "PUT", "/v1/kv/a", "", { "idempotency-key": "" }],
     ["ignored", "PUT", "/v1/config", { Kind: "service-defaults", Name: "a" }, KEY],
   ];
@@ -193,19 +203,21 @@ test("the repeat of a delete that took several steps spares newer keys", async (
 
 test("a strict delete that has written one step never says that it wrote nothing", async () => {
   const laterSteps = [
-    () => ({ verdict: "full" }),
-    () => ({ verdict: "ignored", value: true }),
-    () => Promise.reject(new OperationalError("permission-denied", "Permission denied")),
-  ];
-  for (const later of laterSteps) {
+    [() => ({ verdict: "full" }), undefined],
+    [() => ({ verdict: "expired", timeMs: 1 }), undefined],
+    [() => Promise.reject(new OperationalError("migrating", "a migration has begun")), undefined],
+    [() => ({ verdict: "ignored", value: true }), "honoured"],
+    [() => Promise.reject(new OperationalError("permission-denied", "Permission denied")), "honoured"],
+  ] as const;
+  for (const [later, said] of laterSteps) {
     const target = strict("kv/t/?recurse", 1);
     const request = new StrictRequest({ method: "DELETE", target, header: () => null } as never);
     const write = IdempotentWrite.of(request, new QueryString(target.split("?")[1]!))!;
     write.begin(true);
     for (const send of [() => ({ verdict: "honoured", value: true }), later])
-      await write.run(send as never, { gateway: {} } as never, {}, null).catch(() => {});
+      await write.run(send as never, { gateway: {} } as never, {}, null, 0).catch(() => {});
     const { headers } = write.mark({ status: 200, headers: [], body: "" });
-    assert.deepEqual(headers, ["X-Proconsul-Idempotency", "honoured"]);
+    assert.equal(headers[1], said);
   }
 });
 
@@ -248,4 +260,70 @@ test("a result needs the rights that its write took, and a caller without rights
   assert.ok(!JSON.stringify(kept()).includes(SecretID));
   await ask("DELETE", `/v1/acl/policy/${ID}`);
   assert.deepEqual(await both(SecretID), ["403 ignored", "403 ignored"]);
+});
+
+/** A server with a tree of 20,000 keys. `leaveRoom` fills the table of keys up to that many rows. */
+async function withLargeTree(t: TestContext) {
+  const { agent, ask, nowMs } = await single(t);
+  for (let batch = 0; batch < 160; batch++)
+    await ask(
+      "PUT",
+      "/v1/txn",
+      Array.from({ length: 125 }, (_, n) => ({ KV: { Verb: "set", Key: `t/${batch}/${n}` } })),
+    );
+  const { state } = agent.agent.server;
+  const table = (Reflect.get(state, "tables") as Tables).idempotencyKeys;
+  const [row] = table.rows();
+  let made = 0;
+  const leaveRoom = (rows: number): void => {
+    while (table.total.keys < KEYS_MAX - rows) table.write(`f${++made}`, null, { ...row!, Owner: "other" });
+    for (; table.total.keys > KEYS_MAX - rows; made--) table.write(`f${made}`, table.get(`f${made}`)!, null);
+  };
+  const deleteTree = async () => verdict(await ask("DELETE", strict("kv/t/?recurse", nowMs)));
+  const keys = () => state.kvCountInMemory("t/", Infinity);
+  return { ask, state, leaveRoom, deleteTree, keys };
+}
+
+test("a strict delete of a large tree does not begin while the table of keys is nearly full", async (t) => {
+  const { ask, leaveRoom, deleteTree, keys } = await withLargeTree(t);
+  leaveRoom(2);
+  assert.deepEqual([await deleteTree(), keys()], ["412 full", 20_000]);
+  assert.equal(verdict(await ask("DELETE", "/v1/kv/t/0/?recurse", "", KEY)), "200 honoured");
+  assert.deepEqual([verdict(await ask("DELETE", "/v1/kv/t/?recurse", "", KEY)), keys()], ["200 ignored", 0]);
+});
+
+test("if the table fills between two steps, a repeat finishes the delete, and no later one deletes newer keys", async (t) => {
+  const { ask, state, leaveRoom, deleteTree, keys } = await withLargeTree(t);
+  const apply = state.apply.bind(state);
+  const filling = t.mock.method(state, "apply", (...given: Parameters<typeof apply>) => {
+    const applied = apply(...given);
+    leaveRoom(0);
+    return applied;
+  });
+  for (let attempt = 0; attempt < 2; attempt++) assert.equal(await deleteTree(), "500 null");
+  filling.mock.restore();
+  leaveRoom(10);
+  assert.deepEqual([await deleteTree(), keys()], ["200 honoured", 0]);
+  await ask("PUT", "/v1/kv/t/newer");
+  for (const room of [0, 10_000]) {
+    leaveRoom(room);
+    assert.deepEqual([await deleteTree(), keys()], ["200 honoured again", 1]);
+  }
+});
+
+test("the steps of a strict delete that lasts for minutes keep a start that the store accepts", async () => {
+  const target = strict("kv/t/?recurse", 0);
+  const request = new StrictRequest({ method: "DELETE", target, header: () => null } as never);
+  for (const said of ["honoured", "replayed"]) {
+    const write = IdempotentWrite.of(request, new QueryString(target.split("?")[1]!))!;
+    write.begin(true);
+    for (let ageMs = 0; ageMs < 300_000; ageMs += 1000) {
+      const send = (_: unknown, { key: { startMs } }: { key: { startMs: number } }) => {
+        // Another attempt has written the steps that are replayed, perhaps long ago.
+        assert.ok(said === "replayed" ? startMs === 0 : startMs <= ageMs && startMs > ageMs - 15_000, `${startMs}`);
+        return { verdict: said, value: false };
+      };
+      await write.run(send as never, { gateway: {} } as never, {}, null, ageMs);
+    }
+  }
 });

@@ -27,7 +27,7 @@ export const catalogRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/catalog/register",
     params: [],
-    summary: "Registers a node, optionally with a service and checks",
+    summary: "Registers a node, optionally with a service and checks. A check of type heartbeat expires after its TTL",
     takesIdempotencyKey: true,
     handle: register,
   },

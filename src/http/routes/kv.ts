@@ -8,6 +8,7 @@ import type { KVEntry } from "../../types/records.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { parseTtl, TTL_HINT } from "../../util/ttl.ts";
+import { isTtlName } from "../../util/ttl-names.ts";
 import type { Context } from "../handler-context.ts";
 import { type Encoding, jsonEncoding } from "../json-encoding.ts";
 import { parseUint64 } from "../query-values.ts";
@@ -76,9 +77,9 @@ async function putKey(c: Context): Promise<Reply> {
     const release = query.get("release");
     if (release !== null) args.release = release;
     c.caller.isUrgent = release !== null;
-    const ttl = query.get("ttl");
-    if (ttl !== null && ttl !== "") {
-      if (acquire === null && release === null) return await putExpiring(c, args, ttl, warning);
+    const ttlName = query.pairs.find(([name]) => isTtlName(name))?.[0];
+    if (ttlName !== undefined) {
+      if (acquire === null && release === null) return await putExpiring(c, args, ttlName, warning);
       // Consul ignores it too, and the session decides when the lock ends.
       warning ??= "The ttl was ignored, because a lock cannot have one: give the session a TTL";
     }
@@ -89,7 +90,10 @@ async function putKey(c: Context): Promise<Reply> {
   return boolReply(written);
 }
 
-async function putExpiring(c: Context, args: KvPutArgs, ttl: string, warning: string | null): Promise<Reply> {
+/** @param name a parameter that asks for a TTL, perhaps as in another store */
+async function putExpiring(c: Context, args: KvPutArgs, name: string, warning: string | null): Promise<Reply> {
+  const ttl = c.query.get("ttl");
+  if (ttl === null) throw invalid(`Unknown parameter ${JSON.stringify(name.slice(0, 64))}: use ttl, and ${TTL_HINT}`);
   const ttlMs = ttlOf(ttl);
   const deadlineMs = await c.command(kvPutExpiring, { ...args, value: await valueOf(c), ttlMs });
   const headers = deadlineMs === false ? [] : [EXPIRES_AT, expiresAt(deadlineMs)];

@@ -3,7 +3,7 @@ import { autopilotAllow } from "../../agent/actions/autopilot-allow.ts";
 import { keyringChange, keyringList } from "../../agent/actions/keyring.ts";
 import { recoveryPlan, recoveryRun } from "../../agent/actions/recover-quorum.ts";
 import type { KeyringOperation } from "../../agent/keys/keyring-pool.ts";
-import { parseBool } from "../../config/flag-parser.ts";
+import { parseBool } from "../../util/parse-bool.ts";
 import {
   autopilotConfiguration,
   autopilotHealth,

@@ -26,7 +26,7 @@ export const statusRoutes: readonly RouteRow[] = [
     path: "/v1/status/ready",
     params: ["stale", "notice"],
     summary:
-      "Answers 200 if this agent can serve a write now, or with ?stale a stale read, and else 503; not in Consul",
+      "Answers 200 if this agent can serve a write now, or with ?stale a stale read, and else 503; also takes HEAD; not in Consul",
     handle: (c) =>
       andThen(c.act(readiness, { isStale: c.query.has("stale"), wantsNotice: c.query.has("notice") }), () =>
         c.reply(true, 200, ["Cache-Control", "no-store"]),
