@@ -21,6 +21,7 @@ import { statusArea } from "./api/status.ts";
 import type { Txn } from "./api/txn.ts";
 import { txnCall } from "./api/txn.ts";
 import { failoverOf } from "./failover/failover.ts";
+import { keysOf } from "./failover/one-address.ts";
 import type { KvArea } from "./kv/kv.ts";
 import { kvArea } from "./kv/kv.ts";
 import { updater } from "./kv/update.ts";
@@ -139,7 +140,7 @@ export function clientWith<D extends Discovery>(
   closing?: (feed: Feed<unknown>) => unknown,
 ): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
   const failover = failoverOf(options);
-  const transport = new Transport(options, queueOf(options), failover);
+  const transport = new Transport(options, queueOf(options), failover, keysOf(options));
   const clock: Clock = withDefaults(systemClock, options.clock);
   // Tests set their own wall clock to a key's deadline, and expect nothing else to age.
   if (clock.now === systemClock.now) clock.now = countingSuspends(clock);

@@ -5,7 +5,7 @@ export type ClientFetch = (url: string, init: RequestInit) => Promise<Response>;
 
 /** How the runtimes word a failure before the first byte of a request. Without a free port, Bun suspects a typo. */
 const UNSENT: RegExp =
-  /REFUSED|\bconnect\b|typo in the url|getaddrinfo|dns error|certificate|blocks port|no fetch here|Invalid URL/i;
+  /REFUSED|\bconnect\b|typo in the url|getaddrinfo|dns error|certificate|TLS handshake failed|blocks port|no fetch here|Invalid URL/i;
 
 /** Whether this error of `fetch` proves that no byte was sent. Its text may quote the URL, which proves nothing. */
 export const wasUnsent = (error: unknown, url: string): boolean =>

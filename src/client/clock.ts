@@ -133,3 +133,9 @@ export function isEdgeRuntime(): boolean {
 
 /** The symbol for `await using`, with a fallback for runtimes that lack it. */
 export const asyncDispose: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
+
+/** Lets the process exit before this timer fires. */
+export const unrefTimer = (timer: unknown): void =>
+  typeof timer === "number"
+    ? (globalThis as { Deno?: { unrefTimer?(timer: number): void } }).Deno?.unrefTimer?.(timer)
+    : (timer as { unref?(): void }).unref?.();

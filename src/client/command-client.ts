@@ -2,6 +2,7 @@
 import { type AdminAreas, adminAreas } from "./admin-areas.ts";
 import { catalogArea, type CatalogArea } from "./api/catalog.ts";
 import { healthArea, type HealthArea } from "./api/health.ts";
+import { keysOf } from "./failover/one-address.ts";
 import { kvRequests, type KvRequests } from "./kv/requests.ts";
 import { kvVerbs, type KvVerbs } from "./kv/verbs.ts";
 import { sessionArea, type SessionArea } from "./api/session.ts";
@@ -23,7 +24,7 @@ export interface Client extends AdminAreas {
 /** Creates a client. This sends no requests. */
 export function createClient(options: TransportOptions = {}): Client {
   // A command waits for as long as its user does, like those of Consul.
-  const transport = new Transport({ silenceMs: Infinity, ...options });
+  const transport = new Transport({ silenceMs: Infinity, ...options }, undefined, undefined, keysOf(options));
   return {
     ...adminAreas(transport),
     kv: { ...kvRequests(transport), ...kvVerbs(transport) },

@@ -2,9 +2,11 @@
 import { type callFetch, type ClientFetch, isStream, reason, wasUnsent } from "./call-fetch.ts";
 import { isBytes } from "./json.ts";
 import { type Attempt, type Carried, isFull, type Queued, type Ready, type Received } from "./received.ts";
+import { following, isSameHost } from "./redirects.ts";
 import { ROTATIONS_MAX } from "./retries-and-timeouts.ts";
-import { sendOnce } from "./send-once.ts";
+import { sendOnce, sendRenewal } from "./send-once.ts";
 import { Silence, waitMsOf } from "./silence.ts";
+import { unproxied } from "./unproxied.ts";
 
 /** The key under which `fetch` gets a replica's `reload`. Only a test agent looks for it. */
 export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
@@ -19,11 +21,12 @@ interface Outgoing {
   method: string;
   body?: unknown;
   token: string | TokenFunction | undefined;
-  /** Set if the client has `addresses`. */
+  /** Set if the client has `addresses`, or the write needs an idempotency key. */
   carry?: ((ready: Ready) => Carried) | undefined;
   options?: {
     signal?: AbortSignal;
     reload?: unknown;
+    lane?: string;
     onProgress?: () => void;
     background?: { fetch: typeof callFetch };
   };
@@ -140,6 +143,8 @@ export class Exchange {
       // `cache: "no-store"` would throw in a static page, and on Workers with an older compatibility date.
       signal,
       next: { internal: true },
+      // `fetch` would take the token and the body to any host.
+      redirect: "manual" as const,
       ...(reload ? { [RELOAD]: reload } : {}),
     };
     this.#stage = "sent";
@@ -161,12 +166,20 @@ export class Exchange {
   }
 
   async #fetch(url: string, init: RequestInit, silence: Silence, onProgress?: () => void): Promise<Received> {
-    const send: typeof callFetch = this.#request.options?.background?.fetch ?? sendOnce;
-    const response = await send(this.#sender.fetch, url, init);
+    const { background, lane } = this.#request.options ?? {};
+    const send: typeof callFetch = background?.fetch ?? (lane === "renewals" ? sendRenewal : sendOnce);
+    const step = (at: string, own: RequestInit): Promise<Response> => send(this.#sender.fetch, at, unproxied(at, own));
+    const response = await following(step, url, init, (from, to) => isSameHost(from, to) || this.#isAnonymous(init));
     const text = this.#streams?.(response)
       ? undefined
       : await silence.text(response, response.ok ? onProgress : undefined);
     return { response, text };
+  }
+
+  /** False if the request may have credentials: in its headers, from the program's `fetch`, or as a login. */
+  #isAnonymous({ headers }: RequestInit): boolean {
+    const { fetch, headers: own } = this.#sender;
+    return !fetch && !own && !(headers as Headers).has("X-Consul-Token") && !this.#url.includes("/v1/acl/");
   }
 
   /** Checks the headers as they are now, before the request waits. */

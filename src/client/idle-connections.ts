@@ -1,7 +1,8 @@
 // While a process is frozen, a NAT may forget its connections, and a request on one of them gets no answer. Node drops
 // an idle connection after seconds, but Bun and Deno keep it for minutes. So after a pause, requests avoid their pools.
-import { callFetch, isRuntimeFetch, LOOPBACK } from "./call-fetch.ts";
-import { firstSetTimeout, systemClock } from "./clock.ts";
+import { callFetch, isRuntimeFetch } from "./call-fetch.ts";
+import { firstSetTimeout, systemClock, unrefTimer } from "./clock.ts";
+import { agentOptions, type Dispatcher, globalDispatcher } from "./dispatcher.ts";
 import { processWide } from "./process-wide.ts";
 import {
   DISTANT_CALLS_MAX,
@@ -9,43 +10,95 @@ import {
   POOL_IDLE_MS,
   POOL_PROBE_MS,
   POOL_ROUNDS_MAX,
+  RENEWAL_IDLE_MS,
 } from "./retries-and-timeouts.ts";
+import { unproxied } from "./unproxied.ts";
 
 const runtime = globalThis as { Bun?: object; Deno?: { createHttpClient?(options: object): { close(): void } } };
 
-const isNode = (): boolean => !!globalThis.navigator?.userAgent?.startsWith("Node.js");
+/** False for Bun and Deno, and for Node 20. */
+export const isNode = (): boolean => !!globalThis.navigator?.userAgent?.startsWith("Node.js");
 
 type Send = (init: RequestInit) => Promise<Response>;
 
-/** The connections to one agent. */
+/** The connections to one agent, either for renewals or for all else. */
 interface Pool {
-  /** By the wall clock, which also runs while the machine is suspended. */
-  usedAt?: number;
+  /** When they were last known to be good. By the wall clock, which also runs while the machine is suspended. */
+  goodAt?: number;
+  /** Until then, they stay good as long as the process runs. */
+  keptUntil?: number;
   /** Stops using the connections that are idle now. */
   distrust(): void;
   send(init: RequestInit, send: Send): Promise<Response>;
 }
 
+/** The two pools of an agent. On Bun, they have the same connections. */
+interface Use {
+  calls?: Pool;
+  renewals?: Pool;
+  usedAt?: number;
+  running: number;
+  /** About how many connections there are. */
+  size: number;
+}
+
 /** Like `callFetch` for a request to an agent, but it uses no connection from before a pause. */
-export function avoidingIdle(...[fetch, url, init]: Parameters<typeof callFetch>): Promise<Response> {
+export function avoidingIdle(
+  ...[fetch, url, init, isRenewal = false]: [...Parameters<typeof callFetch>, isRenewal?: boolean]
+): Promise<Response> {
   const make = runtime.Bun ? bunPool : runtime.Deno ? denoPool : isNode() && nodePool;
-  if (!make || !isRuntimeFetch(fetch) || LOOPBACK.test(url)) return callFetch(fetch, url, init);
+  if (!make || !isRuntimeFetch(fetch)) return callFetch(fetch, url, init);
   const [address] = url.split("/v1/", 1);
-  const pool = processWide({}, `pool ${address}`, () => make(address!));
+  const use = processWide({}, `pools ${address}`, (): Use => ({ running: 0, size: 0 }));
+  const pool = (use[isRenewal ? "renewals" : "calls"] ??= make(address!, use, isRenewal));
   const nowMs = systemClock.wall();
-  if (nowMs - (pool.usedAt ?? nowMs) > POOL_IDLE_MS) pool.distrust();
-  pool.usedAt = nowMs;
+  if (nowMs - (pool.goodAt ?? use.usedAt ?? nowMs) > POOL_IDLE_MS) pool.distrust();
+  pool.goodAt = use.usedAt = nowMs;
+  if (isRenewal) {
+    if (!pool.keptUntil) keepGood(pool);
+    pool.keptUntil = nowMs + RENEWAL_IDLE_MS;
+  }
   return pool.send(init, (own) => callFetch(fetch, url, own));
 }
 
-/** Node's timers close its idle connections, but after a freeze the program may run before them. */
-function nodePool(): Pool {
+/** A timer that fires on time tells the wait for the next renewal from a freeze. It keeps no process alive. */
+function keepGood(pool: Pool): void {
+  const timer = firstSetTimeout(() => {
+    const nowMs = systemClock.wall();
+    if (nowMs - pool.goodAt! > POOL_IDLE_MS || nowMs > pool.keptUntil!) return void (pool.keptUntil = 0);
+    pool.goodAt = nowMs;
+    keepGood(pool);
+  }, POOL_IDLE_MS / 2);
+  unrefTimer(timer);
+}
+
+/**
+ * Node closes idle connections with timers, which a freeze may keep from starting. So after a pause, requests get a new
+ * copy of the program's dispatcher. Renewals always have one. With a proxy or a mock, the timers at least run first.
+ */
+function nodePool(_address: string, _use: Use, isRenewal: boolean): Pool {
   let timersDue: Promise<void> | undefined;
+  let wantsCopy = isRenewal;
+  let model: Dispatcher | undefined;
+  let copy: Dispatcher | undefined;
   return {
     distrust() {
+      wantsCopy = true;
+      model = undefined;
       timersDue = new Promise((resolve) => firstSetTimeout(resolve, 1)).then(() => (timersDue = undefined));
     },
-    send: (init, send) => timersDue?.then(() => send(init)) ?? send(init),
+    send(init, send) {
+      if (wantsCopy && model !== globalDispatcher()) {
+        void copy?.close();
+        model = globalDispatcher();
+        const options = model && agentOptions(model);
+        const idle = isRenewal && { keepAliveTimeout: RENEWAL_IDLE_MS };
+        // A program that has chosen an idle time keeps it.
+        copy = options && !options.keepAliveTimeout ? new model!.constructor({ ...options, ...idle }) : undefined;
+      }
+      if (copy) return send({ dispatcher: copy, ...init } as RequestInit);
+      return timersDue?.then(() => send(init)) ?? send(init);
+    },
   };
 }
 
@@ -62,10 +115,7 @@ function denoPool(): Pool {
 }
 
 /** Bun cannot close its pool. Requests bypass it until reads in the background have used up its connections. */
-function bunPool(address: string): Pool {
-  let running = 0;
-  /** About how many connections it has. */
-  let size = 0;
+function bunPool(address: string, use: Use): Pool {
   /** Set while it is bypassed. */
   let doubt: { avoided: number; rounds: number } | undefined;
 
@@ -74,23 +124,24 @@ function bunPool(address: string): Pool {
     headers.delete("content-length");
     headers.set("connection", "close");
     const signal = AbortSignal.timeout(POOL_PROBE_MS);
-    return (await fetch(`${address}/v1/status/leader`, { headers, signal, redirect: "manual" })).text();
+    const url = `${address}/v1/status/leader`;
+    return (await fetch(url, unproxied(url, { headers, signal, redirect: "manual" }))).text();
   };
   const empty = async (own: NonNullable<typeof doubt>, { headers }: RequestInit): Promise<void> => {
-    const results = await Promise.allSettled(Array.from({ length: size }, () => closeOne(headers)));
+    const results = await Promise.allSettled(Array.from({ length: use.size }, () => closeOne(headers)));
     own.avoided = 0;
     const mayHaveMore = results.some(({ status }) => status === "rejected") && ++own.rounds < POOL_ROUNDS_MAX;
     if (doubt !== own || mayHaveMore) return;
     doubt = undefined;
-    size = running;
+    use.size = use.running;
   };
   return {
-    distrust: () => void (doubt = size ? { avoided: 0, rounds: 0 } : undefined),
+    distrust: () => void (doubt = use.size ? { avoided: 0, rounds: 0 } : undefined),
     send(init, send) {
       if (doubt && ++doubt.avoided === POOL_AVOIDED_MAX) void empty(doubt, init);
       if (doubt) return send({ ...init, keepalive: false });
-      size = Math.min(Math.max(size, ++running), DISTANT_CALLS_MAX);
-      return send(init).finally(() => running--);
+      use.size = Math.min(Math.max(use.size, ++use.running), DISTANT_CALLS_MAX);
+      return send(init).finally(() => use.running--);
     },
   };
 }

@@ -38,12 +38,24 @@ export const reachedNoLeader = (body = ""): boolean =>
   lacksLeader(body) || /^(rpc error making call: )*rpc error getting client/.test(body);
 
 /** The codes of errors that come before a write, or in its place. */
-const UNDONE = /^(refused|unsupported|not?-leader|not-primary|migrating|no-path-to|datacenter-unreachable)/;
+const UNDONE =
+  /^(refused|conflict|rate-limited|unsupported|not?-leader|not-primary|migrating|no-path-to|datacenter-unreachable)/;
+
+/** The code of an error reply, with its subcode, or "". */
+export const codeOf = ({ headers }: Response): string => headers?.get("X-Proconsul-Error") ?? "";
+
+/** True if the agent itself does not know what it has done. */
+export const isUnknown = ({ response }: Received): boolean =>
+  !response.ok && /^(outcome-unknown|timeout)/.test(codeOf(response));
 
 /** False if this reply proves that its request has changed nothing. */
-export function mayHaveWritten({ response: { status, headers }, text, isBorrowed }: Received): boolean {
-  if (isBorrowed || status < 500) return !isBorrowed && status < 400;
-  const code = headers?.get("X-Proconsul-Error");
+export function mayHaveWritten(reply: Received): boolean {
+  const { response, text, isBorrowed } = reply;
+  const { status } = response;
+  if (isBorrowed || isUnknown(reply)) return !isBorrowed;
+  // With the latter, Cloudflare says that it could not connect.
+  if (status < 500 || /^52[1356]/.test(`${status}`)) return status < 400;
+  const code = codeOf(response);
   // Consul sends no code.
   return code ? !UNDONE.test(code) : !reachedNoLeader(text) && isOutage({ status, body: text });
 }

@@ -36,7 +36,7 @@ export interface Ready {
   readonly mayStream: boolean;
 }
 
-/** Takes a request to one of several addresses. `failover/call.ts` implements it. */
+/** A request that may take several attempts. `failover/` implements it. */
 export interface Carried {
   readonly reply: Promise<Received>;
   /** Whether an attempt may have written, or still may. */

@@ -15,8 +15,10 @@ export const SILENCE_PARTS = 4;
 export const ROTATIONS_MAX = 8;
 /** An upload gets the time that it takes at this speed on top. */
 export const UPLOAD_BYTES_PER_MS = 4;
-/** After this long without a request, a NAT may have forgotten the connections in the runtime's pool. */
-export const POOL_IDLE_MS = 10_000;
+/** After this long without a request, a NAT may have forgotten the connections in the pool. Node's time too. */
+export const POOL_IDLE_MS = 4_000;
+/** The connections of renewals are kept this long while the process runs. Many load balancers allow a minute. */
+export const RENEWAL_IDLE_MS = 50_000;
 /** On Bun, that pool is emptied once this many requests have avoided it. */
 export const POOL_AVOIDED_MAX = 4;
 /** A connection that is silent for this long during that counts as dead. */
@@ -241,7 +243,10 @@ export const OWED_MS = 2_000;
 export const SWEEP_AFTER_MS = 3_000;
 /** A call pauses for at most this long before it tries an address again. */
 export const REPEAT_PAUSE_MAX_MS = 1_000;
-/** A call that does not wait out an outage makes this many more attempts than there are addresses. */
+/**
+ * A call that does not wait out an outage makes this many more attempts than there are addresses. So does a write whose
+ * time the store refuses, before it goes without a key.
+ */
 export const SPARE_ATTEMPTS = 2;
 /** A call that is refused by another cluster is repeated this often at once, to reach a balancer's other backends. */
 export const MISDIRECTED_MAX = 8;
@@ -253,9 +258,15 @@ export const REPEATS_PER_CALL = 0.1;
 export const REPEATS_PER_MS = 0.002;
 /** An address that has refused an idempotency key gets plain writes for this long. */
 export const KEYLESS_MS = 10_000;
+/** With `address`, that time doubles up to this. */
+export const KEYLESS_MAX_MS = 600_000;
+/** With `address`, a process sends this many keys in a header before it looks for the strict form. */
+export const HEADER_KEYS_MAX = 8;
+/** It uses that form for bodies up to this size. */
+export const STRICT_BYTES_MAX = 65_536;
+/** A call that takes this long may meet nginx's repeat after a minute, when the servers have dropped its key. */
+export const REPEATED_MS = 50_000;
 /** A key that has been idle for this long is dropped, since the process may have been cloned meanwhile. */
 export const SLOT_IDLE_MS = 10_000;
 /** A clock that differs from the servers' by more than this is wrong. They refuse a write from 15 s ahead. */
 export const SKEW_MS = 10_000;
-/** A write starts again this often if the store refuses its time. Then it goes without a key. */
-export const RESTARTS_MAX = 2;

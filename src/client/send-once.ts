@@ -3,13 +3,14 @@
 // Where that body is not possible, the write gets a new connection. Only Deno before 2.9.6 repeats it there.
 import { callFetch, isRuntimeFetch, isStream, OLD_BUN, reason } from "./call-fetch.ts";
 import { firstSetTimeout } from "./clock.ts";
-import { avoidingIdle } from "./idle-connections.ts";
+import { avoidingIdle, isNode } from "./idle-connections.ts";
 import { isBytes } from "./json.ts";
+import { discard, following } from "./redirects.ts";
+import { denoOptions } from "./unproxied.ts";
 
 const runtime = globalThis as {
   Bun?: { version: string; semver: { order(a: string, b: string): number } };
   Deno?: { version: { deno: string }; createHttpClient?(options: object): { close(): void } };
-  navigator?: { userAgent?: string };
 };
 
 /**
@@ -20,8 +21,6 @@ const NOT_BEGUN = /connection error received: not a result of an error|stream er
 const NOT_BEGUN_MAX = 3;
 /** Matches the versions before 2.9.6. */
 const OLD_DENO = /^(1\.|2\.([0-8]\.|9\.[0-5]\b))/;
-/** The limit of `fetch`. */
-const REDIRECTS_MAX = 20;
 /** A transaction that only gets a key and then deletes it. */
 const TAKE = /^\[{"KV":{"Verb":"get","Key":(".*")}},{"KV":{"Verb":"delete","Key":\1}}]$/;
 const KEY_ROUTE = /\/v1\/(once\/)?kv\//;
@@ -37,9 +36,6 @@ const PROXY_REFUSALS = [400, 403, 406, 501];
 /** Servers keep an idle connection for at least this long. */
 const IDLE_MS = 1000;
 
-/** The errors of a GET to which a write was redirected. That write has happened, whatever they say. */
-export const afterWrite: WeakSet<object> = /* @__PURE__ */ new WeakSet();
-
 let wroteAt = 0;
 
 /** One request, with what decides how it may be sent. */
@@ -49,36 +45,49 @@ interface Write {
   init: RequestInit;
   /** False for an app's own service, of which nothing is known. */
   isToAgent: boolean;
-  redirects: number;
+  /** False if the caller has said what `fetch` does with redirects. Otherwise `init` says "manual". */
+  isFollowed: boolean;
+  isRenewal?: boolean;
 }
 
 /** Like `callFetch`, but a request to an agent, other than a read, fails if its connection breaks. */
 export const sendOnce: typeof callFetch = (fetch, url, init) =>
-  send({ fetch, url, init, isToAgent: true, redirects: 0 });
+  send({ fetch, url, init, isToAgent: true, isFollowed: true });
 
-/** The same for a request to an app's own service. */
-export const sendOnceToService: typeof callFetch = (fetch, url, init) =>
-  send({ fetch, url, init, isToAgent: false, redirects: 0 });
+/** The same for the client's own renewals, whose connections outlast the time between two. */
+export const sendRenewal: typeof callFetch = (fetch, url, init) =>
+  send({ fetch, url, init, isToAgent: true, isFollowed: true, isRenewal: true });
+
+/**
+ * The same for a request to an app's own service. Its redirects are followed here, because the runtime's error would
+ * not tell whether the write failed or only the GET after it.
+ */
+export const sendOnceToService: typeof callFetch = (fetch, url, init) => {
+  const write = { fetch, url, init, isToAgent: false, isFollowed: false };
+  if (
+    isRead(init) ||
+    !(runtime.Bun || runtime.Deno || isNode()) ||
+    (init.redirect ?? "follow") !== "follow" ||
+    isStream(init.body) ||
+    !mayChangeBody(write)
+  )
+    return send(write);
+  const step = (at: string, own: RequestInit): Promise<Response> =>
+    send({ ...write, url: at, init: own, isFollowed: true });
+  return following(step, url, { ...init, redirect: "manual" });
+};
+
+const isRead = ({ method = "GET" }: RequestInit): boolean => /^(GET|HEAD)$/i.test(method);
 
 /** How to send on a connection that may be reused. */
-const pooled = ({ isToAgent }: Write): typeof callFetch => (isToAgent ? avoidingIdle : callFetch);
+const pooled = ({ isToAgent, isRenewal }: Write): typeof callFetch =>
+  isToAgent ? (fetch, url, init) => avoidingIdle(fetch, url, init, isRenewal) : callFetch;
 
 function send(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
-  if (/^(GET|HEAD)$/i.test(init.method ?? "GET") || isEmptyLockWrite(write)) return pooled(write)(fetch, url, init);
+  if (isRead(init) || isEmptyLockWrite(write)) return pooled(write)(fetch, url, init);
   if (runtime.Bun) return onBun(write);
-  if (runtime.Deno) return onDeno(write);
-  return runtime.navigator?.userAgent?.startsWith("Node.js") ? withGivenBody(write) : callFetch(fetch, url, init);
-}
-
-/**
- * Sends the body as it was given. Redirects of an app's service are followed here, because the runtime's error would
- * not tell whether the write failed or only the GET after it.
- */
-async function withGivenBody(write: Write, call: typeof callFetch = pooled(write)): Promise<Response> {
-  const { fetch, url, init, isToAgent } = write;
-  if (isToAgent || init.redirect || isStream(init.body) || !mayChangeBody(write)) return call(fetch, url, init);
-  return follow(write, await call(fetch, url, { ...init, redirect: "manual" }));
+  return runtime.Deno ? onDeno(write) : pooled(write)(fetch, url, init);
 }
 
 /** False for a mock or a wrapper, which may read the body as it was given. */
@@ -121,24 +130,24 @@ function refusesBody({ url, isToAgent }: Write, { status, headers }: Response): 
   return PROXY_REFUSALS.includes(status) && !headers.has("X-Consul-Default-Acl-Policy");
 }
 
-const discard = (response: Response): void => void response.body?.cancel().catch(() => {});
-
 /** Bun repeats no stream, and nothing on a new connection. */
 async function onBun(write: Write): Promise<Response> {
   const { fetch, url, init } = write;
   const { version, semver } = runtime.Bun!;
   // Newer versions repeat only the methods that HTTP calls idempotent.
-  if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0) return withGivenBody(write);
+  if (/^(POST|PATCH)$/i.test(init.method!) && semver.order(version, "1.3.14") >= 0)
+    return pooled(write)(fetch, url, init);
   const isFilled = takesFiller(write);
   const given = isFilled ? FILLER : (init.body ?? "");
   if (
     // These versions repeat the head of a stream, and then hang.
     OLD_BUN.test(version) ||
-    init.redirect ||
+    // `fetch` cannot redirect a stream.
+    !write.isFollowed ||
     !mayChangeBody(write) ||
     !(typeof given === "string" || isBytes(given))
   )
-    return withGivenBody(write, onNewBunConnection);
+    return onNewBunConnection(fetch, url, init);
 
   const bytes = typeof given === "string" ? new TextEncoder().encode(given) : given;
   // Bun drops the connection if the reply comes before the stream's end, and its own kind of stream ends soonest.
@@ -153,13 +162,12 @@ async function onBun(write: Write): Promise<Response> {
   // With a length of 0, the reply often comes before the stream's end.
   const isChunked = !bytes.length && takesChunks(write);
   if (!isChunked) headers.set("content-length", `${bytes.length}`);
-  const response = await pooled(write)(fetch, url, { ...init, headers, body, redirect: "manual" });
+  const response = await pooled(write)(fetch, url, { ...init, headers, body });
   if ((isFilled || isChunked) && refusesBody(write, response)) {
     discard(response);
     return onNewBunConnection(fetch, url, init);
   }
-  // `fetch` cannot redirect a stream.
-  return follow(isFilled ? write : { ...write, init: { ...init, body: bytes } }, response);
+  return response;
 }
 
 const onNewBunConnection: typeof callFetch = (fetch, url, init) => callFetch(fetch, url, { ...init, keepalive: false });
@@ -171,24 +179,22 @@ async function onDeno(write: Write): Promise<Response> {
   const given = isFilled ? FILLER : init.body;
   const isText = typeof given === "string";
   if (isStream(given)) return pooled(write)(fetch, url, init);
-  if (!mayChangeBody(write)) return onNewDenoConnection(fetch, url, init);
+  if (!mayChangeBody(write)) return onNewDenoConnection(write);
   const isForm = given instanceof FormData || given instanceof URLSearchParams;
   const type = isText ? "text/plain;charset=utf-8" : (given as Blob | undefined)?.type;
   const body = isForm ? await new Response(given).blob() : new Blob([(given ?? "") as BlobPart], { type });
   // An empty Blob is chunked, which some servers and routes refuse. But a new connection uses up a port.
   if (!body.size && !takesChunks(write) && !OLD_DENO.test(runtime.Deno!.version.deno))
-    return withGivenBody(write, onNewDenoConnection);
+    return onNewDenoConnection(write);
   // Only the event loop notices that an idle connection was closed, and the program may have blocked it.
   if (performance.now() - wroteAt > IDLE_MS) await new Promise((resolve) => firstSetTimeout(resolve));
   wroteAt = performance.now();
-  // If Deno followed a redirect, "not begun" might speak of the GET after a write that has happened.
-  const follows = (init.redirect ?? "follow") === "follow";
-  const response = await untilBegun(write, { ...init, body, ...(follows && { redirect: "manual" }) });
+  const response = await untilBegun(write, { ...init, body });
   if ((isFilled || !body.size) && refusesBody(write, response)) {
     discard(response);
-    return withGivenBody(write, onNewDenoConnection);
+    return onNewDenoConnection(write);
   }
-  return follows ? follow(write, response) : response;
+  return response;
 }
 
 const untilBegun = async (write: Write, init: RequestInit): Promise<Response> => {
@@ -201,37 +207,13 @@ const untilBegun = async (write: Write, init: RequestInit): Promise<Response> =>
   }
 };
 
-const onNewDenoConnection: typeof callFetch = (fetch, url, init) => {
+function onNewDenoConnection({ fetch, url, init, isToAgent }: Write): Promise<Response> {
   // With a pool, a redirect would reuse the connection.
-  const value = "client" in init ? undefined : runtime.Deno!.createHttpClient?.({ poolMaxIdlePerHost: 0 });
+  const options = { poolMaxIdlePerHost: 0, ...(isToAgent && denoOptions(url)) };
+  const value = !isToAgent && "client" in init ? undefined : runtime.Deno!.createHttpClient?.(options);
   if (!value) return callFetch(fetch, url, init);
   // A program's own `fetch` may have a client with its certificates, which a spread of `init` must not replace.
   const enumerable = !fetch || !/^https/i.test(url);
   const own = Object.defineProperty({ ...init }, "client", { value, enumerable, writable: true });
   return callFetch(fetch, url, own).finally(() => value.close());
-};
-
-/** Takes the next step if the response is a redirect: https://fetch.spec.whatwg.org/#http-redirect-fetch */
-async function follow(write: Write, response: Response): Promise<Response> {
-  const { url, init, redirects } = write;
-  const { status } = response;
-  const location = /30[12378]/.test(`${status}`) && response.headers.get("location");
-  if (!location) return response;
-  discard(response);
-  const { href, origin } = new URL(location, url);
-  // The runtimes' `fetch` also takes files and buckets.
-  if (!/^https?:/.test(href)) return response;
-  if (redirects === REDIRECTS_MAX) throw new TypeError("too many redirects");
-  const headers = new Headers(init.headers);
-  if (origin !== new URL(url).origin)
-    for (const name of ["authorization", "proxy-authorization", "cookie", "host"]) headers.delete(name);
-  const becomesGet = status === 303 || (status < 303 && /^POST$/i.test(init.method!));
-  if (becomesGet)
-    for (const name of ["type", "length", "encoding", "language", "location"]) headers.delete(`content-${name}`);
-  const next = { ...init, headers, ...(becomesGet && { method: "GET", body: null }) };
-  const last = await send({ ...write, url: href, init: next, redirects: redirects + 1 }).catch((error: unknown) => {
-    if (becomesGet) afterWrite.add(Object(error));
-    throw error;
-  });
-  return Object.defineProperty(last, "redirected", { value: true });
 }

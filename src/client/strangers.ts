@@ -21,7 +21,8 @@ export function foreignReplyTest(): ForeignReplyTest {
       hadIndex ||= type === "cors";
       return false;
     }
-    if (redirected && isOutsideApi(url)) return true;
+    if ((redirected && isOutsideApi(url)) || type === "opaqueredirect" || (status < 400 && header("Location")))
+      return true;
 
     // Servers send a date. Mocks do not, and CORS hides it along with the agent's headers.
     const showsHeaders = hadPolicy || !!header("Date");

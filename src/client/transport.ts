@@ -1,5 +1,6 @@
 // The HTTP layer under all client methods: the common parameters, response headers and errors of Consul's API
 // (https://developer.hashicorp.com/consul/api-docs/features/blocking).
+import { urlOf } from "./address.ts";
 import type { ErrorOptions } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
 import type { InLane } from "./budget/budget.ts";
@@ -7,9 +8,10 @@ import type { callFetch, ClientFetch } from "./call-fetch.ts";
 import type { Clock, Sleep } from "./clock.ts";
 import { Exchange, type Sender } from "./exchange.ts";
 import { parseJson, stringifyJson } from "./json.ts";
-import { mayHaveWritten } from "./outage.ts";
+import { codeOf, mayHaveWritten } from "./outage.ts";
 import type { Carried, Queued, Ready, Received } from "./received.ts";
-import { SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
+import { locationOf } from "./redirects.ts";
+import { CUT_OFF_MS, SIGNAL_SILENCE_MS, SILENCE_MS } from "./retries-and-timeouts.ts";
 import { Silence, takesLong, timeoutSleep } from "./silence.ts";
 import { foreignReplyTest } from "./strangers.ts";
 
@@ -110,6 +112,8 @@ export class ClientError extends Error {
   declare subcode?: string | undefined;
   /** True if the outcome of a write is unknown: it may have been done, or still be. Otherwise it was not done. */
   declare mayHaveHappened?: boolean | undefined;
+  /** How long to wait before another try, if the reply's `Retry-After` gives a number of seconds. */
+  declare retryAfterMs?: number | undefined;
   constructor(
     status: number,
     body: string,
@@ -168,12 +172,13 @@ export interface Carrier {
   readonly base: string;
   /** Returns the URL of a request at one address, by default the current one. */
   locate(url: string, address?: string): string;
+  /** Moves to an address whose server has a leader, if there is one. Never rejects. */
+  seekLeader(transport: Transport, options: ReplicaReadOptions): Promise<void>;
   carry(request: ClientRequest, ready: Ready, silenceMs: number, sleep?: Sleep): Carried;
 }
 
-/** Returns an address with its scheme, and without a slash at the end. */
-export const urlOf = (address: string): string =>
-  `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}`;
+/** For a client with `address`: returns what sends a request with an idempotency key, if it needs one. */
+export type Keys = (base: string, request: ClientRequest, limitMs: number) => ((ready: Ready) => Carried) | undefined;
 
 /** Sends all of the client's API requests, one per method call. */
 export class Transport {
@@ -184,13 +189,15 @@ export class Transport {
   #hadHeaders = false;
   readonly #queue: Queue | undefined;
   readonly #carrier: Carrier | undefined;
+  readonly #keys: Keys | undefined;
   readonly #sleep: Sleep | undefined;
   readonly #defaults: TransportOptions<TokenSource> & Sender & { clock?: Partial<Clock> };
 
-  constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue, carrier?: Carrier) {
+  constructor(options: TransportOptions<TokenSource> = {}, queue?: Queue, carrier?: Carrier, keys?: Keys) {
     if (Array.isArray(options.address)) throw new TypeError("address takes one address: pass a list as addresses");
     this.#base = carrier?.base ?? `${urlOf(options.address || "127.0.0.1:8500")}/v1/`;
     this.#carrier = carrier;
+    this.#keys = keys;
     this.#defaults = options;
     this.#queue = queue;
     this.#sleep = timeoutSleep({ ...this.#defaults.clock });
@@ -224,7 +231,14 @@ export class Transport {
   async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     const outcomes = missing === undefined ? [] : [404];
     const { response, text } = await this.ask({ method: "GET", path, query, options, outcomes });
-    return { value: (response.ok ? parseJson(text) : missing) as T, ...readMeta(response.headers) };
+    const meta = readMeta(response.headers);
+    if (!meta.knownLeader && meta.lastContactMs) await this.noteLag(meta.lastContactMs, options);
+    return { value: (response.ok ? parseJson(text) : missing) as T, ...meta };
+  }
+
+  /** Takes the `LastContact` of an answer. With `addresses`, the client then leaves a server that is cut off. */
+  noteLag(lastContactMs: number = 0, options: ReadOptions = {}): Promise<void> | undefined {
+    return lastContactMs > CUT_OFF_MS ? this.#carrier?.seekLeader(this, options) : undefined;
   }
 
   /** Sends a write with `body` as JSON. Returns the parsed reply, or undefined if it is empty. */
@@ -264,7 +278,9 @@ export class Transport {
     const { base, datacenter } = this.identity(options);
     const target = path + queryString(query, options, datacenter);
     const route = `${method} ${path}`;
-    const isExpected = ({ ok, status }: Response): boolean => ok || !!outcomes?.includes(status);
+    // Some routes report health with the statuses of a limit.
+    const isExpected = (response: Response): boolean =>
+      response.ok || (!!outcomes?.includes(response.status) && !codeOf(response).startsWith("rate-limited"));
     const carried = via && (await via(target, signal, onProgress));
     const reply: Received = carried
       ? { response: carried, text: await carried.text() }
@@ -277,6 +293,8 @@ export class Transport {
       isStranger = !(await this.#hidesHeaders(options));
     let error: ClientError | undefined;
     if (reply.isBorrowed) error = unsentError(status, text.trim());
+    else if (isStranger && (locationOf(response) || response.type === "opaqueredirect"))
+      error = redirectError(this.#nameOf(method, base + target, reply), response, text);
     // Under an address with a wrong path, an agent would seem to have no keys.
     else if (!isExpected(response) || (status === 404 && path.startsWith("kv/") && text.startsWith("Invalid URL")))
       error = new ClientError(status, text.trim());
@@ -290,6 +308,8 @@ export class Transport {
       return { response, text };
     }
     [error.code, error.subcode] = response.headers?.get("X-Proconsul-Error")?.split("/") ?? [];
+    const retryAfterS = Number(response.headers?.get("Retry-After") || NaN);
+    if (retryAfterS >= 0) error.retryAfterMs = retryAfterS * 1_000;
     if (method !== "GET") error.mayHaveHappened = mayHaveWritten(reply);
     // `isOutage` looks for this mark. It is not enumerable, so it stays out of logs.
     if (datacenter && this.#reached.has(datacenter)) Object.defineProperty(error, "wasReached", {});
@@ -330,7 +350,9 @@ export class Transport {
     const limitMs = !options.silenceMs && takesLong(method, path) ? Infinity : ms;
     const silence = new Silence(limitMs, sleep, options.signal, !!streams);
     const queued = this.#queue?.(this.#base, request, limitMs, sleep);
-    const carry = this.#carrier && ((ready: Ready) => this.#carrier!.carry(request, ready, limitMs, sleep));
+    const carry = this.#carrier
+      ? (ready: Ready) => this.#carrier!.carry(request, ready, limitMs, sleep)
+      : this.#keys?.(this.#base, request, limitMs);
     const outgoing = { method, body, token, options, carry };
     const exchange = new Exchange(this.#defaults, outgoing, url, silence, queued, streams);
     return exchange.run().catch((cause: unknown) => {
@@ -357,6 +379,13 @@ const unsentError = (status: number, body: string): ClientError =>
     body,
     `Unexpected response code: ${status} (${body}) for an earlier call, so it was not sent`,
   );
+
+/** A browser hides where a redirect leads. Its query may hold a secret. */
+function redirectError(request: string, response: Response, text: string): ClientError {
+  const to = locationOf(response)?.replace(/\?.*/, "") ?? "another URL";
+  const message = `${request}: a redirect to ${to} was not followed: if the agent is there, use that address`;
+  return new ClientError(response.status, text.trim(), message);
+}
 
 /** The error for a reply that would have counted as an answer, had it been an agent's. */
 export function foreignReplyError(request: string, status: number, text: string): ClientError {

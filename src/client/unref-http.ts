@@ -1,5 +1,7 @@
 // A GET that keeps no process alive, for runtimes whose `fetch` gives a request no socket of its own.
 import { isRuntimeFetch, LOOPBACK, OLD_BUN } from "./call-fetch.ts";
+import { agentOptions, globalDispatcher } from "./dispatcher.ts";
+import { isProxied } from "./unproxied.ts";
 
 interface IncomingMessage extends AsyncIterable<Uint8Array> {
   readonly statusCode: number;
@@ -13,23 +15,27 @@ interface ClientRequest {
 }
 interface Runtime {
   process: {
-    getBuiltinModule(name: "http" | "https"): { get(url: URL, options: object): ClientRequest };
+    getBuiltinModule(name: "http" | "https"): {
+      get(url: URL, options: object): ClientRequest;
+      Agent: new (options: object) => object;
+    };
     getBuiltinModule(name: "stream"): {
       Duplex: { fromWeb(pair: object): object };
       pipeline(from: object, to: object, done: () => void): AsyncIterable<Uint8Array>;
     };
     getBuiltinModule(name: "zlib"): { createGunzip(): object };
     readonly versions: { undici?: string; bun?: string };
-    readonly env: Record<string, string | undefined>;
   };
   Deno?: {
-    readonly permissions: { querySync?(right: { name: string }): { state: string; partial?: boolean } };
     connectTls(to: { hostname: string; port: number }): Promise<{ unref(): void }>;
   };
-  [dispatcher: symbol]: object | undefined;
 }
 
 const runtime = globalThis as unknown as Runtime;
+
+/** How long the default pool keeps an idle connection. */
+const POOL_MS = 5000;
+let plainPool: object | undefined;
 
 /** True if such a request is needed, and would go where the program's `fetch` goes. */
 export function needsNodeHttp(url: string, isLasting: boolean): boolean {
@@ -42,28 +48,17 @@ export function needsNodeHttp(url: string, isLasting: boolean): boolean {
   // Only a lasting request is worth a handshake of its own.
   if (Deno) return (!isSecure || isLasting) && isDirect(url);
   // From version 8, undici prefers HTTP/2.
-  return isSecure && parseInt(undici) >= 8 && isPlain(runtime[Symbol.for("undici.globalDispatcher.2")]);
+  return isSecure && parseInt(undici) >= 8 && isPlain();
 }
 
 /** False if the `fetch` of Bun or Deno may use a proxy for this URL. */
-function isDirect(url: string): boolean {
-  const { protocol, hostname, host, href } = new URL(url);
-  const { process, Deno } = runtime;
-  // Looking for a proxy must not prompt for a permission.
-  const { state, partial } = Deno?.permissions.querySync?.({ name: "env" }) ?? {};
-  if (Deno && (state !== "granted" || partial)) return LOOPBACK.test(href);
-  const setting = (name: string): string => process.env[name] || process.env[name.toUpperCase()] || "";
-  if (!setting(`${protocol.slice(0, -1)}_proxy`) && !setting("all_proxy")) return true;
-  return setting("no_proxy")
-    .split(/\s*,\s*/)
-    .some((each) => ["*", hostname, host].includes(each));
-}
+const isDirect = (url: string): boolean => LOOPBACK.test(url) || isProxied(url) === false;
 
 /** False for a dispatcher with a proxy, a mock, or its own certificates. */
-function isPlain(dispatcher: object | undefined): boolean {
-  if (!dispatcher) return true;
-  const options = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "options");
-  return dispatcher.constructor.name === "Agent" && !!options && !Reflect.get(dispatcher, options).connect;
+function isPlain(): boolean {
+  const dispatcher = globalDispatcher();
+  const options = dispatcher ? agentOptions(dispatcher) : {};
+  return !!options && !options.connect;
 }
 
 /** Deno's `node:https` accepts forged certificates (`deno-chain.ts`). Its own TLS checks them as `fetch` does. */
@@ -96,9 +91,12 @@ export async function getByNodeHttp(address: string, init: RequestInit): Promise
   };
   const isSecure = url.protocol === "https:";
   const tunnel = isSecure && runtime.Deno ? await overDenoTls(url) : undefined;
-  const request = runtime.process
-    .getBuiltinModule(isSecure && !tunnel ? "https" : "http")
-    .get(url, { headers, ...tunnel });
+  const http = runtime.process.getBuiltinModule(isSecure && !tunnel ? "https" : "http");
+  // The default pool may use the environment's proxy.
+  const agent = isSecure
+    ? undefined
+    : (plainPool ??= new http.Agent({ keepAlive: true, timeout: POOL_MS, proxyEnv: {} }));
+  const request = http.get(url, { headers, agent, ...tunnel });
   const cancel = (): void => request.destroy();
   const message = await new Promise<IncomingMessage>((resolve, reject) => {
     request

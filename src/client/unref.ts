@@ -1,7 +1,7 @@
 // Timers and requests that keep no process alive. `fetch` has no option for that, so this finds a request's socket
 // through the runtime. Where it cannot, the request is an ordinary one, and `lifetimes.ts` lets the process exit.
 import type { Sleep } from "./clock.ts";
-import { isEdgeRuntime, timerSleep } from "./clock.ts";
+import { isEdgeRuntime, timerSleep, unrefTimer } from "./clock.ts";
 import { callFetch, LOOPBACK, OLD_BUN, UNREF } from "./call-fetch.ts";
 import { avoidingIdle } from "./idle-connections.ts";
 import { getByNodeHttp, needsNodeHttp } from "./unref-http.ts";
@@ -14,17 +14,13 @@ type OnSent = (sent: { request: { path: string }; socket: Socket }) => void;
 type Channels = Record<"subscribe" | "unsubscribe", (name: string, listener: OnSent) => void>;
 interface Runtime {
   process?: { getBuiltinModule?(name: string): unknown; versions?: { bun?: string } };
-  Deno?: { unrefTimer?(timer: unknown): void };
 }
 
 const SENT = "undici:client:sendHeaders";
 const runtime = globalThis as unknown as Runtime;
 
 /** Like the system's `sleep`. */
-export const unrefSleep: Sleep = (ms, signal) =>
-  timerSleep(ms, signal, (timer) =>
-    typeof timer === "number" ? runtime.Deno?.unrefTimer?.(timer) : (timer as Socket).unref?.(),
-  );
+export const unrefSleep: Sleep = (ms, signal) => timerSleep(ms, signal, unrefTimer);
 
 /** Keeps the process alive for somebody who waits on such work, until the result is called. */
 export function keepAlive(): () => void {
@@ -48,7 +44,7 @@ export const unrefFetch =
     if (!fetch && LOOPBACK.test(url) && !headers.has("accept-encoding")) headers.set("accept-encoding", "identity");
     if (!fetch && needsNodeHttp(url, !!holds)) {
       holds?.(false);
-      // After a failure, `fetch` follows redirects, may trust other CAs, and gives the errors that callers know.
+      // After a failure, `fetch` shows a redirect, may trust other CAs, and gives the errors that callers know.
       return getByNodeHttp(url, init).catch((error: unknown) =>
         init.signal?.aborted ? Promise.reject(error) : plainly(),
       );

@@ -1,8 +1,9 @@
 // Runs one scenario of `connections.node.test.ts`. Its arguments are the address and the scenario's name.
 import assert from "node:assert/strict";
 import { acquireSemaphore, createClient } from "../../src/client/admin.ts";
+import { inLane } from "../../src/client/budget/budget.ts";
 import { systemClock } from "../../src/client/clock.ts";
-import { eventually } from "../support/eventually.ts";
+import { eventually, pace } from "../support/eventually.ts";
 import { settle } from "./fake-clock.ts";
 
 const [address, scenario] = process.argv.slice(2);
@@ -44,7 +45,7 @@ if (scenario === "freezes") {
   for (const value of ["1", "2"]) {
     await kv.get("forget");
     await settle();
-    frozenMs += 15_000;
+    frozenMs += 6_000;
     // Node's own timers must become due, without running.
     if (navigator.userAgent.startsWith("Node")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5_000);
     await kv.get("a");
@@ -52,4 +53,21 @@ if (scenario === "freezes") {
     await untilReused("GET");
     await burst();
   }
+}
+
+if (scenario === "renewals") {
+  const path = `session/renew/${await session.create({ TTL: "60s" })}`;
+  const options = inLane("renewals", {});
+  const renew = async () =>
+    (await transport.ask({ method: "PUT", path, options })).response.headers.get("X-Connection");
+  const other = await connectionOf("GET");
+  const own = await renew();
+  // The idle time is what is tested, and the runtime counts it.
+  await pace(5_000);
+  assert.notEqual(await connectionOf("GET"), other);
+  assert.equal(await renew(), own);
+  await transport.ask({ method: "GET", path: "kv/forget", options, outcomes: [404] });
+  await settle();
+  systemClock.wall = () => Date.now() + 6_000;
+  assert.notEqual(await renew(), own);
 }

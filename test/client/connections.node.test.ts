@@ -36,10 +36,9 @@ async function run(t: TestContext, runtime: (typeof RUNTIMES)[number], scenario:
   proxy.keepAliveTimeout = 0;
   await once(proxy.on("connection", (socket) => sockets.push(socket)).listen(0, "127.0.0.1"), "listening");
   t.after(() => proxy.close().closeAllConnections());
-  // This reaches loopback, but the client does not know that.
-  const address = `http://0.0.0.0:${(proxy.address() as AddressInfo).port}`;
+  const address = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   const [program, ...words] = runtimeCommand(runtime);
-  const env = { ...childEnvironment(), NO_PROXY: "0.0.0.0", no_proxy: "0.0.0.0" };
+  const env = childEnvironment();
   await assert.doesNotReject(promisify(execFile)(program!, [...words, CHILD, address, scenario], { env }));
 }
 
@@ -49,3 +48,7 @@ for (const runtime of RUNTIMES)
 for (const runtime of RUNTIMES)
   test(`on ${runtime}, calls after a freeze use no connection that a NAT has forgotten`, (t) =>
     run(t, runtime, "freezes"));
+
+test("renewals keep their connection for longer than other calls, but not through a freeze", async (t) => {
+  await Promise.all(RUNTIMES.map((runtime) => run(t, runtime, "renewals")));
+});

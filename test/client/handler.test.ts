@@ -224,7 +224,7 @@ test("the client drops closed registrations, and `followTree` accepts extra slas
   await registration.close();
   registration.close = () => assert.fail("the client still holds it");
   consul.keys.set("tree/a", "x");
-  const tree = await client.kv.followTree("/tree//", text, onDemand).ready();
+  const tree = await client.kv.followTree("//tree/", text, onDemand).ready();
   assert.deepEqual([...tree.value], [["a", "x"]]);
   await client.close();
 });

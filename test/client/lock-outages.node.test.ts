@@ -251,7 +251,8 @@ test("fifty updates at once in one client succeed in order, with two requests ea
   const copy = it.copy();
   const expected = Array.from({ length: 50 }, (_, at) => at + 1);
   assert.deepEqual(await Promise.all(expected.map(() => count(copy))), expected);
-  assert.deepEqual([copy.requests.length, it.clock.sleeps.size], [100, 0]);
+  // Once, the client tests the strict form of its keys, and learns how far its clock is from the servers'.
+  assert.deepEqual([copy.requests.length, it.clock.sleeps.size], [100 + 2, 0]);
 });
 
 test("fifty clients that update at once all succeed", async (t) => {

@@ -17,7 +17,7 @@ const REPLICAS = ["kv.follow", "kv.followTree", "discover"];
 export const UNTRIED = new Map([
   ...each("", "close discover.pick"),
   ...REPLICAS.flatMap((replica) => each(replica, "lookup close")),
-  ...each("transport", "identity token limit send ask read write"),
+  ...each("transport", "identity token limit noteLag send ask read write"),
 ]);
 
 /** Methods that wait out an outage. */

@@ -2,6 +2,7 @@
 import type { FailingCheck, JournalKind, JournalRow } from "../../types/journal.ts";
 import { systemClock, within } from "../clock.ts";
 import { serializable } from "../json.ts";
+import { checkedPrefix } from "../kv/prefix.ts";
 import { MOVED } from "../outage.ts";
 import { canUnpack, isDamagedFrame } from "../watch/frames.ts";
 import { ENDED, messagesOf, quietResumes } from "../watch/watch-stream.ts";
@@ -56,13 +57,22 @@ export function changesArea(transport: Transport): ChangesArea {
     { kinds, prefix, limit, since, ...options }: JournalOptions & { since?: string } = {},
     isBrief = false,
   ): ReturnType<ChangesArea["follow"]> =>
-    (isBrief ? stream : resuming)(transport, "watch/changes", { kind: kinds, prefix, limit, since }, options, isBrief);
+    (isBrief ? stream : resuming)(
+      transport,
+      "watch/changes",
+      { kind: kinds, prefix: prefix && checkedPrefix(prefix), limit, since },
+      options,
+      isBrief,
+    );
   return {
     follow: (options) => journal(options),
-    recent: (options) => stateOf(journal(options, true), options),
+    recent: async (options) => stateOf(journal(options, true), options),
     failing: (options = {}) =>
       stateOf(stream<FailingCheck>(transport, "watch/health/since", {}, options, true), options),
-    watch: (of, { since, ...options } = {}) => resuming(transport, "watch", { of, since }, options),
+    watch(of, { since, ...options } = {}) {
+      for (const name of of) if (name.startsWith("kv/")) checkedPrefix(name.split("?")[0]!);
+      return resuming(transport, "watch", { of, since }, options);
+    },
   };
 }
 
@@ -125,6 +135,7 @@ async function* stream<T>(
       if (message.Event === "end") throw new ClientError(0, "", `the stream has ended: ${message.Reason}`);
       if (message.Event === undefined) continue;
       hasBegun = true;
+      void transport.noteLag(message.LastContact, options);
       yield serializable(message) as WatchMessage<T>;
     }
     throw isWatch ? new ClientError(0, "", ENDED) : foreignReplyError(`/v1/${path}`, status, "");

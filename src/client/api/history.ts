@@ -3,6 +3,7 @@ import type { AccessMode } from "../../types/restore-access.ts";
 import type { History, JournalKind } from "../../types/journal.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { serializable } from "../json.ts";
+import { checkedPrefix, doomedPrefix } from "../kv/prefix.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, segments, type Transport } from "../transport.ts";
 
 /** Selects rows. A point in time is an index, an RFC 3339 time or an age such as "10m". */
@@ -56,17 +57,23 @@ export function historyArea(transport: Transport): HistoryArea {
       .then((answer) => ({ ...answer, value: serializable(answer.value) }));
   return {
     all: (options) => read("", options),
-    kv: (key, options) => read(`/kv/${segments(key)}`, options),
+    kv: async (key, options) => read(`/kv/${segments(options?.recurse ? checkedPrefix(key) : key)}`, options),
     service: (name, options) => read(`/health/service/${segment(name)}`, options),
     node: (name, options) => read(`/catalog/node/${segment(name)}`, options),
     config: (kind, name, options) => read(`/config/${segment(kind)}${name && `/${segment(name)}`}`, options),
     session: (id, options) => read(`/session/${segment(id)}`, options),
-    undo: (key, { recurse, to, cas, ...options }) =>
-      transport.write("PUT", `history/undo/kv/${segments(key)}`, options, { recurse, to, cas }),
+    undo: async (key, { recurse, to, cas, ...options }) =>
+      transport.write("PUT", `history/undo/kv/${segments(recurse ? doomedPrefix(key) : key)}`, options, {
+        recurse,
+        to,
+        cas,
+      }),
     undoRestore: (of, { cas, access, force, ...options }) =>
       transport.write("PUT", "history/undo/restore", options, { of, cas, access, force }),
     async forget(key, { recurse, ...options } = {}) {
-      await transport.write("DELETE", `history/kv/${segments(key)}`, options, { recurse });
+      await transport.write("DELETE", `history/kv/${segments(recurse ? doomedPrefix(key) : key)}`, options, {
+        recurse,
+      });
     },
   };
 }

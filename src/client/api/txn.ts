@@ -1,5 +1,6 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn
 import { parseJson, stringifyJson } from "../json.ts";
+import { checkedPrefix } from "../kv/prefix.ts";
 import { decodeEntry, type WireKeyValue } from "../kv/wire.ts";
 import type { ReadOptions, Transport } from "../transport.ts";
 import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../types.ts";
@@ -26,5 +27,6 @@ export function txnCall(transport: Transport): Txn {
 /** Converts string values to bytes, so that they are sent as base64 as the API requires. */
 function encodeOperation(operation: TxnOperation): unknown {
   const { KV } = operation;
+  if (KV?.Verb === "get-tree" || KV?.Verb === "delete-tree") checkedPrefix(KV.Key ?? "");
   return typeof KV?.Value === "string" ? { KV: { ...KV, Value: new TextEncoder().encode(KV.Value) } } : operation;
 }

@@ -16,7 +16,8 @@ import {
 } from "../retries-and-timeouts.ts";
 import type { TransportOptions } from "../transport.ts";
 import { callFetch, isStream } from "../call-fetch.ts";
-import { afterWrite, sendOnceToService } from "../send-once.ts";
+import { afterWrite } from "../redirects.ts";
+import { sendOnceToService } from "../send-once.ts";
 
 /** How an attempt ended. */
 export type Outcome = Response | Failure;

@@ -4,6 +4,7 @@ import { CLUSTER_HEADER, CLUSTER_WAIT_MS, IN_MEMORY_HEADER } from "../../types/c
 import { type Clock, isEdgeRuntime, type Sleep, startTimer } from "../clock.ts";
 import { HEDGE_MS, OWED_MS, REPEATS_MAX, REPEATS_PER_CALL, REPEATS_PER_MS } from "../retries-and-timeouts.ts";
 import { type ForeignReplyTest, foreignReplyTest } from "../strangers.ts";
+import { isCrossOrigin } from "./verdict.ts";
 
 /** One entry of `addresses`. */
 export class Address {
@@ -29,8 +30,7 @@ export class Address {
   /** Whether a write should try the strict form here. */
   takesKeys(datacenter: string, nowMs: number): boolean {
     // Consul fails its CORS preflight, and a page cannot tell that from a lost reply.
-    const { origin = "" } = globalThis as { origin?: string };
-    if (!this.cluster && origin.startsWith("http") && !`${this.url}/`.startsWith(`${origin}/`)) return false;
+    if (!this.cluster && isCrossOrigin(this.url)) return false;
     return nowMs >= (this.keylessUntil.get(datacenter) ?? nowMs);
   }
 }
@@ -40,6 +40,8 @@ export class AddressList {
   readonly all: readonly Address[];
   /** The pinned cluster, or "" until an agent has named one. */
   cluster = "";
+  /** Until when it does not look again for a server that has a leader. */
+  seekAt: number = -Infinity;
   /** Whether its data ends with its servers' processes. */
   #isInMemory = false;
   /** The first failure since its last reply. Time without calls says nothing about it. */
@@ -52,6 +54,8 @@ export class AddressList {
   /** The last current address that has answered. Streams and long polls follow this one. */
   #proven: Address | undefined;
   readonly #followers = new Set<() => void>();
+  /** How often it has left a server that was cut off. */
+  #escapes = 0;
   #repeats = REPEATS_MAX;
   #earnedAt = -Infinity;
 
@@ -88,7 +92,17 @@ export class AddressList {
     if (address.cluster && address.cluster !== this.cluster) return;
     if (tried.includes(this.#current!)) this.#current = address;
     if (address !== this.#current || address === this.#proven) return;
-    this.#proven = address;
+    this.#prove(address);
+  }
+
+  /** Moves all streams and long polls to this address, even those that are there: it may be a balancer. */
+  escapeTo(address: Address): void {
+    this.#escapes++;
+    this.#prove(address);
+  }
+
+  #prove(address: Address): void {
+    this.#current = this.#proven = address;
     for (const look of Array.from(this.#followers)) look();
   }
 
@@ -129,6 +143,7 @@ export class AddressList {
 
   /** Calls `move` when calls have left `address` for one that answers, unless the result is called first. */
   onLeft(address: Address, sleep: Sleep | undefined, move: () => void): () => void {
+    const escapes = this.#escapes;
     let seen = this.#proven;
     let stopTimer: (() => void) | undefined;
     const stop = (): void => {
@@ -136,7 +151,7 @@ export class AddressList {
       this.#followers.delete(look);
     };
     const look = (): void => {
-      if (this.#proven !== seen && this.#proven !== address) {
+      if (this.#escapes > escapes || (this.#proven !== seen && this.#proven !== address)) {
         stop();
         return move();
       }
@@ -144,7 +159,7 @@ export class AddressList {
       if (isEdgeRuntime()) stopTimer = startTimer(sleep, HEDGE_MS, look);
       else this.#followers.add(look);
     };
-    if (this.all.length > 1) look();
+    look();
     return stop;
   }
 

@@ -2,7 +2,8 @@
 // sends only the same key, and believes only the store's answer for that key.
 import { withWait } from "../budget/queued-request.ts";
 import { isStream } from "../call-fetch.ts";
-import { type Clock, either, type Sleep, startTimer } from "../clock.ts";
+import { type Clock, either, isEdgeRuntime, type Sleep, startTimer, TimeoutError } from "../clock.ts";
+import { codeOf } from "../outage.ts";
 import type { Carried, Ready, Received } from "../received.ts";
 import {
   ANSWER_MS,
@@ -12,15 +13,14 @@ import {
   MISDIRECTED_MAX,
   PAUSE_MS,
   REPEAT_PAUSE_MAX_MS,
-  RESTARTS_MAX,
   SPARE_ATTEMPTS,
 } from "../retries-and-timeouts.ts";
 import { takesLong, TIMER_MAX_MS, waitMsOf } from "../silence.ts";
 import type { ClientRequest } from "../transport.ts";
 import type { Address, AddressList } from "./address-list.ts";
 import { movable, sweep } from "./connections.ts";
-import type { Slot, Slots } from "./slots.ts";
-import { type Form, judgeError, judgeReply, type Verdict } from "./verdict.ts";
+import { type Slot, type Slots, strictUrl } from "./slots.ts";
+import { type Form, judgeError, judgeReply, type Verdict, VERDICT_HEADER } from "./verdict.ts";
 import { CLUSTER_HEADER, CLUSTER_PARAM, MISDIRECTED } from "../../types/cluster-pin.ts";
 
 /** What a call sends, and how. */
@@ -51,10 +51,14 @@ interface Attempt {
   readonly sentAt: number;
   readonly over: AbortController;
   stopFollowing?: () => void;
+  hasReply?: boolean;
 }
 
 /** In the choice of an address, an attempt that is still silent weighs this many failed ones more. */
 const SILENT_WEIGHT = 2;
+
+/** Cloudflare's limit on the replies that one request waits for. It queues further calls without a word. */
+const WORKER_CONNECTIONS = 6;
 
 const UNPIN = 'restart the app if that address is right, or else remove it from addresses and run "proconsul doctor"';
 
@@ -79,6 +83,8 @@ export class Call implements Carried {
   /** How often it has been repeated at once at an address that refused it, and since when it has been refused. */
   #misdirected = 0;
   #refusedSince: number | undefined;
+  /** The last address that refused its key while it was in doubt. */
+  #keyless: Address | undefined;
   /** How many failures in a row waiting would not mend. */
   #lasting = 0;
   #failingSince: number | undefined;
@@ -149,6 +155,7 @@ export class Call implements Carried {
     expect((waitMs * 17) / 16 + (Object(request.body).length ?? 0) / HEDGE_BYTES_PER_MS);
     const onProgress = (): void => {
       address.owesSince = undefined;
+      attempt.hasReply = true;
       // A second download would take half of a thin link, so one that has begun gets longer.
       expect(2 * HEDGE_MS);
     };
@@ -167,8 +174,7 @@ export class Call implements Carried {
     if (this.#waitEndsAt && this.#failingSince !== undefined) target = withWait(target, waitMs);
     target += `${target.includes("?") ? "&" : "?"}${CLUSTER_PARAM}=${encodeURIComponent(cluster)}`;
     if (form !== "keyed") return `${address.url}/v1/${target}`;
-    const { key, startMs, sequence } = (this.#slot ??= this.#plan.slots.take());
-    return `${address.url}/v1/once/${target}&once-key=${key}&once-start=${startMs}&once-sequence=${sequence}`;
+    return strictUrl(address.url, target, (this.#slot ??= this.#plan.slots.take()));
   }
 
   #judge({ address, form, sentAt }: Attempt, reply: Received): Verdict {
@@ -224,8 +230,8 @@ export class Call implements Carried {
     const { headers } = reply!.response;
     if (kind === "expired") {
       this.#slot = undefined;
-      if (this.#restarts++ >= RESTARTS_MAX) this.#form = "plain";
-    } else if (headers?.get("X-Proconsul-Idempotency") === "full") this.#form = "plain";
+      if (this.#restarts++ >= SPARE_ATTEMPTS) this.#form = "plain";
+    } else if (headers?.get(VERDICT_HEADER) === "full") this.#form = "plain";
     else address.keylessUntil.set(datacenter, clock.now() + KEYLESS_MS);
     this.#lasting = 0;
     this.#tried.splice(this.#tried.lastIndexOf(address), 1);
@@ -245,7 +251,7 @@ export class Call implements Carried {
   }
 
   /** Plans the attempt after a failed one, or gives up. */
-  #repeat({ sentAt, cluster }: Attempt, verdict: Verdict): void {
+  #repeat({ address, sentAt, cluster }: Attempt, verdict: Verdict): void {
     const { list, clock, patienceMs } = this.#plan;
     const nowMs = clock.now();
     const tookMs = nowMs - sentAt;
@@ -256,8 +262,14 @@ export class Call implements Carried {
     this.#lastStartAt = (this.#failingSince ??= nowMs) + patienceMs - neededMs;
     // A write in doubt cannot follow the client to another cluster.
     const isDown = verdict.kind === "down" && !(verdict.isMisdirected && cluster !== list.cluster);
-    const mayPass = isDown || (this.#doubt && verdict.reply?.response.status === 429);
+    const response = verdict.reply?.response;
+    if (verdict.kind === "keyless") this.#keyless = address;
+    // An address that is down would refuse the key too, unless it is known to be Proconsul beside Consul.
+    const isVain = this.#keyless && (this.#keyless.cluster || !address.cluster) && !(response && codeOf(response));
+    const mayPass = isDown ? !isVain : this.#doubt && response?.status === 429;
     this.#lasting = mayPass ? 0 : this.#lasting + 1;
+    // All addresses share a quota, and it lasts for hours.
+    if (response && codeOf(response) === "rate-limited/quota") return this.#giveUp(verdict);
 
     const next = this.#next();
     const isNew = !this.#tried.includes(next);
@@ -312,8 +324,27 @@ export class Call implements Carried {
       const address = this.#next();
       this.#failingSince ??= clock.now();
       sweep(address, ready, clock, (this.#sweeps ??= new AbortController()).signal);
+      if (isEdgeRuntime()) this.#makeRoom();
       this.#send(address);
     });
+  }
+
+  /** Gives up a silent attempt if the next would wait behind it. One at the last address runs on, for a slow link. */
+  #makeRoom(): void {
+    const { all } = this.#plan.list;
+    const [attempt] = this.#running;
+    // This also counts the attempts of other requests, since nothing tells them apart.
+    const inFlight = all.reduce((sum, each) => sum + each.inFlight, 0);
+    if (!attempt || attempt.hasReply || inFlight < WORKER_CONNECTIONS) return;
+    if (this.#tried.length >= Math.max(2, all.length)) return;
+    if (attempt.form !== "read") {
+      const { url, repliedAt, cluster } = attempt.address;
+      // Consul could never settle the doubt.
+      if (repliedAt && !cluster) return;
+      this.#doubt = { kind: "down", mayHaveWritten: true, error: new TimeoutError("no answer"), address: url };
+    }
+    this.#forget(attempt);
+    attempt.over.abort();
   }
 
   /** A blocking query is meant to be silent, so it relies on what other calls have found. */

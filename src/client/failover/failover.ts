@@ -1,9 +1,10 @@
 // The layer of a client that has `addresses` (docs/failover.md).
 import type { InLane } from "../budget/budget.ts";
-import { type Clock, systemClock } from "../clock.ts";
+import { type Clock, isEdgeRuntime, systemClock } from "../clock.ts";
 import { processWide, type Sharer } from "../process-wide.ts";
-import { SILENCE_MS } from "../retries-and-timeouts.ts";
-import { type Carrier, urlOf } from "../transport.ts";
+import { ANSWER_MS, CUT_OFF_MS, HEDGE_MS, OWED_MS, SILENCE_MS } from "../retries-and-timeouts.ts";
+import { urlOf } from "../address.ts";
+import type { Carrier } from "../transport.ts";
 import { type Optional, withDefaults } from "../with-defaults.ts";
 import { AddressList } from "./address-list.ts";
 import { Call } from "./call.ts";
@@ -47,6 +48,24 @@ export function failoverOf(options: Options): Failover | undefined {
     current: () => list.current().url,
     failed: (url) => list.all.forEach((each) => each.url === url && list.failed(each)),
     locate: (url, address = list.current().url) => `${address}/v1/${url.slice(base.length)}`,
+    async seekLeader(transport, { datacenter, token, background, signal }) {
+      if (clock.now() < list.seekAt) return;
+      list.seekAt = clock.now() + ANSWER_MS;
+      const isEdge = isEdgeRuntime();
+      const limit = isEdge ? { signal, silenceMs: HEDGE_MS } : { silenceMs: OWED_MS };
+      const asker = { datacenter, token, background, ...limit, consistency: "stale", lane: "upkeep" } as const;
+      // These report no failure. If no server has a leader, the client must stay with the one that still answers.
+      const asked = list.all.map(async (address) => {
+        const answer = await transport.read("session/node/-", atAddress(address.url, asker));
+        return answer.knownLeader && answer.lastContactMs <= CUT_OFF_MS ? address : Promise.reject(answer);
+      });
+      const search = Promise.any(asked).then(
+        (address) => list.escapeTo(address),
+        () => {},
+      );
+      // There, the search would end with the request that began it.
+      if (isEdge) await search;
+    },
     carry(request, ready, silenceMs, sleep) {
       const {
         datacenter = options.datacenter ?? "",

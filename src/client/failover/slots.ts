@@ -2,6 +2,7 @@
 // the last result, so the store keeps one for each call in flight, however many calls there are.
 import type { Clock } from "../clock.ts";
 import { SKEW_MS, SLOT_IDLE_MS } from "../retries-and-timeouts.ts";
+import { VERDICT_HEADER } from "./verdict.ts";
 
 /** What all attempts of one write carry. */
 export interface Slot {
@@ -10,6 +11,14 @@ export interface Slot {
   /** In epoch milliseconds, by the store's clock as far as that is known. */
   readonly startMs: number;
 }
+
+/** Returns 128 random bits as text. */
+export const randomKey = (clock: Clock): string =>
+  Array.from({ length: 4 }, () => Math.floor(clock.random() * 2 ** 32).toString(36)).join("");
+
+/** Returns the URL of a write in the strict form. @param target its path and query below "/v1/" */
+export const strictUrl = (address: string, target: string, { key, startMs, sequence }: Slot): string =>
+  `${address}/v1/once/${target}${target.includes("?") ? "&" : "?"}once-key=${key}&once-start=${startMs}&once-sequence=${sequence}`;
 
 /** The slots of a process. */
 export class Slots {
@@ -29,9 +38,8 @@ export class Slots {
     const last = this.#free.pop();
     if (last && Math.abs(startMs - last.startMs) < SLOT_IDLE_MS)
       return { key: last.key, sequence: last.sequence + 1, startMs };
-    const words = Array.from({ length: 4 }, () => Math.floor(this.#clock.random() * 2 ** 32).toString(36));
     // The count keeps slots apart if a test's `random` is constant.
-    return { key: `${words.join("")}-${this.#made++}`, sequence: 1, startMs };
+    return { key: `${randomKey(this.#clock)}-${this.#made++}`, sequence: 1, startMs };
   }
 
   /** The store refuses a late attempt of this write once the slot has had its next one. */
@@ -41,7 +49,7 @@ export class Slots {
 
   /** Learns the store's time from a reply that took `tookMs`. Slots that are in use keep their start. */
   learn({ headers }: Response, tookMs: number): void {
-    const said = headers?.get("X-Proconsul-Idempotency");
+    const said = headers?.get(VERDICT_HEADER);
     const wallMs = this.#clock.wall();
     if (said === "expired") {
       const storeMs = Number(headers.get("X-Proconsul-Time"));

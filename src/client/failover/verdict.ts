@@ -1,7 +1,8 @@
 // Which requests may be repeated, and what the end of one attempt means.
 import { CLUSTER_HEADER, MISDIRECTED } from "../../types/cluster-pin.ts";
+import type { InLane } from "../budget/budget.ts";
 import { isStream, wasUnsent } from "../call-fetch.ts";
-import { isOutage, mayHaveWritten, reachedNoLeader } from "../outage.ts";
+import { codeOf, isOutage, isUnknown, mayHaveWritten, reachedNoLeader } from "../outage.ts";
 import type { Received } from "../received.ts";
 import type { ClientRequest } from "../transport.ts";
 
@@ -9,21 +10,43 @@ import type { ClientRequest } from "../transport.ts";
 export type Form = "read" | "keyed" | "plain";
 
 const TAKES_KEY = /^(DELETE kv\/|PUT (kv\/|txn$|session\/(create$|destroy\/)|catalog\/(de)?register$))/;
+const READS = /^(get|check-)/;
+const BLIND_WRITES = /^(set|set-expiring|expire|delete|delete-tree)$/;
+
+/** Says what became of a request's key. */
+export const VERDICT_HEADER = "X-Proconsul-Idempotency";
 
 /** The safest form that a request's route has. */
 export function formOf({ method, path, body }: ClientRequest): Form {
   if (isStream(body)) return "plain";
-  if (method === "GET" || path.startsWith("session/renew/") || (path === "txn" && onlyReads(body))) return "read";
+  if (method === "GET" || path.startsWith("session/renew/") || (path === "txn" && hasOnly(READS, body))) return "read";
   return TAKES_KEY.test(`${method} ${path}`) ? "keyed" : "plain";
 }
 
-function onlyReads(transaction: unknown): boolean {
+/**
+ * Whether a second copy of this request would write again or report something else, and a key can prevent that.
+ * The client's own work, such as a lock's, copes with repeats.
+ */
+export function isUnsafeToRepeat({ method, path, query, body, options }: ClientRequest): boolean {
+  if (method === "GET" || (options as InLane | undefined)?.lane) return false;
+  if (path.startsWith("kv/")) return (query?.cas ?? query?.acquire ?? query?.release) !== undefined;
+  if (path === "txn") return !hasOnly(READS, body) && !hasOnly(BLIND_WRITES, body);
+  return path === "session/create" || path === "catalog/deregister";
+}
+
+function hasOnly(verbs: RegExp, transaction: unknown): boolean {
   try {
     const operations = JSON.parse(transaction as string) as Record<string, { Verb: string }>[];
-    return operations.flatMap((each) => Object.values(each)).every(({ Verb }) => /^(get|check-)/.test(Verb));
+    return operations.flatMap((each) => Object.values(each)).every(({ Verb }) => verbs.test(Verb));
   } catch {
     return false;
   }
+}
+
+/** True in a page of another origin than this address, where CORS may refuse either form of a key. */
+export function isCrossOrigin(address: string): boolean {
+  const { origin = "" } = globalThis as { origin?: string };
+  return origin.startsWith("http") && !`${address}/`.startsWith(`${origin}/`);
 }
 
 /** The end of one attempt. */
@@ -45,17 +68,17 @@ export interface Verdict {
   readonly address?: string;
 }
 
-/** The codes of an agent that has lost its leader or its disk. */
-const DOWN = /^(not?-leader|unreachable|timeout|outcome-unknown|disk-full|storage-failed)/;
+/** The codes of an agent that has lost its leader or its disk, or that will soon serve again. */
+const DOWN = /^(not?-leader|unreachable|disk-full|storage-failed|migrating|shutting-down)/;
 
 /** Judges an attempt that got a reply. */
 export function judgeReply(reply: Received, form: Form, isStranger: boolean, outcomes?: readonly number[]): Verdict {
   const { status, headers } = reply.response;
-  const code = headers?.get("X-Proconsul-Error");
+  const code = codeOf(reply.response);
   const isMisdirected = headers?.get(CLUSTER_HEADER) ? status === MISDIRECTED : code === "no-leader/wrong-server";
   const kindOf = (): Verdict["kind"] => {
     if (form === "keyed") {
-      const said = headers?.get("X-Proconsul-Idempotency");
+      const said = headers?.get(VERDICT_HEADER);
       if (said === "honoured") return "final";
       if (status === 412) return said === "expired" ? said : "keyless";
       // Consul lacks the path, and a proxy may allow only those that it knows.
@@ -63,10 +86,12 @@ export function judgeReply(reply: Received, form: Form, isStranger: boolean, out
     }
     if (isMisdirected) return "down";
     if (status === MISDIRECTED) return "odd";
+    if (isUnknown(reply)) return "down";
+    if (code.startsWith("rate-limited")) return "answer";
     if (!isStranger && (status < 500 || status === 501 || outcomes?.includes(status))) return "answer";
-    if (status > 501 || DOWN.test(code ?? "") || reachedNoLeader(reply.text)) return "down";
-    // Consul gives status 500 to outages and to bad input alike.
-    return isStranger || (!code && isOutage({ status, body: reply.text })) ? "odd" : "answer";
+    if ((code ? DOWN.test(code) : status > 501) || reachedNoLeader(reply.text)) return "down";
+    // Another server may have room for what this one refuses. Consul gives status 500 to outages and bad input alike.
+    return isStranger || status > 501 || (!code && isOutage({ status, body: reply.text })) ? "odd" : "answer";
   };
   return { kind: kindOf(), mayHaveWritten: mayHaveWritten(reply), isMisdirected, reply };
 }

@@ -23,7 +23,7 @@ const anyJson: Codec<unknown> = {
   decode: (value) => JSON.parse(new TextDecoder().decode(value)),
 };
 
-/** JSON that a synchronous Standard Schema validates, as from Zod, Valibot or ArkType. Writes are not checked. */
+/** JSON that a synchronous Standard Schema validates, as from Zod, Valibot or ArkType. `set` is not checked. */
 export function json<T>(schema: StandardSchema<T>): Codec<T>;
 /** JSON. `check` validates the value and throws if it is not a `T`. By default nothing is validated. */
 export function json<T>(check?: (value: unknown) => T): Codec<T>;
@@ -31,7 +31,8 @@ export function json<T>(check?: StandardSchema<T> | ((value: unknown) => T)): Co
   // Replicas with the same codec share their decoded value.
   if (!check) return anyJson as Codec<T>;
   return {
-    ...anyJson,
+    // The mark tells `update` that `decode` may drop or transform fields. A codec that replaces `encode` loses it.
+    encode: Object.assign((value: T) => anyJson.encode(value), { isChecked: true }),
     // ArkType's schemas are functions too, which return their errors.
     decode: (value) => ("~standard" in check ? validated(check, anyJson.decode(value)) : check(anyJson.decode(value))),
   };

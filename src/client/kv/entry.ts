@@ -1,12 +1,14 @@
 // Typed access to one key: get, set, check-and-set update, take and watch.
 import type { Uint64 } from "../../types/records.ts";
 import type { Codec } from "./codec.ts";
+import { refuseIgnoredTtl } from "./ignored-ttl.ts";
 import { serializable } from "../json.ts";
 import type { DeleteOptions, KvRequests, PutOptions } from "./requests.ts";
 import { deleteUnchanged } from "./take.ts";
 import type { Updater } from "./update.ts";
 import { type KvVerbs, type TtlOptions, ttlText } from "./verbs.ts";
 import { decodeEntry, expiryOf, type WireKeyValue } from "./wire.ts";
+import { writeBack } from "./write-back.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
 import type { KeyValue } from "../types.ts";
 import type { WatchOptions } from "../watch/blocking-watch.ts";
@@ -39,8 +41,9 @@ export interface KvEntry<T> {
    * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key run one at a time,
    * and a conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined,
    * nothing is written. Only the last call of `change` takes effect. Returns the stored value. The key keeps its
-   * expiry time, unless `ttlMs` gives a new one.
-   * @throws Error after 100 conflicts; ClientError, or TimeoutError after `silenceMs`: the write may have happened
+   * expiry time, unless `ttlMs` gives a new one. With `json(schema)`, fields that `change` leaves alone stay as stored.
+   * @throws Error after 100 conflicts, if the schema would lose or alter data, or if an expiring key that ended
+   * meanwhile would become permanent; ClientError, or TimeoutError after `silenceMs`: the write may have happened
    */
   update(
     change: (value: T | null) => T | null | undefined | Promise<T | null | undefined>,
@@ -72,10 +75,9 @@ export function kvEntry<T>(
       session: entry?.Session ?? null,
       ...expiryOf(entry),
     });
-  const get = async (options?: ReadOptions): Promise<KvValue<T>> => decode((await kv.get(key, options)).value);
   return {
     key,
-    get,
+    get: async (options) => decode((await kv.get(key, options)).value),
     set(value, options) {
       // The types of a plain `json()` allow a promise, which it would store as {}.
       if (value instanceof Promise)
@@ -85,20 +87,26 @@ export function kvEntry<T>(
     delete: (options) => kv.delete(key, options),
     take: async (options) => decode(await kv.take(key, options)).value,
     async update(change, options = {}) {
+      refuseIgnoredTtl(options);
       if (options.ttlMs !== undefined) ttlText(options.ttlMs);
       let next: T | null = null;
+      let wasExpiring = false;
       await retry(key, options, async (timed) => {
-        const { value, modifyIndex, flags } = await timed(get(options));
+        const { value: entry } = await timed(kv.get(key, options));
+        const { value, modifyIndex, flags } = decode(entry);
+        if (entry) wasExpiring = !!entry.ExpiresAt;
+        const encode = writeBack(key, codec, value, entry?.Value);
         const changed = await change(value);
         next = changed === undefined ? value : changed;
         // A cas of 0 means "must not exist" only for puts.
         if (changed === undefined || (changed === null && modifyIndex === 0)) return true;
         const cas = { ...options, cas: modifyIndex };
-        return timed(
-          changed === null
-            ? deleteUnchanged(transport, key, modifyIndex, cas)
-            : kv.put(key, codec.encode(changed), { flags, ...cas }),
-        );
+        if (changed === null) return timed(deleteUnchanged(transport, key, modifyIndex, cas));
+        if (wasExpiring && !entry && !options.ttlMs)
+          throw new Error(`${key} ended during the update, and would come back for ever: pass ttlMs, or return null`);
+        const [encoded, stored] = encode(changed);
+        next = stored;
+        return timed(kv.put(key, encoded, { flags, ...cas }));
       });
       return next;
     },

@@ -1,13 +1,15 @@
-// Other stores have other names for a TTL. Untyped code that uses one would keep its key for ever, without a sign.
+// Refuses a TTL that untyped code gives as it would to another store. Units differ, so its meaning is not guessed.
+import { isTtlName } from "../../util/ttl-names.ts";
+import { ClientError } from "../transport.ts";
 
-const NAMES = ["ttl", "TTL", "ttlMs", "expirationTtl", "expiration", "ex", "EX", "px", "PX"];
-let warned: Set<string> | undefined;
-
-/** Warns once for each such name. It does not throw, because these calls have always worked. */
-export function warnOfIgnoredTtl(options: object | undefined, own = "ttlMs", unit = "milliseconds"): void {
-  const given = Object(options) as Record<string, unknown>;
-  const name = given[own] === undefined && NAMES.find((each) => given[each]);
-  if (!name || (warned ??= new Set()).has(own + name)) return;
-  warned.add(own + name);
-  console.warn(`proconsul: the option ${name} is ignored, and does not make the key expire: use ${own}, in ${unit}`);
+/** @param own the option that works. @throws ClientError if another one asks for a TTL in its place */
+export function refuseIgnoredTtl(options: unknown, own = "ttlMs", unit = "milliseconds"): void {
+  const given = (options ?? {}) as Record<string, unknown>;
+  // Redis's clients take a TTL as further arguments.
+  const name =
+    typeof given === "object"
+      ? !given[own] &&
+        Object.keys(given).find((each) => each !== own && (given[each] ?? null) !== null && isTtlName(each))
+      : String(given);
+  if (name) throw new ClientError(0, "", `the option ${name} would not make the key expire: use ${own}, in ${unit}`);
 }

@@ -3,6 +3,8 @@ import { treeHiding } from "./hidden-tree.ts";
 import type { Codec } from "./codec.ts";
 import type { KvEntry } from "./entry.ts";
 import { kvEntry } from "./entry.ts";
+import { checkedPrefix } from "./prefix.ts";
+import { reportingRejections } from "./rejections.ts";
 import type { KvRequests } from "./requests.ts";
 import { keyPath, kvRequests } from "./requests.ts";
 import { treeDecoder } from "./tree-decoder.ts";
@@ -31,7 +33,11 @@ export interface KvArea extends KvRequests, KvVerbs {
 }
 
 /** Replica and read options. `consistency` defaults to "stale". */
-export type FollowOptions = ReplicaOptions & Pick<ReadOptions, "datacenter" | "token" | "consistency">;
+export type FollowOptions = ReplicaOptions &
+  Pick<ReadOptions, "datacenter" | "token" | "consistency"> & {
+    /** Hears once of each value that the codec rejects. A shared replica calls the last given. Default: a warning. */
+    onError?: ((error: unknown) => void) | undefined;
+  };
 /** An in-memory replica of keys. See `lookup`, `ready`, `changes` and `close`. */
 export type KvReplica<T> = Replica<T>;
 
@@ -48,12 +54,12 @@ export function kvArea(
     codec: object,
     decode: Decode<WireKeyValue[], T>,
     empty: T,
-    { waitUntil = clientWaitUntil, ...options }: FollowOptions = {},
+    { waitUntil = clientWaitUntil, onError, ...options }: FollowOptions = {},
     hiding?: Hiding<WireKeyValue[]>,
   ): KvReplica<T> => {
     if (!codec) throw new TypeError("pass a codec, such as json()");
     const feed = feedOf<WireKeyValue[]>(keyPath(key), { recurse }, options, [], hiding);
-    return feed.open(codec, decode, empty, waitUntil)[0];
+    return feed.open(codec, reportingRejections(feed, decode, onError), empty, waitUntil)[0];
   };
   const requests = { ...kvRequests(transport), ...kvVerbs(transport) };
   return {
@@ -69,7 +75,7 @@ export function kvArea(
           wasExpiring = entry?.ExpiresAt;
           return value;
         } catch (error) {
-          report(error);
+          report(error, entry);
           return wasExpiring ? null : before;
         }
       };
@@ -77,7 +83,7 @@ export function kvArea(
     },
     followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
       // The agent sees the prefix without leading and repeated slashes.
-      const seen = plainKey(prefix);
+      const seen = plainKey(checkedPrefix(prefix));
       return follow<ReadonlyMap<string, T>>(
         prefix,
         true,

@@ -1,6 +1,7 @@
 // The KV store: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes, and a missing key is null.
 import type { Uint64 } from "../../types/records.ts";
-import { warnOfIgnoredTtl } from "./ignored-ttl.ts";
+import { refuseIgnoredTtl } from "./ignored-ttl.ts";
+import { checkedPrefix, doomedPrefix } from "./prefix.ts";
 import { putExpiring, type TtlOptions } from "./verbs.ts";
 import { decodeEntry, type WireKeyValue } from "./wire.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "../transport.ts";
@@ -28,7 +29,7 @@ export interface DeleteOptions extends RequestOptions {
   cas?: Uint64;
 }
 
-/** The KV methods that send one request each. */
+/** The KV methods that send one request each. They refuse a prefix that ends in "//". */
 export interface KvRequests {
   get(key: string, options?: ReadOptions): Promise<Read<KeyValue | null>>;
   /** Lists the entries under `prefix`, sorted by key. */
@@ -39,7 +40,7 @@ export interface KvRequests {
   put(key: string, value: Body, options?: PutOptions): Promise<boolean>;
   /** Returns false if the `cas` check fails. */
   delete(key: string, options?: DeleteOptions): Promise<boolean>;
-  /** Deletes every key that begins with `prefix`. */
+  /** Deletes every key that begins with `prefix`. It refuses "/": pass "" for all keys. */
   deleteTree(prefix: string, options?: RequestOptions): Promise<boolean>;
 }
 
@@ -66,24 +67,27 @@ export function kvRequests(transport: Transport): KvRequests {
       const read = await list(key, false, options);
       return { ...read, value: read.value[0] ?? null };
     },
-    list: (prefix, options) => list(prefix, true, options),
-    keys: (prefix, options) =>
-      transport.read(keyPath(prefix), options, { keys: true, separator: options?.separator }, []),
-    async put(key, value, { flags, cas, acquire, release, ...options } = {}) {
+    list: async (prefix, options) => list(checkedPrefix(prefix), true, options),
+    keys: async (prefix, options) =>
+      transport.read(keyPath(checkedPrefix(prefix)), options, { keys: true, separator: options?.separator }, []),
+    async put(key, value, given = {}) {
+      const { flags, cas, acquire, release, ...options } = given;
       const query = { flags, cas, acquire, release };
-      // A lock works whatever its value is, so it is not refused.
-      if (!acquire && !release && losesContent(value))
+      // A lock works whatever its value is, and ends with its session, so it is not refused.
+      const isLock = acquire || release;
+      if (!isLock && losesContent(value))
         throw new ClientError(
           0,
           "",
           `${key}: a value must be text or bytes: await a promise, and JSON.stringify an object`,
         );
-      warnOfIgnoredTtl(options);
+      if (!isLock) refuseIgnoredTtl(given);
       if (options.ttlMs !== undefined) return putExpiring(transport, key, value, query, options);
       const { text } = await transport.ask({ method: "PUT", path: keyPath(key), query, options, body: value });
       return text.trim() === "true";
     },
     delete: (key, { cas, ...options } = {}) => transport.write("DELETE", keyPath(key), options, { cas }),
-    deleteTree: (prefix, options) => transport.write("DELETE", keyPath(prefix), options, { recurse: true }),
+    deleteTree: async (prefix, options) =>
+      transport.write("DELETE", keyPath(doomedPrefix(prefix)), options, { recurse: true }),
   };
 }

@@ -43,7 +43,7 @@ export function treeDecoder<T>(prefix: string, codec: Codec<T>): Decode<WireKeyV
       row.entry = entry;
       rows.set(entry.Key, row);
       // One undecodable value must not block updates to the others.
-      if (row.error) report(row.error);
+      if (row.error) report(row.error, entry);
       if (row.good) values.set(row.name, row.good.value);
     }
     known = rows;

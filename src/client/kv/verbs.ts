@@ -2,7 +2,7 @@
 // new verbs, whereas it would ignore a new parameter of a PUT and keep the key for ever.
 import type { Uint64 } from "../../types/records.ts";
 import { systemClock, within } from "../clock.ts";
-import { warnOfIgnoredTtl } from "./ignored-ttl.ts";
+import { refuseIgnoredTtl } from "./ignored-ttl.ts";
 import { isBytes } from "../json.ts";
 import { expiryOf } from "./wire.ts";
 import type { Body, RequestOptions, Transport } from "../transport.ts";
@@ -16,7 +16,7 @@ export interface TtlOptions extends RequestOptions {
   ttlMs?: number | undefined;
 }
 
-/** Options for `increment`. `ttlMs` applies only if the call creates the key. */
+/** Options for `increment`. `ttlMs` applies only if the key is new, or has no TTL yet. */
 export interface IncrementOptions extends TtlOptions {
   /** A safe integer other than zero. Default: 1. */
   by?: number | undefined;
@@ -112,9 +112,10 @@ export function kvVerbs(transport: Transport): KvVerbs {
   return {
     expire: async (key, ttlMs, options) =>
       !!(await run(transport, key, [{ Verb: "expire", TTL: ttlText(ttlMs) }], options, MISSING)),
-    async increment(key, { by: By = 1, ttlMs, ...options } = {}) {
+    async increment(key, given = {}) {
+      const { by: By = 1, ttlMs, ...options } = given;
       if (!By || !Number.isSafeInteger(By)) throw new ClientError(0, "", "by must be a safe integer other than 0");
-      warnOfIgnoredTtl({ ...options, ttlMs });
+      refuseIgnoredTtl(given);
       const TTL = ttlMs === undefined ? ttlMs : ttlText(ttlMs);
       const entry = (await run(transport, key, [{ Verb: "increment", By, TTL }], options))!;
       return { value: +new TextDecoder().decode(entry.Value), ...expiryOf(entry) };

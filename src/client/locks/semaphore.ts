@@ -6,6 +6,7 @@ import { parseJson, stringifyJson } from "../json.ts";
 import type { Lock, LockClient, LockOptions, PatientLockOptions } from "./lock.ts";
 import { acquire, LockConflict } from "./lock.ts";
 import type { KeyValue } from "../types.ts";
+import { checkedPrefix } from "../kv/prefix.ts";
 
 /** The flags that mark a key as part of a semaphore; the same in every client. */
 export const semaphoreFlags = 0xe0f69a2baa414de0n;
@@ -28,14 +29,14 @@ export function acquireSemaphore(
   options?: LockOptions,
 ): Promise<Lock | null>;
 /** Implements both overloads. */
-export function acquireSemaphore(
+export async function acquireSemaphore(
   client: LockClient,
   prefix: string,
   limit: number,
   options: LockOptions = {},
 ): Promise<Lock | null> {
   const { kv } = client;
-  const base = prefix.replace(/\/+$/, "");
+  const base = checkedPrefix(prefix).replace(/\/+$/, "");
   const lockKey = `${base}/.lock`;
   const contender = (session: string): string => `${base}/${session}`;
   const slots = (entries: KeyValue[]): { index: number; limit: number; holders: Set<string> } => {

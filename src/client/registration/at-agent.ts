@@ -9,7 +9,7 @@ import type { RegistrationTarget, RegisteredService } from "./place.ts";
 import { addressOf, idWith } from "./place.ts";
 import type { Transport } from "../transport.ts";
 import { ClientError, segment } from "../transport.ts";
-import type { AgentService, CheckStatus, HealthCheck } from "../types.ts";
+import type { AgentService, CheckDefinition, CheckStatus, HealthCheck } from "../types.ts";
 
 /** What the agent has under one ID. */
 interface Holder {
@@ -20,13 +20,15 @@ interface Holder {
 
 /**
  * @param mark tells this process from other instances at the same address
- * @param check the check's times, in Consul's fields
+ * @param check the heartbeats' check
+ * @param others the checks for the agent to run
  */
 export function atAgent(
   transport: Pick<Transport, "ask">,
   service: RegisteredService,
   mark: string,
-  check: object,
+  check: CheckDefinition,
+  others: readonly CheckDefinition[],
 ): RegistrationTarget {
   const { Name, ID: given } = service;
   const address = addressOf(service);
@@ -92,12 +94,16 @@ export function atAgent(
     let refusal: unknown = new ClientError(409, `other instances have the IDs ${ids.join(", ")}: set ID`);
     for (id of new Set([...ids.filter(isOurs), ...[id, ...ids].filter(isFree)]))
       try {
-        const Check = { CheckID: `service:${id}`, Notes: notes, ...check };
+        const Check = { ...check, CheckID: `service:${id}`, Notes: notes ?? check.Notes };
+        // An ID is unique on an agent, so a second instance would take the check away from the first.
+        const suffix = id === ids[0] ? "" : `:${id}`;
+        const Checks = others.map((each) => ({ ...each, CheckID: each.CheckID && each.CheckID + suffix }));
         hasSent = true;
         const headers = await put("service/register", signal, holders.get(id)?.notes ?? notes, {
           ...service,
           ID: id,
           Check,
+          ...(others.length > 0 && { Checks }),
         });
         const warning = headers.get("X-Proconsul-Warning");
         if (warning && !isRegistered) console.warn(`proconsul: ${warning}`);

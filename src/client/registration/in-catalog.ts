@@ -1,12 +1,14 @@
 // A registration that is written to the catalog, under a node of its own.
 //
-// The catalog has no TTL, so it cannot tell a live copy from a dead predecessor. A new process therefore takes the
+// Consul's catalog has no TTL, so it cannot tell a live copy from a dead predecessor. A new process therefore takes the
 // service's name as its ID. If a live copy had it, that one moves to an ID of its own at its next heartbeat.
 import type { CatalogArea } from "../api/catalog.ts";
 import { inLane } from "../budget/budget.ts";
+import { isOutage } from "../outage.ts";
+import { HEDGE_MS } from "../retries-and-timeouts.ts";
 import type { RegistrationTarget, RegisteredService } from "./place.ts";
 import { addressOf, idWith } from "./place.ts";
-import type { ClientError } from "../transport.ts";
+import type { ClientError, Transport } from "../transport.ts";
 
 /** The node that the instance belongs to. */
 export interface RegisteredNode {
@@ -15,21 +17,27 @@ export interface RegisteredNode {
   Meta?: Record<string, string>;
 }
 
-/** Each heartbeat writes the whole entry, which also restores one that was lost. */
+/**
+ * Each heartbeat sends the whole entry, which also restores one that was lost.
+ * @param check further fields of the check
+ */
 export function inCatalog(
-  catalog: CatalogArea,
+  { transport, catalog }: { transport: Transport; catalog: CatalogArea },
   { Name, ...service }: RegisteredService,
-  { Node, Address, Meta }: RegisteredNode,
+  { Meta, ...node }: RegisteredNode & { NodeMeta?: object },
+  check: object,
+  ttlMs: number,
 ): RegistrationTarget {
+  const { Node } = node;
   const address = addressOf(service);
   const ownId = service.ID ?? idWith(Name, address || "0");
   let id = service.ID ?? Name;
   let isRegistered = false;
 
-  const settle = async (signal: AbortSignal): Promise<void> => {
+  const settle = async (signal: AbortSignal, silenceMs?: number): Promise<void> => {
     if (id === ownId) return;
-    const read = await catalog.node(Node, inLane("renewals", { signal })).catch((error: ClientError) => {
-      if (error.status !== 403) throw error;
+    const read = await catalog.node(Node, inLane("renewals", { signal, silenceMs })).catch((error: ClientError) => {
+      if (error.status !== 403 && !(silenceMs && isOutage(error))) throw error;
     });
     const services = new Map(Object.entries(read?.value?.Services ?? {}));
     const holder = services.get(Name);
@@ -41,13 +49,23 @@ export function inCatalog(
       return id;
     },
     async report(Status, Output, signal) {
-      await settle(signal);
-      const Check = { Node, CheckID: `service:${id}`, Name: `Service '${Name}' check`, ServiceID: id, Status, Output };
-      const NodeMeta = { "external-node": "true", ...Meta };
-      await catalog.register(
-        { Node, Address, NodeMeta, Service: { ...service, ID: id, Service: Name }, Check },
-        inLane("renewals", { signal }),
-      );
+      // An overloaded agent keeps reads waiting, but takes heartbeats.
+      await settle(signal, isRegistered ? Math.max(ttlMs / 6, HEDGE_MS) : undefined);
+      const entry = {
+        ...node,
+        NodeMeta: { "external-node": "true", ...node.NodeMeta, ...Meta },
+        Service: { ...service, ID: id, Service: Name },
+        Check: {
+          Name: `Service '${Name}' check`,
+          ...check,
+          Node,
+          CheckID: `service:${id}`,
+          ServiceID: id,
+          Status,
+          Output,
+        },
+      };
+      await transport.write("PUT", "catalog/register", inLane("renewals", { signal }), { heartbeat: true }, entry);
       isRegistered = true;
     },
     async leave(signal) {

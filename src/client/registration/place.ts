@@ -1,5 +1,5 @@
 // What the two kinds of registration share: the service, and the IDs that keep its instances apart.
-import type { CheckStatus, ServiceRegistration } from "../types.ts";
+import type { CheckDefinition, CheckStatus, ServiceRegistration } from "../types.ts";
 
 /** The service to register, with Consul's field names. */
 export interface RegisteredService extends Pick<
@@ -13,11 +13,18 @@ export interface RegisteredService extends Pick<
    */
   ID?: string;
   /**
-   * Where callers reach the service. Defaults to the agent's or node's address, and on a Worker to the sender's. A
-   * client with several `addresses` requires it.
+   * Where callers reach the service. A `Port` needs it, unless the agent is on this machine or `node` is set.
+   * `""` means the agent's or node's address, and on a Worker the sender's. Several `addresses` always require one.
    */
   Address?: string;
   Port?: number;
+  /**
+   * A check that the agent runs beside the heartbeats. One with a `TTL` and no `CheckID` gives the defaults of `ttlMs`
+   * and `forgetMs` instead. With `node`, any other check throws, because no agent would run it.
+   */
+  Check?: CheckDefinition;
+  /** Several such checks. */
+  Checks?: CheckDefinition[];
 }
 
 /** Where a service is registered. */

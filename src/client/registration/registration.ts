@@ -1,17 +1,20 @@
 // Self-registration, for programs that have no local agent to check them. The service reports its health in heartbeats,
 // either to a TTL check on the client's agent or directly to the catalog under its own node.
+import { durationMs } from "../../util/duration.ts";
 import type { CatalogArea } from "../api/catalog.ts";
 import type { Clock } from "../clock.ts";
 import { asyncDispose, isEdgeRuntime, onAbort, within } from "../clock.ts";
 import { isOutage, report } from "../outage.ts";
 import { atAgent } from "./at-agent.ts";
+import { givenChecks } from "./given-checks.ts";
 import { inCatalog } from "./in-catalog.ts";
 import { MovingTarget } from "./moving.ts";
 import type { RegisteredService, RegistrationTarget } from "./place.ts";
 import { addressOf } from "./place.ts";
+import { requireSameMachine } from "./same-machine.ts";
 import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "../retries-and-timeouts.ts";
 import type { Transport } from "../transport.ts";
-import type { CheckStatus } from "../types.ts";
+import type { CheckStatus, ServiceRegistration } from "../types.ts";
 
 export type { RegisteredService };
 
@@ -31,8 +34,8 @@ export interface RegisterOptions {
   check?(): CheckStatus | Promise<CheckStatus>;
   /**
    * Registers directly in the catalog under this node. Use it behind a load balancer, where the client has no fixed
-   * agent. The catalog has no TTL: heartbeats rewrite the entry and `close` removes it. If the process dies, the entry
-   * keeps its last status. The node is marked as external, so that an external monitor can check it.
+   * agent. The servers' leader counts the TTL, and an election starts it again. There is no TTL if the instance has
+   * neither background heartbeats nor its own `ttlMs`, or in Consul. The node is marked as external.
    */
   node?: { Node: string; Address: string; Meta?: Record<string, string> };
   /**
@@ -65,31 +68,51 @@ export interface Registration extends AsyncDisposable {
 
 /**
  * Registers the service. Until it is closed, it is in `open` with a name for people.
- * @throws ClientError when the first heartbeat fails, unless that is an outage and `startAnyway` is set
+ * @throws TypeError for fields that nobody would obey
+ * @throws ClientError for a missing `Address`, or if the first heartbeat fails (but see `startAnyway`)
  */
 export async function register(
   { transport, catalog, addresses = [] }: RegisteringClient,
   { now, sleep, random }: Clock,
   open: Map<Registration, string>,
-  service: RegisteredService,
+  given: RegisteredService,
   options: RegisterOptions = {},
 ): Promise<Registration> {
-  const { ttlMs = 15_000, forgetMs = Math.max(60_000, ttlMs * 10), background, node, signal, startAnyway } = options;
+  const { service, own, others } = givenChecks(given);
+  const { background, node, signal, startAnyway, ttlMs: ownTtlMs = msOf(own.TTL) } = options;
+  const ttlMs = ownTtlMs ?? 15_000;
+  const { forgetMs = msOf(own.DeregisterCriticalServiceAfter) ?? Math.max(60_000, ttlMs * 10) } = options;
   if (isEdgeRuntime() && !node && background === undefined)
     throw new Error("register() needs background work: use registerUrl(), or set background");
+  const { Address, Port, Ports, Connect } = service as ServiceRegistration & { Connect?: { SidecarService?: object } };
+  if (node && (others.length > 0 || Connect?.SidecarService))
+    throw new TypeError(
+      "register() with node has no agent to run a Check or a SidecarService: leave node out, or use the option check",
+    );
   // Without background work, each isolate or event registers again, and they all share one instance.
   const mark = background === false ? "" : Math.floor(random() * 2 ** 32).toString(36);
+  const times = { TTL: durationOf(ttlMs), DeregisterCriticalServiceAfter: durationOf(forgetMs) };
   const copyAt = (agent: Pick<Transport, "ask">): RegistrationTarget =>
-    atAgent(agent, service, mark, { TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` });
+    atAgent(agent, service, mark, { ...own, ...times }, others);
+  // An instance that never promised heartbeats must not vanish for want of them.
+  const expires = ownTtlMs !== undefined || (background ?? !isEdgeRuntime());
+  const entry = {
+    ...(own.Name && { Name: own.Name }),
+    Notes: own.Notes,
+    ...(expires && { Type: "heartbeat", Definition: times }),
+  };
   const place: RegistrationTarget = node
-    ? inCatalog(catalog, service, node)
+    ? inCatalog({ transport, catalog }, service, node, entry, ttlMs)
     : addresses.length > 1
       ? new MovingTarget({ transport, addresses, service, ttlMs, sleep, background: background !== false, copyAt })
       : copyAt(transport);
+  const needsAddress = !node && typeof Address !== "string" && (Port || Ports?.length);
+  const located = needsAddress ? requireSameMachine(transport.identity({}).base, service.Name) : undefined;
   const over = new AbortController();
   let error: unknown = null;
   let sentAt = now();
   const beat = async (limitMs = ttlMs): Promise<void> => {
+    if (located) await located;
     let status: CheckStatus = "critical";
     let output = "";
     try {
@@ -158,5 +181,9 @@ export async function register(
   await closing;
   return registration;
 }
+
+const msOf = (duration?: string): number | undefined => (duration ? durationMs(duration) : undefined);
+
+const durationOf = (ms: number): string | undefined => (ms < Infinity ? `${ms}ms` : undefined);
 
 const nothing = (): void => {};

@@ -1,7 +1,8 @@
 // Decodes a feed's answers for its replicas: each answer once for each codec.
 
-/** Decodes an answer. Passes partial failures to `report`, and throws on total failure. `before` is the old value. */
-export type Decode<W, T> = (wire: W, before: T, report: (error: unknown) => void) => T;
+/** Decodes an answer. Passes a row's failure to `report`, and throws on total failure. `before` is the old value. */
+export type Decode<W, T> = (wire: W, before: T, report: (error: unknown, row?: RowOf<W>) => void) => T;
+type RowOf<W> = W extends readonly (infer Row)[] ? Row : never;
 
 /** A feed's answers. */
 export interface Answers<W> {

@@ -76,6 +76,7 @@ export async function runStream(
     for await (const message of messagesOf(read)) {
       over.signal.throwIfAborted();
       const { Event, Of = "", LastContact } = message;
+      named[0]!.target.noteLag?.(LastContact);
       const place = named.length === 1 && Event ? 0 : (places.get(Of) ?? -1);
       const member = named[place];
       if (loading.has(member!)) {

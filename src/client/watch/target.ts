@@ -17,6 +17,8 @@ export interface Target<T = unknown> extends WatchTarget<T> {
   readonly isPinned?: boolean;
   readonly reload?: ReplicaReadOptions["reload"];
   readonly onProgress?: ReplicaReadOptions["onProgress"];
+  /** Takes the `LastContact` of a stream's message. */
+  noteLag?(lastContactMs: number | undefined): unknown;
   /** A program's own source reads the bytes itself, so only ours asks for `gzip`. */
   stream?(since: string, signal: AbortSignal, gzip?: boolean): Promise<Response>;
   /** Set by its first watch, so that a later one resumes. */
@@ -59,6 +61,7 @@ export function watchTarget<T>(
     group: JSON.stringify([transport.identity(reads), consistency]),
     reload,
     onProgress,
+    noteLag: (lastContactMs) => transport.noteLag(lastContactMs, asker),
     read: (options) => get(path, { ...reads, ...options }, query, missing),
     ask: (at, options, given) => get(at, { ...asker, ...options }, given, null),
     // Streams cannot sort by distance, and no server streams a discovery chain.

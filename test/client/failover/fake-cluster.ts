@@ -1,4 +1,5 @@
 // Three agents with one store that follows the strict form's contract, on a virtual clock.
+import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { type Client, type ClientOptions, createClient, type TokenSource } from "../../../src/client/index.ts";
 import { FakeClock } from "../fake-clock.ts";
@@ -42,6 +43,12 @@ export const FATES = {
     return reset();
   },
 } satisfies Record<string, Fate>;
+
+/** Makes the client take this process for an edge runtime, until the test ends. */
+export function atTheEdge(t: TestContext): void {
+  Object.assign(globalThis, { EdgeRuntime: "test" });
+  t.after(() => void Reflect.deleteProperty(globalThis, "EdgeRuntime"));
+}
 
 export class FakeCluster {
   readonly clock: FakeClock = new FakeClock();

@@ -1,10 +1,12 @@
-// Locks and registrations of a client with `addresses`, against three whole servers on a virtual clock.
+// Locks, registrations and replicas of a client with `addresses`, against three whole servers on a virtual clock.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { createClient } from "../../../src/client/index.ts";
+import { type ClientOptions, createClient, text } from "../../../src/client/index.ts";
+import { longPolls } from "../../../src/client/watch/blocking-watch.ts";
 import { acquireSemaphore } from "../../../src/client/locks/semaphore.ts";
 import { isPassing } from "../../../src/endpoint/health.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
+import { atTheEdge } from "./fake-cluster.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
 import { testConfig } from "../../support/agent.ts";
 import { releasedMaker } from "../../system/upgrades/released.ts";
@@ -47,13 +49,14 @@ async function start(t: TestContext, isLeader: boolean, options?: ClusterOptions
       else if (isHeard()) void running.fetch(new Request(url, init)).then((reply) => isHeard() && resolve(reply));
     });
   const epochMs = own.running!.agent.platform.wall() - cluster.nowMs;
-  const app = () => {
+  const app = (more?: ClientOptions) => {
     const now = () => cluster.nowMs;
     const clock = { now, wall: () => epochMs + now(), sleep, random: () => cluster.random.float() / 3 };
     return createClient({
       addresses: [own, ...others].map(({ host }) => host),
       clock,
       fetch: (...sent) => fetch(...sent),
+      ...more,
     });
   };
   const kill = () => own.crash().then(() => link.connections.forEach((reset) => reset()));
@@ -62,7 +65,7 @@ async function start(t: TestContext, isLeader: boolean, options?: ClusterOptions
     copies()
       .filter(isPassing)
       .map((copy) => copy.Node.Node);
-  return { cluster, own, others, link, app, kill, sleep, copies, passingAt };
+  return { cluster, own, others, link, app, fetch, kill, sleep, copies, passingAt };
 }
 
 type World = Awaited<ReturnType<typeof start>>;
@@ -180,4 +183,55 @@ test("closing a registration does not wait a whole TTL for a silent agent", asyn
   link.isSilent = true;
   await cluster.run(registration.close(), 5100);
   await cluster.until(() => passingAt().length === 0, "it has expired", 15_000);
+});
+
+for (const how of ["a stream", "a shared stream", "long polls", "refreshes at the edge", "a stream through a balancer"])
+  for (const isLeader of [false, true])
+    test(`a flag that is followed by ${how} leaves a ${isLeader ? "leader" : "follower"} that is cut off`, async (t) => {
+      const { cluster, own, others, app, fetch, sleep } = await start(t, isLeader);
+      if (how.includes("edge")) atTheEdge(t);
+      const set = (value: string) => cluster.run(others[0]!.fetch("PUT", "/v1/kv/flag", value));
+      await set("old");
+      let backend = own;
+      const client = app({
+        ...(how === "long polls" && { watchSource: longPolls }),
+        ...(how.includes("balancer") && {
+          addresses: ["balancer"],
+          fetch: (url, init) => fetch(url.replace("balancer", backend.host), init),
+        }),
+      });
+      const keys = how.includes("shared") || how.includes("edge") ? ["flag", "other"] : ["flag"];
+      const flags = keys.map((key) => client.kv.follow(key, text));
+      const look = async () => (await cluster.run(Promise.all(flags.map((flag) => flag.ready()))))[0]!.value;
+      await cluster.advance(500);
+      assert.equal(await look(), "old");
+      await cluster.advance(2000);
+
+      cluster.cut([own]);
+      const cutAt = cluster.nowMs;
+      backend = others[0]!;
+      await cluster.until(() => others.some(({ server }) => server.leading), "the others have a leader");
+      await set("new");
+      const mostMs = how === "long polls" ? 75_000 : how.includes("edge") ? 10_000 : 30_000;
+      while ((await look()) !== "new") {
+        assert.ok(cluster.nowMs - cutAt < mostMs, "the flag is still old");
+        await cluster.run(sleep(1000));
+      }
+      await cluster.run(client.close());
+    });
+
+test("if no server has a leader, stale reads stay where they work, and the search for one is rare", async (t) => {
+  const { cluster, own, others, app, fetch } = await start(t, false);
+  const asked: URL[] = [];
+  const { kv } = app({ fetch: (url, init) => (asked.push(new URL(url)), fetch(url, init)) });
+  for (const node of others) await node.crash();
+  await cluster.until(() => !own.server.leader, "it has no leader");
+  await cluster.advance(1000);
+  for (let count = 0; count < 100; count++) {
+    await cluster.run(kv.get("flag", { consistency: "stale" }));
+    await cluster.advance(90);
+  }
+  const reads = asked.filter(({ pathname }) => pathname === "/v1/kv/flag");
+  assert.deepEqual([reads.length, reads.every(({ host }) => host === own.host)], [100, true]);
+  assert.equal(asked.length - reads.length, 6);
 });

@@ -1,4 +1,4 @@
-// An update that deletes its key, against a real agent in memory.
+// An update that deletes its key, or finds it deleted, against a real agent in memory.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
@@ -55,4 +55,21 @@ test("an update still deletes a key where transactions are blocked, or refuse it
     await kv.entry(key, text).update(() => null);
     assert.equal((await kv.get(key)).value, null);
   }
+});
+
+test("an update does not make a key permanent that ends while it runs", async () => {
+  await using agent = await startTestAgent();
+  const entry = agent.client.kv.entry("session", text);
+  const race = async (change: (value: string | null) => string | null, options = {}) => {
+    await entry.set("old", { ttlMs: 60_000 });
+    return entry.update(async (value) => (await entry.delete(), change(value)), options);
+  };
+  await assert.rejects(
+    race((value) => `${value} seen`),
+    /pass ttlMs/,
+  );
+  assert.equal((await entry.get()).value, null);
+  assert.equal(await race((value) => value && `${value} seen`), null);
+  assert.equal(await race(() => "new", { ttlMs: 60_000 }), "new");
+  assert.ok((await entry.get()).expiresAt);
 });

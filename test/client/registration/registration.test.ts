@@ -190,6 +190,8 @@ test("a service with its own node is written to the catalog on each heartbeat, a
       CheckID: "service:web",
       Name: "Service 'web' check",
       ServiceID: "web",
+      Type: "heartbeat",
+      Definition: { TTL: "3000ms", DeregisterCriticalServiceAfter: "60000ms" },
       Status: "passing",
       Output: "",
     },
@@ -197,7 +199,7 @@ test("a service with its own node is written to the catalog on each heartbeat, a
   assert.deepEqual(JSON.parse(it.agent.asked[0]?.body ?? ""), expected);
   await it.clock.advance(1_000);
   await settle();
-  assert.deepEqual(it.agent.lines, ["PUT /v1/catalog/register", "PUT /v1/catalog/register"]);
+  assert.deepEqual(it.agent.lines, Array(2).fill("PUT /v1/catalog/register?heartbeat="));
   await registration.close();
   assert.deepEqual(JSON.parse(it.agent.asked[2]?.body ?? ""), { Node: "edge-1", ServiceID: "web" });
 });

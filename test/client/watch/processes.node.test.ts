@@ -103,8 +103,9 @@ describe("a process with watches", () => {
       const program = run(
         t,
         ["env", `http_proxy=${url}`, `HTTP_PROXY=${url}`, "no_proxy=", "NO_PROXY=", ...runtimeCommand(runtime)],
-        `console.log((await consul.kv.follow("a", text, pinned).ready()).value);
-        await consul.close();`,
+        `const remote = createClient({ address: "agent.test:8500" });
+        console.log((await remote.kv.follow("a", text, pinned).ready()).value);
+        await remote.close();`,
       );
       await program.says("proxied");
     });

@@ -1,0 +1,21 @@
+// Turns an agent's address into a URL.
+
+const runtime = globalThis as {
+  process?: { env?: Record<string, string | undefined> };
+  Deno?: { permissions?: { querySync?(right: object): { state: string } } };
+};
+
+/** Reads an environment variable, unless Deno would prompt for that. */
+const setting = (variable: string): string | false | undefined =>
+  (runtime.Deno?.permissions?.querySync?.({ name: "env", variable }).state ?? "granted") === "granted" &&
+  runtime.process?.env?.[variable];
+
+/**
+ * Returns an address with its scheme, and without a slash at the end. CONSUL_HTTP_SSL belongs to CONSUL_HTTP_ADDR, so
+ * an app that passes on only the address must not send its token in plain text.
+ */
+export function urlOf(address: string): string {
+  const isTls = address === setting("CONSUL_HTTP_ADDR") && /^(1|t|true)$/i.test(setting("CONSUL_HTTP_SSL") || "");
+  const url = `${address.includes("://") ? "" : "http://"}${address.replace(/\/+$/, "")}`;
+  return isTls ? url.replace(/^http:/i, "https:") : url;
+}

@@ -1,0 +1,25 @@
+// Looks at the dispatcher of Node's `fetch`. The client cannot import undici, which Node has built in.
+
+/** The part of undici's dispatchers that the client uses. */
+export interface Dispatcher {
+  readonly constructor: { new (options: object): Dispatcher; readonly name: string; readonly prototype: Dispatcher };
+  readonly dispatch: unknown;
+  close(): Promise<void>;
+}
+
+const runtime = globalThis as unknown as {
+  process?: { versions: { undici?: string } };
+  [dispatcher: symbol]: Dispatcher | undefined;
+};
+
+/** Undefined until undici is loaded. */
+export const globalDispatcher = (): Dispatcher | undefined =>
+  runtime[Symbol.for(`undici.globalDispatcher.${parseInt(runtime.process?.versions.undici ?? "") >= 8 ? 2 : 1}`)];
+
+/** The options of an ordinary `Agent`. Undefined for a proxy, a mock, or one with interceptors. */
+export function agentOptions(dispatcher: Dispatcher): { connect?: unknown; keepAliveTimeout?: number } | undefined {
+  const { name, prototype } = dispatcher.constructor;
+  const options = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "options");
+  if (name === "Agent" && dispatcher.dispatch === prototype.dispatch)
+    return options && Reflect.get(dispatcher, options);
+}
