@@ -5,7 +5,8 @@ import { createClient } from "../client/command-client.ts";
 import type { ClientOptions } from "../client/app-client.ts";
 import { asciiFileText } from "../config/file-text.ts";
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
-import { parseBool } from "../config/flag-parser.ts";
+import { parseBool } from "../util/parse-bool.ts";
+import { agentUrl } from "../util/agent-url.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
 import { withoutOwnSecret } from "../util/shown-path.ts";
@@ -155,24 +156,12 @@ export async function connectionOf(io: CliIo, flags: FlagValues, address?: strin
 /** @throws CliError if an address, file or variable is invalid, or the runtime lacks the transport. */
 export async function resolveConnection(io: ConnectionIo, settings: ConnectionSettings): Promise<ClientOptions> {
   const { env } = io;
-  const given = settings.address || env.CONSUL_HTTP_ADDR || "127.0.0.1:8500";
-  const ssl = envBool(env, "CONSUL_HTTP_SSL") ?? false;
-  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(given)?.[1]?.toLowerCase() ?? "http";
-  const rest = given.replace(/^[^:/]*:\/\//, "");
-  // Either one turns TLS on, and neither turns it off.
-  const isTls = ssl || scheme === "https";
-  if (scheme !== "http" && scheme !== "https" && scheme !== "unix")
-    throw new CliError(`Error connecting to Consul agent: Unknown protocol scheme: ${scheme}`);
-  const transport: TransportOptions = {};
-  if (scheme === "unix" && rest === "") throw new CliError("Error connecting to Consul agent: unix:// needs a path");
-  if (scheme === "unix") transport.unixSocket = rest;
-  if (isTls) await readTls(io, settings, transport);
+  const { url: address, ...socket } = locate(settings.address || env.CONSUL_HTTP_ADDR, env.CONSUL_HTTP_SSL);
+  const transport: TransportOptions = socket;
+  if (address.startsWith("https:")) await readTls(io, settings, transport);
   const headers: Record<string, string> = {};
   const auth = env.CONSUL_HTTP_AUTH;
   if (auth) headers.Authorization = `Basic ${encodeBase64(utf8(auth.includes(":") ? auth : `${auth}:`))}`;
-  const place = scheme === "unix" ? "localhost" : rest.replace(/^(?=:\d)/, "127.0.0.1");
-  const address = `${isTls ? "https" : "http"}://${place}`;
-  if (!URL.canParse(address)) throw new CliError(`Error connecting to Consul agent: bad address "${given}"`);
   return {
     address,
     token: await resolveToken(io, settings),
@@ -180,6 +169,16 @@ export async function resolveConnection(io: ConnectionIo, settings: ConnectionSe
     headers,
     fetch: await openTransport(io, transport),
   };
+}
+
+function locate(given: string | undefined, ssl: string | undefined): ReturnType<typeof agentUrl> {
+  try {
+    const place = agentUrl(given, ssl);
+    if (URL.canParse(place.url)) return place;
+  } catch (error) {
+    throw new CliError(`Error connecting to Consul agent: ${(error as Error).message}`, { cause: error });
+  }
+  throw new CliError(`Error connecting to Consul agent: bad address "${given}"`);
 }
 
 async function openTransport(io: ConnectionIo, options: TransportOptions): Promise<Fetch> {

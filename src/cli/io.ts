@@ -144,8 +144,15 @@ export interface CliIo {
   /** Starts an agent with ACLs that keeps its data in memory, and calls nobody. Absent if unsupported. */
   memoryAgent?(datacenter: string): Promise<{ transport: Transport; close(): Promise<void> }>;
 
-  /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
-  runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;
+  /** Runs an agent until it stops, and returns the exit code. */
+  runAgent(args: readonly string[], backup?: ShownBackup): Promise<number>;
+}
+
+/** What the agent of `backup open` serves. See `AgentOptions.backupStore`. */
+export interface ShownBackup {
+  readonly store: StateStore;
+  /** Gets the agent's HTTP API. */
+  started(fetch: (request: Request) => Promise<Response>): void;
 }
 
 /** How much of a request's body has left. */

@@ -7,15 +7,20 @@ import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { Transfer } from "./transfer.ts";
 
+const FORBIDDEN = 403;
 const NOT_FOUND = 404;
 
-/** Yields the entries in order, some at a time. @throws ClientError, or CliError if the answer is incomplete. */
-export async function* readTree(call: Invocation, prefix: string): AsyncGenerator<KeyValue[]> {
+/**
+ * Yields the entries in order, some at a time.
+ * @param ifHidden thrown before the first entry, if ACLs hide any
+ * @throws ClientError, or CliError if the answer is incomplete
+ */
+export async function* readTree(call: Invocation, prefix: string, ifHidden?: Error): AsyncGenerator<KeyValue[]> {
   const { transport } = await call.client();
   call.io.printsData?.();
   const transfer = new Transfer(call.io, transport, "Reading keys");
   try {
-    yield* entriesOf(call, transport, transfer, prefix);
+    yield* entriesOf(call, transport, transfer, prefix, ifHidden);
   } finally {
     transfer.end();
   }
@@ -26,6 +31,7 @@ async function* entriesOf(
   transport: Transport,
   transfer: Transfer,
   prefix: string,
+  ifHidden: Error | undefined,
 ): AsyncGenerator<KeyValue[]> {
   const response = await transfer
     .ask((signal) =>
@@ -39,7 +45,14 @@ async function* entriesOf(
     .catch((error: ClientError) => {
       if (error.status !== NOT_FOUND || error.isStranger || error.body !== "") throw error;
     });
-  if (!response) return;
+  if (!response) {
+    if (ifHidden && (await isDenied(call, transport, prefix))) throw ifHidden;
+    return;
+  }
+  if (ifHidden && response.headers.get("X-Consul-Results-Filtered-By-ACLs") === "true") {
+    response.body?.cancel().catch(() => {});
+    throw ifHidden;
+  }
   const reader = transfer.receive(response.body ?? new Blob([]).stream()).getReader();
   const decoder = new TextDecoder();
   const list = new ListParser<WireKeyValue>();
@@ -58,6 +71,19 @@ async function* entriesOf(
       `Error! The agent's answer is cut off or damaged (${errorText(error)}). The output is incomplete: run the command again.`,
       { cause: error },
     );
+  }
+}
+
+/** Whether a tree that looks empty may be hidden. Without a token, only the read of a single key shows that. */
+async function isDenied({ reads }: Invocation, transport: Transport, prefix: string): Promise<boolean> {
+  try {
+    const tree = await transport.read(`kv/${segments(prefix)}`, reads, { keys: true }, []);
+    if (tree.filteredByAcls) return true;
+    await transport.read(`kv/${segments(prefix || "-")}`, reads, {}, []);
+    return false;
+  } catch (error) {
+    if ((error as ClientError).status === FORBIDDEN) return true;
+    throw error;
   }
 }
 

@@ -1,6 +1,6 @@
 // Stores snapshots at a URL: an object store, Redis or a web server. The last path segment is the snapshot's name.
 import type { ClientStorage } from "../client/replica/storage.ts";
-import { hidePasswords } from "../config/definitions/definition-display.ts";
+import { hidePasswords } from "../util/secrets.ts";
 import { concat, equal } from "../util/bytes.ts";
 import type { CliIo } from "./io.ts";
 import { sizeText, withProgress } from "./progress.ts";

@@ -1,5 +1,6 @@
 // What an agent refuses only as it starts, although its configuration is well formed. `validate` reports it too.
 import { checkRegistration, sidecarId } from "../agent/local/registration.ts";
+import { checkLoopbackOnly } from "../agent/keys/loopback-only.ts";
 import { withSecrets } from "../config/alerts.ts";
 import type { AgentConfig } from "../config/config-types.ts";
 import { text } from "../util/bytes.ts";
@@ -13,6 +14,7 @@ export async function checkStart(io: CliIo, config: AgentConfig): Promise<string
   const data = await io.stat(dataDir).catch(() => "unreadable" as const);
   if (data !== null && data !== "unreadable" && !data.isDirectory)
     throw new CliError(`data_dir ${quote(dataDir)} is not a directory`);
+  await checkLoopbackOnly(config, (path) => io.readFile(path).then(text, () => null));
   await checkAlertFiles(io, config);
   const ids = new Set([""]);
   const allChecks = [...checks];

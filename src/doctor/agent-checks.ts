@@ -97,8 +97,8 @@ export function registrations({ Unsynced = [], NotLoaded, Node, Exposure }: Agen
   return [
     {
       Severity: "critical",
-      Problem: `The agent cannot update the catalog for ${names}, so discovery keeps the last health that it knew. For ${first.ID}: ${first.Reason}`,
-      Remedy: `A registration keeps the token that made it. Register it again with a token of its own, or change the token ${inSettings}. If a program registers itself, give it a new token with its former rights instead, and let it register again.`,
+      Problem: `The agent cannot update the catalog for ${names}, so discovery keeps the last health that it knew, or drops an instance that fails. For ${first.ID}: ${first.Reason}`,
+      Remedy: `A registration keeps the token that made it. Register it again with a token of its own, or change the token ${inSettings}. If a program registers itself, give it a new token with its former rights instead.`,
       Commands: [
         "proconsul acl token create -service-identity=<service>",
         "proconsul services register -token=<SecretID> <file>",

@@ -1,9 +1,10 @@
 // The check of continuous backups.
-import type { BackupStatus } from "../types/backup.ts";
+import { type BackupStatus, NO_KEY } from "../types/backup.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict, WRANGLER_ENV } from "./finding.ts";
 
 const PROOF_AGE_MS = 2 * DAY_MS;
+const KEYGEN = "(umask 077; set -C; proconsul keygen > backup.key)";
 const WHERE = "on a machine that has access to the storage";
 
 type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> & Partial<AgentFacts>;
@@ -33,7 +34,7 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
       ];
     const Remedy =
       'Create one key, and keep a copy elsewhere. Put it on every server, for the agent\'s user alone to read. Set backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" } there, and restart them one at a time.';
-    const Commands = ["(umask 077; set -C; proconsul keygen > backup.key)", RESTART];
+    const Commands = [KEYGEN, RESTART];
     if (!known?.Servers?.some(({ Settings }) => Settings?.HadBackup))
       return [{ Severity: "warning", Problem, Remedy, Commands }];
     return [
@@ -49,6 +50,23 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
       },
     ];
   }
+  if (backup.Reason.includes(NO_KEY))
+    return [
+      {
+        Severity: "critical",
+        Problem: `Nothing is backed up to ${backup.To}, because the leader has no backup key.`,
+        ...(known?.OnWorkers
+          ? {
+              Remedy: `If the archive has a key, paste it as the secret. Otherwise create one, and keep a copy elsewhere. ${WRANGLER_ENV}`,
+              Commands: ["proconsul keygen", "npx wrangler secret put PROCONSUL_BACKUP_KEY"],
+            }
+          : {
+              Remedy:
+                "Use the archive's key, or create one and keep a copy elsewhere. Put it on every server, set backup.key_file there, and restart them one at a time.",
+              Commands: [KEYGEN, RESTART],
+            }),
+      },
+    ];
   if (!backup.Healthy)
     return [
       {

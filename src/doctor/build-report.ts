@@ -22,6 +22,7 @@ import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { history } from "./history-check.ts";
 import { lostLogs } from "./lost-log.ts";
 import { meshRules } from "./mesh-checks.ts";
+import { idempotencyKeys } from "./idempotency-check.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { otherAgents } from "./other-agents-check.ts";
 import { otherDatacenters } from "./other-datacenters-check.ts";
@@ -77,6 +78,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   history: ({ agent }) => (agent instanceof Unknown ? null : history(agent)),
   clocks,
   overload: ({ agent }) => (agent instanceof Unknown ? null : overload(agent)),
+  "idempotency-keys": ({ agent }) => (agent instanceof Unknown ? null : idempotencyKeys(agent)),
   "open-files": ofAgent(openFiles),
   "read-replicas": readReplicas,
   "server-count": serverCount,

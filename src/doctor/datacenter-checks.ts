@@ -43,8 +43,12 @@ function addServers(
       Commands: [`proconsul invite create -server -uses=${count}`, "proconsul init -join=-"],
     };
   const known = voters.find(({ Address }) => !Address.includes("://"))?.Address.replace(/:\d+$/, "") ?? "";
+  const first =
+    !(agent instanceof Unknown) && agent.LoopbackOnly
+      ? 'This server lets no other machine join: first set encrypt to a key from "proconsul keygen", and restart it. '
+      : "";
   return {
-    Remedy: `Add ${what}, with the settings of the others. Run this on each new machine.`,
+    Remedy: `${first}Add ${what}, with the settings of the others. Run this on each new machine.`,
     Commands: [`proconsul agent -server -config-dir=<directory> -retry-join=${forShell(known)}`],
   };
 }

@@ -9,6 +9,7 @@ import type { RouteHealth } from "../types/route-health.ts";
 import type { QuotaReport } from "../types/usage.ts";
 import type { XdsUnobeyedLists } from "../types/xds.ts";
 import type { LinkFigures } from "../types/link-figures.ts";
+import type { FullKeys } from "../types/full-keys.ts";
 import type { HeldMemory } from "../types/held-memory.ts";
 
 /**
@@ -53,6 +54,8 @@ export interface ServerSettings {
 
 /** What may make an agent slow, as it has measured that itself. */
 export interface Pace {
+  /** Set if it has lately had no room for an idempotency key. */
+  FullKeys?: FullKeys & { AgoMs: number };
   Links: LinkFigures[];
   /** The time in which its process did not get to its timers, within the last `PeriodMs`. Absent on a Worker. */
   Stalls?: { PeriodMs: number; TotalMs: number; LongestMs: number };
@@ -191,6 +194,8 @@ export interface AgentFacts {
   StartedMs: number;
   /** `init` set this agent up. */
   Managed: boolean;
+  /** Set for a server that talks to no agent beyond loopback. */
+  LoopbackOnly?: true;
   /** The datacenter's server is a Durable Object. */
   OnWorkers: boolean;
   /** Only from a Worker: the names of its secrets that could be guessed. */

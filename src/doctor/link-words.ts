@@ -1,7 +1,7 @@
 // Puts a broken link to another datacenter in words. `doctor` and alerts share them.
 import { LACKS_RIGHT, means } from "../types/error-phrases.ts";
 import { FOLLOW_COMMAND } from "../types/join-preview.ts";
-import type { BrokenLink } from "../types/broken-link.ts";
+import { type BrokenLink, OWN_KEYS_REMEDY } from "../types/broken-link.ts";
 
 const COPIED: Readonly<Record<string, string>> = { acl: "ACLs", "config-entries": "config entries", kv: "keys" };
 
@@ -22,6 +22,7 @@ export const awaitsOperator = ({ Code, Error }: BrokenLink): boolean => means(Co
 /** What to do about it. */
 export function linkRemedy(link: BrokenLink): string {
   if (awaitsOperator(link)) return `Run "${FOLLOW_COMMAND}" here. It shows what would be lost, and saves a copy.`;
+  if (means(link.Code, link.Error, "own-keys")) return `${OWN_KEYS_REMEDY}.`;
   return isTokenRefused(link)
     ? `${link.Source} refuses the replication token. Create another there, and put it in acl.tokens.replication on every server here.`
     : `Run doctor on a server here and in ${link.Source}, and check the network. If remote_datacenters lists it, check its address and token there.`;

@@ -251,7 +251,11 @@ Value
     answer: { "GET /v1/agent/self": "{}", "GET /v1/kv/app?recurse=": [entry] },
     out: '[\n\t{\n\t\t"key": "app/name",\n\t\t"flags": 42,\n\t\t"value": "aGVsbG8="\n\t}\n]\n',
   },
-  "kv export of an empty tree": { line: "kv export x", answer: { "GET /v1/kv/x?recurse=": notFound }, out: "[]\n" },
+  "kv export of an empty tree": {
+    line: "kv export x",
+    answer: { "GET /v1/kv/x?recurse=": notFound, "GET /v1/kv/x?keys=": notFound, "GET /v1/kv/x": notFound },
+    out: "[]\n",
+  },
   "kv import": {
     line: "kv import -prefix=/under/ -",
     prepare: input('[{"key":"a/","flags":18446744073709551615,"value":"aGk="},{"key":"b","value":""}]'),

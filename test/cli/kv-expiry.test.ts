@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent, type TestAgent } from "../../runtimes/testing/index.ts";
-import { run } from "./fake-io.ts";
+import { runCli } from "../support/commands.ts";
+import { FakeIo, run } from "./fake-io.ts";
 
 const cli = (agent: TestAgent, line: string | string[]) =>
   run(line, ({ url, method, bytes }) =>
@@ -26,7 +27,7 @@ test("`kv put -ttl` takes a duration or seconds, and `kv get -detailed` and `wat
     assert.doesNotMatch((await cli(agent, line)).out, /ExpiresAt/);
 });
 
-test("`kv increment` prints the sum, and gives only a new key its TTL", async () => {
+test("`kv increment` prints the sum, and keeps the first TTL", async () => {
   await using agent = await startTestAgent();
   const outs = [];
   for (const flags of ["-ttl=2h", "", "-by=-5 -ttl=9h"]) outs.push((await cli(agent, `kv increment ${flags} n`)).out);
@@ -65,34 +66,68 @@ test("against Consul, both commands fail and say why", async () => {
   }
 });
 
-test("`kv export` and `kv import` leave expiring keys out, and count them", async () => {
+test("keys keep their expiry times through an export, a delete and an import", async () => {
   await using agent = await startTestAgent();
-  for (const line of ["-ttl=1h t/a", "t/b", "-ttl=1h t/c"]) await cli(agent, `kv put ${line} x`);
-  const { code, out, err } = await cli(agent, "kv export t/");
-  assert.deepEqual([code, JSON.parse(out)], [0, [{ key: "t/b", flags: 0, value: "eA==" }]]);
-  assert.match(err, /^Left out 2 expiring keys/);
-  const only = await cli(agent, "kv export t/a");
-  assert.equal(only.out, "[]\n");
-  assert.match(only.err, /^Left out 1 expiring key:/);
-  assert.equal((await cli(agent, "kv export t/b")).err, "");
-
+  for (const line of ["-ttl=1h -flags=7 t/a", "t/b", "-ttl=5h t/c"]) await cli(agent, `kv put ${line} x`);
+  const { code, out } = await cli(agent, "kv export t/");
+  assert.deepEqual([code, JSON.parse(out).map(({ flags }) => flags)], [0, ["7", 0, "0"]]);
   const listing = await (await agent.fetch("http://agent/v1/kv/t/?recurse")).text();
-  assert.match((await cli(agent, ["kv", "import", "-prefix=copy", listing])).err, /^Left out 2 expiring keys/);
-  assert.deepEqual((await agent.client.kv.keys("copy/")).value, ["copy/t/b"]);
+  for (const data of [out, listing]) {
+    await cli(agent, "kv delete -recurse t/");
+    const io = Object.defineProperties(new FakeIo(["kv", "import", data]), {
+      fetch: { value: agent.fetch },
+      wall: { value: Date.now },
+    });
+    assert.deepEqual([await runCli(io), io.err, (await agent.client.kv.get("t/a")).value?.Flags], [0, "", 7]);
+    const left = [await hoursLeft(agent, "t/a"), await deadline(agent, "t/b"), await hoursLeft(agent, "t/c")];
+    assert.deepEqual(left, [1, undefined, 5]);
+  }
+  const forConsul = await cli(agent, "kv export -skip-expiring t/");
+  assert.deepEqual(JSON.parse(forConsul.out), [{ key: "t/b", flags: 0, value: "eA==" }]);
+});
+
+test("`kv import` brings back no expired key, and makes none permanent", async () => {
+  const data = (ExpiresAt: unknown) =>
+    JSON.stringify([
+      { key: "a", value: "", ExpiresAt },
+      { key: "b", value: "" },
+    ]);
+  const answer = {
+    "PUT /v1/kv/b?flags=0": { body: "true" },
+    "PUT /v1/txn": { status: 400, body: 'Failed to parse body: json: unknown field "TTL"' },
+  };
+  const expired = await run(["kv", "import", data("2001-01-01T00:00:00Z")], answer);
+  assert.deepEqual([expired.code, expired.out, expired.err], [0, "Imported: b\n", "Left out 1 expired key.\n"]);
+  const atConsul = await run(["kv", "import", data(new Date(Date.now() + 1e7).toISOString())], answer);
+  assert.deepEqual([atConsul.code, atConsul.out], [1, "Imported: b\n"]);
+  assert.match(atConsul.err, /Only the permanent keys were imported/);
+  for (const bad of ["soon", 60]) {
+    const { code, lines } = await run(["kv", "import", data(bad)], answer);
+    assert.deepEqual([code, lines], [1, []]);
+  }
+});
+
+test("`kv import` refuses an entry with a TTL, and sends nothing", async () => {
+  for (const field of [{ ttl: "1h" }, { TTL: 60 }, { ttl: "" }, { expiration_ttl: 60 }, { EX: 60 }]) {
+    const entries = [
+      { key: "a", value: "" },
+      { key: "b", value: "", ...field },
+    ];
+    const { code, err, lines } = await run(["kv", "import", JSON.stringify(entries)]);
+    assert.deepEqual([code, lines], [1, []]);
+    assert.match(err, /"b" has the field .*kv put -ttl/);
+  }
 });
 
 test("`kv import` warns once of each field that it ignores, but not of the API's indexes", async () => {
   await using agent = await startTestAgent();
   const entries = [
-    { key: "a", value: "", ttl: "1h", namespace: "" },
-    { key: "b", value: "", ttl: 60, flag: 3 },
+    { key: "a", value: "", note: "x", ttl: null, namespace: "" },
+    { key: "b", value: "", note: 60, flag: 3 },
   ];
   const { code, err } = await cli(agent, ["kv", "import", JSON.stringify(entries)]);
   assert.deepEqual([code, (await agent.client.kv.keys("")).value], [0, ["a", "b"]]);
-  assert.match(
-    err,
-    /^Ignored the field "ttl" of "a" and 1 more: .*kv put -ttl.*\nIgnored the field "flag" of "b": .*\n$/,
-  );
+  assert.match(err, /^Ignored the field "note" of "a" and 1 more: .*\nIgnored the field "flag" of "b": .*\n$/);
   const listing = await (await agent.fetch("http://agent/v1/kv/?recurse")).text();
   assert.equal((await cli(agent, ["kv", "import", listing])).err, "");
 });

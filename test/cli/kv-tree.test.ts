@@ -1,6 +1,7 @@
 // `kv export` and `kv get -recurse` print a tree while it arrives.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startTestAgent } from "../../runtimes/testing/index.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import { FakeIo } from "./fake-io.ts";
 import { runCli } from "../support/commands.ts";
@@ -74,4 +75,27 @@ test("`kv export` fails on a truncated response, and leaves its output as invali
       assert.match(err, /The output is incomplete/);
       assert.throws(() => JSON.parse(out));
     }
+});
+
+test("`kv export` fails if ACLs hide keys, unless a part is enough", async () => {
+  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
+  await using agent = await startTestAgent({ config: { acl } });
+  for (const key of ["app/open/a", "app/closed/b"]) await agent.client.kv.put(key, "x");
+  await agent.client.acl.policy.create({ Name: "p", Rules: 'key_prefix "app/open/" { policy = "read" }' });
+  const { SecretID } = await agent.client.acl.token.create({ Policies: [{ Name: "p" }] });
+  const exported = async (...args: string[]) => {
+    const io = Object.defineProperty(new FakeIo(["kv", "export", ...args]), "fetch", { value: agent.fetch });
+    return { code: await runCli(io), out: io.out, err: io.err };
+  };
+  const token = `-token=${SecretID}`;
+  for (const args of [[token, "app/"], [token, "app/closed/"], [token], ["app/"], []]) {
+    const { code, out, err } = await exported(...args);
+    assert.deepEqual([code, out], [1, ""], args.join(" "));
+    assert.match(err, /ACLs hide .*-allow-partial/);
+  }
+  for (const args of [["app/open/"], ["-allow-partial", "app/"]])
+    assert.deepEqual(JSON.parse((await exported(token, ...args)).out), [
+      { key: "app/open/a", flags: 0, value: "eA==" },
+    ]);
+  assert.equal((await exported(token, "app/open/none/")).out, "[]\n");
 });

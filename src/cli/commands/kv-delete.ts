@@ -1,7 +1,7 @@
 // `kv delete`: deletes a key, or everything below a prefix.
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
-import { withoutSlash } from "./kv-get.ts";
+import { keyOperand } from "./kv-get.ts";
 
 export const kvDelete: Command = {
   name: "kv delete",
@@ -23,9 +23,9 @@ deletes everything.
   http: true,
   async run(call) {
     const { flags, args } = call;
-    const key = withoutSlash(args[0] ?? "");
     const cas = flags.bool("cas");
     const recurse = flags.bool("recurse");
+    const key = keyOperand(call, recurse);
     const index = flags.uint("modify-index");
     if (args.length === 0 || (key === "" && !recurse)) throw new CliError("Error! Missing KEY argument");
     if (recurse && cas) throw new CliError("Error! Cannot specify -cas with -recurse!");

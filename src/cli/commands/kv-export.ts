@@ -2,12 +2,12 @@
 import type { KeyValue } from "../../client/types.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
-import type { Command, Invocation } from "../command.ts";
+import { CliError, type Command } from "../command.ts";
 import { readTree } from "../kv-tree.ts";
 import { printable } from "../escape-control-characters.ts";
-import { withoutSlash } from "./kv-get.ts";
+import { keyOperand } from "./kv-get.ts";
 
-declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
+declare type _Keys = KeyFields<{ ExpiresAtMs: "written as ExpiresAt" }>;
 
 export const kvExport: Command = {
   name: "kv export",
@@ -16,33 +16,42 @@ export const kvExport: Command = {
   operands: "[options] [PREFIX]",
   help: `Prints every key that begins with PREFIX, with flags and value (base64),
 as JSON that "kv import" reads. Without PREFIX, the whole store. Keys
-that expire are left out, because an import would keep them for ever.
+keep their expiry times. It fails if ACLs hide some of the keys.
 
     $ proconsul kv export app/ > app.json`,
+  flags: [
+    {
+      name: "allow-partial",
+      type: "bool",
+      usage: "Export the keys that the token may read, even if ACLs hide others.",
+    },
+    { name: "skip-expiring", type: "bool", usage: "Leave out keys that expire. Consul refuses a file that has any." },
+  ],
   http: true,
   streams: true,
   async run(call) {
     let before = "[";
-    let expiring = 0;
-    for await (const all of readTree(call, withoutSlash(call.args[0] ?? ""))) {
-      const entries = all.filter(({ ExpiresAt }) => ExpiresAt === undefined);
-      expiring += all.length - entries.length;
+    const prefix = keyOperand(call, true);
+    const ifHidden = call.flags.bool("allow-partial")
+      ? undefined
+      : new CliError(
+          `Error! ACLs hide keys, so nothing was exported. Use a token that may read all of ${JSON.stringify(prefix)}, or add -allow-partial.`,
+        );
+    for await (const all of readTree(call, prefix, ifHidden)) {
+      const entries = call.flags.bool("skip-expiring") ? all.filter(({ ExpiresAt }) => !ExpiresAt) : all;
       if (entries.length === 0) continue;
       call.io.stdout(printable(`${before}\n${entries.map(entryText).join(",\n")}`));
       before = ",";
     }
     // Only a complete export gets its closing bracket, so `kv import` refuses any other.
     call.print(before === "[" ? "[]" : "\n]");
-    warnOfExpiring(call, expiring);
     return 0;
   },
 };
 
-/** Says how many keys with a deadline a command has left out, if any. */
-export function warnOfExpiring(call: Invocation, count: number): void {
-  if (count > 0)
-    call.warn(`Left out ${count} expiring ${count === 1 ? "key" : "keys"}: an import cannot keep deadlines.`);
+function entryText({ Key, Flags, Value, ExpiresAt }: KeyValue): string {
+  // Consul's import would ignore the expiry time, and keep the key for ever. Flags in quotes make it refuse the file.
+  const flags = ExpiresAt ? `"${Flags}"` : Flags;
+  const expiry = ExpiresAt ? `,\n\t\t"ExpiresAt": ${JSON.stringify(ExpiresAt)}` : "";
+  return `\t{\n\t\t"key": ${JSON.stringify(Key)},\n\t\t"flags": ${flags},\n\t\t"value": "${encodeBase64(Value)}"${expiry}\n\t}`;
 }
-
-const entryText = ({ Key, Flags, Value }: KeyValue): string =>
-  `\t{\n\t\t"key": ${JSON.stringify(Key)},\n\t\t"flags": ${Flags},\n\t\t"value": "${encodeBase64(Value)}"\n\t}`;

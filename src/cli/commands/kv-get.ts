@@ -1,4 +1,5 @@
 // `kv get`: one value, a tree, or only keys.
+import { checkedPrefix } from "../../client/kv/prefix.ts";
 import type { KeyValue } from "../../client/types.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { encodeBase64 } from "../../util/base64.ts";
@@ -38,10 +39,11 @@ the keys.
   http: true,
   streams: true,
   async run(call) {
-    const { flags, args } = call;
-    const key = withoutSlash(args[0] ?? "");
+    const { flags } = call;
     const recurse = flags.bool("recurse");
-    if (key === "" && !recurse && !flags.bool("keys")) throw new CliError("Error! Missing KEY argument");
+    const isPrefix = recurse || flags.bool("keys");
+    const key = keyOperand(call, isPrefix);
+    if (key === "" && !isPrefix) throw new CliError("Error! Missing KEY argument");
     const { kv } = await call.client();
     if (flags.bool("keys")) {
       const separator = recurse ? "" : flags.string("separator", "/");
@@ -63,9 +65,9 @@ the keys.
   },
 };
 
-/** Strips a leading slash. Keys never have one, but users often type it. */
-export function withoutSlash(key: string): string {
-  return key.startsWith("/") ? key.slice(1) : key;
+/** The first operand, without a leading slash. Keys never have one, but users often type it. @throws ClientError */
+export function keyOperand({ args: [key = ""] }: Invocation, isPrefix: boolean): string {
+  return (isPrefix ? checkedPrefix(key) : key).replace(/^\//, "");
 }
 
 async function printTree(call: Invocation, prefix: string): Promise<void> {

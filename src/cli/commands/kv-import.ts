@@ -1,13 +1,15 @@
 // `kv import`: writes the output of `kv export` back into the store.
+import { checkedPrefix } from "../../client/kv/prefix.ts";
+import type { ClientError } from "../../client/transport.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import { decodeBase64 } from "../../util/base64.ts";
+import { isTtlName } from "../../util/ttl-names.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { missingAtHint, parseJsonText, readTextOperand } from "../text-input.ts";
 import { during, Transfer } from "../transfer.ts";
-import { warnOfExpiring } from "./kv-export.ts";
 
-declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
+declare type _Keys = KeyFields<{ ExpiresAtMs: "read from ExpiresAt" }>;
 
 /** An entry in the format of either `kv export` or the API. */
 interface Exported {
@@ -24,7 +26,8 @@ interface Entry {
   key: string;
   flags: number | bigint;
   value: Uint8Array;
-  isExpiring: boolean;
+  /** In epoch milliseconds. Infinity for a permanent key. */
+  expiresAt: number;
   /** The names of its fields that have a value, but no effect. */
   ignored: string[];
 }
@@ -32,14 +35,20 @@ interface Entry {
 /** The fields that are read, and the indexes of the API's lists, which every store sets for itself. */
 const EXPECTED = /^(?:[kK]ey|[fF]lags|[vV]alue|ExpiresAt|(?:Create|Modify|Lock)Index)$/;
 
+/** `Date.parse` alone would guess at other text. */
+const RFC_3339 = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/;
+/** No TTL is shorter. */
+const TTL_MS_MIN = 1000;
+
 export const kvImport: Command = {
   name: "kv import",
   synopsis: "Imports an exported tree",
   operands: "[options] DATA",
   help: `Writes every entry of DATA: the JSON of "kv export", or that of the API's
 /v1/kv/?recurse. "@path" takes it from a file, "-" from standard input.
-Existing entries are overwritten. Entries that expire are left out.
-Only keys, flags and values are imported. Other fields cause a warning.
+Existing entries are overwritten. Keys keep their expiry times, and
+those that have expired are left out. A field such as "ttl" is refused,
+and other unknown fields cause a warning.
 
     $ proconsul kv import @app.json`,
   flags: [{ name: "prefix", type: "string", usage: "Prepend this prefix and a slash to every key." }],
@@ -47,23 +56,43 @@ Only keys, flags and values are imported. Other fields cause a warning.
   async run(call) {
     const [operand] = call.args;
     if (operand === undefined || operand === "") throw new CliError("Error! Missing DATA argument");
+    const prefix = checkedPrefix(call.flags.string("prefix"));
     const entries = parseExport(await readTextOperand(call, operand), await missingAtHint(call, operand));
     const { kv, transport } = await call.client();
-    const permanent = entries.filter(({ isExpiring }) => !isExpiring);
+    // Permanent keys go first, since Consul takes no others.
+    const ordered = entries.toSorted((a, b) => Number(a.expiresAt < Infinity) - Number(b.expiresAt < Infinity));
     // Keys count too, so that empty values show progress.
-    const totalBytes = permanent.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    const totalBytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    let expired = 0;
     await during(new Transfer(call.io, transport, "Importing", totalBytes), async (transfer) => {
-      for (const { key, flags, value } of permanent) {
-        const under = underPrefix(call.flags.string("prefix"), key);
-        await transfer.send(key.length + value.length, (signal) => kv.put(under, value, { flags, signal }));
+      for (const { key, flags, value, expiresAt } of ordered) {
+        const under = underPrefix(prefix, key);
+        const leftMs = expiresAt - call.io.wall();
+        if (leftMs < TTL_MS_MIN) {
+          expired++;
+          continue;
+        }
+        const options = { flags, ...(leftMs < Infinity && { ttlMs: leftMs }) };
+        await transfer
+          .send(key.length + value.length, (signal) => kv.put(under, value, { ...options, signal }))
+          .catch(explainNoTtls);
         call.printRow(`Imported: ${under}`);
       }
     });
-    warnOfExpiring(call, entries.length - permanent.length);
-    warnOfIgnored(call, permanent);
+    if (expired > 0) call.warn(`Left out ${expired} expired ${expired === 1 ? "key" : "keys"}.`);
+    warnOfIgnored(call, entries);
     return 0;
   },
 };
+
+function explainNoTtls(cause: ClientError): never {
+  if (cause.status !== 501) throw cause;
+  throw new CliError(
+    "Error! Only the permanent keys were imported: Consul has no expiring keys, nor has a datacenter that still " +
+      'migrates from it. To leave them out, use "kv export -skip-expiring".',
+    { cause },
+  );
+}
 
 /** Warns once for each field, however many entries have it. */
 function warnOfIgnored(call: Invocation, entries: readonly Entry[]): void {
@@ -76,10 +105,9 @@ function warnOfIgnored(call: Invocation, entries: readonly Entry[]): void {
     }
   for (const [name, { first, others }] of fields) {
     const where = JSON.stringify(first) + (others > 0 ? ` and ${others} more` : "");
-    const why = /ttl|expir/i.test(name)
-      ? 'imported keys never expire. Use "kv put -ttl" for those that should'
-      : "only key, flags and value are imported";
-    call.warn(`Ignored the field ${JSON.stringify(name)} of ${where}: ${why}.`);
+    call.warn(
+      `Ignored the field ${JSON.stringify(name)} of ${where}: only key, flags, value and ExpiresAt are imported.`,
+    );
   }
 }
 
@@ -102,11 +130,19 @@ function parseExport(json: string, hint: string): Entry[] {
       throw new CliError(
         `Cannot unmarshal data: entry ${at + 1} is not {"key": string, "flags": number, "value": base64}`,
       );
-    const ignored = Object.entries(entry ?? {})
-      .filter(([name, content]) => !EXPECTED.test(name) && content !== null && content !== "")
-      .map(([name]) => name);
+    const others = Object.entries(entry ?? {}).filter(([name, content]) => !EXPECTED.test(name) && content !== null);
+    const [ttlName] = others.find(([name]) => isTtlName(name)) ?? [];
+    if (ttlName !== undefined && !ExpiresAt)
+      throw new CliError(
+        `Error! ${JSON.stringify(key)} has the field ${JSON.stringify(ttlName)}, which an import does not obey. ` +
+          'Nothing was imported. Give it a time in "ExpiresAt", or remove the entry and write it with "kv put -ttl".',
+      );
+    const expiresAt = !ExpiresAt ? Infinity : RFC_3339.test(ExpiresAt) ? Date.parse(ExpiresAt) : NaN;
+    if (Number.isNaN(expiresAt))
+      throw new CliError(`Cannot unmarshal data: ExpiresAt of entry ${at + 1} is not like "2030-01-31T12:00:00Z"`);
+    const ignored = others.filter(([, content]) => content !== "").map(([name]) => name);
     try {
-      return { key, flags, value: decodeBase64(value), isExpiring: Boolean(ExpiresAt), ignored };
+      return { key, flags, value: decodeBase64(value), expiresAt, ignored };
     } catch (error) {
       throw new CliError(`Error base 64 decoding value for key ${key}: ${(error as Error).message}`, { cause: error });
     }

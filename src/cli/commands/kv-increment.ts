@@ -25,7 +25,7 @@ To count within a minute from the first time:
       name: "ttl",
       type: "string",
       placeholder: "duration",
-      usage: "If this creates the key, it expires after this time, such as 30s or 168h. A bare number means seconds.",
+      usage: "If the key has no TTL yet, it expires after this time, such as 30s or 168h. A bare number means seconds.",
     },
   ],
   http: true,

@@ -1,5 +1,6 @@
 // `lock`: runs a program while holding a lock or a semaphore slot. See client/locks/lock.ts for the algorithm.
 import type { Client } from "../../client/command-client.ts";
+import { checkedPrefix } from "../../client/kv/prefix.ts";
 import type { Lock, LockOptions } from "../../client/locks/lock.ts";
 import { acquireLock } from "../../client/locks/lock.ts";
 import { acquireSemaphore } from "../../client/locks/semaphore.ts";
@@ -63,6 +64,7 @@ the same number.`,
     if (tryNs < 0) throw new UsageError("Timeout must be positive");
     if (retries < 0) throw new UsageError("Number for 'monitor-retry' must be >= 0");
     const [prefix, ...words] = args as [string, ...string[]];
+    checkedPrefix(prefix);
     const client = await call.client();
     return call.interruptible(async (signal) => {
       const held = await acquire(client, prefix.replace(/^\/+/, ""), limit, {

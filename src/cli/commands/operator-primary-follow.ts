@@ -1,4 +1,4 @@
-// `operator primary follow`: lets a secondary with ACLs of its own take those of its primary. Not in Consul.
+// `operator primary follow`: lets a secondary give up its own ACLs and config entries for the primary's. Not in Consul.
 import type { JoinPreview } from "../../types/join-preview.ts";
 import { CliError, type Command } from "../command.ts";
 import { confirm, yesFlag } from "../confirm.ts";
@@ -10,11 +10,11 @@ const PATH = "operator/primary/follow";
 /** The command. */
 export const follow: Command = {
   name: "operator primary follow",
-  synopsis: "Lets a new secondary replace its own ACLs with the primary's",
-  help: `A datacenter that had ACLs before it became a secondary copies nothing from the
-primary until you run this command there. It lists the global tokens, policies,
-roles and config entries that would be lost, asks, and saves a snapshot first.
-It needs acl = "write".
+  synopsis: "Lets a new secondary replace its own ACLs and config entries with the primary's",
+  help: `A datacenter that had ACLs or config entries before it became a secondary copies
+nothing from the primary until you run this command there. It lists the global
+tokens, policies, roles and config entries that would be lost, asks, and saves a
+snapshot first. It needs acl = "write".
 
     $ proconsul operator primary follow -dry-run`,
   flags: [
@@ -45,8 +45,12 @@ It needs acl = "write".
     call.print(`To follow ${PrimaryDatacenter}, ${Datacenter} must delete or replace these records:`);
     for (const { Kind, Name } of Lost) call.printRow(`  ${Kind} ${Name}`);
     if (LostCount > Lost.length) call.print(`  and ${LostCount - Lost.length} more`);
-    call.print("Local tokens stay, but lose those policies and roles. The anonymous token gets the primary's rights.");
-    call.print("Register services again that were registered with one of those tokens.");
+    if (Lost.some(({ Kind }) => Kind !== "config entry")) {
+      call.print(
+        "Local tokens stay, but lose those policies and roles. The anonymous token gets the primary's rights.",
+      );
+      call.print("Register services again that were registered with one of those tokens.");
+    }
     if (flags.bool("dry-run")) return 0;
 
     const file = flags.string("save") || `${Datacenter}-before-${PrimaryDatacenter}-${Digest}.snap`;

@@ -3,6 +3,7 @@
 import type { RaftRecoveryPlan } from "../../client/types.ts";
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
+import { confirm, yesFlag } from "../confirm.ts";
 import { errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 
@@ -16,8 +17,9 @@ The server with the newest log continues alone, then adds the others back.
 Servers that do not answer are excluded, and stop if they ever return.
 
 First start every server that can still run, and preview the plan with
--dry-run. The command does nothing while a quorum exists.`,
-  flags: [{ name: "dry-run", type: "bool", usage: "Print the plan without changing anything." }],
+-dry-run. The command does nothing while a quorum exists. At a terminal, it
+shows the plan and asks.`,
+  flags: [{ name: "dry-run", type: "bool", usage: "Print the plan without changing anything." }, yesFlag],
   http: true,
   async run(call) {
     const { operator } = await call.client();
@@ -29,6 +31,12 @@ First start every server that can still run, and preview the plan with
         call.print("\nThis was a dry run: nothing was changed.");
         return 0;
       }
+      // A script has nobody to ask.
+      if (call.io.isTerminal?.("stderr") === true)
+        await confirm(
+          call,
+          "If the missing servers are only cut off, this makes two clusters. Are they gone for good?",
+        );
       await operator.raftRecover(plan);
       const { Node, ID } = plan.Servers.find((server) => server.ID === plan.Lead) ?? { Node: "", ID: plan.Lead };
       call.print(`\nDone: ${Node || ID} leads. The followers become voters once they have been stable for a while;`);

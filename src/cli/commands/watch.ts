@@ -1,13 +1,15 @@
 // `watch`: prints the result of a query, or runs a program whenever the result changes.
 // https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches
 import type { Client } from "../../client/command-client.ts";
+import { checkedPrefix } from "../../client/kv/prefix.ts";
 import type { CheckStatus, KeyValue } from "../../client/types.ts";
 import { watch as watchChanges, type Watched } from "../../client/watch/blocking-watch.ts";
-import { type FlagValues, parseBool } from "../../config/flag-parser.ts";
+import type { FlagValues } from "../../config/flag-parser.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
+import { parseBool } from "../../util/parse-bool.ts";
 import { childEnv, commandLine } from "../child-process.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
@@ -123,7 +125,7 @@ function watched(call: Invocation, client: Client): Watched<unknown> {
       };
     }
     case "keyprefix": {
-      const prefix = needed(flags, "prefix", "prefix");
+      const prefix = checkedPrefix(needed(flags, "prefix", "prefix"));
       return async (options) => {
         const read = await client.kv.list(prefix, { ...call.reads, ...options });
         return { ...read, value: read.value.length === 0 ? null : read.value.map(entryOf) };

@@ -1,6 +1,7 @@
 // Removes secrets from what `debug` records. The agent already hides its own tokens and keys. An archive is meant to be
 // shared, so it also loses the free text where operators put credentials: commands, headers, bodies and URL paths.
-import { hidden, isSecret } from "../../../config/definitions/definition-display.ts";
+import { isSecret } from "../../../config/definitions/definition-display.ts";
+import { hidden } from "../../../util/secrets.ts";
 
 const FREE_TEXT =
   /^(?:(?:script)?args|handler|body|notes|.*headers?|.*json|proxy|ConnectCAConfig|ConfigEntryBootstrap)$/i;
