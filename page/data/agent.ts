@@ -1,5 +1,6 @@
 // Finds the API, learns what kind of agent serves it, and sends requests.
 import { signal } from "@preact/signals";
+import { keysOf } from "../../src/client/failover/one-address.ts";
 import { ClientError, type Query, Transport } from "../../src/client/transport.ts";
 import { skewAfter } from "../model/clock.ts";
 import { datacenter, root } from "./place.ts";
@@ -87,7 +88,7 @@ export async function connect(): Promise<void> {
   let self: Self | null = null;
   for (const base of new Set([prefix, ""])) {
     address = location.origin + base;
-    api = new Transport({
+    const options = {
       address,
       token,
       headers,
@@ -95,7 +96,8 @@ export async function connect(): Promise<void> {
       // Each request has a time limit of its own.
       silenceMs: Infinity,
       datacenter: datacenter.value || undefined,
-    });
+    };
+    api = new Transport(options, undefined, undefined, keysOf(options));
     self = await get<Self | null>("internal/ui/self", {}, null).catch((error) => {
       // A proxy may answer unknown paths with a page of its own.
       if (error instanceof ClientError && error.isStranger && (error.status < 300 || error.status === 404)) return null;

@@ -1,4 +1,5 @@
 // What the page sends when it saves an ACL record, and how it joins two people's edits.
+import { isSecretName } from "../../src/util/secrets.ts";
 import type { AclRecord } from "./acl-records.ts";
 import { mergeLines } from "./diff.ts";
 import { jsonFault } from "./json.ts";
@@ -51,13 +52,11 @@ export function mergeEdits(base: AclRecord, mine: AclRecord, theirs: AclRecord):
   return merged;
 }
 
-const isSecretSetting = (name: string): boolean => /ServiceAccountJWT|secret/i.test(name);
-
 /** An auth method's configuration as JSON, without its secrets. */
 export const configText = (config: AclRecord["Config"]): string =>
   textOf(
     Object.fromEntries(
-      Object.entries(config ?? {}).map(([name, value]) => [name, value && isSecretSetting(name) ? HIDDEN : value]),
+      Object.entries(config ?? {}).map(([name, value]) => [name, value && isSecretName(name) ? HIDDEN : value]),
     ),
   );
 

@@ -1,6 +1,7 @@
 // Keys as folders, and their values as text.
 import { decodeBase64, encodeBase64 } from "../../src/client/json.ts";
 import type { Uint64 } from "../../src/types/records.ts";
+import { isSecret } from "../../src/util/secrets.ts";
 
 /** An entry as the API sends it. `Value` is base64. */
 export interface KeyEntry {
@@ -14,7 +15,6 @@ export interface KeyEntry {
 
 export const isFolder = (name: string): boolean => name === "" || name.endsWith("/");
 export const parentOf = (name: string): string => name.replace(/[^/]*\/?$/, "");
-export const isSecret = (text: string): boolean => /secret|password|token|credential/i.test(text);
 
 /** The folders that lead to a name, and the name itself: "a/", "a/b/", "a/b/c". */
 export const trailOf = (name: string): string[] =>
@@ -51,7 +51,7 @@ export const flipped = (text: string): string | null =>
 /** A lock's value, if it is one short line that may name the holder. Otherwise "". */
 export function holderText({ Key, Value }: KeyEntry): string {
   const text = textOf(Value)?.trim() ?? "";
-  return /^\P{C}{1,80}$/u.test(text) && !isSecret(Key + text) ? text : "";
+  return /^\P{C}{1,80}$/u.test(text) && !isSecret(Key, text) ? text : "";
 }
 
 export const valueOf = (text: string): string => encodeBase64(new TextEncoder().encode(text));

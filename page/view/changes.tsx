@@ -211,7 +211,7 @@ export function ChangeRow({ change, earlier = 0, isFresh, startsMinute }: RowPro
           </p>
         )}
         {lines.length > 0 && (
-          <Secret hint={name + lines.map((line) => line.text).join()}>
+          <Secret name={change.kind === "keys" ? name : ""} text={lines.map((line) => line.text).join("\n")}>
             <Diff lines={lines} most={4} />
           </Secret>
         )}

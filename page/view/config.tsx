@@ -11,7 +11,7 @@ import { count } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
 import { ask, closeDialog } from "./dialog.tsx";
 import { Editor, Viewer } from "./editor.tsx";
-import { Bar, Button, Empty, Filter, Gone, Head, Shown, useLastKnown } from "./parts.tsx";
+import { Bar, Button, Empty, Filter, Gone, Head, Secret, Shown, useLastKnown } from "./parts.tsx";
 import { Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 import { WeightsButton } from "./weights.tsx";
@@ -158,7 +158,13 @@ function EntryView({ name }: { name: string }) {
       ) : (
         <>
           <Gone what="This entry was deleted" ms={goneMs} />
-          {known ? <Viewer text={current.text} /> : <Empty>There is no such entry.</Empty>}
+          {known ? (
+            <Secret name="" text={current.text}>
+              <Viewer text={current.text} />
+            </Secret>
+          ) : (
+            <Empty>There is no such entry.</Empty>
+          )}
           <Changes about={(change) => change.kind === "config" && change.name === name} />
         </>
       )}

@@ -20,7 +20,7 @@ import { instanceFilter } from "../model/search.ts";
 import { byName } from "../model/words.ts";
 import { Maintenance } from "./maintenance.tsx";
 import { Icon } from "./marks.tsx";
-import { Age, Bar, Chip, Copy, Empty, Facts, Filter, Gone, NodeLink, Shown } from "./parts.tsx";
+import { Age, Bar, Chip, Copy, Empty, Facts, Filter, Gone, NodeLink, Secret, Shown } from "./parts.tsx";
 import { Table } from "./table.tsx";
 import { RemoveUrlButton } from "./url-buttons.tsx";
 
@@ -178,7 +178,15 @@ function InstanceDetail({ instance, past }: { instance: Instance | undefined; pa
         <span class="narrow">{!past && <Actions of={instance} />}</span>
       </Bar>
       <Checks of={[...instance.checks, ...ofNode]} isPast={!!past} />
-      <Facts title={`Metadata of ${instance.id}`} facts={metaOf(instance)} />
+      <Facts
+        title={`Metadata of ${instance.id}`}
+        facts={metaOf(instance).map(([key, value]) => [
+          key,
+          <Secret name={key} text={value}>
+            {value}
+          </Secret>,
+        ])}
+      />
     </>
   );
 }

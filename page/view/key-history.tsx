@@ -16,7 +16,7 @@ const REFRESH_MS = 600_000;
 
 const WITHHELD: Record<string, string> = {
   forgotten: "This value was erased from the history or never recorded, so it cannot be restored.",
-  secret: "This value is hidden, because the key's name suggests a secret. Restore it with “proconsul undo kv”.",
+  secret: "This value is hidden, because it looks like a secret. Restore it with “proconsul undo kv”.",
   permission: "This value is hidden, because your token may not write the key.",
   size: "This value is too large to show here.",
 };
@@ -94,17 +94,11 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
         {Withheld ? (
           <p class="dim">{WITHHELD[Withheld]}</p>
         ) : lines.length > 0 ? (
-          <Secret hint={name + lines.map(({ text }) => text).join()}>
+          <Secret name={name} text={lines.map(({ text }) => text).join("\n")}>
             <Diff lines={lines.map(({ sign, text }) => ({ sign, text: firstLine(text) }))} most={6} />
           </Secret>
         ) : (
-          <code>
-            {start ? (
-              <Secret hint={name + start}>{start}</Secret>
-            ) : (
-              <span class="dim">{start === "" ? "empty" : "binary"}</span>
-            )}
-          </code>
+          <code>{start ? start : <span class="dim">{start === "" ? "empty" : "binary"}</span>}</code>
         )}
       </div>
       {isCurrent ? (

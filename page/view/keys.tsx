@@ -15,7 +15,6 @@ import {
   flipped,
   hexOf,
   isFolder,
-  isSecret,
   type KeyEntry,
   parentOf,
   textOf,
@@ -213,10 +212,16 @@ function Preview({ of }: { of: KeyEntry | undefined }) {
   const start = text?.slice(0, 200).replace(/\s+/g, " ");
   return (
     <div class="preview">
-      {!isSecret(of.Key) && <KeySwitch of={of} />}
+      <KeySwitch of={of} />
       {of.Session && <Icon name="lock" />}
       <code>
-        {start === undefined ? <span class="dim">binary</span> : <Secret hint={of.Key + start}>{start}</Secret>}
+        {start === undefined ? (
+          <span class="dim">binary</span>
+        ) : (
+          <Secret name={of.Key} text={text!}>
+            {start}
+          </Secret>
+        )}
       </code>
       <TimeLeft of={of} />
       <span class="dim wide">{size(bytesIn(of.Value))}</span>
@@ -287,7 +292,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
           <>
             <Gone what={hasExpired ? "This key expired" : "This key was deleted"} ms={goneMs} />
             {known ? (
-              <Secret hint={name}>
+              <Secret name={name} text={text ?? hexOf(known.Value)}>
                 {stored && flipped(text ?? "") !== null && canWrite("key", name) && (
                   <label class="holder">
                     <KeySwitch of={stored} />

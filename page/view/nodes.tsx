@@ -7,7 +7,7 @@ import { datacenter, href, parameter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
 import { catalog, nodes, problems, sessionFeed } from "../data/store.ts";
 import type { CatalogNode } from "../../src/causes/catalog.ts";
-import { isSecret } from "../model/keys.ts";
+import { isSecret } from "../../src/util/secrets.ts";
 import { nodeFilter } from "../model/search.ts";
 import { count } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
@@ -75,7 +75,7 @@ export function Nodes() {
                 class: "wide tags",
                 cell: (row) =>
                   metaOf(row)
-                    .filter(([key]) => !isSecret(key))
+                    .filter(([key, value]) => !isSecret(key, value))
                     .map((pair) => pair.join("="))
                     .join("\u2002"),
               },
@@ -115,7 +115,15 @@ export function NodeView({ name }: { name: string }) {
           ]}
         />
       )}
-      <Facts title="Metadata" facts={metaOf(node).map(([key, value]) => [key, <Secret hint={key}>{value}</Secret>])} />
+      <Facts
+        title="Metadata"
+        facts={metaOf(node).map(([key, value]) => [
+          key,
+          <Secret name={key} text={value}>
+            {value}
+          </Secret>,
+        ])}
+      />
       {changes}
     </>
   );

@@ -2,11 +2,11 @@
 import { computed } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
+import { isSecret } from "../../src/util/secrets.ts";
 import { now } from "../data/connection.ts";
 import { copy, notifyError } from "../data/notices.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
 import type { DiffLine } from "../model/diff.ts";
-import { isSecret } from "../model/keys.ts";
 import { termsOf } from "../model/search.ts";
 import { clockTime, count, duration, exactTime, numbers } from "../model/words.ts";
 
@@ -76,10 +76,11 @@ export function Age({ ms, before = "", after = "" }: { ms: number | undefined; b
   );
 }
 
-/** Shows dots until it is clicked, if `hint` suggests a secret. */
-export function Secret({ hint, children }: { hint: string } & Children) {
+/** Shows dots until it is clicked, if `text` is a secret or has one. */
+export function Secret({ name, text, children }: { name: string; text: string } & Children) {
   const [isShown, show] = useState(false);
-  if (isShown || !isSecret(hint)) return <>{children}</>;
+  const isHidden = useMemo(() => isSecret(name, text), [name, text]);
+  if (isShown || !isHidden) return <>{children}</>;
   return (
     <button
       type="button"

@@ -268,7 +268,12 @@ function ServiceFacts({ service }: { service: Group }) {
       )}
       <Facts
         title="Metadata"
-        facts={[...meta].map(([key, values]) => [key, <Secret hint={key}>{someOf([...values].sort(byName))}</Secret>])}
+        facts={[...meta].map(([key, values]) => [
+          key,
+          <Secret name={key} text={[...values].join("\n")}>
+            {someOf([...values].sort(byName))}
+          </Secret>,
+        ])}
       />
     </>
   );

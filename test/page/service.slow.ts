@@ -242,7 +242,8 @@ test("web page: an earlier value of a key comes back, unless it is forgotten or 
   await put("kv/app/gone", "last words");
   await send(scene, "DELETE", "kv/app/gone");
   await using reader = await open("kv/app/gone", await tokenWith('key_prefix "" { policy = "read" }'));
-  await reader.sees("last words", ".entries");
+  await reader.sees("your token may not write the key", ".entries");
+  assert.doesNotMatch(await reader.page.content(), /last words/);
   assert.equal(await reader.page.locator(".entries button").count(), 0);
   await visitor.goTo("kv/app/gone");
   await tabTo(visitor, restore("last words"));

@@ -10,7 +10,7 @@ import type { Done } from "./order.ts";
 import { isGlobal } from "./ownership/datacenters.ts";
 import { partsIn } from "./ownership/node-parts.ts";
 import { asPoliciesAreRenamed } from "./ownership/renames.ts";
-import { bodyWith, hasSecretField, isSecretRecord } from "./secrets.ts";
+import { bodyWith, isSecretRecord, secretPathsOf } from "./secrets.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
 import { type Body, type Change, idOf, KINDS, type Named, type StackPlan, type Stack, type Wanted } from "./types.ts";
@@ -78,7 +78,10 @@ export function compare(stack: Stack, survey: Survey, outcome: Outcome, isTaking
     // What a role's tokens gain and lose would show the rules of its policies.
     const links = kind === "role" ? [before, after].flatMap((body) => linksOf({ kind, body: body ?? {} })) : [];
     const isSecret =
-      isUnchecked || [id, ...links].some(isSecretId) || isSecretEntry(entry) || hasSecretField([before, after]);
+      isUnchecked ||
+      [id, ...links].some(isSecretId) ||
+      isSecretEntry(entry) ||
+      [before, after].some((body) => secretPathsOf(named, body).length > 0);
     const isChangedByHand = isWritten && !isUnknown && entry !== undefined && !entry.Hashes.includes(course[0]!);
     const change = { kind, name, action, before, after, isSecret, isAdopted, isChangedByHand, notes: [] };
     // Nothing says whether the value of a key without an owner is a secret.

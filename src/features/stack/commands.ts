@@ -173,8 +173,8 @@ const dumpCommand: Command = {
   synopsis: "Writes a datacenter's settings into a folder",
   operands: "[options] DIR",
   help: `Writes keys, config entries, external services, ACL records and prepared queries
-as files that "plan" and "apply" read. Tokens are left out. The folder must be
-new or empty.`,
+as files that "plan" and "apply" read. Tokens are left out, and secrets become
+references to environment variables. The folder must be new or empty.`,
   http: true,
   flagsAnywhere: true,
   flags: [
@@ -196,8 +196,8 @@ new or empty.`,
         attempt("Failed to make a folder", async () => io.makeDir?.(path));
       await makeDir(dir);
       const { stack } = await readFolder(io, dir, { env: "", variables: {} });
-      const { records, warnings } = await dumpOf(transport, stack.name, tick, call.flags.bool("unchecked"));
-      const files = [...filesOf(records)];
+      const { records, released, warnings } = await dumpOf(transport, stack.name, tick, call.flags.bool("unchecked"));
+      const files = [...filesOf(records, released)];
       for (const folder of new Set(files.map(([path]) => `${dir}/${path}`.replace(/\/[^/]*$/, ""))))
         await makeDir(folder);
       for (const [at, [path, content]] of files.entries()) {
@@ -206,7 +206,7 @@ new or empty.`,
       }
       pause();
       for (const warning of warnings) call.warn(warning);
-      call.printRow(`Wrote ${count(records.length, "record")} to ${dir}. Look for secrets in it before you commit it.`);
+      call.printRow(`Wrote ${count(records.length, "record")} to ${dir}. Look through it before you commit it.`);
       return 0;
     });
   },

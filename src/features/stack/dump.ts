@@ -3,6 +3,7 @@ import { toRead } from "../../acl/rights.ts";
 import { count } from "../../causes/words.ts";
 import type { Transport } from "../../client/transport.ts";
 import type { KeyFields } from "../../types/key-fields.ts";
+import { isUtf8 } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import { listIn } from "./bodies.ts";
 import { isExpiring } from "./kinds/keys.ts";
@@ -11,18 +12,22 @@ import { type Entry, Ledger } from "./ledger.ts";
 import { federationOf, isGlobal } from "./ownership/datacenters.ts";
 import { Owners } from "./ownership/owners.ts";
 import { lackedRights, toReadAll } from "./rights.ts";
-import { pathIn, secretPaths } from "./secrets.ts";
+import { pathIn, secretPathsOf, valueOfKey } from "./secrets.ts";
 import { readState, type Tick } from "./state.ts";
 import { identifyDatacenter } from "./survey.ts";
-import { idOf, type Secret, type StackRecord } from "./types.ts";
+import { type Body, idOf, type Named, type Secret, type StackRecord } from "./types.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out, and counted in a warning" }>;
 
 const NAMED_MAX = 10;
+/** Linux starts no program that has a variable of 128 KiB. */
+const VARIABLE_BYTES_MAX = 120 * 1024;
 
 /** The records, and what their user should know. */
 export interface Dump {
   readonly records: readonly StackRecord[];
+  /** The secret records of stacks that are left out. A folder that replaces such a stack must not delete them. */
+  readonly released: readonly Named[];
   readonly warnings: readonly string[];
 }
 
@@ -47,7 +52,9 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
   const found = [...(await readState(api, null, tick)).values()];
   const all = found.filter((each) => !isUnchecked(each)).map((each) => withSecrets(each, owners.secretIn(each)));
   const settings = all.filter(({ objection }) => objection === undefined);
-  const records = settings.map((present) => recordOf(present, seeds.has(idOf(present))));
+  const variableFor = variableChooser();
+  const records = settings.map((present) => recordOf(present, seeds.has(idOf(present)), variableFor));
+  const released = all.filter((each) => each.isWithheld && listed.has(idOf(each)));
   const leftOut = all.filter((each) => each.objection !== undefined && !isExpiring(each));
   const warnings = leftOut.slice(0, NAMED_MAX).map((each) => `Left out ${idOf(each)}: ${each.objection}.`);
   if (leftOut.length > NAMED_MAX) warnings.push(`Left out ${leftOut.length - NAMED_MAX} more like these.`);
@@ -69,24 +76,54 @@ export async function dumpOf(api: Transport, stack: string, tick: Tick, takesUnc
   const variables = new Set(records.flatMap(({ secrets = [] }) => secrets.map(({ variable }) => variable)));
   if (variables.size > 0)
     warnings.push(`Secrets are not in the files. Before a plan, set ${[...variables].join(", ")}.`);
-  return { records, warnings };
+  return { records, released, warnings };
 }
 
-type Found = Present & Pick<StackRecord, "secrets">;
+type Found = Present & Pick<StackRecord, "secrets"> & { readonly isWithheld?: true };
 
 /** A record is left out unless each of its secrets can be found, and so replaced. */
 function withSecrets(present: Present, entry: Entry | undefined): Found {
-  if (entry === undefined || present.objection !== undefined) return present;
-  if (entry.Outside) return { ...present, objection: "its stack took it from a link to a file that may be secret" };
-  const secrets = (entry.Secrets ?? []).map((secret) => ({ ...secret, path: pathIn(present.body, secret.path) }));
-  if (secrets.every((each): each is Secret => each.path !== null)) return { ...present, secrets };
-  return { ...present, objection: "it holds a secret that cannot be told from the rest" };
+  if (present.objection !== undefined) return present;
+  const { kind, name, body } = present;
+  const withheld = (objection: string): Found => ({ ...present, objection, isWithheld: true });
+  if (entry?.Outside) return withheld("its stack took it from a link to a file that may be secret");
+  const known = (entry?.Secrets ?? []).map((secret) => ({ ...secret, path: pathIn(body, secret.path) }));
+  if (!known.every((each): each is Secret => each.path !== null))
+    return withheld("it holds a secret that cannot be told from the rest");
+  const others = secretPathsOf(present, body).filter((path) => !known.some((each) => each.path.join() === path.join()));
+  const variableAt = (path: Secret["path"]): string =>
+    [kind, name, ...(kind === "key" ? [] : [path.findLast((step) => typeof step === "string")])]
+      .join("_")
+      .replaceAll(/\W+/g, "_")
+      .toUpperCase();
+  const secrets = [...known, ...others.map((path) => ({ path, variable: variableAt(path) }))];
+  if (kind === "key" && secrets.length > 0 && !fitsVariable(valueOfKey(body)))
+    return withheld("it is a secret that no environment variable can hold");
+  return { ...present, secrets };
 }
 
-function recordOf({ kind, name, body, stored, secrets: known = [] }: Found, isSeed: boolean): StackRecord {
-  const others = secretPaths(body).filter((path) => !known.some((secret) => secret.path.join() === path.join()));
-  const variableFor = (field: unknown): string => `${kind}_${name}_${field}`.replaceAll(/\W+/g, "_").toUpperCase();
-  const secrets = [...known, ...others.map((path) => ({ path, variable: variableFor(path.at(-1)) }))];
+const fitsVariable = (value: Uint8Array): boolean =>
+  value.length <= VARIABLE_BYTES_MAX && !value.includes(0) && isUtf8(value);
+
+type VariableChooser = (variable: string, value: unknown) => string;
+
+/** Two secrets with one variable would overwrite each other, as `db/password` and `db-password` might. */
+function variableChooser(): VariableChooser {
+  const values = new Map<string, unknown>();
+  return (variable, value) => {
+    let free = variable;
+    for (let n = 2; (values.get(free) ?? value) !== value; n++) free = `${variable}_${n}`;
+    values.set(free, value);
+    return free;
+  };
+}
+
+function recordOf(found: Found, isSeed: boolean, variableFor: VariableChooser): StackRecord {
+  const { kind, name, body, stored } = found;
+  const secrets = (found.secrets ?? []).map(({ path, variable }) => {
+    const value = path.reduce<unknown>((outer, step) => (outer as Body)[step], body);
+    return { path, variable: variableFor(variable, value) };
+  });
   // Nobody may run these checks, so a new datacenter starts them with their present status.
   const statuses = new Map(listIn(stored, "Checks").map(({ CheckID, Status }) => [CheckID, Status]));
   const Checks = listIn(body, "Checks").map((check) => ({ ...check, Status: statuses.get(check["CheckID"]) }));

@@ -1,12 +1,23 @@
 // What keeps a plan from being applied, though a server would accept its writes.
 import { ClientError, type Transport } from "../../client/transport.ts";
+import { foldSnake } from "../../util/decode-json.ts";
 import { quote } from "../../util/quote.ts";
 import { listIn } from "./bodies.ts";
 import { isExpiring } from "./kinds/keys.ts";
 import type { Step } from "./kinds/kind.ts";
+import { storedSecrets } from "./secrets.ts";
 import type { State } from "./state.ts";
 import type { Survey } from "./survey.ts";
-import { idOf, type Named, type StackPlan, type FileProblem, type Stack, type Waivers, type Wanted } from "./types.ts";
+import {
+  idOf,
+  type Named,
+  type Secret,
+  type StackPlan,
+  type FileProblem,
+  type Stack,
+  type Waivers,
+  type Wanted,
+} from "./types.ts";
 
 const NAMED_MAX = 5;
 const VALUE_BYTES_DEFAULT = 512 * 1024;
@@ -32,7 +43,27 @@ export function addStops(stack: Stack, survey: Survey, plan: StackPlan, waivers:
       `The folder has none of the records that the stack ${name} owns. To replace them all, add -delete-all.`,
     );
   addEnvironment(stack, survey, plan, waivers);
-  if (!waivers.overwrite) plan.stops.push(...handStops(plan, survey.live));
+  if (!waivers.overwrite) plan.stops.push(...handStops(plan, survey.live), ...secretStops(stack, survey, plan));
+}
+
+const placeOf = ({ path }: Secret): string => foldSnake(path.filter((step) => typeof step === "string").join());
+
+/** A plan cannot show that a new variable, as after a dump, has another value than the secret that it stands for. */
+function secretStops({ records }: Stack, { owned }: Survey, { changes }: StackPlan): string[] {
+  const secretsOf = new Map(records.map((record) => [idOf(record), record.secrets ?? []]));
+  const replaced = changes.filter((change) => {
+    const { kind, name, action, before, after } = change;
+    if (action !== "change" || change.isChangedByHand) return false;
+    const applied = owned.get(idOf(change))?.Secrets?.map(placeOf) ?? [];
+    const fresh = (secretsOf.get(idOf(change)) ?? []).filter((secret) => !applied.includes(placeOf(secret)));
+    if (kind === "key") return fresh.length > 0 && before!["Value"] !== "" && before!["Value"] !== after!["Value"];
+    const kept = storedSecrets({ kind, name, body: after! }, fresh);
+    return storedSecrets({ kind, name, body: before! }, fresh).some((secret) => !kept.includes(secret));
+  });
+  if (replaced.length === 0) return [];
+  return [
+    `A new variable differs from the stored secret: ${some(replaced)}. Give it the stored value, with any final line break. To replace the secret, add -overwrite.`,
+  ];
 }
 
 function addEnvironment(

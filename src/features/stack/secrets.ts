@@ -1,8 +1,9 @@
 // Values from the environment. They are in a record's body only while a command runs.
-import { encodeBase64 } from "../../util/base64.ts";
-import { utf8 } from "../../util/bytes.ts";
+import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
+import { text, utf8 } from "../../util/bytes.ts";
 import { foldSnake } from "../../util/decode-json.ts";
-import type { Body, Secret, StackRecord } from "./types.ts";
+import { isSecret, secretPaths } from "../../util/secrets.ts";
+import type { Body, Named, Secret, StackRecord } from "./types.ts";
 
 /** The environment's variables. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -39,7 +40,7 @@ export function maskerOf(values: readonly string[]): (text: string) => string {
   const cases = values.flatMap((value) => [value, value.toLowerCase(), value.toUpperCase()]);
   const spellings = new Set(cases.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]));
   const longestFirst = [...spellings].sort((a, b) => b.length - a.length);
-  return (text) => longestFirst.reduce((done, secret) => done.replaceAll(secret, MASK), text);
+  return (whole) => longestFirst.reduce((done, secret) => done.replaceAll(secret, MASK), whole);
 }
 
 /** True if a part of its body is secret, or all of it. */
@@ -86,18 +87,12 @@ export function storedSecrets({ kind, body }: StackRecord, secrets: readonly Sec
   return kind === "key" ? [] : secrets.flatMap((secret) => textsAt(body, fieldsOf(secret)));
 }
 
-/** The fields that are secret wherever their value comes from. */
-const SECRET_FIELDS = new Set(["PrivateKey", "ServiceAccountJWT", "OIDCClientSecret"]);
+/** The bytes of a key. */
+export const valueOfKey = (body: Body | null): Uint8Array =>
+  decodeBase64((body?.["Value"] as string | null | undefined) ?? "");
 
-/** The paths of such fields in a value. */
-export function secretPaths(value: unknown): Secret["path"][] {
-  if (typeof value !== "object" || value === null) return [];
-  return Object.entries(value).flatMap(([field, inner]) => {
-    const step = Array.isArray(value) ? Number(field) : field;
-    const isSecret = SECRET_FIELDS.has(field) && typeof inner === "string" && inner !== "";
-    return isSecret ? [[step]] : secretPaths(inner).map((path) => [step, ...path]);
-  });
+/** The places in a record that are secret wherever their values come from. */
+export function secretPathsOf({ kind, name }: Named, body: Body | null): Secret["path"][] {
+  if (kind !== "key") return secretPaths(body);
+  return isSecret(name, text(valueOfKey(body))) ? [["Value"]] : [];
 }
-
-/** True if a value has such a field. */
-export const hasSecretField = (value: unknown): boolean => secretPaths(value).length > 0;

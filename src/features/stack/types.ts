@@ -114,7 +114,7 @@ export interface Change extends Named {
   readonly action: "add" | "change" | "delete" | "keep";
   readonly before: Body | null;
   readonly after: Body | null;
-  /** One of its values comes or came from the environment. Neither body may be shown. */
+  /** One of its values comes or came from the environment, or looks like a secret. Neither body may be shown. */
   readonly isSecret: boolean;
   /** Only `before` may not be shown. */
   readonly isBeforeHidden?: boolean;

@@ -166,14 +166,14 @@ test("a message names the change just before it, but not its value, and has an o
     await manage(agent, "PUT", "kv/config/web/pool", "hunter2");
     await manage(agent, "PUT", "kv/config/webshop/pool", "1");
     await agent.advance(12_000);
-    await setInstance(agent, "web-1", "critical", "app", "HTTP 500\n\u001b[31mboom");
+    await setInstance(agent, "web-1", "critical", "app", "HTTP 500\n\u001b[31mboom at /up?k=hunter2");
     await agent.advance(1000);
     await manage(agent, "PUT", "kv/config/web/later", "1");
     await agent.advance(40_000);
     assert.deepEqual(got.texts(), [
       "dc1: web has no healthy instance. web-1 is critical on app. 12 s before this began, config/web/pool was created.",
     ]);
-    assert.equal(got.of("hook")[0]!.json.data.output, "HTTP 500 [31mboom");
+    assert.equal(got.of("hook")[0]!.json.data.output, "HTTP 500 [31mboom at /up?k=***");
     assert.ok(got.all.every(({ text }) => !text.includes("hunter2")));
   }));
 

@@ -1,4 +1,4 @@
-// A registration keeps the token that made it. Once that is deleted, the catalog misses the service's death.
+// A failing instance without a valid token only leaves the catalog, so no alert about its service would tell of it.
 // Runner: repeats
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { aclOn, type Api, as, manage, newToken, ROOT } from "../../agent/acl/fix
 import { Cluster } from "../../server/cluster.ts";
 import { alertsBlock, HOOK, Receivers } from "./support.ts";
 
-const WEB = { Name: "web", Check: { CheckID: "alive", TTL: "1h", Status: "passing" } };
+const WEB = { Name: "web", Check: { CheckID: "alive", TTL: "5m", Status: "passing" } };
 
 for (const role of ["leader", "follower", "client agent"])
   test(`a failure that a ${role} cannot put in the catalog is told`, async (t) => {
@@ -28,9 +28,8 @@ for (const role of ["leader", "follower", "client agent"])
     await cluster.advance(120_000);
     assert.deepEqual(got.events(), [], "the catalog is still right");
 
-    await manage(api, "PUT", "agent/check/fail/alive");
-    await cluster.advance(300_000);
-    assert.equal((await manage(api, "GET", "health/checks/web")).json()[0].Status, "passing");
+    await cluster.advance(480_000);
+    assert.deepEqual((await manage(api, "GET", "health/checks/web")).json(), []);
     assert.deepEqual(got.events(), ["opened registrations critical"]);
     assert.ok(got.all[0].text.includes(`A check fails on ${node.name},`));
 

@@ -44,7 +44,7 @@ function site(t: TestContext) {
     await import(${JSON.stringify(pathToFileURL(toolFile()).href)});`,
   );
   async function start(name: string, backup: object, more: AgentOptions = {}, launch = startAgent) {
-    const config = { backup: { every: "100ms", verify: "off", ...backup } };
+    const config = { backup: { every: "100ms", verify: "off", allow_plaintext: true, ...backup } };
     const agent = await launch({ tool, dataDir: join(dir.path, name), config, ...more });
     agents.push(agent);
     const status = async (): Promise<BackupStatus> => (await agent.send("GET", "/v1/operator/backup")).json();

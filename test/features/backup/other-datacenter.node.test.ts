@@ -63,14 +63,17 @@ test("the backup of an unknown datacenter is read, and restored into the agent's
   assert.match(await cli("verify"), /^0: /);
 });
 
-test("a linked datacenter is itself restored, and the command says so", async (t) => {
+test("a linked datacenter is itself restored only with -into", async (t) => {
   const { cli, keys, cluster } = await start(t, new MemoryObjects(), "main", "staging");
   const main = cluster.nodes[0]!;
   const at = main.server.state.lastIndex;
   await cluster.run(main.fetch("PUT", "/v1/kv/a", "later"));
   await cluster.advance(5000);
+  for (const flags of ["", " -yes", " -into=staging"])
+    assert.match(await cli(`restore -datacenter=main -at=${at}${flags}`), /^1: .*Nothing was restored/);
+  assert.deepEqual(keys(), ["a=later", "a=staging"]);
   assert.match(
-    await cli(`restore -datacenter=main -at=${at}`),
+    await cli(`restore -datacenter=main -into=main -at=${at}`),
     /^0: .*linked datacenter main, and not .* staging[^]*Replace the state of main\?[^]*Restored main to/,
   );
   assert.deepEqual(keys(), ["a=main", "a=staging"]);

@@ -109,7 +109,7 @@ describe("backups to S3", { skip: unavailable("s3") }, () => {
     const to = `s3://backups/flaky?endpoint=${endpoint}`;
     const old = await startAgent({
       dataDir: join(dir.path, "old"),
-      config: { backup: { to, every: "100ms", verify: "off" } },
+      config: { backup: { to, every: "100ms", verify: "off", allow_plaintext: true } },
     });
     t.after(() => old.kill9());
     for (const value of ["1", "2", "3"]) {

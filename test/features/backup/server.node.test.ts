@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { BackupConfig } from "../../../src/config/backup.ts";
+import { backupFindings } from "../../../src/doctor/backup-check.ts";
 import { replay } from "../../../src/features/backup/archive/rebuild-at-moment.ts";
 import { survey } from "../../../src/features/backup/archive/list-contents.ts";
 import { continuousBackups } from "../../../src/features/backup/status.ts";
@@ -300,6 +301,37 @@ test("`backup open` serves a backup read-only and expires nothing", async (t) =>
     platform.logs.filter(({ level }) => level === "error"),
     [],
   );
+});
+
+test("without a key no new archive is started, but one that is unencrypted goes on", async (t) => {
+  const settingsOf = (backup: object) => testConfig({ settings: { backup } }).backup!;
+  const { allowsPlaintext } = settingsOf({ to: "s3://b" });
+  for (const allowed of [{ to: "file:///a" }, { to: "s3://b", allow_plaintext: true }])
+    assert.ok(settingsOf(allowed).allowsPlaintext);
+  const storage = new MemoryObjects();
+  const refuses = async () => {
+    const before = [...storage.objects];
+    const server = await serve(t, storage, { allowsPlaintext });
+    await server.put("a", "1", 5000);
+    const status = await server.status();
+    assert.match(status.Reason, /set backup.key_file .* or set backup.allow_plaintext/);
+    assert.match(backupFindings(status, null)[0]!.Remedy, /set backup.key_file/);
+    assert.deepEqual([status.Healthy, [...storage.objects]], [false, before]);
+    await server.stop();
+  };
+  const ships = async (backup: Partial<BackupConfig>) => {
+    const server = await serve(t, storage, backup);
+    const index = await server.put("a", "2");
+    assert.equal((await server.status()).StoredIndex, index);
+    await server.stop();
+  };
+  await refuses();
+  await ships({ allowsPlaintext: true });
+  await ships({ allowsPlaintext });
+  storage.keys = KEY_A;
+  await ships({ allowsPlaintext });
+  storage.keys = "";
+  await refuses();
 });
 
 test("invalid backup settings are refused without showing the URL's secrets", async (t) => {

@@ -21,6 +21,7 @@ export const BACKUP: BackupConfig = {
   snapshotEveryMs: 3_600_000,
   keepMs: 3_600_000,
   keyFile: "",
+  allowsPlaintext: true,
   verifies: true,
   graceMs: 1000,
   waitingBytesMax: 1 << 26,

@@ -274,7 +274,7 @@ test("undo skips a key that another session has since locked", () =>
     const output = await cli(agent, `undo kv app/ -at=${at} -yes`);
     const values = ["leader", "new", "own", "size"].map(async (key) => (await get(agent, `kv/app/${key}?raw`)).text);
     assert.deepEqual(await Promise.all(values), ["second", "second", "good", "good"]);
-    assert.match(output, /^0 [^]*Skipping app\/leader[^]*Skipping app\/new/);
+    assert.match(output, /^2 [^]*Skipping app\/leader[^]*Skipping app\/new/);
     assert.doesNotMatch(output, /second/);
     assert.match(await cli(agent, `undo kv app/leader -at=${at} -yes`), /^1 Skipping[^]*Release/);
   }));
@@ -314,90 +314,133 @@ test("block_endpoints also blocks history and undo for the blocked keys", () =>
     { settings: { http_config: { block_endpoints: ["/v1/kv/a/x", "/v1/history/undo/restore"] } } },
   ));
 
-test('with old_values = "write", a read-only token cannot get an old value by any route', () =>
-  withServer(
-    async (agent) => {
-      for (const key of ["same", "deleted", "replaced"])
-        await put(agent, `app/${key}`, key === "same" ? "open" : "hunter2");
-      const at = indexOf(agent);
-      await manage(agent, "DELETE", "kv/app/deleted");
-      await put(agent, "app/replaced", "new");
-      const ways = async (token: string) => {
-        const txn = (Verb: string, Key: string) =>
-          agent.fetch("PUT", `/v1/txn?at=${at}`, [{ KV: { Verb, Key } }], as(token));
-        const paths = ["kv/app/deleted?", "kv/app/replaced?", "kv/app/?recurse&"].map((path) => `${path}at=${at}`);
-        paths.push(`history/undo/kv/app/?to=${at}`, "history", "history/kv/app/deleted", "history/kv/app/?recurse");
-        const replies = await Promise.all([
-          ...paths.map((path) => get(agent, path, token)),
-          txn("get", "app/deleted"),
-          txn("get-tree", "app/"),
-        ]);
-        const streamed = { status: 200, text: JSON.stringify(await clientOf(agent, token).changes.recent()) };
-        return [...replies, streamed].map(({ status, text }) => (text.includes(btoa("hunter2")) ? "shown" : status));
-      };
-      const reader = await newToken(agent, readKeys("app/"));
-      assert.deepEqual(await ways(reader.secret), [403, 403, 403, 403, 200, 200, 200, 403, 403, 200]);
-      assert.equal((await get(agent, `kv/app/same?raw&at=${at}`, reader.secret)).text, "open");
-      assert.equal((await get(agent, `kv/app/?keys&at=${at}`, reader.secret)).json().length, 3);
-      const [row] = (await get(agent, "history/kv/app/replaced", reader.secret)).json().Rows;
-      assert.deepEqual([row.Before.Withheld, row.After.Value], ["permission", btoa("new")]);
-      await reader.setRules('key_prefix "app/" { policy = "write" }');
-      assert.deepEqual(await ways(reader.secret), Array(10).fill("shown"));
-      assert.throws(() => testConfig({ settings: { journal: { old_values: "list" } } }), /use "read" or "write"/);
-    },
-    { settings: { journal: { old_values: "write" } } },
-  ));
+test("a read-only token cannot get an old value by any route", () =>
+  withServer(async (agent) => {
+    for (const key of ["same", "deleted", "replaced"])
+      await put(agent, `app/${key}`, key === "same" ? "open" : "hunter2");
+    const at = indexOf(agent);
+    await manage(agent, "DELETE", "kv/app/deleted");
+    await put(agent, "app/replaced", "new");
+    const ways = async (token: string) => {
+      const txn = (Verb: string, Key: string) =>
+        agent.fetch("PUT", `/v1/txn?at=${at}`, [{ KV: { Verb, Key } }], as(token));
+      const paths = ["kv/app/deleted?", "kv/app/replaced?", "kv/app/?recurse&"].map((path) => `${path}at=${at}`);
+      paths.push(`history/undo/kv/app/?to=${at}`, "history", "history/kv/app/deleted", "history/kv/app/?recurse");
+      const replies = await Promise.all([
+        ...paths.map((path) => get(agent, path, token)),
+        txn("get", "app/deleted"),
+        txn("get-tree", "app/"),
+      ]);
+      const streamed = { status: 200, text: JSON.stringify(await clientOf(agent, token).changes.recent()) };
+      return [...replies, streamed].map(({ status, text }) => (text.includes(btoa("hunter2")) ? "shown" : status));
+    };
+    const reader = await newToken(agent, readKeys("app/"));
+    assert.deepEqual(await ways(reader.secret), [403, 403, 403, 403, 200, 200, 200, 403, 403, 200]);
+    assert.equal((await get(agent, `kv/app/same?raw&at=${at}`, reader.secret)).text, "open");
+    assert.equal((await get(agent, `kv/app/?keys&at=${at}`, reader.secret)).json().length, 3);
+    const [row] = (await get(agent, "history/kv/app/replaced", reader.secret)).json().Rows;
+    assert.deepEqual([row.Before.Withheld, row.After.Value], ["permission", btoa("new")]);
+    await reader.setRules('key_prefix "app/" { policy = "write" }');
+    assert.deepEqual(await ways(reader.secret), Array(10).fill("shown"));
+    assert.throws(() => testConfig({ settings: { journal: { old_values: "list" } } }), /use "read" or "write"/);
+  }));
 
-test('with old_values = "write", an old config entry needs write access by any route', () =>
-  withServer(
-    async (agent) => {
-      const write = async (word: string) => {
-        for (const entry of [
-          { Kind: "proxy-defaults", Name: "global", Config: { word } },
-          { Kind: "service-resolver", Name: "web", Meta: { word }, Subsets: { [word]: {} }, DefaultSubset: word },
-          { Kind: "service-intentions", Name: "db", Sources: [{ Name: "web", Action: "deny", Description: word }] },
-        ])
-          await manage(agent, "PUT", "config", entry);
-      };
-      await manage(agent, "PUT", "config", { Kind: "service-defaults", Name: "web", Protocol: "tcp" });
-      await manage(agent, "PUT", "config", { Kind: "mesh", Meta: { word: "hunter2" } });
-      const Proxy = { DestinationServiceName: "web" };
-      const Service = { Kind: "connect-proxy", Service: "web-proxy", Port: 1, Proxy };
-      await manage(agent, "PUT", "catalog/register", { Node: "a", Address: "127.0.0.1", Service });
-      await write("hunter2");
-      const at = `at=${indexOf(agent)}`;
-      await write("new");
-      await manage(agent, "DELETE", "config/mesh/mesh");
-      const ways = (token: string, paths: string[]) =>
-        Promise.all(paths.map((path) => get(agent, path, token))).then((replies) =>
-          replies.map(({ status, text }) => (text.includes("hunter2") ? "shown" : status)),
-        );
-      const global = ["proxy-defaults/global", "proxy-defaults", "mesh/mesh"].map((name) => `config/${name}?${at}`);
-      global.push("history", "history/config/mesh/mesh");
-      const derived = ["discovery-chain/web?", "connect/intentions?"]
-        .concat(["catalog/service", "health/service"].map((area) => `${area}/web-proxy?merge-central-config&`))
-        .concat("catalog/node-services/a?merge-central-config&")
-        .map((path) => path + at);
-      assert.deepEqual(await ways("", global), [403, 403, 403, 200, 200]);
-      const [row] = (await get(agent, "history/config/proxy-defaults/global", "")).json().Rows;
-      assert.deepEqual([row.Before.Withheld, row.After.Config, row.By], ["permission", { word: "new" }, undefined]);
-      assert.doesNotMatch(JSON.stringify(await clientOf(agent, "").changes.recent()), /hunter2/);
-      const nodes = 'node_prefix "" { policy = "read" }';
-      const reader = await newToken(agent, `${nodes} service_prefix "web" { policy = "read" }`);
-      assert.deepEqual(await ways(reader.secret, derived), Array(5).fill(403));
-      const harmless = ["config/service-defaults/web", "catalog/service/web-proxy", "internal/ui/services"];
-      assert.deepEqual(
-        await ways(
-          reader.secret,
-          harmless.map((path) => `${path}?${at}`),
-        ),
-        [200, 200, 200],
+test("an old config entry needs write access by any route", () =>
+  withServer(async (agent) => {
+    const write = async (word: string) => {
+      for (const entry of [
+        { Kind: "proxy-defaults", Name: "global", Config: { word } },
+        { Kind: "service-resolver", Name: "web", Meta: { word }, Subsets: { [word]: {} }, DefaultSubset: word },
+        { Kind: "service-intentions", Name: "db", Sources: [{ Name: "web", Action: "deny", Description: word }] },
+      ])
+        await manage(agent, "PUT", "config", entry);
+    };
+    await manage(agent, "PUT", "config", { Kind: "service-defaults", Name: "web", Protocol: "tcp" });
+    await manage(agent, "PUT", "config", { Kind: "mesh", Meta: { word: "hunter2" } });
+    const Proxy = { DestinationServiceName: "web" };
+    const Service = { Kind: "connect-proxy", Service: "web-proxy", Port: 1, Proxy };
+    await manage(agent, "PUT", "catalog/register", { Node: "a", Address: "127.0.0.1", Service });
+    await write("hunter2");
+    const at = `at=${indexOf(agent)}`;
+    await write("new");
+    await manage(agent, "DELETE", "config/mesh/mesh");
+    const ways = (token: string, paths: string[]) =>
+      Promise.all(paths.map((path) => get(agent, path, token))).then((replies) =>
+        replies.map(({ status, text }) => (text.includes("hunter2") ? "shown" : status)),
       );
-      await reader.setRules(`${nodes} mesh = "write" service_prefix "" { policy = "write" intentions = "write" }`);
-      assert.deepEqual(await ways(reader.secret, [...global, ...derived]), Array(10).fill("shown"));
-    },
-    { settings: { journal: { old_values: "write" } } },
-  ));
+    const global = ["proxy-defaults/global", "proxy-defaults", "mesh/mesh"].map((name) => `config/${name}?${at}`);
+    global.push("history", "history/config/mesh/mesh");
+    const derived = ["discovery-chain/web?", "connect/intentions?"]
+      .concat(["catalog/service", "health/service"].map((area) => `${area}/web-proxy?merge-central-config&`))
+      .concat("catalog/node-services/a?merge-central-config&")
+      .map((path) => path + at);
+    assert.deepEqual(await ways("", global), [403, 403, 403, 200, 200]);
+    const [row] = (await get(agent, "history/config/proxy-defaults/global", "")).json().Rows;
+    assert.deepEqual([row.Before.Withheld, row.After.Config, row.By], ["permission", { word: "new" }, undefined]);
+    assert.doesNotMatch(JSON.stringify(await clientOf(agent, "").changes.recent()), /hunter2/);
+    const nodes = 'node_prefix "" { policy = "read" }';
+    const reader = await newToken(agent, `${nodes} service_prefix "web" { policy = "read" }`);
+    assert.deepEqual(await ways(reader.secret, derived), Array(5).fill(403));
+    const harmless = ["config/service-defaults/web", "catalog/service/web-proxy", "internal/ui/services"];
+    assert.deepEqual(
+      await ways(
+        reader.secret,
+        harmless.map((path) => `${path}?${at}`),
+      ),
+      [200, 200, 200],
+    );
+    await reader.setRules(`${nodes} mesh = "write" service_prefix "" { policy = "write" intentions = "write" }`);
+    assert.deepEqual(await ways(reader.secret, [...global, ...derived]), Array(10).fill("shown"));
+  }));
+
+test("the secrets of old nodes, services and checks need write access, and no list of changes has them", () =>
+  withServer(async (agent) => {
+    const Definition = { HTTP: "http://127.0.0.1:1/?apikey=hunter2", Header: { Authorization: ["Bearer hunter2"] } };
+    await manage(agent, "PUT", "catalog/register", {
+      Node: "a",
+      Address: "127.0.0.1",
+      NodeMeta: { ipmi_password: "hunter2" },
+      Service: { Service: "web", Meta: { db: "postgres://app:hunter2@db/app", zone: "west" } },
+      Check: { Name: "c", ServiceID: "web", Definition, Output: "HTTP GET http://web/?k=hunter2: 200 OK" },
+    });
+    await manage(agent, "PUT", "config", { Kind: "proxy-defaults", Name: "global", Config: { api_key: "hunter2" } });
+    const past = `health/service/web?at=${indexOf(agent)}`;
+    await manage(agent, "PUT", "catalog/deregister", { Node: "a" });
+    const rules = (policy: string) =>
+      `node_prefix "" { policy = "${policy}" } service_prefix "" { policy = "${policy}" }`;
+    const token = await newToken(agent, rules("read"));
+    // The store of the past is cached, so each order matters.
+    for (const [policy, secrets] of [
+      ["write", 5],
+      ["read", 0],
+      ["write", 5],
+    ] as const) {
+      await token.setRules(rules(policy));
+      const { text } = await get(agent, past, token.secret);
+      assert.deepEqual([text.split("hunter2").length - 1, text.includes("west")], [secrets, true], policy);
+    }
+    const rows = (await get(agent, "history")).text + JSON.stringify(await clientOf(agent).changes.recent());
+    assert.deepEqual([rows.includes("hunter2"), rows.includes("west")], [false, true]);
+  }));
+
+test("history and diff hide the same values, which ?at= returns whole", () =>
+  withServer(async (agent) => {
+    const values = { "api-key": "hunter2", url: "redis://:hunter2@db", settings: '{"db": {"password": "hunter2"}}' };
+    const empty = indexOf(agent);
+    for (const [key, value] of Object.entries({ ...values, max_tokens: 4096 }))
+      await put(agent, `app/${key}`, value as string);
+    await manage(agent, "PUT", "config", { Kind: "proxy-defaults", Name: "global", Config: { token: "hunter2" } });
+    const rows = (await clientOf(agent).history.kv("app/", { recurse: true })).value.Rows;
+    assert.deepEqual(
+      rows.map(({ After }) => After!["Withheld"]),
+      [undefined, "secret", "secret", "secret"],
+    );
+    const keys = await cli(agent, `diff -at=${empty} -recurse kv app/`);
+    const entries = await cli(agent, `diff -at=${empty} config proxy-defaults`);
+    assert.match(keys + entries, /^0 [^]*4096[^]*Config.token/);
+    assert.doesNotMatch(keys + entries, /hunter2/);
+    assert.match((await get(agent, `kv/app/url?raw&at=${indexOf(agent)}`)).text, /hunter2/);
+  }));
 
 test("undoing a folder skips and reports forgotten and excluded keys", () =>
   withServer(
@@ -409,7 +452,7 @@ test("undoing a folder skips and reports forgotten and excluded keys", () =>
       for (const path of ["kv/app/gone", "history/kv/app/gone", "history/kv/app/key"])
         await manage(agent, "DELETE", path);
       const said = await cli(agent, `undo -yes -at=${at} kv app/`);
-      assert.match(said, /^0 [^]*app\/a: changed[^]*app\/later: deleted\n[^:]*\nWritten/);
+      assert.match(said, /^2 [^]*app\/a: changed[^]*app\/later: deleted\n[^:]*\nWritten/);
       assert.deepEqual(said.match(/(?<=Skipping ).*(?=:)/g)?.sort(), [
         "app/gone",
         "app/key",

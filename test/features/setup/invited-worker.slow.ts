@@ -99,6 +99,8 @@ test("a Worker that is in use", async (t) => {
     const PROCONSUL_INVITATION = await invite();
     await doctorSays(s1, /lacks this invitation/);
     await edge.deploy({ PROCONSUL_INVITATION, DATACENTERS: "other" });
+    await doctorSays(s1, /data is in the datacenter edge/);
+    await edge.deploy({ DATACENTERS: "edge,other" });
     await doctorSays(s1, /its DATACENTERS is/);
     await edge.deploy({ DATACENTERS: "edge" });
     const keys = [parseWorkerInvitation(PROCONSUL_INVITATION)!.key, edge.secret, "gateway-0123456789"];

@@ -2,13 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Invocation } from "../../../src/cli/command.ts";
+import type { Installer } from "../../../src/cli/io.ts";
 import { recoveryFile } from "../../../src/doctor/recovery-file-check.ts";
 import { readRebuild } from "../../../src/features/setup/rebuild/read-backup.ts";
 import { parseRecovery } from "../../../src/features/setup/rebuild/recovery-file.ts";
 import { rebuiltStore } from "../../../src/features/setup/rebuild/rebuilt-store.ts";
+import { planRebuild } from "../../../src/features/setup/rebuild/rehearsal.ts";
 import { SnapshotDecoder } from "../../../src/server/snapshots/snapshot-store.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
+import { FakeIo } from "../../cli/fake-io.ts";
 import { testConfig } from "../../support/agent.ts";
+import { eventually } from "../../support/eventually.ts";
+import { BACKUP, MemoryObjects } from "../backup/support.ts";
 import { datacenter } from "./secured.ts";
 
 const ROUTE = "operator/recovery-file";
@@ -81,6 +86,42 @@ test("a rebuild says that a backup is from before the adoption, and its remedy b
   assert.equal(restored.code, 0, restored.err);
   assert.equal(atob((await fresh.ok("GET kv/colour"))[0].Value), "red");
   assert.equal((await fresh.ask("GET kv/colour", "")).status, 403);
+});
+
+test("a rebuild that reaches no server is a rehearsal if the archive still grows", async (t) => {
+  const storage = new MemoryObjects();
+  const wall = () => Date.UTC(2030, 0, 1);
+  const config = { backup: { ...BACKUP, verifies: false } };
+  const dc = await datacenter(t, "init", { config, platform: { openArchive: async () => storage.place(wall) } });
+  const write = async (): Promise<void> => {
+    await dc.ok("PUT kv/a", crypto.randomUUID());
+    const { lastIndex } = dc.agent.agent.server.state;
+    await eventually("the write is shipped", async () => {
+      await dc.agent.advance(200);
+      return (await dc.ok("GET operator/backup")).StoredIndex >= lastIndex;
+    });
+  };
+  await write();
+  const file = utf8((await dc.ok(`PUT ${ROUTE}`)).File);
+  const planned = (sleep: () => Promise<void>) => {
+    const io = Object.assign(new FakeIo([]), {
+      wall,
+      sleep,
+      readFile: async () => file,
+      archive: async () => storage.access(),
+    });
+    const flags = {
+      has: (name: string) => name === "rebuild",
+      string: (name: string) => (name === "rebuild" ? name : ""),
+      bool: () => false,
+    };
+    const host = { chainAt: () => Promise.reject(new Error("firewall")) } as unknown as Installer;
+    return planRebuild({ flags, io, print() {}, warn() {} } as unknown as Invocation, host);
+  };
+  assert.equal((await planned(async () => {})).rebuild.isRehearsal, undefined);
+  const { rebuild, notes } = await planned(write);
+  assert.deepEqual([rebuild.isRehearsal, rebuild.recovery.backup], [true, null]);
+  assert.match(notes[0]!, /its backup archive is still being written/);
 });
 
 test("a rebuild keeps the deadlines of keys", async (t) => {

@@ -180,7 +180,7 @@ test("only a leader that has caught up judges what a restore does to access", as
 });
 
 for (const kind of ["init", "by hand"] as const)
-  test(`the first token, once deleted, returns with the lead only from a configuration file (${kind})`, async (t) => {
+  test(`the first token, once deleted, does not return with the lead (${kind})`, async (t) => {
     const dc = await datacenter(t, kind);
     const first = await dc.ok("GET acl/token/self");
     dc.owner = (await dc.ok("PUT acl/token", MANAGES)).SecretID;
@@ -189,9 +189,9 @@ for (const kind of ["init", "by hand"] as const)
     aclDuties.lost();
     aclDuties.led();
     await dc.agent.settle();
-    assert.deepEqual(await dc.valid(first.SecretID), [kind === "by hand"]);
+    assert.deepEqual(await dc.valid(first.SecretID), [false]);
     const isWarned = dc.agent.platform.logs.some(({ message }) =>
-      message.includes("remove acl.tokens.initial_management"),
+      message.includes("initial_management has been deleted: remove the setting"),
     );
     assert.equal(isWarned, kind === "by hand");
   });

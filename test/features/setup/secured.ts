@@ -34,7 +34,7 @@ export async function datacenter(
     await blobs.write(FILES.mayFound, utf8(""));
     await blobs.write(FILES.managementToken, utf8(`${owner}\n`));
     for (const [name, content] of Object.entries(files)) await blobs.write(name, utf8(content));
-    options.config = { tls: { ...testConfig(options).tls, isManaged: true } };
+    options.config = { ...options.config, tls: { ...testConfig(options).tls, isManaged: true } };
     options.platform = { ...options.platform, tls };
   }
   const agent = await startTestAgent(options);

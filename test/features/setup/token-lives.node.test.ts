@@ -73,7 +73,7 @@ test("doctor names a registration whose token is gone or too weak, and its remed
   };
   const register = async (grants: object) => {
     const token = await dc.ok("PUT acl/token", grants);
-    const reply = await dc.ask("PUT agent/service/register", token.SecretID, { Name: "web", Check: { TTL: "1h" } });
+    const reply = await dc.ask("PUT agent/service/register", token.SecretID, { Name: "web", Check: { TTL: "1m" } });
     assert.equal(reply.status, 200);
     assert.equal(await found(), "none");
     return `acl/token/${token.AccessorID}`;
@@ -84,12 +84,15 @@ test("doctor names a registration whose token is gone or too weak, and its remed
 
   const weakened = await register(own);
   await dc.ok(`PUT ${weakened}`, {});
-  await dc.ok("PUT agent/check/pass/service:web");
+  await dc.agent.advance(61_000);
   assert.match(await found(), /check service:web, so discovery.*Permission denied/);
-  await register(own);
+
+  await dc.ok(`DELETE ${await register(own)}`);
+  await dc.ask("PUT agent/check/pass/service:web", (await dc.ok("PUT acl/token", own)).SecretID);
+  assert.equal(await found(), "none");
 });
 
-test("connect envoy and xds bootstrap warn of a management token, and of two tokens that differ", async (t) => {
+test("connect envoy and xds bootstrap take no management token from the environment", async (t) => {
   const dc = await datacenter(t, "init");
   await dc.ok("PUT agent/service/register", { Name: "web", Connect: { SidecarService: {} } });
   const own = (await dc.ok("PUT acl/token", { ServiceIdentities: [{ ServiceName: "web" }] })).SecretID;
@@ -108,8 +111,13 @@ test("connect envoy and xds bootstrap warn of a management token, and of two tok
     };
     assert.deepEqual(await warned(own), [false, false]);
     assert.deepEqual(await warned(own, own), [false, false]);
-    assert.deepEqual(await warned(admin), [true, false]);
-    assert.deepEqual(await warned(own, dc.owner), [true, true]);
+    for (const env of [{ CONSUL_HTTP_TOKEN: admin }, { CONSUL_HTTP_TOKEN: own, CONSUL_HTTP_TOKEN_FILE: "file" }]) {
+      const { code, out, err } = await dc.cli(line, utf8(dc.owner), env);
+      assert.deepEqual([code, out], [1, ""]);
+      assert.match(err, new RegExp(`${Object.keys(env).at(-1)} holds a management token.*-token-file`));
+    }
+    assert.deepEqual(await warned("", dc.owner, " -token-file=file"), [true, false]);
+    assert.deepEqual(await warned(dc.owner, own), [false, true]);
     assert.deepEqual(await warned(dc.owner, own, " -token-file=file"), [false, false]);
     assert.deepEqual(await warned("", own, ` -token-file=file -token=${admin}`), [false, true]);
   }

@@ -172,6 +172,52 @@ test("a secret is in no output, no saved plan and no dump, also after it leaves 
   await stops("dump ./infra", /not an empty folder/);
 });
 
+test("secrets that no folder names are in no plan and no dump, and applying the dump keeps them", async (t) => {
+  const { type, stops, write, state, root } = await site(t, {
+    "keys/db/password": "hush-1",
+    "keys/tls/secret": "\0hush",
+  });
+  const said = [await type("plan ./infra -format json"), await type("apply -yes ./infra")];
+  const put = async (path: string, body: object) =>
+    assert.ok((await state.agent.fetch(`/v1/${path}?token=root`, { method: "PUT", body: JSON.stringify(body) })).ok);
+  for (const pair of ["db-password hush-2\n", "db/url postgres://app:hush-3@db/app", "llm/max_tokens 4096"])
+    await type(`kv put ${pair}`);
+  await put("config", { Kind: "proxy-defaults", Name: "global", Config: { api_key: "hush-4" } });
+  const Definition = { HTTP: "http://127.0.0.1:1/?apikey=hush-5", Header: { Authorization: ["Bearer hush-6"] } };
+  const Check = { Name: "up", ServiceID: "pay", Definition };
+  await put("catalog/register", { Node: "saas", Address: "127.0.0.1", Service: { Service: "pay" }, Check });
+  write({ "keys/db/url": "postgres://db/app" }, "other");
+  for (const format of ["text", "json", "markdown"]) said.push(await type(`plan ./other -format ${format}`));
+
+  said.push(await type("dump ./copy/infra"));
+  for (const file of readdirSync(join(root, "copy"), { recursive: true, withFileTypes: true }))
+    if (file.isFile()) said.push(readFileSync(join(file.parentPath, file.name), "utf8"));
+  assert.equal(readFileSync(join(root, "copy/infra/keys/llm/max_tokens"), "utf8"), "4096\n");
+  await stops("apply -yes -take-over ./copy/infra", /KEY_DB_PASSWORD is not set/);
+  const right = {
+    KEY_DB_PASSWORD: "hush-2\n",
+    KEY_DB_PASSWORD_2: "hush-1",
+    KEY_DB_URL: "postgres://app:hush-3@db/app",
+    CONFIG_PROXY_DEFAULTS_GLOBAL_API_KEY: "hush-4",
+    SERVICE_SAAS_PAY_HTTP: Definition.HTTP,
+    SERVICE_SAAS_PAY_AUTHORIZATION: "Bearer hush-6",
+  };
+  for (const variable of Object.keys(right)) {
+    Object.assign(state.env, right, { [variable]: "placeholder" });
+    await stops("apply -yes -take-over ./copy/infra", /A new variable differs from the stored secret/);
+  }
+  Object.assign(state.env, right);
+  const stored = async () => (await type("kv export db")) + (await type("kv export tls/"));
+  const before = await stored();
+  said.push(await type("apply -yes -take-over ./copy/infra"));
+  assert.equal(await stored(), before);
+  assert.doesNotMatch(said.join(), new RegExp(`hush|${btoa("hush-1")}`));
+  // From now on, a variable rotates its secret.
+  state.env["KEY_DB_URL"] = "postgres://app:next@db/app";
+  await type("apply -yes -take-over ./copy/infra");
+  assert.match(await type("kv get db/url"), /next/);
+});
+
 test("what a server would refuse is named by its file, by plan and without a server", async (t) => {
   const files = {
     "config/s.hcl": SPLITTER,

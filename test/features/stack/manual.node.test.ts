@@ -61,7 +61,7 @@ test("the manual leads from a dump to an applied change, with the rights that it
     if (file) writeFileSync(join(path, file), `${text}\n`);
     else if (line.startsWith("mkdir -p "))
       for (const folder of line.split(" ").slice(2)) mkdirSync(join(path, folder), { recursive: true });
-    else await type(line, line.startsWith("proconsul apply") ? writer : reader);
+    else await type(line, { dump: "root", apply: writer }[line.split(" ")[1]] ?? reader);
   }
   const stored = await agent.fetch("/v1/kv/flags/new-checkout?raw", { headers: { "X-Consul-Token": reader } });
   assert.equal(await stored.text(), '{"percent": 50}');
@@ -77,10 +77,9 @@ test("the manual's workflow plans without secrets, and applies that plan, in dat
     const made = await machine.run(["acl", "token", "create", "-policy-name", name, "-format=json"], { env });
     return JSON.parse(made.out).SecretID;
   };
-  const denial = /`(key "shop.*?)`/.exec(page)[1];
-  const writing = `${reading}${applying}key_prefix "shop/" { policy = "write" }\nservice "api" { policy = "write" }`;
+  const writing = `${reading.replace(/(banner.*)read/, "$1write")}${applying}key_prefix "shop/" { policy = "write" }\nservice "api" { policy = "write" }`;
   const environments = {
-    "production-plan": [production, await tokenFor(production, "plan", reading + denial)],
+    "production-plan": [production, await tokenFor(production, "plan", reading)],
     staging: [staging, await tokenFor(staging, "apply", writing)],
     production: [production, await tokenFor(production, "apply", writing)],
   };
@@ -114,5 +113,10 @@ test("the manual's workflow plans without secrets, and applies that plan, in dat
     [await keyIn(production, "shop/banner"), await keyIn(production, "shop/api-key")],
     ["\n", "k-123\n"],
   );
+  for (const key of ["auth/session", "shop/carts/7"])
+    await production.run(["kv", "put", key, "x"], { env: { CONSUL_HTTP_TOKEN: production.token } });
+  const env = { CONSUL_HTTP_TOKEN: environments["production-plan"][1] };
+  const { out: visible } = await production.run(["kv", "get", "-recurse"], { env });
+  assert.deepEqual(visible.match(/^(auth|shop)\/[^:]*/gm), ["shop/banner"]);
   assert.match(await run(plan), /not reviewed[^]*0 to add, 1 to change|0 to add, 1 to change[^]*not reviewed/);
 });

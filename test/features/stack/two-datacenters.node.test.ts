@@ -88,7 +88,7 @@ test("an apply stops if a stack in another datacenter claims its global record a
   const send = globalThis.fetch;
   let hasRaced = false;
   t.mock.method(globalThis, "fetch", async (url: string, init?: RequestInit) => {
-    const body = url.includes("/v1/txn") ? await new Response(init?.body).text() : "";
+    const body = /\/v1\/(once\/)?txn/.test(url) ? await new Response(init?.body).text() : "";
     if (!hasRaced && /"Verb":"(?:set|cas)"/.test(body) && body.includes(prefixOf("infra"))) {
       hasRaced = true;
       await at(1).type("apply ./one/infra -yes");

@@ -8,6 +8,7 @@ import type { StateStore } from "../../../state/store.ts";
 import type { AlertMessage } from "../../../state/tables/alert-messages.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
+import { shownOutput } from "../../../util/secrets.ts";
 import { goneMsOf } from "./absences.ts";
 import { type Finding, plain, rankOf } from "./finding.ts";
 import type { Decision } from "./machine.ts";
@@ -125,7 +126,7 @@ const isMaintenance = (check: HealthCheck): boolean => statusOfCheck(check) === 
 function outputOf(state: StateStore, { Kind, Name, Instances, problem }: Finding): string {
   const [node = Name, id = ""] = Instances[0] ?? [];
   const checks = Kind === "datacenter" || isAboutRoutes({ Kind, Instances }) ? [] : checksOf(state, node, id);
-  return plain(checks.find((check) => statusOfCheck(check) === problem?.status)?.Output ?? "", 400);
+  return plain(shownOutput(checks.find((check) => statusOfCheck(check) === problem?.status)?.Output ?? ""), 400);
 }
 
 /** A service's finding without a problem says where its requests go now. */

@@ -144,7 +144,7 @@ export class ServerWatch {
       .map(({ id }) => group.nameOf(id) || id);
     const names = [...this.#refusedClients, ...followers, ...(own === true ? [config.nodeName] : [])];
     if (names.length === 0) return own === null ? null : NONE;
-    const text = `A check fails on ${someOf(names.sort())}, but the catalog refuses the update, so callers may still be sent there. Run "proconsul doctor" at that agent.`;
+    const text = `A check fails on ${someOf(names.sort())}, but the catalog refuses the update, so the instance is missing from discovery or still gets callers. Run "proconsul doctor" at that agent.`;
     return { text, causes: [...causesOf("registrations", names, text), ...this.#unknown("registrations")] };
   }
 

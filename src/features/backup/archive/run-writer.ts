@@ -1,6 +1,7 @@
 // Writes one run. It replaces none of its objects, and notices when the storage loses one that it had acknowledged.
 import { encode } from "../../../codec/value.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
+import { NO_KEY } from "../../../types/backup.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { type Archive, notReturned, type Packed } from "./archive-and-encryption.ts";
 import { courseAfter } from "./time-to-index.ts";
@@ -69,8 +70,7 @@ export class RunWriter {
     run: Omit<RunRecord, "number" | "id">,
     confirmLeader: () => Promise<void>,
   ): Promise<RunWriter> {
-    const latest = await archive.read<number>(LATEST).catch(asDamage);
-    const number = 1 + (await newestRun(archive, latest instanceof ArchiveDamaged ? 0 : (latest?.header ?? 0)));
+    const number = 1 + (await takenRuns(archive));
     await confirmLeader();
     const record: RunRecord = { ...run, number, id: archive.newId() };
     const packed = await archive.pack(runName(number), record);
@@ -146,6 +146,28 @@ export class RunWriter {
   async #checkLast(): Promise<void> {
     if (!(await this.#archive.has(this.cursor.last))) throw new ArchiveDamaged(this.cursor.last, "has disappeared");
   }
+}
+
+/**
+ * Without a key, only an archive that is unencrypted already is continued.
+ * @throws OperationalError `refused`
+ */
+export async function refuseNewPlaintext(archive: Archive): Promise<void> {
+  if (archive.keyId !== "") return;
+  const runs = await takenRuns(archive);
+  // Where the newest record is damaged or lost, a backup that may have been running goes on.
+  const newest = runs === 0 ? null : await archive.require(runName(runs)).catch(asDamage);
+  if (newest instanceof ArchiveDamaged || newest?.keyId === "") return;
+  throw new OperationalError(
+    "refused",
+    `${NO_KEY}, because whoever reads the storage would have every value and token: ` +
+      'set backup.key_file to a file from "proconsul keygen" (on Cloudflare, the secret PROCONSUL_BACKUP_KEY), or set backup.allow_plaintext = true',
+  );
+}
+
+async function takenRuns(archive: Archive): Promise<number> {
+  const latest = await archive.read<number>(LATEST).catch(asDamage);
+  return await newestRun(archive, latest instanceof ArchiveDamaged ? 0 : (latest?.header ?? 0));
 }
 
 async function nextPart(records: Iterator<SnapshotRecord>, pace?: Pace): Promise<Uint8Array[]> {

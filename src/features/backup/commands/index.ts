@@ -63,8 +63,8 @@ for a leader, says what would change, and asks before it restores.
     $ proconsul backup restore -at="2026-12-24 03:13" s3://acme-backup/consul
 
 -datacenter says whose backup to read. If that datacenter is linked to the
-agent's, it is the one that is replaced. Otherwise the agent's own is, and -yes
-then needs -into.
+agent's, it is the one that is replaced, which needs -into. Otherwise the agent's
+own is, and -yes then needs -into.
 
 ${WHERE}`,
     flags: [
@@ -88,8 +88,8 @@ ${WHERE}`,
     name: "backup open",
     synopsis: "Serves a backup read-only on this machine",
     help: `Serves the newest state in the archive, or the one at a moment, through the
-API, the web UI and DNS on 127.0.0.1. Nothing in it changes or expires.
-ACLs are off, so every user of this machine can read all of it.
+API and the web UI on 127.0.0.1. Nothing in it changes or expires. It prints a
+link for one browser, and a token for commands.
 
     $ proconsul backup open -at=2h s3://acme-backup/consul
 
@@ -98,7 +98,12 @@ ${WHERE}`,
       ...archiveFlags,
       at,
       { name: "http-port", type: "int", placeholder: "port", usage: "The port for HTTP. The default is 8700." },
-      { name: "dns-port", type: "int", placeholder: "port", usage: "The port for DNS. The default is 8753." },
+      {
+        name: "dns-port",
+        type: "int",
+        placeholder: "port",
+        usage: "Also answer DNS on this port, to every local user.",
+      },
     ],
     run: async (call) => (await import("./open.ts")).openBackup(call),
   },

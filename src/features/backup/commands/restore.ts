@@ -28,7 +28,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const opened = await openArchive(call, call.args[0], own, true);
   const { archive } = opened;
   const isCopy = archive.datacenter !== target;
-  confirmTarget(call, target, isCopy);
+  confirmTarget(call, target, own, isCopy);
   if (isCopy)
     call.warn(
       `This agent knows no datacenter ${archive.datacenter}, so that backup replaces the state of its own, ${target}.`,
@@ -59,11 +59,16 @@ export async function restoreBackup(call: Invocation): Promise<number> {
 }
 
 /** A linked datacenter may be unknown after a restart or a rebuild. So a script must name its target. */
-function confirmTarget({ flags }: Invocation, target: string, isCopy: boolean): void {
+function confirmTarget({ flags }: Invocation, target: string, own: string, isCopy: boolean): void {
   const into = flags.string("into").toLowerCase();
   if (into !== "" && into !== target)
     throw new CliError(
       `Nothing was restored, because this would replace ${target}, and not ${into}. Ask an agent of ${into}.`,
+    );
+  if (into === "" && target !== own)
+    throw new CliError(
+      `Nothing was restored, because this would replace the linked datacenter ${target}, and not this agent's own, ${own}. ` +
+        `If you mean that, add -into=${target}. To test a restore, use a cluster that is not linked to ${target}.`,
     );
   if (into === "" && isCopy && flags.bool("yes"))
     throw new CliError(

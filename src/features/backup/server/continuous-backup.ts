@@ -65,7 +65,12 @@ export class ContinuousBackup implements ServerPart {
     this.#failures = meter.counter("backup.failures", "Failed writes, proofs and deletions in the backup archive");
     this.#prover = new Prover(options, place);
     if (this.#keys.length === 0)
-      log("warn", "backups have no key: the archive holds every value and token unencrypted");
+      log(
+        "warn",
+        config.allowsPlaintext
+          ? "backups have no key: the archive holds every value and token unencrypted"
+          : "backups have no key: an unencrypted archive goes on, with every value and token, but no new one is started",
+      );
   }
 
   /** Call it before the server starts. It makes no request. @throws OperationalError if the settings cannot work. */

@@ -22,7 +22,7 @@ import {
 } from "../archive/format.ts";
 import { commandOf } from "../archive/apply-log.ts";
 import { canReplay } from "../archive/proof.ts";
-import { type RunCursor, RunWriter, TakenOver } from "../archive/run-writer.ts";
+import { refuseNewPlaintext, type RunCursor, RunWriter, TakenOver } from "../archive/run-writer.ts";
 import {
   type Continuation,
   type ShippedEntry,
@@ -273,7 +273,8 @@ export class Shipping {
   }
 
   async #begin({ start, origin, quiet }: Omit<Captured, "store" | "records">, parent: Link | null): Promise<RunWriter> {
-    const { archive, timeline, server, platform } = this.#host;
+    const { archive, timeline, server, platform, config } = this.#host;
+    if (!config.allowsPlaintext && this.#writer === null) await refuseNewPlaintext(archive);
     this.#snapshot = null;
     if (platform.alarmAt !== undefined) await platform.blobs.delete(SAVED_BLOB);
     const confirmLeader = async (): Promise<void> => {

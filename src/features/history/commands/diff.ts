@@ -7,7 +7,8 @@ import type { KeyValue } from "../../../client/types.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { ConfigEntry, HealthCheck, Node, NodeService } from "../../../types/records.ts";
-import { SECRET_NAME } from "../endpoints/journal-rows.ts";
+import { text } from "../../../util/bytes.ts";
+import { isSecret, shownRecord } from "../../../util/secrets.ts";
 import { without } from "../journal/kept-records.ts";
 import { entryName, type Subject, subjectOf } from "./subject-operands.ts";
 import { changedLines, recordLines, valueLines } from "./text-diff.ts";
@@ -69,16 +70,18 @@ async function readKeys(client: Client, subject: Subject, options: ReadOptions):
 }
 
 function keyItem({ Key, Value, Flags }: KeyValue): Item {
-  const lines = (SECRET_NAME.test(Key) ? null : valueLines(Value)) ?? [`(${Value.length} B, not shown)`];
+  const lines = (isSecret(Key, text(Value)) ? null : valueLines(Value)) ?? [`(${Value.length} B, not shown)`];
   return { lines: Flags === 0 ? lines : [...lines, `(flags ${Flags})`], hidden: Value };
 }
 
+const recordItem = (record: object): Item => ({
+  lines: recordLines(shownRecord(record)),
+  hidden: without(record, ["CreateIndex", "ModifyIndex", "Hash"]),
+});
+
 /** Configuration entries as items. */
 export function entryItems(entries: ConfigEntry | readonly ConfigEntry[] | null): Items {
-  const item = (entry: ConfigEntry): Item => ({
-    lines: recordLines(without(entry, ["Kind", "Name", "PrivateKey"])),
-    hidden: without(entry, ["CreateIndex", "ModifyIndex", "Hash"]),
-  });
+  const item = (entry: ConfigEntry): Item => recordItem(without(entry, ["Kind", "Name"]));
   return new Map([entries ?? []].flat().map((entry) => [`${entry.Kind}/${entry.Name}`, item(entry)]));
 }
 
@@ -113,8 +116,8 @@ async function readCatalog({ transport }: Client, { name }: Subject, options: Re
   const value = new Map<string, Item>();
   for (const node of read.value) {
     if (name !== "" && node.Node.toLowerCase() !== name.toLowerCase()) continue;
-    value.set(node.Node, { lines: recordLines(without(node, ["Node", "Services", "Checks"])) });
-    for (const service of node.Services ?? []) value.set(`${node.Node}/${service.ID}`, { lines: recordLines(service) });
+    value.set(node.Node, recordItem(without(node, ["Node", "Services", "Checks"])));
+    for (const service of node.Services ?? []) value.set(`${node.Node}/${service.ID}`, recordItem(service));
   }
   return { ...read, value };
 }

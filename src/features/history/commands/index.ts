@@ -84,7 +84,7 @@ ${MOMENTS}
     synopsis: "Rolls back keys or a configuration entry, or undoes a restore",
     operands: "[options] kv|config|restore [NAME]",
     help: `Shows what it will write, and asks. It writes nothing if the data has
-changed in between.
+changed in between. It exits with 2 if it skipped some keys of a folder.
 
 ${MOMENTS}
 

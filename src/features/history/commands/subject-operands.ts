@@ -2,6 +2,7 @@
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import type { Client } from "../../../client/command-client.ts";
 import type { HistoryOptions } from "../../../client/api/history.ts";
+import { checkedPrefix } from "../../../client/kv/prefix.ts";
 import type { Read } from "../../../client/transport.ts";
 import type { History } from "../../../types/journal.ts";
 
@@ -21,7 +22,7 @@ export function subjectOf({ args, flags }: Invocation, areas: readonly string[])
   if (area === "kv")
     return {
       area,
-      name: name.replace(/^\/+/, ""),
+      name: checkedPrefix(name).replace(/^\/+/, ""),
       recurse: flags.bool("recurse") || name === "" || name.endsWith("/"),
     };
   if (flags.bool("recurse")) throw new UsageError("-recurse works only with kv");

@@ -32,6 +32,8 @@ interface Plan {
   readonly title: string;
   /** Empty if there is nothing to write. */
   readonly changes: readonly string[];
+  /** True if it skips keys. */
+  readonly isPartial?: boolean;
   /** Returns false if the data is no longer what the plan was made from. */
   write(): Promise<boolean>;
 }
@@ -54,9 +56,9 @@ export async function undoChange(call: Invocation): Promise<number> {
     throw new CliError(
       "Nothing was written, because the data has changed in the meantime. Check the history, and try again.",
     );
-  call.print("Written.");
+  call.print(plan.isPartial ? "Written, except for the skipped keys." : "Written.");
   await adviseAfterRestore(call, client, shared);
-  return 0;
+  return plan.isPartial ? 2 : 0;
 }
 
 /** The moment to go back to, and a title that names it. */
@@ -136,6 +138,7 @@ async function planKeys(call: Invocation, client: Client, subject: Subject): Pro
   return {
     title,
     changes: [...changes, ...replaced.map((key) => `${printableLine(key)} loses its TTL and its present value.`)],
+    isPartial: locked.length + then.skipped.length > 0,
     write: () => client.history.undo(name, { recurse, to: String(then.index), cas: now.index }),
   };
 }

@@ -9,14 +9,12 @@ import type { JournalAuthor, JournalKind, JournalRow } from "../../../types/jour
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../../../types/records.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
-import { equal } from "../../../util/bytes.ts";
+import { equal, text } from "../../../util/bytes.ts";
+import { isSecret, isSecretName, shownRecord } from "../../../util/secrets.ts";
 import { isForgotten, without } from "../journal/kept-records.ts";
 import type { JournalEntry, JournalHead } from "../journal/rows.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "shown on the row that gave a key its TTL" }>;
-
-/** Lists of changes end up on screens and in logs, so they leave out values that look like secrets. */
-export const SECRET_NAME: RegExp = /secret|password|token|credential/i;
 
 /** Programs expect only `JournalKind`. So rows of alerts are sent only to those who ask for that kind. */
 export type RowKind = JournalKind | "alert";
@@ -49,7 +47,10 @@ export const kindOf = (table: string): RowKind | undefined => SHOWN.get(table)?.
 /** Formats a time of the journal. */
 export const timeOf = (ms: number): string => new Date(ms).toISOString();
 
-/** Returns null for an entry that is not shown. Values above `valueBytesMax` are withheld. */
+/**
+ * Returns null for an entry that is not shown. Values above `valueBytesMax` are withheld. So are secrets, because
+ * lists of changes end up on screens and in logs.
+ */
 export function rowOf(
   { index, atMs, by, table, before, after, expiresAtMs, isThinned }: JournalEntry,
   valueBytesMax: number,
@@ -60,9 +61,7 @@ export function rowOf(
   const shown = (record: object): object =>
     Kind === "kv"
       ? shownKey(record as KVEntry, valueBytesMax)
-      : omitted === undefined
-        ? record
-        : without(record, omitted);
+      : shownRecord(omitted === undefined ? record : without(record, omitted));
   return {
     Index: index,
     Time: timeOf(atMs),
@@ -79,9 +78,9 @@ export function rowOf(
 function shownKey(entry: KVEntry, bytesMax: number): object {
   const { Value, ...rest } = entry;
   if (isForgotten(entry)) return { ...rest, Withheld: "forgotten" };
-  const isSecret = SECRET_NAME.test(entry.Key);
-  if (isSecret || Value.length > bytesMax)
-    return { ...rest, Size: Value.length, Withheld: isSecret ? "secret" : "size" };
+  const isLarge = Value.length > bytesMax;
+  const isHidden = isLarge ? isSecretName(entry.Key) : isSecret(entry.Key, text(Value));
+  if (isHidden || isLarge) return { ...rest, Size: Value.length, Withheld: isHidden ? "secret" : "size" };
   return { ...entry, Value: Value.length === 0 ? null : encodeBase64(Value) };
 }
 
@@ -197,17 +196,17 @@ export function isGuarded(key: string, value: Uint8Array, rights: Rights, presen
 const mayWriteEntry = ({ Kind, Name }: ConfigEntry, rights: Rights): boolean =>
   entryNeeds(Kind, Name, "write").every((need) => rights.meets(need));
 
-/** The same for a config entry. `omitted` are the fields that it was stripped of. */
+/** The same for a config entry. A row's entry lacks the fields in `omitted`, and its secrets. */
 export function isGuardedEntry(
   entry: ConfigEntry,
   rights: Rights,
   present: StateStore,
-  omitted: readonly string[] = [],
+  omitted?: readonly string[],
 ): boolean {
   const now = present.configEntry(entry.Kind, entry.Name).value;
   if (now === entry || mayWriteEntry(entry, rights)) return false;
-  const ignored = ["CreateIndex", "ModifyIndex", ...omitted];
-  return now === null || !sameData(without(now, ignored), without(entry, ignored));
+  const ignored = ["CreateIndex", "ModifyIndex", ...(omitted ?? [])];
+  return now === null || !sameData(without(omitted ? shownRecord(now) : now, ignored), without(entry, ignored));
 }
 
 function withoutOldEntries(row: JournalRow, rights: Rights, present: StateStore): JournalRow {

@@ -58,7 +58,7 @@ export class EntryReads {
     const what = sees ? JSON.stringify(`${entry.Kind}/${entry.Name}`) : "a config entry";
     throw new OperationalError(
       "permission-denied",
-      `Permission denied: an old value of ${what} needs write access to that entry, because journal.old_values is "write"`,
+      `Permission denied: an old value of ${what} needs write access to that entry`,
     );
   }
 }

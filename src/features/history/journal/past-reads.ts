@@ -1,7 +1,7 @@
 // Answers the queries that need the journal: reads at an earlier moment, and reads of its rows. An empty query first
 // takes the ordinary read path, which handles consistency and blocking. After the journal is read, the gate checks the
 // asker's rights again.
-import { ALL_RIGHTS, type Rights } from "../../../acl/rights.ts";
+import { ALL_RIGHTS, type Rights, toWrite } from "../../../acl/rights.ts";
 import { anyToken, everything, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { seesKey } from "../../../endpoint/acl-filter.ts";
 import { isOutOfReach, reachOf } from "../../../endpoint/reach.ts";
@@ -39,6 +39,10 @@ const ADMITTED = Symbol("admitted");
 /** A follower that lags forwards the query by its name, and so gets the leader's complete answer. */
 const isFromLeader = <R>(answer: Answer<unknown>): answer is Answer<R> => answer.shared.read.value !== ADMITTED;
 
+/** Askers share a store of the past, so it has the secrets of all old registrations or of none. */
+const writesCatalog = (rights: Rights): boolean =>
+  (["node", "service"] as const).every((resource) => rights.meets({ ...toWrite(resource, ""), scope: "prefix" }));
+
 /** What `PastReads` needs from the server. */
 export interface PastServer {
   readonly state: StateStore;
@@ -55,7 +59,7 @@ export class PastReads {
   readonly #places: { search?: WorkPlaces; at?: WorkPlaces } = {};
   #pages: Promise<unknown> = Promise.resolve();
   /** The last store that was built without keys. Keys are never cached, because their values can be forgotten. */
-  #cached: PastStore | null = null;
+  #cached: { past: PastStore; hidesSecrets: boolean | undefined } | null = null;
   #timer: Timer | null = null;
 
   constructor(host: JournalHost, server: PastServer, journal: Journal) {
@@ -144,7 +148,11 @@ export class PastReads {
     const shared = await this.#inTurn("at", request.asker, caller, async () => {
       const past = await this.#storeAt(
         at,
-        { ...wanted, readable: present.isStored && endpoint.keyPrefixes ? reachOf(own).keys : undefined },
+        {
+          ...wanted,
+          hidesSecrets: this.#guardsOldValues(own) && !writesCatalog(own),
+          readable: present.isStored && endpoint.keyPrefixes ? reachOf(own).keys : undefined,
+        },
         caller.check,
       );
       if (storedToken?.(request.args, past))
@@ -207,7 +215,7 @@ export class PastReads {
     if (guarded !== undefined)
       throw new OperationalError(
         "permission-denied",
-        `Permission denied: an old value of ${JSON.stringify(guarded)} needs write access to that key, because journal.old_values is "write"`,
+        `Permission denied: an old value of ${JSON.stringify(guarded)} needs write access to that key`,
       );
   }
 
@@ -219,7 +227,9 @@ export class PastReads {
     const index = await whole.indexOf(at);
     if (index < whole.start.index) throw beforeJournal(whole.start);
     const isCacheable = scope.keys.length === 0 && scope.tables && host.platform.tables === undefined;
-    if (isCacheable && this.#cached?.lastIndex === index) return this.#cached;
+    const { hidesSecrets } = scope;
+    if (isCacheable && this.#cached?.past.lastIndex === index && this.#cached.hidesSecrets === hidesSecrets)
+      return this.#cached.past;
     // The store may have moved on, or been replaced, while the moment was looked up.
     const journal = checked(this.#journal.view(index), check);
     if (index < journal.start.index) throw beforeJournal(journal.start);
@@ -235,7 +245,7 @@ export class PastReads {
       scope,
     );
     if (isCacheable) {
-      this.#cached = past;
+      this.#cached = { past, hidesSecrets };
       host.timers.cancel(this.#timer);
       this.#timer = host.timers.after(CACHED_MS, () => void (this.#cached = null));
     }

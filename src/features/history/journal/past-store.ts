@@ -11,11 +11,13 @@ import { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { HealthCheck, KVEntry } from "../../../types/records.ts";
+import { shownRecord } from "../../../util/secrets.ts";
 import { isForgotten, keptRecord } from "./kept-records.ts";
 import { ARCHIVE_HINT, inRange, type JournalView, notKept } from "./rows.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "such a key is left out" }>;
 
+const CATALOG_TABLES = ["nodes", "services", "checks"];
 const CHANGES_MAX = 200_000;
 /** A scan passes over newer and expiring keys without a pause. Above this many slices of them, keys are copied. */
 const NEWER_SLICES_MAX = 8;
@@ -39,6 +41,8 @@ export interface PastScope {
   readonly onlyScans?: boolean;
   /** The keys that the asker may read, if the others need not be scanned. */
   readonly readable?: readonly KeySpan[] | undefined;
+  /** Old nodes, services and checks lose their secrets. */
+  readonly hidesSecrets?: boolean;
 }
 
 /** What a store of the past is built from. `present` and `journal` must be at the same index. */
@@ -104,9 +108,10 @@ export class PastStore extends StateStore {
         if (!isExpiring && old.get(name)?.has(key) !== true) past.#add(name, key, keptRecord(name, record));
         if (++count % source.sliceRecords === 0) await source.pause();
       }
+    const hidesIn = (name: string): boolean => scope.hidesSecrets === true && CATALOG_TABLES.includes(name);
     for (const [name, rows] of old)
       for (const [key, { record }] of rows) {
-        if (record !== null) past.#add(name, key, record);
+        if (record !== null) past.#add(name, key, hidesIn(name) ? shownRecord(record) : record);
         if (record !== null && name === "kv") past.changed.push(key);
         if (++count % source.sliceRecords === 0) await source.pause();
       }

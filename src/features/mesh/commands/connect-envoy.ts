@@ -15,7 +15,7 @@ import { configValue, layeredConfig } from "../config-entry/opaque-config.ts";
 import { envoyBootstrap, ipAndPort } from "../xds/resources/envoy-bootstrap.ts";
 import { notTrusted, RAW_IN_BOOTSTRAP } from "../xds/resources/raw-json.ts";
 import { agentForEnvoy, prometheusOf } from "./envoy-connection.ts";
-import { warnOfToken } from "./token-warnings.ts";
+import { checkToken } from "./token-check.ts";
 
 const flag = (name: string, usage: string, type: FlagType = "string"): FlagSpec => ({ name, type, usage });
 const NO_EFFECT = "No effect. It is accepted for compatibility.";
@@ -101,7 +101,7 @@ Install Envoy yourself. Options after -- go to it.
       env: io.env,
       prometheus,
     });
-    await warnOfToken(call, connection.token, String(proxy.Proxy?.DestinationServiceName));
+    await checkToken(call, connection.token, String(proxy.Proxy?.DestinationServiceName));
     for (const warning of warnings) call.warn(`Warning: ${warning}`);
     const text = JSON.stringify(bootstrap, null, 2);
     if (!flags.bool("bootstrap")) return runEnvoy(call, text, step);

@@ -5,7 +5,7 @@ import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { failed } from "../../../cli/error-text.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { asciiFileText } from "../../../config/file-text.ts";
-import { parseBool } from "../../../config/flag-parser.ts";
+import { parseBool } from "../../../util/parse-bool.ts";
 import { joinHostPort } from "../../../util/ip-address.ts";
 import { type BootstrapInput, hostAndPort, type PairFiles } from "../xds/resources/envoy-bootstrap.ts";
 import { passedPath } from "./passed-paths.ts";

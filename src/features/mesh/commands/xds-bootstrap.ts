@@ -3,7 +3,7 @@
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { joinHostPort, parseIp } from "../../../util/ip-address.ts";
 import { type AgentPlace, findGrpc, grpcFlags, httpPlace } from "./grpc-address.ts";
-import { warnOfToken } from "./token-warnings.ts";
+import { checkToken } from "./token-check.ts";
 
 const TYPES = "type.googleapis.com/envoy.extensions";
 const HTTP_OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
@@ -46,7 +46,7 @@ listeners. For a sidecar, use "proconsul connect envoy" instead.
       !polls &&
       (flags.string("grpc-addr") || io.env.CONSUL_GRPC_ADDR) &&
       !(flags.string("http-addr") || io.env.CONSUL_HTTP_ADDR);
-    await warnOfToken(call, place.token, "<service>", !isGrpcOnly);
+    await checkToken(call, place.token, "<service>", !isGrpcOnly);
     call.print(JSON.stringify(isEnvoy ? await forEnvoy(call, id, place, polls) : forGrpc(id, place), null, 2));
     return 0;
   },

@@ -3,7 +3,7 @@
 // omits.
 //
 //   struct({ Mode: text, Paths: list(struct({ Path: text, ListenerPort: whole })), Meta: map(text) })
-import { parseBool } from "../../../config/flag-parser.ts";
+import { parseBool } from "../../../util/parse-bool.ts";
 import type { UserMap } from "../../../types/records.ts";
 import { foldSnake, isAbsent } from "../../../util/decode-json.ts";
 import { formatDuration, parseDuration } from "../../../util/duration.ts";

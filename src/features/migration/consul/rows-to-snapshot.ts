@@ -76,7 +76,10 @@ const BOOKKEEPING: ReadonlySet<string> = new Set([
   "retirements",
   "idempotencyKeys",
   "idempotencyFloor",
+  "forgottenStarts",
   "lockDelays",
+  "initialTokens",
+  "ownEntries",
 ]);
 
 /** Fields that an older Consul ignores, with the minor version that introduced them. */

@@ -1,13 +1,38 @@
-// The server behind `proconsul ui`. It serves the web UI, and proxies the agent's API through the command's own
-// connection, so the token and certificates stay in this process. The browser exchanges a one-time code for a secret
-// (the pass) and sends that with each request. This keeps other local users and other web pages from using the port.
-import type { Fetch } from "../../../cli/io.ts";
+// The server behind `proconsul ui` and `backup open`. It serves the web UI, and proxies the agent's API through the
+// command's own connection, so the token and certificates stay in this process. The browser exchanges a one-time code
+// for a secret (the pass) and sends that with each request. A program sends it as its token. This keeps other local
+// users and other web pages from using the port.
+import { CliError } from "../../../cli/cli-error.ts";
+import type { CliIo, Fetch } from "../../../cli/io.ts";
 import type { ClientOptions } from "../../../client/app-client.ts";
 import { toResponse } from "../../../http/reply.ts";
+import { hex } from "../../../util/bytes.ts";
 import { pageFile } from "../built-in-files.ts";
 
 const PASS_HEADER = "x-proconsul-pass";
-const NO_PASS = "This link has expired. Run `proconsul ui` again for a new one.";
+const NO_PASS = "This link or token is not valid. Run the command that serves this port again for a new one.";
+
+/** A running proxy. */
+export interface ServedPage {
+  readonly address: string;
+  /** It signs in one browser, once. */
+  readonly link: string;
+  readonly pass: string;
+  close(): void;
+}
+
+/** Serves the page and the agent's API on 127.0.0.1. @param portFlag is named in the error. @throws CliError */
+export async function servePage(io: CliIo, agent: ClientOptions, port: number, portFlag: string): Promise<ServedPage> {
+  if (io.serve === undefined) throw new CliError("This runtime cannot listen on a port");
+  const code = hex(io.random(24));
+  const pass = hex(io.random(24));
+  const server = await io.serve(port, pageProxy(agent, code, pass)).catch((error: Error) => {
+    throw new CliError(`Cannot listen on port ${port}: ${error.message}. Choose another with -${portFlag}.`);
+  });
+  const address = `http://127.0.0.1:${server.port}`;
+  const link = `${address}/ui/${encodeURIComponent(agent.datacenter ?? "")}#code=${code}`;
+  return { address, link, pass, close: () => server.close() };
+}
 
 /** Returns the request handler. `code` and `pass` must be unguessable. */
 export function pageProxy(agent: ClientOptions, code: string, pass: string): (request: Request) => Promise<Response> {
@@ -22,8 +47,9 @@ export function pageProxy(agent: ClientOptions, code: string, pass: string): (re
     }
     if (!pathname.startsWith("/v1/"))
       return toResponse(await pageFile("/ui/", pathname, request.headers.get("if-none-match")));
-    if (given !== pass) return new Response(NO_PASS, { status: 401 });
-    return forward(agent, request, pathname + search).catch(
+    const token = request.headers.get("x-consul-token");
+    if (given !== pass && token !== pass) return new Response(NO_PASS, { status: 401 });
+    return forward(token && token !== pass ? { ...agent, token } : agent, request, pathname + search).catch(
       (error: Error) => new Response(`The agent does not answer: ${error.message}`, { status: 502 }),
     );
   };
@@ -32,8 +58,9 @@ export function pageProxy(agent: ClientOptions, code: string, pass: string): (re
 async function forward(agent: ClientOptions, request: Request, target: string): Promise<Response> {
   const { method, signal } = request;
   const headers = new Headers(agent.headers);
-  const token = request.headers.get("x-consul-token") || agent.token;
-  if (token) headers.set("X-Consul-Token", token);
+  if (agent.token) headers.set("X-Consul-Token", agent.token);
+  const key = request.headers.get("idempotency-key");
+  if (key) headers.set("Idempotency-Key", key);
   const body = request.body === null ? undefined : new Uint8Array(await request.arrayBuffer());
   const response = await (agent.fetch as Fetch)(`${agent.address?.replace(/\/+$/, "")}${target}`, {
     method,
@@ -42,6 +69,6 @@ async function forward(agent: ClientOptions, request: Request, target: string): 
     signal,
   });
   // `Date` tells the page the agent's time, by which keys expire.
-  const kept = [...response.headers].filter(([name]) => /^(?:content-type$|date$|x-consul-)/.test(name));
+  const kept = [...response.headers].filter(([name]) => /^(?:content-type$|date$|x-(?:pro)?consul-)/.test(name));
   return new Response(response.body, { status: response.status, headers: kept });
 }

@@ -1,6 +1,6 @@
 // `ui`: opens the web UI, signed in, for any Proconsul or Consul agent.
 import type { Command } from "../../../cli/command.ts";
-import { CliError, UsageError } from "../../../cli/command.ts";
+import { UsageError } from "../../../cli/command.ts";
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { failed } from "../../../cli/error-text.ts";
 
@@ -22,23 +22,17 @@ The printed link signs in one browser, once.`,
     const { io, flags } = call;
     const port = flags.string("port", "0");
     if (!/^\d+$/.test(port) || Number(port) > 65_535) throw new UsageError("-port must be a number from 0 to 65535");
-    if (io.serve === undefined) throw new CliError("This runtime cannot listen on a port");
     const agent = await connectionOf(io, flags);
     await (await call.client()).status.leader().catch(failed("Error connecting to Consul agent"));
-    const secret = (): string => Array.from(io.random(24), (byte) => byte.toString(16).padStart(2, "0")).join("");
-    const code = secret();
-    const { pageProxy } = await import("./page-proxy.ts");
-    const server = await io.serve(Number(port), pageProxy(agent, code, secret())).catch((error: Error) => {
-      throw new CliError(`Cannot listen on port ${port}: ${error.message}. Choose another with -port.`);
-    });
-    const link = `http://127.0.0.1:${server.port}/ui/${encodeURIComponent(agent.datacenter ?? "")}#code=${code}`;
+    const { servePage } = await import("./page-proxy.ts");
+    const page = await servePage(io, agent, Number(port), "port");
     await call.interruptible((signal) => {
-      call.print(link);
+      call.print(page.link);
       call.warn(`Showing ${agent.address}. Press Ctrl-C to stop.`);
-      if (!flags.bool("no-browser")) io.browse?.(link);
+      if (!flags.bool("no-browser")) io.browse?.(page.link);
       return new Promise((resolve) => signal.addEventListener("abort", resolve));
     });
-    server.close();
+    page.close();
     return 0;
   },
 };

@@ -13,6 +13,8 @@ const ERROR_CHARS_MAX = 300;
 
 function ownPace({ links, instruments, role, platform }: Agent): Pace {
   const pace: Pace = { Links: links.figures };
+  const full = role.server?.keyRefusals.recent;
+  if (full) pace.FullKeys = full;
   // A Worker's timers wait while it sleeps, and it has no disk.
   if (platform.alarmAt !== undefined) return pace;
   const stalls = instruments.stalls.at(platform.now());

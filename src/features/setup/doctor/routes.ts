@@ -3,9 +3,10 @@ import { type Need, toList, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { tokenFor } from "../../../agent/local/catalog-diff.ts";
+import { spareHolders } from "../../../agent/local/instance-health.ts";
 import type { AgentFacts, ServerClock, TokenState } from "../../../doctor/facts.ts";
 import { shownUrl } from "../../../config/backup.ts";
-import { exposureOf } from "../../../config/exposed-ports.ts";
+import { exposureOf, isLoopbackOnly } from "../../../config/exposed-ports.ts";
 import { idleSettingWarnings } from "../../../config/idle-settings.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
@@ -93,12 +94,15 @@ async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynce
     ...Array.from(local.state.services, ([ID, record]) => ({ Kind: "service" as const, ID, record })),
     ...Array.from(local.state.checks, ([ID, record]) => ({ Kind: "check" as const, ID, record })),
   ];
-  const secrets = [...new Set(all.map(({ record }) => tokenFor(record, tokens)))].slice(0, TOKENS_TRIED_MAX);
+  const secretsOf = (record: (typeof all)[number]["record"]): string[] =>
+    [record, ...spareHolders(local.state, record)].map((each) => tokenFor(each, tokens));
+  const secrets = [...new Set(all.flatMap(({ record }) => secretsOf(record)))].slice(0, TOKENS_TRIED_MAX);
   const states = await Promise.all(secrets.map((secret) => stateOf(agent, secret, [toRead("node")])));
   const dead = new Set(secrets.filter((_, at) => states[at] === "invalid"));
   return all
     .flatMap(({ Kind, ID, record }) => {
-      const Reason = dead.has(tokenFor(record, tokens)) ? "its token no longer resolves" : local.refusalOf(record);
+      const isDead = secretsOf(record).every((secret) => dead.has(secret));
+      const Reason = isDead ? "its token no longer resolves" : local.refusalOf(record);
       return Reason === undefined ? [] : [{ Kind, ID, Reason }];
     })
     .slice(0, UNSYNCED_MAX);
@@ -180,6 +184,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       TimeMs: platform.wall(),
       StartedMs: agent.startedWallMs,
       Managed: config.tls.isManaged,
+      ...(!isWorker && isLoopbackOnly(config, agent.encryption.enabled, agent.reloaded) && { LoopbackOnly: true }),
       OnWorkers: isWorker || config.anchor !== "",
       ...(platform.weakSecrets && { WeakSecrets: [...platform.weakSecrets] }),
       Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),

@@ -8,13 +8,21 @@ import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file
 import { SnapshotDecoder } from "../../../server/snapshots/snapshot-store.ts";
 import { checkSnapshotRecord } from "../../../state/record-form.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { durationMs } from "../../../util/duration.ts";
 import { isConsulState } from "../../../util/snapshot-tar.ts";
 import { Archive } from "../../backup/archive/archive-and-encryption.ts";
+import { survey } from "../../backup/archive/list-contents.ts";
 import { INDEX_MARGIN, indexAfterRestore, stateToRestore } from "../../backup/archive/state-for-restore.ts";
 import { confirmHash, replayAsked } from "../../backup/commands/replay.ts";
 import { changesBetween, fingerprintOf, parseRecovery, type Recovery } from "./recovery-file.ts";
 import type { Rebuild } from "./rebuilt-store.ts";
 import { savedMark } from "./saved-mark.ts";
+
+/** The time that a leader gets to store a piece, beyond `backup.every`. */
+const UPLOAD_MS = 2000;
+const WATCH_MAX_MS = 15_000;
+/** An archive whose last write is older than this is not worth a wait. */
+const QUIET_MS = 3_600_000;
 
 /** @throws CliError, OperationalError */
 export async function readRebuild(call: Invocation): Promise<Rebuild> {
@@ -24,9 +32,9 @@ export async function readRebuild(call: Invocation): Promise<Rebuild> {
   const saved = parseRecovery(asciiFileText(path === "-" ? await io.stdin() : await io.readFile(path)));
   const to = flags.string("from");
   const recovery = to === "" ? saved : { ...saved, backup: movedBackup(saved, to) };
-  const { store, index } = await (flags.has("snapshot") ? fromSnapshot(call) : fromArchive(call, recovery));
-  check(call, saved, store);
-  return { recovery, fingerprint: fingerprintOf(saved), store, index };
+  const read = await (flags.has("snapshot") ? fromSnapshot(call) : fromArchive(call, recovery));
+  check(call, saved, read.store);
+  return { recovery, fingerprint: fingerprintOf(saved), ...read };
 }
 
 function movedBackup({ backup }: Recovery, to: string): Recovery["backup"] {
@@ -53,7 +61,7 @@ async function fromSnapshot({ flags, io }: Invocation): Promise<Pick<Rebuild, "s
 async function fromArchive(
   call: Invocation,
   { backup, datacenter }: Recovery,
-): Promise<Pick<Rebuild, "store" | "index">> {
+): Promise<Pick<Rebuild, "store" | "index" | "isStillWritten">> {
   if (backup === null)
     throw new UsageError("The recovery file names no continuous backup: pass -snapshot=FILE, or -from=URL");
   if (call.io.archive === undefined) throw new CliError("This runtime cannot read an archive");
@@ -73,7 +81,15 @@ async function fromArchive(
   await confirmHash(call, opened, replayed);
   // Comparing the hash may have taken the store past the moment.
   const store = replayed.store.lastIndex === view.index ? replayed.store : storeOf(stateToRestore(view, view.index));
-  return { store, index: await indexAfterRestore(archive, replayed.survey, view.index) };
+  const index = await indexAfterRestore(archive, replayed.survey, view.index);
+  const { io } = call;
+  const untilMs = io.now() + Math.min(durationMs(backup.settings.every) + UPLOAD_MS, WATCH_MAX_MS);
+  // A recent write alone proves nothing, because the disaster may be as recent.
+  const isStillWritten = async (): Promise<boolean> => {
+    if (!replayed.isNewest || io.wall() - replayed.atMs < QUIET_MS) await io.sleep(Math.max(0, untilMs - io.now()));
+    return (await indexAfterRestore(archive, await survey(archive), view.index)) > index;
+  };
+  return { store, index, isStillWritten };
 }
 
 /** No agent's token is in such a backup, so the file's keys would bring no agent back. A restore loses nothing more. */

@@ -24,6 +24,8 @@ export interface Rebuild {
   readonly store: StateStore;
   /** New writes get indexes above this. */
   readonly index: number;
+  /** Whether the archive has grown since it was read. It waits until a running leader would have written again. */
+  readonly isStillWritten?: () => Promise<boolean>;
   /** It makes a copy, which does not replace the original. */
   readonly isRehearsal?: boolean;
 }

@@ -21,7 +21,9 @@ export async function planRebuild(call: Invocation, host: Installer): Promise<Re
   const rebuild = await readRebuild(call);
   const { recovery, store } = rebuild;
   const { datacenter, primaryDatacenter, backup } = recovery;
-  const sign = flags.has("rehearse") ? null : await findOriginal(recovery, store, host, io);
+  const sign = flags.has("rehearse")
+    ? null
+    : ((await findOriginal(recovery, store, host, io)) ?? (await archiveSign(rebuild)));
   if (sign === null && !flags.bool("rehearse")) return { rebuild, notes: [TAKES_OVER] };
 
   const links = outsideLinksOf(store.purposedTokens(), [datacenter, primaryDatacenter]);
@@ -38,6 +40,11 @@ export async function planRebuild(call: Invocation, host: Installer): Promise<Re
       "To replace the original instead, stop its servers, empty both directories here, and rebuild without -rehearse.",
     ],
   };
+}
+
+/** The archive can be reached from networks that the servers are closed to. */
+async function archiveSign({ isStillWritten }: Rebuild): Promise<string | null> {
+  return (await isStillWritten?.().catch(() => false)) ? "its backup archive is still being written" : null;
 }
 
 const TAKES_OVER =

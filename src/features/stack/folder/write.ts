@@ -1,10 +1,9 @@
 // Writes records as a folder's files, so that reading them gives the same records on every system.
-import { decodeBase64 } from "../../../util/base64.ts";
 import { isUtf8, text, utf8 } from "../../../util/bytes.ts";
 import { isObject } from "../../../util/is-object.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { bodyWith } from "../secrets.ts";
-import type { Body, StackRecord } from "../types.ts";
+import { bodyWith, valueOfKey } from "../secrets.ts";
+import { type Body, idOf, type Named, type StackRecord } from "../types.ts";
 import { foldedPath, isPortable } from "./file-names.ts";
 import { fileOfValue, survivesInFile } from "./file-values.ts";
 import { defaultUrlId } from "./services.ts";
@@ -18,7 +17,7 @@ const STEM_CHARS_MAX = 60;
 type Files = Map<string, Uint8Array>;
 
 /** The files of a folder with these records, by their paths in it. They hold no secret's value. */
-export function filesOf(records: readonly StackRecord[]): Map<string, Uint8Array> {
+export function filesOf(records: readonly StackRecord[], released: readonly Named[] = []): Map<string, Uint8Array> {
   const files: Files = new Map();
   const sorted = records.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
   writeKeys(
@@ -34,6 +33,7 @@ export function filesOf(records: readonly StackRecord[]): Map<string, Uint8Array
     const form = formOf(record);
     if (form !== null) files.set(freePath(form.folder, form.stem), jsonFile(form.data));
   }
+  if (released.length > 0) files.set("release.txt", utf8(released.map((each) => `${idOf(each)}\n`).join("")));
   return files;
 }
 
@@ -122,7 +122,7 @@ function writeKeys(files: Files, keys: readonly StackRecord[]): void {
   const blocks: [string, Body][] = [];
   for (const { name, body, secrets, isSeed } of keys) {
     const block: Record<string, unknown> = {};
-    const value = decodeBase64((body["Value"] as string | null | undefined) ?? "");
+    const value = valueOfKey(body);
     const file = usable.has(name) ? fileOfValue(value) : null;
     if (secrets?.[0]) block["from_env"] = secrets[0].variable;
     else if (file !== null) files.set(`keys/${name}`, file);

@@ -2,11 +2,11 @@
 import { count } from "../../../causes/words.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
-import { decodeBase64 } from "../../../util/base64.ts";
 import { isUtf8, text } from "../../../util/bytes.ts";
 import { isObject } from "../../../util/is-object.ts";
 import { JsonError, parseJson } from "../../../util/json.ts";
 import { alignedLines } from "../../history/commands/text-diff.ts";
+import { valueOfKey } from "../secrets.ts";
 import type { Body, Change } from "../types.ts";
 import { cut } from "./safe-text.ts";
 
@@ -30,8 +30,8 @@ export function differenceOf(change: Change): Difference {
   if (action === "keep" || after === null) return { brief: "", lines: [] };
   if (isSecret) return { brief: "secret, not shown", lines: [] };
   if (kind === "key") {
-    const { brief: shown, lines } = valueDifference(before && !isHidden ? bytesOf(before) : null, bytesOf(after));
-    const brief = isHidden ? `${sizeOf(bytesOf(before!))}, not shown → ${shown}`.trimEnd() : shown;
+    const { brief: shown, lines } = valueDifference(before && !isHidden ? valueOfKey(before) : null, valueOfKey(after));
+    const brief = isHidden ? `${sizeOf(valueOfKey(before!))}, not shown → ${shown}`.trimEnd() : shown;
     const flags = fieldLines("Flags", before?.["Flags"] ?? 0, after["Flags"] ?? 0);
     return { brief, lines: [...lines, ...flags, ...fieldLines("ExpiresAt", before?.["ExpiresAt"], undefined)] };
   }
@@ -44,7 +44,6 @@ export function differenceOf(change: Change): Difference {
   return { brief: splits, lines: [...fields, ...rules] };
 }
 
-const bytesOf = ({ Value }: Body): Uint8Array => decodeBase64((Value as string | null | undefined) ?? "");
 const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) && !bytes.includes(0) ? text(bytes) : null);
 const sizeOf = (bytes: Uint8Array): string =>
   `${count(bytes.length, "byte")} of ${textOf(bytes) === null ? "binary data" : "text"}`;

@@ -34,7 +34,7 @@ async function follows(t: TestContext, base: string, flags: string[], whileUp: (
   };
   await register(1);
   const envoy = await startEnvoy(
-    JSON.parse(xds(base, "bootstrap", "-envoy", ...flags, service).replace('"5s"', '"0.1s"')),
+    JSON.parse(xds(base, "bootstrap", "-envoy", `-token=${TOKEN}`, ...flags, service).replace('"5s"', '"0.1s"')),
   );
   t.after(() => envoy.stop());
   const stat = (name: string) => `cluster.${service}.${name}`;

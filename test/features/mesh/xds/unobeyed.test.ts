@@ -10,8 +10,8 @@ import type { TestAgent } from "../../../support/agent.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeClient } from "./fake-client.ts";
 
-const EnvoyExtensions = [{ Name: "builtin/lua", Arguments: { Script: "-- a guard" } }];
-const LUA = /EnvoyExtensions \\?"builtin\/lua\\?" is not supported, and has no effect/;
+const EnvoyExtensions = [{ Name: "builtin/property-override" }];
+const IGNORED = /EnvoyExtensions \\?"builtin\/property-override\\?" is not supported, and has no effect/;
 
 const cli = (server: TestAgent, line: string, entry: object = {}) =>
   run(
@@ -34,22 +34,27 @@ const findings = async (server: TestAgent, token = ROOT): Promise<string> =>
     .map(({ Severity, Problem }: Record<string, string>) => `${Severity} ${Problem}`)
     .join("\n");
 
-test("a Lua guard in an entry is named when it is written, and by `doctor` until it is gone", () =>
+test("an extension in an entry is named when it is written, and by `doctor` until it is gone", () =>
   withServer(async (server) => {
     const write = (more: object) =>
       cli(server, `config write -token=${ROOT} entry.json`, { Kind: "service-defaults", Name: "vault", ...more });
     const { code, err } = await write({ EnvoyExtensions });
     assert.equal(code, 0);
-    assert.match(err, LUA);
-    assert.match(JSON.stringify(server.platform.logs), LUA);
-    assert.match(await findings(server), /^warning service-defaults\/vault: EnvoyExtensions "builtin\/lua"/);
+    assert.match(err, IGNORED);
+    assert.match(JSON.stringify(server.platform.logs), IGNORED);
+    assert.match(
+      await findings(server),
+      /^warning service-defaults\/vault: EnvoyExtensions "builtin\/property-override"/,
+    );
     const { secret } = await newToken(server, `${READ_AGENT} operator = "read"`);
     assert.equal(
       await findings(server, secret),
       "warning Sidecars do not obey 1 entry or proxy as written. Kinds: service-defaults.",
     );
-    await write({ EnvoyExtensions: [{ ...EnvoyExtensions[0], Required: true }] });
-    assert.match(await findings(server), /^critical .* all traffic is denied/);
+    for (const guard of [{ ...EnvoyExtensions[0], Required: true }, { Name: "builtin/lua" }]) {
+      assert.match((await write({ EnvoyExtensions: [guard] })).err, /all traffic is denied/);
+      assert.match(await findings(server), /^critical .* all traffic is denied/);
+    }
     assert.deepEqual([(await write({ Protocol: "http" })).err, await findings(server)], ["", ""]);
   }));
 
@@ -59,7 +64,7 @@ test("one in a registration is named by `doctor`, and by the log when its sideca
     await manage(server, "PUT", "agent/service/register", { Name: "web", Port: 80, Connect });
     assert.match(await findings(server), /^warning proxy\/web-sidecar-proxy: EnvoyExtensions/);
     const client = new FakeClient(server.agent, { proxy: "web-sidecar-proxy", token: ROOT });
-    await eventually("it is logged", () => LUA.test(JSON.stringify(server.platform.logs)));
+    await eventually("it is logged", () => IGNORED.test(JSON.stringify(server.platform.logs)));
     client.handler.closed();
   }));
 

@@ -7,6 +7,7 @@ import { startMigration } from "../../../../src/features/migration/live/index.ts
 import { NO_MIGRATION } from "../../../../src/features/migration/live/leader-task.ts";
 import { newRequest } from "../../../../src/rpc/request.ts";
 import { utf8 } from "../../../../src/util/bytes.ts";
+import { isBeyondConsul } from "../../../../src/features/migration/live/beyond-consul.ts";
 import { Cluster, type Node } from "../../../server/cluster.ts";
 import { ROOT, World } from "./world.ts";
 
@@ -132,4 +133,12 @@ test("`back` counts the expiring keys that a restore has brought, and leaves the
   await w.refused("back", /^this Consul cannot hold some records: expiring keys: 1\. Use -ignore=records /);
   await w.ok(w.leader, "PUT", "/v1/operator/migration/back?ignore=records");
   assert.deepEqual([w.phase, w.consul.server.state.kvKeys("", "").value], ["front", ["a"]]);
+});
+
+test("Consul gets a lock's ttl, which it ignores as we do, but no other TTL under any name", () => {
+  const queries = ["ttl=1h&acquire=s", "ttl=&release=s", "cas=0", "ttl=", "EX=60"];
+  assert.deepEqual(
+    queries.filter((query) => isBeyondConsul({ method: "PUT", target: `/v1/kv/a?${query}` })),
+    ["ttl=", "EX=60"],
+  );
 });

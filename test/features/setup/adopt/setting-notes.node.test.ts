@@ -35,7 +35,7 @@ const SAFE = `datacenter primary_datacenter node_name node_meta node_id disable_
   telemetry.disable_hostname telemetry.statsd_address telemetry.statsite_address telemetry.dogstatsd_addr
   telemetry.dogstatsd_tags telemetry.retry_failed_connection telemetry.otlp_endpoint telemetry.otlp_headers
   telemetry.otlp_units telemetry.enable_host_metrics telemetry.certificate
-  encrypt encrypt_verify_incoming encrypt_verify_outgoing disable_keyring_file server_name
+  encrypt encrypt_verify_incoming encrypt_verify_outgoing trusted_network disable_keyring_file server_name
   tls.managed tls.server_dns_names tls.https tls.grpc tls.defaults.ca_file tls.internal_rpc.verify_gossip
   ${["ca_path", "key_file", "tls_min_version", "tls_cipher_suites", "tls_ecdh_curves", "use_auto_cert"]
     .concat("verify_incoming", "verify_outgoing", "verify_server_hostname")

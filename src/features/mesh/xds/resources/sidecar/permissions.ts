@@ -8,6 +8,7 @@ import type { PatternCheck } from "../envoy-patterns.ts";
 import { isHeaderName } from "../envoy-values.ts";
 import type { EnvoyJson } from "../source.ts";
 import { itemPattern } from "./header-lists.ts";
+import { anySpelling, HIDDEN_DOTS, ODD_SLASH } from "./path-spellings.ts";
 import type { Report } from "./settings.ts";
 
 /** One item of an intention's `Permissions`. */
@@ -23,6 +24,7 @@ type Header = HeaderMatch & { Contains?: string; IgnoreCase?: boolean };
 interface Step {
   readonly allows: boolean;
   readonly rule: EnvoyJson;
+  readonly dependsOnPath?: boolean;
 }
 
 /** Says that a field cannot be enforced. */
@@ -30,6 +32,8 @@ type Refuse = (field: string, why: string) => void;
 
 /** A longer value is looked for anywhere in its header, so that no pattern is too large for Envoy. */
 const PATTERN_CHARS_MAX = 4096;
+/** The same for a path, whose pattern grows with each slash. */
+const PATH_CHARS_MAX = 512;
 /** Building from this much of a permission takes about as long as handling a row. */
 const ROW_CHARS = 32;
 
@@ -38,6 +42,7 @@ export const ANY: EnvoyJson = { any: true };
 
 const allOf = (rules: EnvoyJson[]): EnvoyJson => (rules.length > 1 ? { and_rules: { rules } } : (rules[0] ?? ANY));
 const anyOf = (rules: EnvoyJson[]): EnvoyJson => (rules.length > 1 ? { or_rules: { rules } } : rules[0]!);
+const pathMatches = (regex: string): EnvoyJson => ({ url_path: { path: { safe_regex: { regex } } } });
 
 /** True if a valid token is required. */
 export const needsJwt = (jwt: unknown): boolean => Object.values(jwt ?? {}).some(isSet);
@@ -58,7 +63,11 @@ export function* allowedRequests(
     steps.push(stepOf(permission, isUsable, report.at(`Permissions[${at}].`)));
     yield Math.ceil(textSize(permission) / ROW_CHARS);
   }
-  return firstAllows([...steps, { allows: otherwise, rule: ANY }]);
+  steps.push({ allows: otherwise, rule: ANY });
+  // Such a path may lead anywhere, so no rule on paths can judge it.
+  if (steps.some(({ dependsOnPath }) => dependsOnPath) && steps.some(({ allows }) => !allows))
+    steps.unshift({ allows: false, rule: pathMatches(HIDDEN_DOTS) });
+  return firstAllows(steps);
 }
 
 /** RBAC's rules have no order. Halving keeps the result small, and within protobuf's limit on nesting. */
@@ -87,10 +96,8 @@ function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, isUsable: Pa
   if (needsJwt(JWT)) refuse("JWT", "is not supported");
 
   const rules: EnvoyJson[] = [];
-  if (PathExact) rules.push({ url_path: { path: { exact: PathExact } } });
-  else if (PathPrefix) rules.push({ url_path: { path: { prefix: PathPrefix } } });
-  else if (PathRegex && !isUsable(PathRegex)) refuse("HTTP.PathRegex", "is too large, one too many, or not valid RE2");
-  else if (PathRegex) rules.push({ url_path: { path: { safe_regex: { regex: PathRegex } } } });
+  const isRefused = !PathExact && !PathPrefix && PathRegex && !isUsable(PathRegex);
+  if (isRefused) refuse("HTTP.PathRegex", "is too large, one too many, or not valid RE2");
 
   if (Methods.some((method) => !/^[A-Z][A-Z_-]*$/.test(method)))
     refuse("HTTP.Methods", "must be methods in upper case");
@@ -98,7 +105,21 @@ function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, isUsable: Pa
     rules.push(anyOf(Methods.map((exact) => ({ header: { name: ":method", string_match: { exact } } }))));
 
   const headers = Header.filter((header, at) => isEnforceable(header, `HTTP.Header[${at}].`, isUsable, refuse));
-  return { allows, rule: allOf([...rules, ...headers.map((header) => headerRule(header, allows))]) };
+  const hasPath = !isRefused && Boolean(PathExact || PathPrefix || PathRegex);
+  if (hasPath) rules.unshift(pathRule(HTTP, allows));
+  const dependsOnPath = hasPath && (Boolean(PathExact) || PathPrefix !== "/");
+  return { allows, dependsOnPath, rule: allOf([...rules, ...headers.map((header) => headerRule(header, allows))]) };
+}
+
+function pathRule({ PathExact, PathPrefix, PathRegex }: NonNullable<Permission["HTTP"]>, allows: boolean): EnvoyJson {
+  const text = PathExact || PathPrefix;
+  const written = text
+    ? { url_path: { path: PathExact ? { exact: text } : { prefix: text } } }
+    : pathMatches(PathRegex!);
+  if (allows) return written;
+  // This path keeps a request out, so "//admin" must count as "/admin".
+  if (!text || text.length > PATH_CHARS_MAX) return anyOf([written, pathMatches(ODD_SLASH)]);
+  return pathMatches(anySpelling(text) + (PathExact ? "" : ".*"));
 }
 
 /** Returns true if any field is set. Such a field comes from a later version, or from Consul. */

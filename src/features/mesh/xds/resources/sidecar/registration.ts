@@ -81,7 +81,9 @@ export function closedDirections({ proxy, config, report }: Sidecar): Closed {
     const field = `EnvoyExtensions ${quote(Name)}`;
     // It exists to refuse requests, whether or not it is marked as required.
     const isGuard = Name === "builtin/ext-authz";
-    if (!Required && !isGuard) {
+    // Nobody can tell whether a script does.
+    const mayGuard = /^builtin\/(lua|wasm)$/.test(Name) && Arguments?.["ProxyType"] !== "api-gateway";
+    if (!Required && !isGuard && !mayGuard) {
       report.warn(field, NO_EFFECT);
       continue;
     }
@@ -90,7 +92,7 @@ export function closedDirections({ proxy, config, report }: Sidecar): Closed {
     closed.outbound ||= side !== "inbound";
     report.deny(
       field,
-      `is not supported, so ${side === "inbound" || side === "outbound" ? side : "all"} traffic is denied`,
+      `is not supported, so ${side === "inbound" || side === "outbound" ? side : "all"} traffic is denied until it is removed`,
     );
   }
   return closed;

@@ -44,6 +44,14 @@ test("settings that could guard a service close it, whatever the default", () =>
   const lua = close({ EnvoyExtensions: [{ Name: "builtin/lua", Required: true }] });
   assertClosed(authz, /denied: .*ext-authz.*inbound/);
   assertClosed(lua, /denied: .*lua.*all traffic/);
+  const optional = (Name: string, Arguments: object) => close({ EnvoyExtensions: [{ Name, Arguments }] });
+  assertClosed(optional("builtin/lua", { Listener: "inbound" }), /denied: .*lua.*inbound/);
+  assertClosed(optional("builtin/wasm", { ListenerType: "inbound" }), /denied: .*wasm.*inbound/);
+  for (const harmless of [
+    optional("builtin/otel-access-logging", {}),
+    optional("builtin/lua", { ProxyType: "api-gateway" }),
+  ])
+    assert.deepEqual(Object.keys(policiesOf(harmless)), ["allowed", "others"]);
   const outbound = close({
     EnvoyExtensions: [{ Name: "builtin/lua", Required: true, Arguments: { Listener: "outbound" } }],
   });

@@ -1,5 +1,5 @@
-// Warns before a token is handed to a proxy, whose admin port shows it to every user of the machine.
-import type { Invocation } from "../../../cli/command.ts";
+// Checks a token before it is handed to a proxy, whose admin port shows it to every user of the machine.
+import { CliError, type Invocation } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { errorMeans } from "../../../types/error-phrases.ts";
 
@@ -9,18 +9,28 @@ const REASON_CHARS_MAX = 200;
 /**
  * @param token the one that goes into the configuration, or "" if the agent's default token will apply
  * @param mayAsk false if the token must not be sent to the HTTP API
+ * @throws CliError for a management token that only happens to be in the environment
  */
-export async function warnOfToken(call: Invocation, token: string, service: string, mayAsk = true): Promise<void> {
+export async function checkToken(call: Invocation, token: string, service: string, mayAsk = true): Promise<void> {
   const { flags, io } = call;
   const overridden = flags.string("token") || (flags.string("token-file") === "" && io.env.CONSUL_HTTP_TOKEN);
-  if (token !== "" && overridden && overridden !== token)
+  const differs = token !== "" && Boolean(overridden) && overridden !== token;
+  const manages = mayAsk ? await mayManage(call) : { unknown: "only a gRPC address is given, and no -http-addr" };
+  const remedy = `Use the service's own: proconsul acl token create -service-identity ${service}`;
+  const isInherited = token !== "" && flags.string("token") === "" && flags.string("token-file") === "";
+  if (isInherited && (manages === true || (differs && manages !== false))) {
+    const variable = token === io.env.CONSUL_HTTP_TOKEN ? "CONSUL_HTTP_TOKEN" : "CONSUL_HTTP_TOKEN_FILE";
+    const fault = manages === true ? "holds a management token" : "overrides CONSUL_HTTP_TOKEN with an unchecked token";
+    throw new CliError(
+      `${variable} ${fault}, and whoever can read the configuration or Envoy's admin port would get it. ${remedy}. Then pass that with -token-file.`,
+    );
+  }
+  if (differs)
     call.warn(
       flags.string("token") === ""
         ? "Warning: CONSUL_HTTP_TOKEN_FILE and CONSUL_HTTP_TOKEN hold different tokens, and the file's is used. Unset one of them, or give -token-file."
         : "Warning: -token-file and -token give different tokens, and the file's is used. Give only one of them.",
     );
-  const manages = mayAsk ? await mayManage(call) : { unknown: "only a gRPC address is given, and no -http-addr" };
-  const remedy = `Use the service's own: proconsul acl token create -service-identity ${service}`;
   if (manages === true)
     call.warn(
       token === ""
@@ -34,7 +44,7 @@ export async function warnOfToken(call: Invocation, token: string, service: stri
     );
 }
 
-/** The agent's answer, or why there is none. A warning is no reason to fail. */
+/** The agent's answer, or why there is none. */
 async function mayManage(call: Invocation): Promise<boolean | { unknown: string }> {
   try {
     const { acl } = await call.client();
