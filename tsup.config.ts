@@ -36,6 +36,7 @@ export const libraryEntries: Record<string, string> = {
   hono: "runtimes/hono/index.ts",
   "unstorage-driver": "runtimes/adapters/unstorage-driver.ts",
   "better-auth": "runtimes/adapters/better-auth.ts",
+  "astro-sessions": "runtimes/adapters/astro-sessions.ts",
 };
 
 /** Those that scripts/commonjs.ts builds too. */

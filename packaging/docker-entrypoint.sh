@@ -152,8 +152,12 @@ run_agent() {
     # These files may name a data_dir that is in use. Only the agent can read them, so it decides.
     export PROCONSUL_IMAGE_DATA_DIR="$default_dir"
     if [ -n "${CONSUL_DATA_DIR:-}" ] || is_mounted "$default_dir"; then export PROCONSUL_IMAGE_DATA_IS_CHOSEN=1; fi
-  else
+  elif [ -n "${CONSUL_DATA_DIR:-}" ] || is_mounted "$default_dir" || holds_own_data "$default_dir"; then
     set -- "-data-dir=$default_dir" "$@"
+  else
+    # No volume would keep the data, unless a configured data_dir is on one.
+    PROCONSUL_IMAGE_MOUNTS=$(mounts)
+    export PROCONSUL_IMAGE_DATA_DIR="$default_dir" PROCONSUL_IMAGE_MOUNTS
   fi
   run agent "$@"
 }

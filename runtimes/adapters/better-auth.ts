@@ -1,8 +1,10 @@
 // `proconsul/better-auth`: Better Auth's secondary storage, for its sessions, one-time links and rate limit
 // (https://www.better-auth.com/docs/concepts/database#secondary-storage). It does not import Better Auth.
 import type { Client } from "../../src/client/app-client.ts";
+import { checkedPrefix } from "../../src/client/kv/prefix.ts";
 import type { KeyValue } from "../../src/client/types.ts";
 import { ttlMsOf } from "./seconds.ts";
+import { sha256 } from "./sha256.ts";
 
 /** Options for `secondaryStorage`. */
 export interface SecondaryStorageOptions {
@@ -18,13 +20,14 @@ export interface SecondaryStorage {
   delete(name: string): Promise<void>;
   /** Of several callers, only one gets the value. */
   getAndDelete(name: string): Promise<string | null>;
-  /** Returns the new count. The TTL applies only to a new counter. @throws RangeError if it is invalid */
+  /** Returns the new count. A counter keeps its first TTL. @throws RangeError if it is invalid */
   increment(name: string, ttl: number): Promise<number>;
 }
 
-/** Returns the value for Better Auth's option `secondaryStorage`. @throws TypeError if the prefix is empty */
+/** Returns the value for Better Auth's option `secondaryStorage`. @throws if the prefix is empty, or ends in "//" */
 export function secondaryStorage(client: Client, { prefix = "auth/" }: SecondaryStorageOptions = {}): SecondaryStorage {
   if (typeof prefix !== "string" || /^\/*$/.test(prefix)) throw new TypeError('give a prefix such as "auth/"');
+  checkedPrefix(prefix);
   const { kv } = client;
   // Names are login tokens, or hold a visitor's address. They must not reach URLs and logs.
   const keyOf = async (name: string): Promise<string> => prefix + (await sha256(name));
@@ -46,8 +49,3 @@ const roundedUp = (ttl: number): number => ttlMsOf(typeof ttl === "number" ? Mat
 
 const textOf = (entry: KeyValue | null): string | null =>
   entry && new TextDecoder("utf-8", { ignoreBOM: true }).decode(entry.Value);
-
-async function sha256(name: string): Promise<string> {
-  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(name));
-  return Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, "0")).join("");
-}

@@ -1,12 +1,13 @@
 // Makes the driver's client from its options and the environment.
 import { type Client, type ClientOptions, createClient } from "../../src/client/app-client.ts";
 import type { ClientFetch, TokenSource } from "../../src/client/transport.ts";
+import { agentUrl } from "../../src/util/agent-url.ts";
 
 /** How the driver reaches the datacenter. */
 export interface DriverConnection {
   /** A client to use in place of the options below. `dispose` leaves it open. */
   client?: Client | undefined;
-  /** Default: the variable CONSUL_HTTP_ADDR, or else "http://127.0.0.1:8500". */
+  /** Default: the variable CONSUL_HTTP_ADDR, or else "127.0.0.1:8500". CONSUL_HTTP_SSL=true makes any address HTTPS. */
   address?: string | undefined;
   /** Several agents to fail over between, in place of `address`. */
   addresses?: readonly string[] | undefined;
@@ -36,11 +37,21 @@ export function checkConnection(options: DriverConnection): void {
   if (options.binding && options.fetch) throw new TypeError("give only one of the options binding and fetch");
 }
 
-/** Reads the environment, which a Worker gets with its first request. @throws TypeError for an unknown binding */
+/** Reads the environment, which a Worker gets with its first request. @throws TypeError if it is invalid */
 export function connect({ address, addresses, token, datacenter, fetch, binding }: DriverConnection): Client {
+  const ssl = sslVariable(token !== undefined);
+  const urlOf = (given: string): string => {
+    // The client says what is wrong with it.
+    if (typeof given !== "string" || !given.trim()) return given;
+    const { url, unixSocket } = agentUrl(given.trim(), ssl);
+    if (unixSocket) throw new TypeError("the driver can use no Unix socket: give it an HTTP address");
+    return url;
+  };
+  const one = addresses ? undefined : (address ?? variable("CONSUL_HTTP_ADDR"));
   return createClient({
-    address: address ?? (addresses ? undefined : variable("CONSUL_HTTP_ADDR")),
-    addresses,
+    // Without an address, the client knows that a `fetch` may lead to any agent.
+    address: one ? urlOf(one) : ssl && !addresses ? agentUrl("", ssl).url : undefined,
+    addresses: Array.isArray(addresses) ? addresses.map(urlOf) : addresses,
     token: token ?? variable("CONSUL_HTTP_TOKEN"),
     datacenter,
     fetch: typeof binding === "string" ? bindingNamed(binding) : (binding ?? fetch),
@@ -56,6 +67,17 @@ function variable(name: string): string | undefined {
   const value = lookUp(name);
   if (value === undefined || typeof value === "string") return value;
   throw new TypeError(`${name} must be a variable or a secret with a text value`);
+}
+
+function sslVariable(hasOwnToken: boolean): string | undefined {
+  try {
+    // A Worker's variable may be a boolean.
+    return lookUp("CONSUL_HTTP_SSL")?.toString();
+  } catch (error) {
+    // On Deno, a program that gives all options needs no permission to read variables.
+    if (!hasOwnToken) throw error;
+    return undefined;
+  }
 }
 
 function bindingNamed(name: string): { fetch: ClientFetch } {

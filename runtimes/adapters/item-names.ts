@@ -1,5 +1,6 @@
 // Maps unstorage's names to paths below the driver's folder, and back: "a:b" is "a/b". Any string has a path of its
 // own, which every server accepts. Stored keys depend on this mapping, so it must never change.
+import { checkedPrefix } from "../../src/client/kv/prefix.ts";
 
 /**
  * Servers refuse what is unprintable in their version of Unicode, and runtimes differ in theirs. So only ASCII stays.
@@ -42,9 +43,9 @@ export function nameOf(path: string): string | null {
   }
 }
 
-/** Returns the driver's folder, with a final slash. @throws TypeError if `base` names none */
+/** Returns the driver's folder, with a final slash. @throws TypeError if `base` names none, or ClientError */
 export function folderOf(base: unknown): string {
-  const parts = typeof base === "string" ? base.split("/").filter(Boolean) : [];
+  const parts = typeof base === "string" ? checkedPrefix(base).split("/").filter(Boolean) : [];
   if (parts.length === 0 || parts.some((part) => /^\.\.?$/.test(part)))
     throw new TypeError('the option base must name a folder of keys, such as "shop"');
   return `${parts.join("/")}/`;

@@ -3,7 +3,7 @@
 import type { Client } from "../../src/client/app-client.ts";
 import { isEdgeRuntime } from "../../src/client/clock.ts";
 import { text } from "../../src/client/kv/codec.ts";
-import { warnOfIgnoredTtl } from "../../src/client/kv/ignored-ttl.ts";
+import { refuseIgnoredTtl } from "../../src/client/kv/ignored-ttl.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import type { KeyValue } from "../../src/client/types.ts";
 import type { KeyFields } from "../../src/types/key-fields.ts";
@@ -55,11 +55,11 @@ export interface UnstorageDriver {
   ): Promise<void>;
 }
 
-/** Makes a driver. It connects at its first use. @throws TypeError or RangeError for an invalid option */
+/** Makes a driver. It connects at its first use. @throws for an invalid option */
 export default function unstorageDriver(options: DriverOptions): UnstorageDriver {
   const folder = folderOf(options?.base);
   checkConnection(options);
-  warnOfIgnoredTtl(options, "ttl", "seconds");
+  refuseIgnoredTtl(options, "ttl", "seconds");
   const byDefault = expiry(options.ttl ?? 0);
   const watches = new Set<AbortController>();
   /** Ends the last watch that threw. It goes on until the next call, because unstorage does not make one. */
@@ -72,7 +72,7 @@ export default function unstorageDriver(options: DriverOptions): UnstorageDriver
   const prefixOf = (base?: string): string => (base ? `${keyOf(base.replace(/:$/, ""))}/` : folder);
   const read = async (name: string): Promise<KeyValue | null> => (await client().kv.get(keyOf(name))).value;
   const expiryFor = (given?: { ttl?: number }): { ttlMs?: number } => {
-    warnOfIgnoredTtl(given, "ttl", "seconds");
+    refuseIgnoredTtl(given, "ttl", "seconds");
     const ttl = given?.ttl ?? null;
     return ttl === null ? byDefault : expiry(ttl);
   };
@@ -113,7 +113,7 @@ export default function unstorageDriver(options: DriverOptions): UnstorageDriver
       const writes = items.map(({ key, value, options: own }) => ({
         key: keyOf(key),
         value: bytesOf(bodyOf(value)),
-        ...expiryFor({ ...common, ...own }),
+        ...expiryFor({ ...common, ...own, ttl: own?.ttl ?? common?.ttl }),
       }));
       await writeMany(client(), writes);
     },

@@ -75,9 +75,12 @@ export function environmentOf(bindings: Bindings): Environment {
   return environment;
 }
 
+/** The datacenter of a Worker without DATACENTERS. */
+export const DEFAULT_DATACENTER = "dc1";
+
 /** The datacenters of a Worker, the default one first. */
 export function datacentersOf({ DATACENTERS = "" }: Environment): [string, ...string[]] {
-  const [first = "dc1", ...others] = DATACENTERS.toLowerCase()
+  const [first = DEFAULT_DATACENTER, ...others] = DATACENTERS.toLowerCase()
     .split(/[\s,]+/)
     .filter((name) => name !== "");
   return [first, ...others];

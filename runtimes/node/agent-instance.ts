@@ -1,13 +1,16 @@
 // One agent on Node, Bun or Deno with all that its configuration opens: data directory, logs and listeners. It leaves
 // the process alone, so both the `agent` command (run-agent.ts) and other programs (embed.ts) can run it.
-import { rmSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { CLUSTER_ID_BLOB } from "../../src/agent/pool/cluster-id.ts";
+import { checkLoopbackOnly, LOOPBACK_ONLY } from "../../src/agent/keys/loopback-only.ts";
 import { poolConstructors } from "../../src/agent/pool/pool-constructors.ts";
 import type { AgentConfig, ConfigResult, ListenAddress } from "../../src/config/agent-config.ts";
 import type { AgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
+import { isLoopbackOnly } from "../../src/config/exposed-ports.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
+import { diffReloadable, protectionFault } from "../../src/config/reload.ts";
 import { idleSettingWarnings } from "../../src/config/idle-settings.ts";
 import { exposureWarning, cannotJoinAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
@@ -27,9 +30,13 @@ import { DescriptorBudget, descriptorLimit } from "./sockets/descriptor-limit.ts
 import { listenDnsTcp } from "./dns/tcp.ts";
 import { listenGateway } from "./peers/gateway-listener.ts";
 import { listenGossip } from "./peers/gossip-listener.ts";
+import { LoopbackFence } from "./peers/loopback-fence.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
 import { drainRequests } from "./graceful-stop.ts";
 import { GrpcPorts } from "./grpc/ports.ts";
+import { statedLimit } from "./host/memory-limit.ts";
+import { removePid, writePid } from "./host/pid-file.ts";
+import { onDisk } from "./host/thread-pool.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./telemetry/log-output.ts";
 import { oldBunWarnings, refuseTlsOnOldBun } from "./old-bun.ts";
@@ -48,9 +55,7 @@ import { withNodeId } from "./storage/node-id.ts";
 import { setAsideIfAsked } from "./storage/set-aside.ts";
 import { textFiles, type TextFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
-import { withoutSecret } from "../../src/util/shown-path.ts";
 import { upgradeCheck } from "./upgrade-check.ts";
-import { readableError } from "./file-error.ts";
 import { SERVERS_IGNORE_HANDED_SOCKETS } from "./workarounds.ts";
 
 /** The parts that differ between runtimes. */
@@ -116,6 +121,7 @@ export class AgentInstance {
   /** The TLS files of the configuration that was read last. */
   #tlsPaths: readonly string[];
   #tls: NodeTls | undefined;
+  #fence: LoopbackFence | undefined;
   #grpc: GrpcPorts | null = null;
   #syslog: Closable | null = null;
   #lastSeen: Closable | null = null;
@@ -164,6 +170,10 @@ export class AgentInstance {
     const { sink } = this;
     const { backupStore, tool } = this.#options;
     refuseTlsOnOldBun(this.#config, this.#options.isAlone);
+    // Throws if it is malformed.
+    statedLimit();
+    const read = (path: string): Promise<string | null> => onDisk(() => readFile(path, "utf8")).catch(() => null);
+    if (await checkLoopbackOnly(this.#config, read)) this.#fence = new LoopbackFence();
     if (this.#config.syslog !== null) this.#syslog = await sink.openSyslog(this.#config.syslog);
     const warn = (message: string): void => sink.report({ type: "log", level: "warn", module: "agent", message });
     if (tlsSettingInUse(this.#config) !== null) {
@@ -191,6 +201,7 @@ export class AgentInstance {
       wake: () => this.#running?.wake(),
       peers: this.#runtime.httpPeers(),
       tls: this.#tls,
+      fence: this.#fence,
       watchesConfig: true,
       grpcAddresses: (port) => this.#grpc?.addresses(port) ?? [],
       tool,
@@ -342,6 +353,7 @@ export class AgentInstance {
         ? { address: at.host, port: at.port }
         : { address: "", port: 0, unix: { ...config.unixSockets, path: at.path } }),
       connectionsPerClientMax: limits.httpMaxConnsPerClient,
+      headerRoom: running.headerRoom,
       readTimeoutMs: httpConfig.readTimeoutMs,
       headersTimeoutMs: httpConfig.readHeaderTimeoutMs,
       writeTimeoutMs: httpConfig.writeTimeoutMs,
@@ -387,7 +399,8 @@ export class AgentInstance {
     return { room: this.#room, report: limitReport(name, () => this.#running?.agent) };
   }
 
-  async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
+  async #listenToPeers(handle: PeerHandle, config: AgentConfig): Promise<void> {
+    const peer = this.#fence?.incoming(handle, () => this.#running?.agent) ?? handle;
     const max = SERVERS_IGNORE_HANDED_SOCKETS ? 0 : config.limits.rpcMaxConnsPerClient;
     const limit = max > 0 ? { perClientMax: serverPortLimit(max, () => this.#running?.agent) } : {};
     const refuses = (start: Uint8Array): boolean => this.#running?.agent.encryption.refuses(start) === true;
@@ -437,15 +450,22 @@ export class AgentInstance {
     try {
       refuseTlsOnOldBun(read.config, this.#options.isAlone);
       refuseEnablingTls(this.#config, read.config);
+      const isFenced = isLoopbackOnly(this.#config, running.agent.encryption.enabled, read.config);
+      // That could cut a cluster apart, which only a start can tell.
+      if (isFenced && this.#fence?.isUp !== true)
+        throw new OperationalError("refused", `these settings need a restart: ${LOOPBACK_ONLY}`);
       const useCertificates = this.#tls?.prepareReload(read.config);
       running.reload({ ...read.config, nodeId: running.agent.config.nodeId });
       useCertificates?.();
+      if (this.#fence !== undefined) this.#fence.isUp = isFenced;
     } catch (error) {
       running.agent.log.error("Reloading the configuration failed", { error });
       throw error;
     }
     for (const listener of this.#http) listener.limit(read.config.limits.httpMaxConnsPerClient);
     void this.#grpc?.update(read.config);
+    const fault = protectionFault(diffReloadable(this.#config, read.config), running.agent.encryption.enabled);
+    if (fault !== null) throw new OperationalError("refused", fault);
   }
 
   /** Logs configuration warnings that are new. */
@@ -464,22 +484,4 @@ function refuseEnablingTls(before: AgentConfig, after: AgentConfig): void {
   const isFirstUse = tlsSettingInUse(before) === null && tlsSettingInUse(after) !== null;
   if (isFirstUse || (usesTlsBetweenAgents(after) && !usesTlsBetweenAgents(before)))
     throw new OperationalError("refused", "tls: a reload cannot turn TLS on; restart the agent");
-}
-
-function writePid(path: string): void {
-  try {
-    writeFileSync(path, String(process.pid));
-  } catch (error) {
-    const readable = readableError(path, error);
-    const message = withoutSecret(`Could not write pid file ${path}: ${(error as Error).message}`, path, readable);
-    throw new OperationalError("storage-failed", message, { cause: readable.cause });
-  }
-}
-
-function removePid(path: string): void {
-  try {
-    rmSync(path, { force: true });
-  } catch {
-    // Permission to write a file does not imply permission to delete it.
-  }
 }

@@ -105,7 +105,10 @@ export async function embed(options: EmbedOptions, runtime: Runtime): Promise<Em
   const { promise: closed, resolve } = deferred<number>();
   const drain = async (isBusy: () => boolean): Promise<void> => {
     // As on SIGTERM. A lone server has nothing to leave.
-    if (exitCode === null) await (config.leaveOnTerminate && !isAlone ? running.leave() : running.handOver());
+    if (exitCode === null) {
+      const leaves = config.leaveOnTerminate && !isAlone && (await running.agent.local.tokens.mayLeave());
+      await (leaves ? running.leave() : running.handOver());
+    }
     await instance.drain(isBusy);
   };
   agent = inProcess(running, () => free().finally(() => resolve(exitCode ?? 0)), undefined, drain);

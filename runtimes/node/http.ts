@@ -1,10 +1,12 @@
 // The HTTP listener on `node:http`, for Node and for other runtimes when they have nothing better. It writes replies
 // straight to the socket, because creating a `Request` and a `Response` would cost more than answering.
 import type { Socket } from "node:net";
+import type { HeaderRoom } from "../../src/http/body-budget.ts";
 import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { HEAD_SLACK_BYTES, PlainConnection, type PlainOptions } from "./http/fast-path.ts";
 import { LastLines } from "./http/fast-reply.ts";
+import { HeaderBudget } from "./http/header-budget.ts";
 import { beginsHeartbeat } from "./http/heartbeats.ts";
 import { Intake } from "./http/intake.ts";
 import { lastWords } from "./http/last-words.ts";
@@ -27,6 +29,8 @@ export interface HttpListenerOptions extends LimitOptions {
   /** Connection limit per client address. A further one takes the place of an idle one, or else gets a 429. */
   connectionsPerClientMax: number;
   headersMaxBytes?: number;
+  /** The memory for large headers. If absent, it has no limit. */
+  headerRoom?: HeaderRoom;
   /** How long a request's body may stall, or lag behind the lowest rate. */
   readTimeoutMs?: number;
   headersTimeoutMs?: number;
@@ -114,8 +118,9 @@ async function listenWith(
   const serving = {
     handle: intake.guard(handle),
     readMs: options.readTimeoutMs ?? READ_MS,
-    lastLines: new LastLines(options.idleTimeoutMs ?? IDLE_MS),
+    lastLines: new LastLines(),
   };
+  const budgets = new WeakMap<Socket, HeaderBudget>();
   const server = httpServer(
     {
       maxHeaderSize: (options.headersMaxBytes ?? HEADERS_BYTES_MAX) + HEAD_SLACK_BYTES,
@@ -132,6 +137,8 @@ async function listenWith(
     },
     (request, response) => {
       intake.accepts.noteReadAhead();
+      const over = budgets.get(request.socket)?.beginRequest();
+      if (over !== undefined) response.on("close", over);
       serve(serving, request, response);
     },
     tls !== undefined,
@@ -146,7 +153,10 @@ async function listenWith(
     ...serving,
     others: (socket: Socket) => {
       for (const take of others) take.call(server, socket);
-      encodeTargets(socket);
+      if (options.headerRoom === undefined) return encodeTargets(socket);
+      const budget = new HeaderBudget(socket, options.headerRoom);
+      budgets.set(socket, budget);
+      encodeTargets(socket, (bytes) => budget.admits(bytes));
     },
     headersMaxBytes: options.headersMaxBytes,
     firstMs: options.headersTimeoutMs ?? HEADERS_MS,

@@ -38,11 +38,13 @@ import { withGossip } from "./peers/gossip-client.ts";
 import { http2ProbeBy } from "./checks/http2-transport.ts";
 import { httpProbeBy } from "./checks/http-transport.ts";
 import { knock } from "./peers/knock.ts";
+import type { LoopbackFence } from "./peers/loopback-fence.ts";
 import { descriptorLimit } from "./sockets/descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./host/forwarding-addresses.ts";
 import { liveBytes } from "./host/collect-when-short.ts";
-import { cacheBytes, heapUse, memoryLimit, residentUse } from "./host/heap-watch.ts";
+import { cacheBytes, heapUse, residentUse } from "./host/heap-watch.ts";
+import { memoryLimit } from "./host/memory-limit.ts";
 import { patientTimeout } from "./checks/patient-timeout.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { portNamed } from "./checks/service-ports.ts";
@@ -72,6 +74,7 @@ export interface NodePlatformOptions {
   peers?: Peers;
   /** Set by the `agent` command, which also secures its listeners with it. */
   tls?: NodeTls | undefined;
+  fence?: LoopbackFence | undefined;
   /** The caller implements `auto_reload_config`. */
   watchesConfig?: boolean;
   grpcAddresses?: Platform["grpcAddresses"];
@@ -152,7 +155,8 @@ export class NodePlatform implements Platform {
     this.grpcAddresses = options.grpcAddresses;
     this.watchesConfig = options.watchesConfig ?? false;
     if (options.tls !== undefined) this.tls = options.tls;
-    this.peers = options.tls?.peers ?? withGossip(options.peers ?? httpPeers());
+    const peers = options.tls?.peers ?? withGossip(options.peers ?? httpPeers());
+    this.peers = options.fence?.outgoing(peers) ?? peers;
     const tlsOptions = options.tls?.checkOptions ?? checkTlsOptions;
     this.http = httpProbeBy(process.env, tlsOptions);
     this.http2 = http2ProbeBy(tlsOptions);

@@ -1,10 +1,10 @@
 // The `agent` command on Node, Bun and Deno: flags, the banner, signals and the exit code.
+import type { ShownBackup } from "../../src/cli/io.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
-import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { deferred } from "../../src/util/deferred.ts";
 import { whenShellEnds } from "../exit-with-npm.ts";
@@ -29,7 +29,8 @@ import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "./workarounds.ts";
 const TUNE_AFTER_MS = 1000;
 
 /** Runs the `agent` command until it ends, and returns the exit code. */
-export async function runAgent(args: readonly string[], runtime: Runtime, backupStore?: StateStore): Promise<number> {
+export async function runAgent(args: readonly string[], runtime: Runtime, backup?: ShownBackup): Promise<number> {
+  const backupStore = backup?.store;
   const parsed = parseAgentFlags(args);
   if ("error" in parsed) {
     if (parsed.help) console.log(agentUsage("proconsul"));
@@ -85,6 +86,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     const kept = isAlone ? undefined : await devRegistrations(read.config, process.env, warn);
     const registrations = kept ?? (late === null ? undefined : new MemoryBlobs());
     let running = await instance.start(registrations);
+    backup?.started((request) => running.fetch(request));
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
     if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, TUNE_AFTER_MS, read.config.server).unref();
     stopHandling = handleSignals(instance, running, end);
@@ -153,12 +155,13 @@ function handleSignals(instance: AgentInstance, running: RunningAgent, end: (cod
     ending = true;
     // It has left on request.
     if (instance.isDraining) return;
-    if (!leave) {
-      running.handOver().then(didNotLeave, didNotLeave);
-      return;
-    }
+    void shutDown(leave);
+  };
+  const shutDown = async (leave: boolean): Promise<void> => {
+    if (!leave || !(await running.agent.local.tokens.mayLeave()))
+      return running.handOver().then(didNotLeave, didNotLeave);
     log.info("Gracefully shutting down agent...");
-    running.leave().then(
+    return running.leave().then(
       () => end(0),
       () => end(1),
     );

@@ -4,6 +4,8 @@
 // in several types. So this file escapes names, stores only bytes and normalizes the results. Web servers and object
 // stores bypass unstorage and use unescaped names (web-store.ts).
 import type { ClientStorage } from "../../src/client/index.ts";
+import { following } from "../../src/client/redirects.ts";
+import { unproxied } from "../../src/client/unproxied.ts";
 import { openBucket } from "./bucket.ts";
 import { escapeName, withEscaped } from "./escaped-names.ts";
 import type { StoreFetch } from "./request-retries.ts";
@@ -102,19 +104,26 @@ function redis(url: URL): Record<string, unknown> {
   return { url: `${protocol}//${user}${host}/${database}`, base, maxRetriesPerRequest: 3 };
 }
 
+/** The runtime's `fetch`, but no proxy sees the credentials of a storage on this machine. */
+const storeFetch: StoreFetch = (url, init) => {
+  if (unproxied(url.href, init) === init) return globalThis.fetch(url, init);
+  const send = (at: string, own: RequestInit): Promise<Response> => globalThis.fetch(at, unproxied(at, own));
+  return init.redirect ? send(url.href, init) : following(send, url.href, { ...init, redirect: "manual" });
+};
+
 /** The schemes that `openStorage` knows, without colons. */
 export const storageSchemes: readonly string[] = "file memory http https redis rediss s3 r2".split(" ");
 
 /**
  * Opens the storage at a URL: `file:///var/lib/app`, `s3://bucket/path?region=…`, `r2://bucket/path`,
  * `redis://host:6379/0/path`, `https://host/path`. Credentials come from the usual environment variables.
- * @param fetch sends the HTTP requests. On Deno, pass `verifiedFetch` from `proconsul/deno`.
+ * @param fetch sends the HTTP requests.
  * @throws Error that says what to install or set
  */
 export async function openStorage(
   place: string,
   env: Env = {},
-  fetch: StoreFetch = (url, init) => globalThis.fetch(url, init),
+  fetch: StoreFetch = storeFetch,
 ): Promise<ClientStorage> {
   const url = new URL(place);
   const sender = { fetch, attempts: ATTEMPTS };

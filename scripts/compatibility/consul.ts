@@ -90,10 +90,10 @@ export const OTHER_KEYS: string[] = list(`
   audit.*, backup.*, connect.ca_secrets, feature_gates.*, gateway_token, http_config.allowed_hosts,
   journal.*, kv_replication,
   limits.http_max_request_body_size, max_format_version, migration.*, min_format_version,
-  non_voting_server, performance.election_timeout,
+  non_voting_server, performance.election_timeout, performance.shutdown_delay,
   ports.dns_tls, ports.gateway, read_replica,
   remote_datacenters, snapshot_agent, syslog_address, telemetry.otlp_*, tls.internal_rpc.verify_gossip, tls.managed,
-  tls.server_dns_names,
+  tls.server_dns_names, trusted_network,
   ui_config.read_only, witness.*`);
 
 /** How many keys remain. It is fixed, so that a new key of our own cannot be counted as one of Consul's. */

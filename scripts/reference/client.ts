@@ -25,6 +25,11 @@ const ENTRIES: readonly (readonly [string, string, string])[] = [
     "A driver for unstorage, Nitro and Nuxt. `unstorageDriver` is its default export.",
   ],
   ["proconsul/better-auth", "runtimes/adapters/better-auth.ts", "Secondary storage for Better Auth."],
+  [
+    "proconsul/astro-sessions",
+    "runtimes/adapters/astro-sessions.ts",
+    "A session driver for Astro. `astroSessions` is its default export.",
+  ],
   ["proconsul/testing", "runtimes/testing/index.ts", "A real agent for an application's tests."],
 ];
 

@@ -75,9 +75,8 @@ and ACLs deny by default, anybody who reaches the port gets the web UI's files a
 are two exceptions:
 
 - Anybody who knows a prepared query's name or ID learns its service, and gets what the query's own token may read.
-- Anybody may read the global entries \`proxy-defaults\` and \`mesh\`, and so their history and \`?at=\`, with old and deleted values and
-  the writer's accessor ID. With [\`journal.old_values = "write"\`](../history.md#secrets), which \`init\` sets, only the
-  current values and the times of changes are shown.`,
+- Anybody may read the global entries \`proxy-defaults\` and \`mesh\`, and the times of their changes.
+  [Their old values](../history.md#secrets) need write access.`,
     uses
       .filter(({ isFiltered }) => isFiltered)
       .map(nameOf)

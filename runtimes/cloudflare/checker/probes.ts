@@ -1,11 +1,27 @@
 // HTTP and TCP checks in a Worker, using `fetch` and workerd's sockets. Unsupported checks are refused at registration
 // (check-refusal.ts), so that they do not stay critical forever.
-import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
+import { followRedirects, type Redirectable, signInError } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest } from "../../../src/platform.ts";
 
 /** Creates an HTTP client. @param send the `fetch` to use. Each redirect is another call of it. */
 export function httpProbe(send: (request: Request) => Promise<Response>): HttpProbe {
-  return { request: (asked) => followRedirects(asked, (each) => sent(each, send)) };
+  return {
+    request: (asked) =>
+      followRedirects(asked, async (each) => {
+        if (asked.isCheck && each !== asked && isSignIn(new URL(each.url), new URL(asked.url)))
+          throw signInError(each.url);
+        return sent(each, send);
+      }),
+  };
+}
+
+/**
+ * True for another host's sign-in page: by its name, or as a request of OAuth (RFC 6749, 4.1.1) or SAML. A Worker
+ * reaches services only at their public names, where a proxy may redirect there although the service is down.
+ */
+function isSignIn({ hostname, pathname, searchParams: query }: URL, checked: URL): boolean {
+  if (hostname === checked.hostname || pathname === checked.pathname) return false;
+  return query.has("client_id") || query.has("SAMLRequest") || /\/((log|sign)[-_]?in|sso(-api)?)\/?$/i.test(pathname);
 }
 
 /**

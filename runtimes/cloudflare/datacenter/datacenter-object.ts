@@ -29,6 +29,7 @@ import { withTextHeaders } from "../text-headers.ts";
 import { configOf, sizeNote } from "./agent-settings.ts";
 import { answerClaim, ownDatacenter } from "./jurisdiction-claim.ts";
 import { withKeptInvitation } from "./kept-invitation.ts";
+import { answerNewName } from "./known-names.ts";
 import { anchorOf } from "./leaf-sockets.ts";
 import { ManagementToken } from "./management-token.ts";
 import { serveCall } from "./datacenter-calls.ts";
@@ -86,7 +87,8 @@ export class DatacenterObject {
   /** Handles a request from the Worker. */
   async fetch(request: Request): Promise<Response> {
     if (isStayAwake(request)) return this.#quotas.stayAwake();
-    const claimed = answerClaim(request, this.#quotas.storage.sql);
+    const { sql } = this.#quotas.storage;
+    const claimed = answerClaim(request, sql) ?? answerNewName(request, sql);
     if (claimed !== null) return claimed;
     this.#enter(1);
     let isStreamed = false;

@@ -4,6 +4,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import type { ObjectState, SqlStorage } from "../object-state.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { type Environment, unrestricted } from "../worker-variables.ts";
+import { addName } from "./known-names.ts";
 
 const CLAIM_URL = "https://object.internal/object/claim/";
 const NAME = "jurisdiction";
@@ -22,7 +23,7 @@ export function answerClaim({ url }: Request, sql: SqlStorage): Response | null 
 
 /**
  * Returns the datacenter that an object holds. A new object becomes the one that it was asked for.
- * @throws OperationalError if that is in another jurisdiction
+ * @throws OperationalError if that is in another jurisdiction, or has another name
  */
 export async function ownDatacenter(
   { id }: ObjectState,
@@ -43,6 +44,7 @@ export async function ownDatacenter(
       `The datacenter ${asked} was created ${holder === "" ? "without a jurisdiction" : `in the jurisdiction "${holder}"`}, and its data is intact. ` +
         "Change PROCONSUL_JURISDICTION back. To move it, restore a snapshot into a Worker with another name",
     );
+  await addName(sql, environment, asked);
   writeMeta(sql, "datacenter", asked);
   return asked;
 }

@@ -21,9 +21,10 @@ export function quotaErrorOf(error: unknown, isRead: boolean = false): Operation
   const text = String(error);
   const isCutOff = text.includes(CUT_OFF);
   const outcome = isCutOff ? "The request may or may not have been carried out. " : "Nothing was written. ";
+  const code = isCutOff ? "outcome-unknown" : "rate-limited";
   if (text.includes(SPENT))
     return new OperationalError(
-      "rate-limited",
+      code,
       `This Cloudflare account has reached its spending limit. ${outcome}Raise the limit in Cloudflare's dashboard, or wait for the next billing period. Cloudflare said: ${SPENT}`,
       { subcode: "quota", retryAfterS: SPENT_RETRY_S, status: 503 },
     );
@@ -34,7 +35,7 @@ export function quotaErrorOf(error: unknown, isRead: boolean = false): Operation
     `This Cloudflare account has used up the free plan's daily quota of ${quota.replace("volume of ", "")}. ` +
     `${outcome}${isWrites ? "Writes work" : `${READS_FAIL}. The datacenter answers`} again at 00:00 UTC. ` +
     `Wait until then, or move the account to the Workers Paid plan. Cloudflare said: ${said}`;
-  return new OperationalError("rate-limited", message, {
+  return new OperationalError(code, message, {
     subcode: "quota",
     retryAfterS: Math.ceil(untilMidnightMs() / 1000),
     // On some routes that read, 429 reports a state of health.

@@ -1,5 +1,6 @@
 // Handles calls to an object that fail. Cloudflare resets objects at deployments and moves, and sheds load.
 // https://developers.cloudflare.com/durable-objects/best-practices/error-handling/
+import { codeHeader } from "../../../src/types/error.ts";
 import type { ObjectStub } from "../object-state.ts";
 import { quotaReply } from "../quota/quota-error.ts";
 
@@ -42,8 +43,10 @@ export function failure(error: unknown, isOverloaded: boolean, isRead: boolean):
   console.error(`[ERROR] a call to an object failed: ${String(error)}`);
   const what = isOverloaded ? "is overloaded" : "did not answer";
   const next = isRead ? "try again" : "the request may or may not have been carried out";
+  const code = isRead ? (isOverloaded ? "rate-limited" : "unreachable") : "outcome-unknown";
   return new Response(`The Durable Object ${what}: ${next}\n`, {
-    status: isOverloaded ? 429 : 503,
-    headers: { "Retry-After": "1" },
+    // An overloaded object may have done its work, and clients take 429 for a promise that it has not.
+    status: code === "rate-limited" ? 429 : 503,
+    headers: { "Retry-After": "1", ...codeHeader(isOverloaded ? `${code}/overloaded` : code) },
   });
 }

@@ -101,7 +101,7 @@ function allowingOrigin(origin: string, response: Response): Response {
   if (origin === "" || response.headers.has("access-control-allow-origin")) return response;
   const copy = new Response(response.body, response);
   copy.headers.set("Access-Control-Allow-Origin", origin);
-  copy.headers.append("Access-Control-Expose-Headers", ERROR_HEADER);
+  copy.headers.append("Access-Control-Expose-Headers", `${ERROR_HEADER}, Retry-After`);
   if (copy.headers.has(CLUSTER_HEADER)) copy.headers.append("Access-Control-Expose-Headers", CLUSTER_HEADER);
   return copy;
 }

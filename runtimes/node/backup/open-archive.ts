@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { archiveUrlFlaw, type BackupConfig, shownUrl } from "../../../src/config/backup.ts";
-import { hidePasswords } from "../../../src/config/definitions/definition-display.ts";
+import { hidePasswords } from "../../../src/util/secrets.ts";
 import { asciiFileText } from "../../../src/config/file-text.ts";
 import { parseKeys } from "../../../src/features/backup/archive/key-file.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";

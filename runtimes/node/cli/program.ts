@@ -9,11 +9,11 @@ import { nodeCliIo } from "./io.ts";
 /** Runs one command line and ends the process with its exit code. Only a command that runs an agent loads one. */
 export async function run(args: readonly string[], load: () => Promise<{ runtime: Runtime }>): Promise<void> {
   const version = { version: VERSION, revision: COMMIT, buildDate: "" };
-  const io = nodeCliIo(args, version, async (words, backupStore) => {
+  const io = nodeCliIo(args, version, async (words, backup) => {
     // One after the other: Deno 2.8.0 fails to resolve `node:` modules in two imports at once.
     const { runAgent } = await import("../run-agent.ts");
     const { runtime } = await load();
-    return runAgent(words, runtime, backupStore);
+    return runAgent(words, runtime, backup);
   });
   await exitWith(await runCli(io, cliFeatures));
 }

@@ -17,6 +17,7 @@ const DEV_FOLDER = ".cache/dev-agent";
 /**
  * Chooses between the image's folder and a `data_dir` in files that the command names. Consul's image overrides that
  * setting, but not here if it has data, or is usable while the user has not mounted or named the image's.
+ * For other files, the entry point lists the mounts. The setting then counts only if it is on one of them.
  * @returns the value for `-data-dir`, or null if there is nothing to choose
  */
 export function imageDataDir(
@@ -29,8 +30,13 @@ export function imageDataDir(
   const result = read(flags, [{ name: "the image", format: "json", text: JSON.stringify({ data_dir: ofImage }) }]);
   if ("errors" in result) return ofImage;
   const { dataDir } = result.config;
-  if (holdsOwnData(dataDir)) return dataDir;
   const isImagesInUse = env.PROCONSUL_IMAGE_DATA_IS_CHOSEN || namesIn(ofImage).includes("node-id");
+  if (env.PROCONSUL_IMAGE_MOUNTS !== undefined) {
+    const isOn = (mount: string): boolean => mount !== "" && `${resolve(dataDir)}/`.startsWith(`${mount}/`);
+    // If it cannot be written, the agent stops and says so. That is better than data that ends with the container.
+    return !isImagesInUse && env.PROCONSUL_IMAGE_MOUNTS.split("\n").some(isOn) ? dataDir : ofImage;
+  }
+  if (holdsOwnData(dataDir)) return dataDir;
   return !isImagesInUse && canCreate(resolve(dataDir)) ? dataDir : ofImage;
 }
 

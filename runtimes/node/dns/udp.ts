@@ -6,7 +6,7 @@ import { plainAddress } from "../../../src/util/ip-address.ts";
 import { memoryShare } from "../../../src/util/memory-budget.ts";
 import { watchKernelDrops } from "./kernel-drops.ts";
 import { UdpBacklog } from "./udp-backlog.ts";
-import { memoryLimit } from "../host/heap-watch.ts";
+import { memoryLimit } from "../host/memory-limit.ts";
 import type { DnsHandle, DnsListener, DnsListenOptions } from "./tcp.ts";
 import { ownAddresses } from "../host/facts.ts";
 import { listenError } from "../sockets/open-port.ts";

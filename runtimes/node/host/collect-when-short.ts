@@ -5,7 +5,8 @@ import { runInNewContext } from "node:vm";
 import type { HeapUse } from "../../../src/platform.ts";
 import { memoryShare } from "../../../src/util/memory-budget.ts";
 import { IGNORES_LATE_V8_FLAGS, LACKS_V8_HEAP } from "../workarounds.ts";
-import { memoryLimit, residentUse } from "./heap-watch.ts";
+import { residentUse } from "./heap-watch.ts";
+import { memoryLimit } from "./memory-limit.ts";
 import { ifAvailable } from "./system-answers.ts";
 
 const CALM_MS = 200;

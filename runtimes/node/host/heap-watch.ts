@@ -1,11 +1,10 @@
 // Warns when the heap is nearly full. Garbage collection then dominates, and a start can take a minute, not seconds.
 // It also warns when the machine or container is nearly full, because the values of keys lie outside the heap.
 import { readFileSync } from "node:fs";
-import { totalmem } from "node:os";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../../src/platform.ts";
 import { cacheBytesFor } from "../../../src/util/memory-budget.ts";
-import { isPermitted } from "../lookup/resolver-files.ts";
+import { mayReadProc, memoryLimit, runtimeLimit } from "./memory-limit.ts";
 import { ifAvailable } from "./system-answers.ts";
 import { IGNORES_V8_FLAGS_IN_NODE_OPTIONS, LACKS_V8_HEAP, v8Version } from "../workarounds.ts";
 
@@ -15,8 +14,6 @@ const HEAP_LEVELS = [0.7];
 const ROOM_AGAIN = 0.1;
 /** A process seldom gives memory back, so it is warned again on its way to the limit. */
 const RESIDENT_LEVELS = [0.7, 0.85, 0.95];
-/** Deno opens /proc only to a program that has all of these. */
-const PERMISSIONS = ["read", "write", "net", "env", "sys", "run", "ffi"];
 const MIB = 1024 * 1024;
 /** Deno ignores this flag in NODE_OPTIONS. */
 const FLAGS_VARIABLE = IGNORES_V8_FLAGS_IN_NODE_OPTIONS ? "DENO_V8_FLAGS" : "NODE_OPTIONS";
@@ -54,7 +51,7 @@ function oldGeneration(): HeapUse {
   const flags = [ifAvailable(() => process.env[FLAGS_VARIABLE]), ...process.execArgv].join(" ");
   return {
     used: young.reduce((used, space) => used - space.space_used_size, all),
-    limit: oldGenerationBytes(whole, { v8: v8Version(), memoryBytes: memoryLimit(), flags }),
+    limit: oldGenerationBytes(whole, { v8: v8Version(), memoryBytes: runtimeLimit(), flags }),
   };
 }
 
@@ -75,21 +72,12 @@ export function unreclaimableBytes(status: string): number | null {
 
 function ownBytes(): number {
   if (process.platform !== "linux") return process.memoryUsage.rss();
-  const mayRead = PERMISSIONS.every((name) => isPermitted({ name }));
-  const bytes = mayRead ? ifAvailable(() => unreclaimableBytes(readFileSync("/proc/self/status", "latin1"))) : null;
+  const bytes = mayReadProc()
+    ? ifAvailable(() => unreclaimableBytes(readFileSync("/proc/self/status", "latin1")))
+    : null;
   if (bytes !== null) return bytes;
   const { rss, heapTotal, external } = process.memoryUsage();
   return Math.min(rss, heapTotal + external);
-}
-
-/** The memory of the machine, or of the container. Infinity if Deno may not ask. */
-export function memoryLimit(): number {
-  if (!isPermitted({ name: "sys", kind: "systemMemoryInfo" })) return Infinity;
-  try {
-    return Math.min(totalmem(), process.constrainedMemory?.() || Infinity);
-  } catch {
-    return Infinity;
-  }
 }
 
 /** Implements `Platform.cacheBytes`. */

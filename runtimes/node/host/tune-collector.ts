@@ -4,7 +4,8 @@ import { constants, PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { v8Version } from "../workarounds.ts";
 import { collectorFlags, tunableFlags } from "./collector-flags.ts";
-import { heapUse, memoryLimit } from "./heap-watch.ts";
+import { heapUse } from "./heap-watch.ts";
+import { memoryLimit } from "./memory-limit.ts";
 
 const isFull = (entry: object): boolean =>
   (entry as { detail?: { kind?: number } }).detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;

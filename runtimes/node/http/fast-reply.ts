@@ -33,26 +33,11 @@ export function writeReply(socket: Socket, reply: Reply, lastLines: string, sent
   }
 }
 
-/**
- * Node's `fetch` keeps an idle connection for two seconds less than this, which is also its default. If it is told
- * more, a process that was frozen reuses connections that a NAT has forgotten.
- */
-const ADVERTISED_IDLE_MS = 6000;
-
 /** The final header lines of every reply, cached for one second. */
 export class LastLines {
-  /** The value of the header `Keep-Alive`. */
-  readonly keepAlive: string;
-  readonly #kept: string;
   #second = 0;
   #keeping = "";
   #closing = "";
-
-  /** @param idleMs the idle timeout, or 0 for none */
-  constructor(idleMs: number) {
-    this.keepAlive = `timeout=${Math.floor(Math.min(idleMs || Infinity, ADVERTISED_IDLE_MS) / 1000)}`;
-    this.#kept = `Connection: keep-alive\r\nKeep-Alive: ${this.keepAlive}\r\n\r\n`;
-  }
 
   /** @param isLast the connection is closed after this reply. */
   text(isLast: boolean): string {
@@ -61,7 +46,7 @@ export class LastLines {
     if (second !== this.#second) {
       this.#second = second;
       const date = `Date: ${new Date(nowMs).toUTCString()}\r\n`;
-      this.#keeping = date + this.#kept;
+      this.#keeping = `${date}Connection: keep-alive\r\n\r\n`;
       this.#closing = `${date}Connection: close\r\n\r\n`;
     }
     return isLast ? this.#closing : this.#keeping;

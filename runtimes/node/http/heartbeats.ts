@@ -1,10 +1,11 @@
-// Recognizes the requests that keep a lock or a service alive. All apps of a machine share one address, so one that
-// uses up its connections must not silence the others.
+// Recognizes the requests that keep a lock or a service alive, or a server behind its load balancer. All apps of a
+// machine or a balancer share one address, so one that uses up its connections must not silence the others.
 
-const HEARTBEAT = /^PUT \/v1\/(?:session\/renew|agent\/check\/(?:pass|warn|fail|update))\//;
-const LINE_START_BYTES = 32;
+const HEARTBEAT =
+  /^(?:GET|HEAD) \/v1\/status\/ready\b|^PUT \/v1\/(?:(?:session\/renew|agent\/check\/(?:pass|warn|fail|update))\/|(?:once\/)?catalog\/register\?heartbeat)/;
+const LINE_START_BYTES = 40;
 
-/** True for the renewal of a session, or the update of a TTL check. */
+/** True for the renewal of a session, the update of a TTL check, a heartbeat to the catalog, or a readiness probe. */
 export const isHeartbeat = (method: string | undefined, target: string | undefined): boolean =>
   HEARTBEAT.test(`${method} ${target}`);
 

@@ -10,7 +10,7 @@ import { NodeRequest } from "./node-request.ts";
 import { pauseWhenFull } from "./stream-request.ts";
 
 /** Options shared by all connections of a listener. */
-export interface ServeOptions extends Pick<PlainOptions, "handle" | "lastLines"> {
+export interface ServeOptions extends Pick<PlainOptions, "handle"> {
   /** How long a body may stall. */
   readonly readMs: number;
 }
@@ -28,7 +28,7 @@ export function endWith(socket: Socket, words: string): void {
 
 /** Answers a request once the earlier ones of its connection are answered. */
 export function serve(options: ServeOptions, message: IncomingMessage, response: ServerResponse): void {
-  const { handle, readMs, lastLines } = options;
+  const { handle, readMs } = options;
   const socket: ServedSocket = message.socket;
   // The connection has had its last reply, so its requests must not run.
   if (socket.writableEnded) return void message.resume();
@@ -50,13 +50,13 @@ export function serve(options: ServeOptions, message: IncomingMessage, response:
   }
   const answer = handle(new NodeRequest(message, response, readMs));
   if (!(answer instanceof Promise)) {
-    write(answer, message, response, lastLines.keepAlive);
+    write(answer, message, response);
     return;
   }
   const turns = (socket[TURNS] ??= new Turns(socket));
   turns.served = message;
   answer.then((reply) => {
-    write(reply, message, response, lastLines.keepAlive);
+    write(reply, message, response);
     turns.next();
   });
 }

@@ -9,7 +9,7 @@ import { pump } from "./stream-reply.ts";
 const NOTHING = new Uint8Array(0);
 
 /** Also disposes of a body that the handler has not read. */
-export function write(reply: Reply, message: IncomingMessage, response: ServerResponse, keepAlive: string): void {
+export function write(reply: Reply, message: IncomingMessage, response: ServerResponse): void {
   if (response.destroyed || message.socket.writableEnded) {
     if (reply.body instanceof ReadableStream) void reply.body.cancel().catch(() => {});
     return;
@@ -26,7 +26,9 @@ export function write(reply: Reply, message: IncomingMessage, response: ServerRe
     setTimeout(() => message.socket.destroy(), SHED_LINGER_MS).unref();
   } else if (isUnread) discard(message);
   const { headers, whole } = wireForm(reply);
-  response.writeHead(reply.status, response.shouldKeepAlive ? [...headers, "Keep-Alive", keepAlive] : headers);
+  // Given this header, `node:http` adds no `Keep-Alive`. In HTTP/1.0, only a close can end a stream.
+  const isKept = response.shouldKeepAlive && (whole !== undefined || message.httpVersion !== "1.0");
+  response.writeHead(reply.status, isKept ? [...headers, "Connection", "keep-alive"] : headers);
   if (whole !== undefined) {
     // Ending the last response closes the connection, so drain the request first.
     if (isUnread && !response.shouldKeepAlive) {

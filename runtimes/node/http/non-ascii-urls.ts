@@ -22,15 +22,21 @@ const LINE_CHARS_MAX = 256;
 export const percentEncoded = (bytes: string): string =>
   bytes.replace(ABOVE_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
 
-/** Inserts the encoder in front of `node:http`, which must already have taken over the socket. */
-export function encodeTargets(socket: Socket): void {
+/**
+ * Inserts the encoder in front of `node:http`, which must already have taken over the socket.
+ * @param admits hears how many bytes of each read are headers. If it returns false, they are dropped.
+ */
+export function encodeTargets(socket: Socket, admits?: (headerBytes: number) => boolean): void {
   const [read] = socket.listeners("data") as ((bytes: Buffer) => void)[];
   if (read === undefined) return;
   // The parser bypasses the stream until another listener is added, or on Deno until this call.
   parseFromStream(socket);
   const targets = new TargetEncoder();
   socket.off("data", read);
-  socket.on("data", (bytes: Buffer) => read.call(socket, targets.encode(bytes)));
+  socket.on("data", (bytes: Buffer) => {
+    const encoded = targets.encode(bytes);
+    if (admits?.(encoded.length - targets.bodyBytesSeen) !== false) read.call(socket, encoded);
+  });
 }
 
 /** The kind of line expected next. "rest" means unknown, and all further bytes pass through unchanged. */
@@ -38,6 +44,8 @@ type Part = "request" | "header" | "chunk" | "trailer" | "rest";
 
 /** Encodes the bytes of one connection, starting at a request boundary. */
 export class TargetEncoder {
+  /** How many bytes of the last call belong to a body, with the sizes of its chunks. */
+  bodyBytesSeen = 0;
   #part: Part = "request";
   #line = "";
   /** Body bytes to skip before the next line. */
@@ -52,10 +60,12 @@ export class TargetEncoder {
     const pieces: Buffer[] = [];
     let copied = 0;
     let at = 0;
+    this.bodyBytesSeen = 0;
     while (at < bytes.length && this.#part !== "rest") {
       if (this.#skip > 0) {
         const skipped = Math.min(this.#skip, bytes.length - at);
         this.#skip -= skipped;
+        this.bodyBytesSeen += skipped;
         at += skipped;
         continue;
       }
@@ -78,6 +88,7 @@ export class TargetEncoder {
       }
       if (this.#line.length < LINE_CHARS_MAX)
         this.#line += bytes.toString("latin1", at, Math.min(end, at + LINE_CHARS_MAX - this.#line.length));
+      if (this.#part === "chunk") this.bodyBytesSeen += end - at;
       at = end;
       if (feed === -1) break;
       this.#part = this.#after(this.#line.trimEnd());

@@ -21,7 +21,7 @@ const PLAIN_SOURCES = /^files (?:mdns[46]?_minimal \[NOTFOUND=return\] )?dns(?: 
 let last: { files: ResolverFiles; atMs: number } | undefined;
 
 /** False if Deno would refuse this, or stop the agent to ask for it. */
-export const isPermitted = (what: { name: string; path?: string; kind?: string }): boolean =>
+export const isPermitted = (what: { name: string; path?: string; kind?: string; variable?: string }): boolean =>
   SANDBOX_API === undefined || SANDBOX_API.permissions.querySync(what).state === "granted";
 
 /** This machine's settings. They are read synchronously, because the threads may be busy. */

@@ -5,7 +5,7 @@ import type { Readable } from "node:stream";
 import { memoryShare } from "../../../src/util/memory-budget.ts";
 import { BodyBudget } from "../../peer-body-budget.ts";
 import { callBytesMax, PEER_BODY_BYTES_MAX, SMALL_CALL_BYTES_MAX } from "../../peer-call-limits.ts";
-import { memoryLimit } from "../host/heap-watch.ts";
+import { memoryLimit } from "../host/memory-limit.ts";
 
 const MIB = 1024 * 1024;
 /** A call above this size counts until it has been answered. Raft's batches are smaller. */

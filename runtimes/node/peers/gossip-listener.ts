@@ -2,7 +2,7 @@
 // only HTTP POSTs to that pool's path.
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { memoryShare } from "../../../src/util/memory-budget.ts";
-import { memoryLimit } from "../host/heap-watch.ts";
+import { memoryLimit } from "../host/memory-limit.ts";
 import { BodyBudget } from "../../peer-body-budget.ts";
 import { isForeignPage } from "../../peer-call-limits.ts";
 import {

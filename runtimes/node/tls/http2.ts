@@ -8,6 +8,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { Socket } from "node:net";
+import type { HeaderRoom } from "../../../src/http/body-budget.ts";
 import { RETRY_AFTER } from "../../../src/http/error-replies.ts";
 import { type Reply, textReply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
@@ -23,6 +24,7 @@ import { surviveGoaway } from "../grpc/deno-goaway.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { BUSY_TEXT, type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
 import { percentEncoded } from "../http/non-ascii-urls.ts";
+import { NO_ROOM_TEXT, SMALL_HEADERS_BYTES } from "../http/header-budget.ts";
 import { isHeartbeat } from "../http/heartbeats.ts";
 import { pump } from "../http/stream-reply.ts";
 
@@ -34,6 +36,7 @@ const SESSION_MEGABYTES_MAX = 256;
 const DISCARD_MS = 10_000;
 const HOP_BY_HOP = new Set(["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]);
 const NOTHING = new Uint8Array(0);
+const NO_ROOM = textReply(429, NO_ROOM_TEXT, [...RETRY_AFTER, ERROR_HEADER, "rate-limited"]);
 const ignore = (): void => {};
 
 /** Returns a function that serves a connection whose handshake is complete. */
@@ -74,12 +77,22 @@ function serverOf(handle: Handle, options: HttpListenerOptions): Http2Server {
       writes.watch(stream);
       const hasBody = (flags & constants.NGHTTP2_FLAG_END_STREAM) === 0;
       const request = new Http2Request(stream, headers, from, hasBody ? readTimeoutMs : null);
-      const answer = handle(request);
+      const answer = fits(stream, headers, options.headerRoom) ? handle(request) : NO_ROOM;
       if (answer instanceof Promise) void answer.then((reply) => request.reply(reply));
       else request.reply(answer);
     });
   });
   return server;
+}
+
+/** Counts large headers until their stream closes, if there is room. */
+function fits(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, room: HeaderRoom | undefined): boolean {
+  let bytes = -SMALL_HEADERS_BYTES;
+  for (const name in headers) bytes += name.length + String(headers[name]).length;
+  if (bytes <= 0 || room === undefined) return true;
+  if (!room.takeForHeaders(bytes)) return false;
+  stream.once("close", () => room.freeHeaders(bytes));
+  return true;
 }
 
 class Http2Request implements HttpRequest {

@@ -1,9 +1,9 @@
-// The `fetch` for gateways, witnesses and storages. The runtimes' own ones differ in whom they trust, Node's ignores
-// proxies, and Deno's has the flaw that `deno-chain.ts` describes. So HTTPS requests use `node:https`.
+// The `fetch` for gateways, witnesses and storages. The runtimes' own ones differ in whom they trust, and Node's
+// ignores proxies. So HTTPS requests use `node:https`.
 import { Agent, type IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { arrivingBody, readBody } from "../peers/call-body.ts";
-import { type Environment, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
+import { type Environment, isDirect, NO_RUNTIME_PROXY, proxyFor } from "../checks/proxy-environment.ts";
 import { httpCall } from "../http/client.ts";
 import { proxiedPool } from "./outside-connections.ts";
 import { FETCH_LACKS_SOCKS_AND_ALL_PROXY } from "../workarounds.ts";
@@ -22,7 +22,7 @@ const requests = new WeakMap<object, Request>();
 /** True if this URL needs `httpsFetch`. A runtime's `fetch` does its own lookups, and has its own rules for proxies. */
 export function needsOwnFetch(url: URL, environment: Environment): boolean {
   if (url.protocol !== "http:") return url.protocol === "https:";
-  if (needsRuntimeProxy(environment)) return false;
+  if (needsRuntimeProxy(environment)) return isDirect(url, environment);
   return httpProxyIn(environment) !== "" || isIP(url.hostname.replace(/[[\]]/g, "")) === 0;
 }
 

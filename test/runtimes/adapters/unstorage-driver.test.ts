@@ -371,6 +371,30 @@ test("the binding and the variables are looked up at the first use, and options 
   );
 });
 
+test("with CONSUL_HTTP_SSL, no token is sent in plain text, wherever the address comes from", async () => {
+  await using dc = await datacenter();
+  const read = (variables: object, options: object = {}) =>
+    withGlobal("__env__", { CONSUL_HTTP_ADDR: "", CONSUL_HTTP_TOKEN: "secret", ...variables }, async () => {
+      const driver = driverOf({ base: "shop", fetch: dc.fetch, ...options });
+      await driver.getItem("a").finally(() => driver.dispose());
+    });
+  for (const [CONSUL_HTTP_SSL, CONSUL_HTTP_ADDR, options, origin] of [
+    ["true", "a.test:8501", {}, "https://a.test:8501"],
+    ["1", "http://a.test", {}, "https://a.test"],
+    [true, "", {}, "https://127.0.0.1:8500"],
+    ["true", "a.test", { address: "b.test" }, "https://b.test"],
+    ["true", "a.test", { addresses: [" http://c.test"] }, "https://c.test"],
+    ["false", "https://a.test", {}, "https://a.test"],
+    ["", "a.test", {}, "http://a.test"],
+  ] as const) {
+    await read({ CONSUL_HTTP_SSL, CONSUL_HTTP_ADDR }, options);
+    assert.deepEqual([...new Set(dc.requests.splice(0).map(({ url }) => new URL(url).origin))], [origin]);
+  }
+  await assert.rejects(read({ CONSUL_HTTP_SSL: "yes" }), /Could not parse CONSUL_HTTP_SSL/);
+  await assert.rejects(read({ CONSUL_HTTP_ADDR: "unix:///agent.sock" }), /no Unix socket/);
+  assert.deepEqual(dc.requests, []);
+});
+
 test("a missing folder, or options that contradict each other, throw at once", async () => {
   await using dc = await datacenter();
   for (const options of [undefined, {}, ...["", "/", ".", "a/..", 7].map((base) => ({ base }))])

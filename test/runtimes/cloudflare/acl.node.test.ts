@@ -86,3 +86,41 @@ test("Worker: DNS uses the request's token, or else the agent's DNS token", asyn
     await eventuallyWorks("the token is refused", async () => (await acl.status(token.secret, path)) === 403);
   }
 });
+
+test("a Worker drops a failing instance whose token is deleted, and keeps the token of new heartbeats while it sleeps", async () => {
+  const rules = 'service "rotated" { policy = "write" }';
+  const old = await acl.token(rules);
+  const fresh = await acl.token(rules);
+  const put = async (token: string, path: string, body: object = {}) =>
+    assert.equal(await acl.status(token, `/v1/agent/${path}`, { method: "PUT", body: JSON.stringify(body) }), 200);
+  const shows = (statuses: string) =>
+    eventuallyWorks(`its checks are "${statuses}"`, async () => {
+      const checks = (await (await acl.ask(SECRET, "/v1/health/checks/rotated")).json()) as { Status: string }[];
+      return checks.map(({ Status }) => Status).join() === statuses;
+    });
+  const Check = { TTL: "1h", Status: "passing" };
+  await put(SECRET, "service/register", { Name: "needed", Check });
+  await put(old.secret, "service/register", { Name: "rotated", Checks: [Check, { AliasService: "needed" }] });
+  await shows("passing,passing");
+  await old.delete();
+  await put(SECRET, "check/fail/service:needed");
+  await shows("");
+  await acl.worker.letSleep();
+  await put(fresh.secret, "check/pass/service:rotated:1");
+  await shows("passing,critical");
+  await acl.worker.letSleep();
+  await put(SECRET, "check/pass/service:needed");
+  await shows("passing,passing");
+});
+
+test("on a Worker, a read-only token gets no deleted value", async () => {
+  await acl.manage("/v1/kv/old/a", 123_456);
+  const at = (await acl.ask(SECRET, "/v1/kv/old/a")).headers.get("x-consul-index");
+  await acl.manage("/v1/kv/old/a", null, "DELETE");
+  const { secret } = await acl.token(readKeys("old/"));
+  for (const path of [`kv/old/a?at=${at}`, `kv/old/a?stale&at=${at}`, "history/kv/old/a", "watch?once&of=changes"]) {
+    const shows = async (token: string) =>
+      (await (await acl.ask(token, `/v1/${path}`)).text()).includes(btoa("123456"));
+    assert.deepEqual([await shows(SECRET), await shows(secret)], [true, false], path);
+  }
+});

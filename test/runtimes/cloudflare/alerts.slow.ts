@@ -57,7 +57,12 @@ test("a failure that a deleted token keeps out of the catalog is told, also if t
   const acl = await AclWorker.start({ CONFIG: JSON.stringify({ acl: { enabled: true }, alerts }) });
   t.after(() => acl.worker.stop());
   const token = await acl.token('service "web" { policy = "write" }');
-  const body = JSON.stringify({ Name: "web", Check: { CheckID: "alive", TTL: "1h", Status: "passing" } });
+  // A heartbeat for the instance itself would bring a valid token.
+  await acl.manage("/v1/agent/service/register", {
+    Name: "db",
+    Check: { CheckID: "alive", TTL: "1h", Status: "passing" },
+  });
+  const body = JSON.stringify({ Name: "web", Check: { AliasService: "db", Status: "passing" } });
   assert.equal(await acl.status(token.secret, "/v1/agent/service/register", { method: "PUT", body }), 200);
   await eventually("the check", async () => (await acl.manage("/v1/health/checks/web", null, "GET"))[0]);
   await eventually("alerts", async () => (await acl.manage("/v1/alerts", null, "GET")).State === "on");
@@ -65,8 +70,7 @@ test("a failure that a deleted token keeps out of the catalog is told, also if t
   await acl.manage("/v1/agent/check/fail/alive", null);
   await acl.worker.letSleep();
 
-  const [opened] = await hook.messages(1);
-  assert.deepEqual([opened.type, opened.data.name], ["alert.opened", "registrations"]);
+  await eventually("its start", () => hook.arrivals.some((each) => /alert.opened.*"registrations"/.test(each.body)));
   await acl.manage("/v1/agent/service/deregister/web", null);
   await eventually("its end", () => hook.arrivals.some((each) => /alert.closed.*"registrations"/.test(each.body)));
 });

@@ -81,12 +81,12 @@ test("Worker: HTTP and TCP checks from two regions track a service across evicti
   const tcpPort = await listen(tcp);
   t.after(() => [web, tcp].map((server) => server.close()));
   const world = await World.start(t, "weur,enam");
-  const HTTP = `http://127.0.0.1:${webPort}/`;
+  const HTTP = `http://127.0.0.1:${webPort}/?apikey=hush`;
   const TCP = `127.0.0.1:${tcpPort}`;
   await world.register("web", { CheckID: "h", HTTP, Interval: "1s" }, { CheckID: "t", TCP, Interval: "1s" });
   await world.worker.evict();
   const [h, tc] = await world.until("web", "passing", "passing");
-  const one = `HTTP GET ${HTTP}: 200 OK Output: said`;
+  const one = `HTTP GET ${HTTP.replace("hush", "***")}: 200 OK Output: said`;
   await eventually(
     "each check has a result",
     async () => !(await world.checks("web")).some(({ Output }) => Output.includes("no result yet")),

@@ -23,6 +23,7 @@ async function ask(method: string, failures: readonly object[]) {
   try {
     const response = await worker.fetch(new Request("http://localhost/v1/kv/a", { method }), env);
     assert.equal(response.headers.get("access-control-allow-origin"), "*");
+    assert.match(response.headers.get("access-control-expose-headers")!, /Retry-After/);
     assert.equal(logged.join().includes("why"), !response.ok);
     return [response.status, stubs];
   } finally {
@@ -44,6 +45,7 @@ test("the Worker retries a failed read a few times, with a new Durable Object st
 test("the Worker never retries a write, or a call that failed from overload or a bug", async () => {
   assert.deepEqual(await ask("PUT", [{ retryable: true }]), [503, 1]);
   assert.deepEqual(await ask("GET", [{ retryable: true, overloaded: true }]), [429, 1]);
+  assert.deepEqual(await ask("PUT", [{ retryable: true, overloaded: true }]), [503, 1]);
   assert.deepEqual(await ask("GET", [{}]), [503, 1]);
 });
 

@@ -1,4 +1,4 @@
-// A Worker whose secret or jurisdiction has changed.
+// A Worker whose secret, jurisdiction or datacenter has changed.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { temporaryDir } from "../../support/eventually.ts";
@@ -46,4 +46,26 @@ for (const [first, others, where] of [
     assert.equal(await deployed(first, { method: "PUT", body: "kept" }), "200 true");
     for (const other of others) assert.match(await deployed(other), new RegExp(`^5.. .*was created ${where}`));
     assert.equal(await deployed(first), "200 kept");
+  });
+
+for (const [old, next] of [
+  ["dc1", "edge"],
+  ["edge", "dc1"],
+  ["edge", "other"],
+] as const)
+  test(`a datacenter ${old} that is renamed to ${next} never looks empty`, async (t) => {
+    const dir = temporaryDir();
+    t.after(dir.remove);
+    async function deployed<T>(DATACENTERS: string, use: (worker: LocalWorker) => Promise<T>): Promise<T> {
+      const worker = await LocalWorker.start({ code, dir: dir.path, bindings: { DATACENTERS } });
+      return use(worker).finally(() => worker.stop());
+    }
+    const read = (worker: LocalWorker) => worker.fetch("/v1/kv/a?raw").then((reply) => reply.text());
+    await deployed(old, (worker) => worker.text("/v1/kv/a", { method: "PUT", body: "kept" }));
+    assert.match(await deployed(next, read), new RegExp(`data is in the datacenter ${old}.*"${next},${old}"`));
+    await deployed(`${next},${old}`, async (worker) => {
+      const body = await (await worker.fetch(`/v1/snapshot?dc=${old}`)).arrayBuffer();
+      assert.equal((await worker.fetch("/v1/snapshot", { method: "PUT", body })).status, 200);
+    });
+    assert.equal(await deployed(next, read), "kept");
   });

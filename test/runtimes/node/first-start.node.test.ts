@@ -9,12 +9,13 @@ import { toolCommand } from "../../system/conformance/agent-process.ts";
 
 const [program = "", ...tool] = toolCommand("node");
 
-test("an agent started without arguments prints two lines that suggest the next commands", () => {
+test("an agent started without arguments prints lines that suggest the next commands", () => {
   const { status, stderr } = spawnSync(program, [...tool, "agent"], { encoding: "utf8" });
   assert.equal(status, 1);
   assert.match(stderr, /data_dir cannot be empty/);
   assert.match(stderr, /proconsul agent -dev/);
-  assert.match(stderr, /proconsul agent -server -bootstrap-expect=1 -data-dir \./);
+  assert.match(stderr, /proconsul agent -server -bootstrap-expect=1 -bind 127\.0\.0\.1 -data-dir \./);
+  assert.match(stderr, /proconsul init/);
 });
 
 test("a server that was not bootstrapped says why it has no leader", { timeout: HUNG_MS }, async () => {
@@ -32,7 +33,7 @@ test("a server that was not bootstrapped says why it has no leader", { timeout: 
   for (const stream of [agent.stdout, agent.stderr]) stream.on("data", (chunk) => (said += String(chunk)));
   try {
     await eventually("it says so", () =>
-      /has no leader until they join\. Start it with -bootstrap-expect=1/.test(said),
+      /has no leader until they join\. Start it with -retry-join.+"proconsul init".+-bootstrap-expect=1/.test(said),
     );
   } finally {
     agent.kill("SIGKILL");

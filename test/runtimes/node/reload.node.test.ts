@@ -43,6 +43,24 @@ test(
   },
 );
 
+test("a reload that leaves a protection off is no success, but applies the rest", { timeout: HUNG_MS }, async (t) => {
+  const agent = await startAgentProcess(toolCommand("node"));
+  t.after(() => agent.stop());
+  const reload = async (config: object): Promise<string> => {
+    writeFileSync(join(agent.dir, "agent.json"), JSON.stringify(config));
+    const reply = await fetch(`${agent.base}/v1/agent/reload`, { method: "PUT" });
+    return `${reply.status} ${await reply.text()}`;
+  };
+  assert.match(
+    await reload({ acl: { enabled: true, default_policy: "deny" }, node_meta: { rack: "b" } }),
+    /^500 a reload cannot change acl.default_policy, acl.enabled: restart the agent/,
+  );
+  assert.equal((await (await fetch(`${agent.base}/v1/agent/self`)).json()).Meta.rack, "b");
+  assert.match(await reload({ encrypt: Buffer.alloc(32, 1).toString("base64") }), /^500 .+ change encrypt:/);
+  assert.match(await reload({ http_config: { block_endpoints: ["/v1/kv"] } }), /^500 .+block_endpoints/);
+  assert.equal(await reload({ max_query_time: "1m" }), "200 ");
+});
+
 test("a reload applies a new connection limit per client", { timeout: HUNG_MS }, async () => {
   const agent = await startAgentProcess(toolCommand("node"));
   try {

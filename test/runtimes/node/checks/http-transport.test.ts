@@ -146,11 +146,13 @@ test("HTTP check: headers meant for one host are not sent to another after a red
   const headers: [string, string][] = [
     ["Host", "svc.test"],
     ["Authorization", "Basic eA=="],
+    ["X-Consul-Token", "secret"],
     ["X-Kept", "1"],
   ];
   const { said } = await ask(`/elsewhere/${port}`, { headers });
   assert.equal(said.headers["host"], `localhost:${port}`);
   assert.equal(said.headers["authorization"], undefined);
+  assert.equal(said.headers["x-consul-token"], undefined);
   assert.equal(said.headers["x-kept"], "1");
 });
 

@@ -58,6 +58,22 @@ test("what else Consul's image would read gets a warning, unless its flag is giv
   assert.deepEqual(named("-bind=10.0.0.1", "-config-dir=/consul/config"), []);
 });
 
+test("a data_dir in the image's own config folders is used if it is on a volume", (t) => {
+  const own = temporaryDir();
+  const image = temporaryDir();
+  t.after(() => [own, image].map((dir) => dir.remove()));
+  const dataDir = join(own.path, "agent");
+  const dirWith = (mounts: string) =>
+    imageDataDir(
+      flagsOf("-bind=127.0.0.1", `-hcl=data_dir = "${dataDir}"`),
+      { PROCONSUL_IMAGE_DATA_DIR: image.path, PROCONSUL_IMAGE_MOUNTS: `/etc/hosts\n${mounts}` },
+      readConfig,
+    );
+  assert.deepEqual([own.path, dataDir, `${own.path}/age`].map(dirWith), [dataDir, dataDir, image.path]);
+  writeFileSync(join(image.path, "node-id"), "");
+  assert.equal(dirWith(own.path), image.path);
+});
+
 test("a configured data_dir is used if it has data, or if the image's folder is not the user's choice", (t) => {
   const own = temporaryDir();
   const image = temporaryDir();

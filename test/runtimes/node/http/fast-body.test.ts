@@ -81,7 +81,12 @@ for (const listen of [listenHttpOnSockets, listenWithHeldLimit])
     open(requestBytes("GET", "/block"));
     await eventually("the limit is reached", () => ran.length === 1);
     const write = requestBytes("PUT", "/v1/kv/a", "x");
-    for (const target of ["/v1/session/renew/id", "/v1/agent/check/update/web"])
+    for (const target of [
+      "/v1/session/renew/id",
+      "/v1/agent/check/update/web",
+      "/v1/catalog/register?heartbeat=",
+      "/v1/once/catalog/register?heartbeat=",
+    ])
       await open(requestBytes("PUT", target, "{}") + write).got(/^HTTP\/1.1 200 .*got \{\}/s);
     await open(write).got(/^HTTP\/1.1 429 /);
     assert.ok(!ran.includes("/v1/kv/a"));

@@ -141,7 +141,7 @@ test("HTTP fast path: a reused reply has identical bytes each time, except for t
   const said = await untilClosed(listenHttp, get.repeat(3) + closing(get), () => shared);
   const [first = "", ...others] = said.replaceAll(/Date: .*\r\n/g, "").split(/(?=HTTP\/1.1)/);
   assert.match(first, /X-Name: é\r\n.*\r\n\r\n\xc3\xa9$/s);
-  assert.deepEqual(others, [first, first, first.replace(/keep-alive\r\n.*/, "close")]);
+  assert.deepEqual(others, [first, first, first.replace("keep-alive", "close")]);
 });
 
 test("HTTP fast path: a request that arrives in two pieces is answered once", async () => {
@@ -168,7 +168,7 @@ test("HTTP fast path: a body that follows its head is served without node:http, 
     others: (taken) => void handedOn.push(String(taken.read())),
     firstMs: 0,
     idleMs: 0,
-    lastLines: new LastLines(0),
+    lastLines: new LastLines(),
     open: new Set(),
   });
   const head = requestBytes("PUT", "/a", "body").slice(0, -4);
@@ -190,7 +190,7 @@ test("HTTP fast path: the replies of one turn leave together, after its last req
       others: () => assert.fail("the request is plain"),
       firstMs: 0,
       idleMs: 0,
-      lastLines: new LastLines(0),
+      lastLines: new LastLines(),
       open: new Set(),
     });
     socket.emit("data", Buffer.from(requestBytes("GET", "/")));

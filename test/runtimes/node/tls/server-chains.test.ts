@@ -1,6 +1,6 @@
 // Every TLS client verifies the server's chain and name before it sends anything.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { createHash, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -8,6 +8,8 @@ import { type AddressInfo, connect, createServer as createTcpServer, type Server
 import { join } from "node:path";
 import { test } from "node:test";
 import { createServer } from "node:tls";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { httpProbeBy } from "../../../../runtimes/node/checks/http-transport.ts";
 import { cliFetch } from "../../../../runtimes/node/cli/fetch.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
@@ -126,6 +128,32 @@ if ("Deno" in globalThis)
     const { port, received } = await serve(forged, server.key);
     await assert.rejects(cliFetch({ ca: read("twin"), serverName: "localhost" })(local(port)), /version 1/);
     assert.deepEqual(received, []);
+  });
+
+// The flaw is in `node:tls` with the option `ca`, which none of these uses.
+if ("Deno" in globalThis)
+  test("on Deno, an app's client and storages refuse a forged version 1 certificate without our checks", async () => {
+    const roots = join(dir, "roots.pem");
+    writeFileSync(roots, ours.pem);
+    const child = fileURLToPath(new URL("app-connections-child.ts", import.meta.url));
+    const paths = async (cert: string, key: string, trust: object): Promise<string[]> => {
+      const { port, received } = await serve(cert, key);
+      const env = { HOME: dir, DENO_NO_UPDATE_CHECK: "1", ...trust };
+      await promisify(execFile)(process.execPath, ["run", "-A", child, `${port}`], { env });
+      return received.map((head) => head.split(" ")[1]!).sort();
+    };
+    for (const trust of [
+      { DENO_CERT: roots, NODE_EXTRA_CA_CERTS: roots },
+      { DENO_TLS_CA_STORE: "system", SSL_CERT_FILE: roots },
+    ]) {
+      assert.deepEqual(await paths(forged, server.key, trust), []);
+      assert.deepEqual(await paths(genuine.cert, genuine.key, trust), [
+        "/redis",
+        "/service/a",
+        "/storage/a",
+        "/v1/kv/client",
+      ]);
+    }
   });
 
 test("outgoing TLS: a chain with an intermediate authority is accepted", async () => {
