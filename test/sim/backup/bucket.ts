@@ -18,6 +18,7 @@ export const makeBackupConfig = (random: Random): BackupConfig => ({
   everyMs: pick(random, [300, 1000, 5000]),
   snapshotEveryMs: pick(random, [15_000, 40_000, 600_000]),
   keepMs: 20_000,
+  allowsPlaintext: true,
   graceMs: 10_000,
   waitingBytesMax: pick(random, [30_000, 1 << 26]),
 });

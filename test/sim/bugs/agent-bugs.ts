@@ -25,13 +25,7 @@ export const AGENT_BUGS: readonly Bug[] = [
   {
     name: "deregistration-not-durable",
     what: "the end of a service is acknowledged before it is written down",
-    edits: [
-      edit(
-        "agent/actions/services.ts",
-        '  local.state.removeService(id);\n    await local.saved("the deregistration", { service: id });\n',
-        "  local.state.removeService(id);\n",
-      ),
-    ],
+    edits: [edit("agent/actions/services.ts", '    await local.saved("the deregistration", { service: id });\n', "")],
   },
   {
     name: "deregistration-forgotten",

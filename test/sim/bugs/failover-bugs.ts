@@ -18,8 +18,8 @@ export const FAILOVER_BUGS: readonly Bug[] = [
     "the store evicts a key to make room, so its repeat looks new",
     STORE,
     'return { verdict: "honoured", result };',
-    `const [oldest] = table.all().toSorted((a, b) => a.AppliedMs - b.AppliedMs);
-    if (table.records.size > 8) tx.write({ table: "idempotencyKeys", key: oldest.ID, before: oldest, after: null });
+    `const [oldest] = [...tables.idempotencyKeys.rows()].toSorted((a, b) => a.AppliedMs - b.AppliedMs);
+    if (tables.idempotencyKeys.total.keys > 8) tx.write({ table: "idempotencyKeys", key: oldest.ID, before: oldest, after: null });
     return { verdict: "honoured", result };`,
   ),
   {
@@ -28,7 +28,7 @@ export const FAILOVER_BUGS: readonly Bug[] = [
     failover: true,
     oldAgent: true,
     edits: [
-      { file: CALL, find: "/v1/once/${", replace: "/v1/${" },
+      { file: "src/client/failover/slots.ts", find: "/v1/once/${", replace: "/v1/${" },
       { file: "src/http/app.ts", find: "path.startsWith(STRICT_PREFIX)", replace: 'target.includes("once-key=")' },
       { file: "src/http/idempotent-write.ts", find: "STRICT_PREFIX.length", replace: '"/v1/".length' },
     ],

@@ -223,3 +223,36 @@ test("the delay of a thousand locks takes one row, outlasts sleep and eviction, 
   assert.equal(used(seen, "ended", "early", "rowsWritten"), 0);
   assert.deepEqual([used(seen, "ended", "swept", "alarms"), used(seen, "early", "swept", "rowsWritten")], [1, 4]);
 });
+
+test("heartbeats in the catalog cost less than writes, outlast sleep, and an alarm ends a silent instance", async (t) => {
+  const Definition = { TTL: "15s", DeregisterCriticalServiceAfter: "1m" };
+  const beats = (Type: string): TimedStep[] =>
+    times(25, (at) => ({
+      ...put(1000 + at * 5000, "catalog/register", {
+        Node: "app",
+        Address: "10.9.9.9",
+        Service: { Service: "web", Port: 80 },
+        Check: { CheckID: "up", ServiceID: "web", Status: "passing", Type, Definition },
+      }),
+      as: `beat ${at}`,
+    }));
+  const plain = await play(beats(""));
+  const seen = await play([
+    ...beats("heartbeat"),
+    { atMs: 130_000, evicts: true },
+    { atMs: 135_900, path: "health/checks/web", as: "in time" },
+    { atMs: 143_600, as: "expired" },
+    { atMs: 143_700, path: "health/checks/web", as: "late" },
+    { atMs: 240_000, as: "forgotten" },
+  ]);
+  const [rows, plainRows] = [seen, plain].map((each) => used(each, "beat 0", "beat 24", "rowsWritten"));
+  t.diagnostic(
+    `24 heartbeats: ${rows} rows and ${used(seen, "beat 0", "beat 24", "alarms")} alarms, ${plainRows} rows as writes`,
+  );
+  assert.ok(rows! <= 24 && rows! < plainRows!, `${rows} rows, and ${plainRows} as writes`);
+  const checkAt = (name: string) => JSON.parse(seen[name]!.body)[0];
+  assert.deepEqual([checkAt("in time").Status, checkAt("late").Status], ["passing", "critical"]);
+  assert.equal(checkAt("in time").ModifyIndex, checkAt("in time").CreateIndex);
+  assert.equal(used(seen, "in time", "expired", "alarms"), 1);
+  assert.deepEqual([seen.forgotten!.rows.services, seen.forgotten!.rows["heartbeat-ends"]], [1, undefined]);
+});

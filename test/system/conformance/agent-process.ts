@@ -72,6 +72,8 @@ export interface AgentProcessOptions {
   flagsOnly?: boolean;
   /** Extra time for a command that installs packages before it starts the agent. */
   installMs?: number;
+  /** False for an agent that will have no leader. */
+  waits?: boolean;
   /** Takes over the folder and the ports of an agent that was killed. */
   after?: Pick<AgentProcess, "dir" | "ports">;
 }
@@ -138,6 +140,7 @@ export async function startAgentProcess(
       removeDir(dir);
     },
   };
+  if (options.waits === false) return agent;
   // With ACLs on, the catalog may be hidden, so having a leader must do.
   const asker = token ?? (config["acl"] === undefined ? undefined : "");
   try {

@@ -96,6 +96,15 @@ test("the variables and folders of Consul's image apply, and signals arrive", OP
   assert.match(wrong.log, /CONSUL_BIND_INTERFACE names "eth7".*one of these: eth0 lo/);
 });
 
+test("a configured data_dir on a volume keeps the data, though the command names no file", OPTIONS, async (t) => {
+  const engine = new Engine(t, ["box"]);
+  const data = engine.volume({}, "100:1000");
+  const volumes = { "/data": data, "/consul/config": engine.volume({ "a.hcl": 'data_dir = "/data"' }, "100:1000") };
+  const agent = await engine.run({ command: SERVER, volumes }).started();
+  await agent.untilWorks("consul kv put colour red");
+  assert.ok(hasData(data));
+});
+
 test("the first word is a flag, a command, the program's name or another program", OPTIONS, async (t) => {
   const engine = new Engine(t, ["box"]);
   const rows: [Options["command"], number, RegExp][] = [

@@ -20,6 +20,7 @@ test("the client reference describes every export, under an import path that has
     "proconsul/hono": "runtimes/hono/index.ts",
     "proconsul/unstorage-driver": "runtimes/adapters/unstorage-driver.ts",
     "proconsul/better-auth": "runtimes/adapters/better-auth.ts",
+    "proconsul/astro-sessions": "runtimes/adapters/astro-sessions.ts",
     "proconsul/testing": "runtimes/testing/index.ts",
   };
   // An entry point that exports a declaration again does not list it again.

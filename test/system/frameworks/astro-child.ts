@@ -1,5 +1,6 @@
 // Astro's sessions as in docs/app-storage.md, with that page's token. astro.slow.ts starts this program.
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { eventually, eventuallyWorks } from "../../support/eventually.ts";
 import { env, finish, project, run, startAgentWithToken } from "./app.ts";
@@ -38,7 +39,7 @@ assert.deepEqual(await stored(), []);
 assert.equal(await visit(3000, "count"), 0);
 assert.equal(await visit(3001, "read"), 1);
 const [first] = await stored();
-assert.equal(first.Key, `auth/astro/${cookie.split("=")[1]}`);
+assert.equal(first.Key, `auth/astro/${createHash("sha256").update(cookie.split("=")[1]).digest("hex")}`);
 assert.ok(Math.abs(Date.parse(first.ExpiresAt!) - Date.now() - DAY_MS) < 600_000, first.ExpiresAt);
 
 await visit(3000, "read");

@@ -60,7 +60,7 @@ export function apiOf(base: string, token = "") {
     /** Starts a client of each library, with the output of `xds bootstrap`. */
     async callers(t: TestContext, libraries: readonly Library[], suffix = "", ...flags: string[]): Promise<Caller[]> {
       if (libraries.length === 0) return [];
-      const bootstrap = await run("xds", "bootstrap", "-id=NAME", ...flags);
+      const bootstrap = await run("xds", "bootstrap", "-id=NAME", `-token=${token}`, ...flags);
       return libraries.map((library) => {
         const caller = startCaller(library, library + suffix, bootstrap.replace("NAME", library + suffix));
         t.after(() => caller.stop());

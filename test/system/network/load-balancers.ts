@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createServer, request, type RequestOptions } from "node:https";
+import { Agent, createServer, request, type RequestOptions } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -73,6 +73,21 @@ const untilAnswered = (port: number, path: string, reply: string) =>
   eventually(`port ${port} answers ${path}`, async () => (await send(port, "GET", path)) === reply);
 await onBoth((port) => untilAnswered(port, "status/ready", "200 true"));
 
+// Each request gets the same agent, so a deregistration finds its service.
+await onBoth(async (port) => {
+  for (let i = 0; i < 4; i++) {
+    const Name = `web-${port}-${i}`;
+    assert.equal(await send(port, "PUT", "agent/service/register", JSON.stringify({ Name })), "200 ");
+    assert.match(await send(port, "GET", `agent/service/${Name}`), /^200 /);
+    assert.equal(await send(port, "PUT", `agent/service/deregister/${Name}`), "200 ");
+  }
+});
+
+// A connection that is idle from now on, as between two heartbeats.
+const agent = new Agent({ keepAlive: true });
+await onBoth((port) => send(port, "GET", "status/ready", "", { agent }));
+const idleSinceMs = performance.now();
+
 // A rolling restart, which also brings a new name. A create that was sent twice would answer false.
 const state = { isOver: false, keys: 0 };
 const loads = [10, 10, 30_000].map((size) =>
@@ -111,6 +126,9 @@ await onBoth(async (port) => {
 await first.kill();
 await onBoth(async (port) => assert.match(await send(port, "PUT", "kv/flag", "2"), /^50[23] /));
 
+await eventually("ten seconds have passed", () => performance.now() - idleSinceMs > 11_000);
+assert.equal(Object.values(agent.freeSockets).flat().length, 2);
+
 // Stand-ins take each write, and then close the connection instead of answering.
 const host = { wall: Date.now, random: (length: number) => crypto.getRandomValues(new Uint8Array(length)) };
 const authority = await AgentAuthority.open(readFileSync(join(first.dataDir, "agent-authority.pem"), "utf8"), host);
@@ -133,4 +151,11 @@ await onBoth(async (port) => {
       assert.equal(received.filter((url) => url === `/v1/${path}`).length, 1, path);
     }
 });
+
+// While the fixed agent is down, another one answers its reads, but gets none of its writes.
+await onBoth(async (port) => {
+  await untilAnswered(port, "agent/members", "200 stand-in");
+  assert.match(await send(port, "PUT", "agent/service/register", "{}"), /^50[23] /);
+});
+assert.ok(!received.includes("/v1/agent/service/register"));
 process.exit(0);

@@ -105,8 +105,8 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       writeFileSync(join(dir, "wrangler.jsonc"), config.replace('"base_dir": "', '"base_dir": "../'));
       const [port = 0] = await freePorts(1);
       const app = await open(t, `npx wrangler dev --port ${port}`, dir, port);
-      await app.fetch("/consul/v1/kv/color", { method: "PUT", body: "blue" });
-      assert.equal(await textOf(app, "/keys"), '["color"]');
+      await app.fetch("/consul/v1/kv/colors/sky", { method: "PUT", body: "blue" });
+      assert.equal(await textOf(app, "/colors"), '["colors/sky"]');
       await app.stop();
       await run("npx wrangler types", dir);
       const compilerOptions = { strict: true, noEmit: true, module: "preserve", lib: ["esnext"], types: [] };

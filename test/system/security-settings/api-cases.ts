@@ -134,9 +134,9 @@ export const apiCases = (certificate: Flat): Case[] => [
       return "web" in (await listed());
     },
   ),
-  keyCase("journal.keep", undefined, "0", remembers()),
-  keyCase("journal.exclude", undefined, ["secret"], remembers()),
-  keyCase("journal.old_values", undefined, "write", remembers()),
+  keyCase("journal.keep", undefined, "0", remembers({ "journal.old_values": "read" })),
+  keyCase("journal.exclude", undefined, ["secret"], remembers({ "journal.old_values": "read" })),
+  keyCase("journal.old_values", "read", undefined, remembers()),
   {
     open: {},
     closed: { "audit.enabled": true, "audit.sink": { main: { path: join(newDir(), "audit.json") } } },

@@ -21,7 +21,6 @@ const REPORTED: Flat = {
   "acl.default_policy": "deny",
   "acl.down_policy": "deny",
   "acl.enable_key_list_policy": true,
-  "journal.old_values": "write",
   "tls.https.verify_outgoing": true,
   "tls.https.verify_server_hostname": true,
   "tls.grpc.verify_outgoing": true,
@@ -44,6 +43,7 @@ const TRIED_ELSEWHERE: [keys: string, file: string, word?: string][] = [
     "auto_encrypt needs allow_tls",
   ],
   ["auto_config.intro_token auto_config.intro_token_file", "features/ca/auto-certificates.slow.ts", "intro_token"],
+  ["backup.allow_plaintext", "features/backup/server.node.test.ts"],
   ["backup.key_file", "features/backup/server.node.test.ts"],
   ["connect.ca_secrets", "features/ca/key-encryption-secrets.node.test.ts"],
   ["connect.ca_config", "system/sidecars/sidecars.slow.ts", "ca_config"],
@@ -51,6 +51,7 @@ const TRIED_ELSEWHERE: [keys: string, file: string, word?: string][] = [
   ["tls.grpc.use_auto_cert", "runtimes/node/grpc/auto-cert.slow.ts"],
   ["tls.managed", "features/setup/renewal.slow.ts", "renew"],
   ["tls.server_dns_names", "features/setup/server-names.test.ts"],
+  ["trusted_network", "system/network/loopback-only.ts"],
   ["witness.token", "runtimes/cloudflare/witness.node.test.ts"],
 ];
 

@@ -55,7 +55,7 @@ test(
 
     const { port } = await site.sidecar(service, { Expose: { Checks: true } });
     await shows(exposed);
-    assert.match((await site.ask("GET", "agent/checks")).http.Output, /"url":"\/health\?deep=1"/);
+    assert.match((await site.ask("GET", "agent/checks")).http.Output, /"url":"\/health\?deep=\*\*\*"/);
     assert.doesNotMatch((await site.ask("GET", "agent/checks")).http.Output, /x-proconsul-sidecar/);
     assert.equal((await call(first, "/admin")).status, 404);
     const from = async (localAddress: string) =>

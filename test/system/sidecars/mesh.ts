@@ -104,6 +104,7 @@ export class Site {
     const words = [
       ...`connect envoy -sidecar-for ${id} -admin-bind 127.0.0.1:${admin}`.split(" "),
       `-envoy-binary=${envoyPath()}`,
+      `-token=${token ?? ""}`,
       "--",
       ...ENVOY_FLAGS,
       "-l",
@@ -114,7 +115,6 @@ export class Site {
     ];
     const env = {
       CONSUL_HTTP_ADDR: this.agent.base,
-      CONSUL_HTTP_TOKEN: token ?? "",
       CONSUL_GRPC_ADDR: `127.0.0.1:${this.#grpcPort}`,
     };
     const envoy = await runEnvoy([...toolCommand(this.#runtime), ...words], admin, env);

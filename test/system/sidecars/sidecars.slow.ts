@@ -208,6 +208,8 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
   test("HTTP: a denied path or header cannot be disguised", async () => {
     const rules = [
       deny({ PathPrefix: "/admin" }),
+      deny({ PathExact: "/a/b" }),
+      deny({ PathRegex: "/re/[0-9]", Methods: ["PUT"] }),
       deny({ Header: [{ Name: "x-role", Exact: "root" }] }),
       allow({ PathPrefix: "/" }),
     ];
@@ -235,7 +237,11 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
       403,
     );
 
-    assert.deepEqual([await direct("web", "//admin"), await direct("web", "/x%2F..%2Fadmin")], [200, 200]);
+    const disguised = ["//admin", "/%2fadmin", "/%5Cadmin", "/x%2F..%2Fadmin", "/x/%2e%2e%2fadmin", "/x/..;/admin"];
+    for (const path of [...disguised, "/a//b", "/a%2Fb", "/a/.%2Fb", "//re/1"])
+      assert.equal(await direct("web", path, path === "//re/1" ? "PUT" : "GET"), 403, path);
+    for (const path of ["//x", "/x/a%2Fb", "/x/http://y/admin", "/a//b/c", "/x/..y%2F", "/x?a=%2F..%2F"])
+      assert.equal(await direct("web", path), 200, path);
     const RequestNormalization = {
       MergeSlashes: true,
       PathWithEscapedSlashesAction: "REJECT_REQUEST",
@@ -245,7 +251,8 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
       Kind: "mesh",
       HTTP: { SanitizeXForwardedClientCert: true, Incoming: { RequestNormalization } },
     });
-    await eventually("slashes are merged", async () => (await direct("web", "//admin")) === 403);
+    await eventually("slashes are merged", async () => (await direct("web", "//x", "PUT")) === 200);
+    assert.equal(await direct("web", "//admin"), 403);
     assert.equal(await direct("web", "/x%2F..%2Fadmin"), 400);
     assert.equal(await direct("web", "/", "GET", [["x_role", "root"]]), 400);
     assert.doesNotMatch(await firstBytes(dial(api.port, await site.leaf("web")), rawRequest("/")), /client-cert/);

@@ -72,6 +72,7 @@ const firstCopy = (where: string, policies: number, link: Link, usual: SetupName
     const acl = { enabled: true, default_policy: "deny", enable_token_replication: true, tokens };
     const dc1 = await startFirst(scene, {
       primary_datacenter: "dc1",
+      trusted_network: true,
       acl: { ...acl, tokens: { ...tokens, initial_management: TOKEN } },
     });
     const bytes = await writeRecords(dc1, policies);
@@ -82,6 +83,7 @@ const firstCopy = (where: string, policies: number, link: Link, usual: SetupName
     const meter = await scene.links.meter([dc1], scene.next);
     const dc2 = await startSecond(scene, dc1, link, {
       primary_datacenter: "dc1",
+      trusted_network: true,
       acl,
       kv_replication: [{ from: "dc1", prefix: "fill/" }],
     });

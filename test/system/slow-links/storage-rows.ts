@@ -42,7 +42,7 @@ const row = (title: string, kind: Kind, every: string, play: (scene: Scene, back
     const { place, dir } = scene.machine("storage");
     const { url, stop } = await STORAGES[kind]!(dir, place);
     try {
-      const server = await startFirst(scene, { backup: { to: url, every, verify: "off" } });
+      const server = await startFirst(scene, { backup: { to: url, every, verify: "off", allow_plaintext: true } });
       await eventually("the first backup", () => isShipped(server));
       await play(scene, { server, storage: { host: place.address }, url });
     } finally {
