@@ -30,7 +30,9 @@ export default {
     }
 
     try {
-      const { method, headers, body } = request;
+      // The visitor's cookies and credentials are for this app, so they are not passed on.
+      const headers = [...request.headers].filter(([name]) => /^(accept|content-(type|encoding))$/.test(name));
+      const { method, body } = request;
       return await consul.discover("api").fetch(pathname + search, { method, headers, body });
     } catch (error) {
       return new Response(`${String(error)}\n`, { status: error instanceof NoInstanceError ? 503 : 502 });
