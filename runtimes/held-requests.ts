@@ -12,6 +12,8 @@ import {
   listenHttpOnSockets,
 } from "./node/http.ts";
 import { isHeartbeat } from "./node/http/heartbeats.ts";
+import { isWrite } from "./node/sockets/connection.ts";
+import { UNAWAITED_MAX } from "./node/sockets/connection-limits.ts";
 import { atLimit, HTTP_LIMIT, type LimitReport } from "./node/sockets/limit-report.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -21,6 +23,7 @@ export class HeldRequests {
   /** The limit for one address; 0 for none. */
   max: number;
   #count = 0;
+  #unawaited = 0;
   readonly #countOf = new Map<string, number>();
   readonly #report: LimitReport | undefined;
 
@@ -50,13 +53,25 @@ export class HeldRequests {
    * @param released called once, when it no longer counts
    */
   hold(request: HttpRequest, answer: Reply | Promise<Reply>, released?: () => void): Reply | Promise<Reply> {
-    const address = request.remoteAddress;
     let isHeld = true;
-    this.#add(address, 1);
+    this.#count += 1;
+    let freePlace = this.#takePlace(request.remoteAddress);
+    // As in `ConnectionLimit.inputEnded`. Far from the limit, listening is not worth its cost.
+    const forget =
+      this.max > 0 && this.#count > this.max / 2 && isWrite(request.method)
+        ? request.onHangUp?.(() => {
+            if (!isHeld || this.#unawaited >= UNAWAITED_MAX) return;
+            freePlace();
+            this.#unawaited += 1;
+            freePlace = () => void (this.#unawaited -= 1);
+          })
+        : undefined;
     const release = (): void => {
       if (!isHeld) return;
       isHeld = false;
-      this.#add(address, -1);
+      this.#count -= 1;
+      forget?.();
+      freePlace();
       released?.();
     };
     // The agent never answers an abandoned blocking query. This is only a hint, so a half-closed client gets its reply.
@@ -81,8 +96,13 @@ export class HeldRequests {
     };
   }
 
+  /** Returns a function that frees it. */
+  #takePlace(address: string): () => void {
+    this.#add(address, 1);
+    return () => this.#add(address, -1);
+  }
+
   #add(address: string, step: number): void {
-    this.#count += step;
     const count = (this.#countOf.get(address) ?? 0) + step;
     if (count === 0) this.#countOf.delete(address);
     else this.#countOf.set(address, count);

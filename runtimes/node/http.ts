@@ -169,6 +169,7 @@ async function listenWith(
     const connection = connectionOf(socket);
     const refusal = connection.lacksDescriptor ? FULL : BUSY;
     connection.refuseRequest = () => void (socket.writable && socket.end(refusal));
+    socket.once("end", () => limit.inputEnded(connection));
     if (connection.isDismissed) refuse(socket, connection.refuseRequest, plain);
     else if (takesPlain) void new PlainConnection(socket, plain);
     else plain.others(socket);
@@ -191,7 +192,8 @@ async function listenWith(
   const limit = new ConnectionLimit(options, { ...RULES, fullReply, perClientMax: () => max });
   const drain = new PortDrain();
   const admit = (socket: Socket): void => {
-    intake.accepts.noteAccepted();
+    // Unread connections cannot free their places, so more of a round would only get this client refused.
+    if (!intake.hasUnread || !limit.isNearLimit(socket)) intake.accepts.noteAccepted();
     drain.add(connectionOf(socket));
     limit.admit(socket);
   };

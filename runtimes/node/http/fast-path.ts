@@ -13,7 +13,7 @@ import type { ProgressTimeout } from "../../../src/rpc/link/progress-timeout.ts"
 import { headOf, type LastLines, writeReply } from "./fast-reply.ts";
 import { beginsHeartbeat } from "./heartbeats.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
-import { type Arrival, type Connection, connectionOf } from "../sockets/connection.ts";
+import { type Arrival, type Connection, connectionOf, isWrite } from "../sockets/connection.ts";
 import { addressOf } from "../sockets/open-port.ts";
 import { inBurst } from "./reply-bursts.ts";
 import { onEndOfInput } from "./stream-request.ts";
@@ -302,6 +302,7 @@ export class PlainConnection {
       if (request === "head only" && at === 0 && !this.#isHalf) return this.#awaitBody(bytes);
       if (request === null || request === "head only") return this.#handOn(bytes.subarray(at));
       at = end + END_OF_HEAD.length + (this.#headers as Headers).bodyBytes;
+      this.#connection.isWriting = isWrite(request.method);
       const answer = this.#options.handle(request);
       const isPipelined = at < bytes.length;
       const isLast = this.#isLast || this.#connection.isDraining;

@@ -30,6 +30,11 @@ export class Intake {
   #sliceFromMs: number | null = null;
   #inGroup = 0;
 
+  /** True while connections wait for their turn to start. */
+  get hasUnread(): boolean {
+    return this.#unread.size > 0;
+  }
+
   /** Wraps a handler, so that its requests wait while connections are accepted, or once the turn is long. */
   guard<R extends Asked, Answer>(
     handle: (request: R) => Answer | Promise<Answer>,

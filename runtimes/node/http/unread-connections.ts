@@ -22,6 +22,10 @@ export class UnreadConnections {
   #passedAtMs = -Infinity;
   #isOverloaded = false;
 
+  get size(): number {
+    return this.#waiting.length;
+  }
+
   add(start: (arrival: Arrival) => void, nowMs: number): void {
     this.#waiting.push({ start, atMs: nowMs });
   }

@@ -16,6 +16,9 @@ const SET_ASIDE_MAX = 1024;
 /** Their largest share of the clients' descriptors. */
 const SET_ASIDE_PART = 0.25;
 
+/** The most writes that a listener finishes outside its limit, because their clients have hung up. */
+export const UNAWAITED_MAX = 1024;
+
 /** What an agent gives to each of its listeners. */
 export interface LimitOptions {
   /** The process's descriptor budget. If absent, no connection is refused for lack of descriptors. */
@@ -47,6 +50,7 @@ export class ConnectionLimit {
   readonly #addresses = new Map<Connection, string>();
   readonly #lingering = new Overflow(LINGERING_MAX);
   readonly #setAside: Overflow;
+  #unawaited = 0;
 
   constructor(options: LimitOptions, rules: LimitRules) {
     this.#options = options;
@@ -78,6 +82,24 @@ export class ConnectionLimit {
     connection.onDismissed(() => this.#forget(connection));
     connection.onClosed(() => this.#forget(connection));
   };
+
+  /**
+   * Reports the end of a client's input. A write then frees its place, because a script that does not wait has only
+   * one connection at a time, however far it is ahead. It would not read a refusal either.
+   */
+  inputEnded(connection: Connection): void {
+    if (!connection.isWriting || !this.#addresses.has(connection) || this.#unawaited >= UNAWAITED_MAX) return;
+    this.#forget(connection);
+    this.#unawaited += 1;
+    connection.onClosed(() => (this.#unawaited -= 1));
+  }
+
+  /** True if this socket's client has used up half of its places. */
+  isNearLimit(socket: Socket): boolean {
+    const address = addressOf(socket);
+    const max = this.#rules.perClientMax(address);
+    return max > 0 && (this.#byAddress.get(address)?.size ?? 0) >= max / 2;
+  }
 
   /** Makes room for a connection from this address. Returns why there is none, or null. */
   #refusal(address: string): string | null {

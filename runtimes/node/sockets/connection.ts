@@ -20,6 +20,10 @@ export interface Arrival {
   readonly isPassed: boolean;
 }
 
+/** Whether a request with this method is of use to a client that reads no reply. */
+export const isWrite = (method: string | undefined): boolean =>
+  method === "PUT" || method === "POST" || method === "DELETE";
+
 /** One connection. It is busy from the start, because its first request is on the way. */
 export class Connection {
   /** By `performance.now()`. Infinite while it is busy. */
@@ -32,6 +36,8 @@ export class Connection {
   hasLastReply = false;
   /** Set until its first request is answered, on a port that paces its connections. */
   arrival: Arrival | undefined;
+  /** Its latest request is a write. */
+  isWriting = false;
   /** It was refused for lack of descriptors. */
   lacksDescriptor = false;
   /** Answers the request that has just begun with a refusal, and ends. Only HTTP/1.1 sets it. */
@@ -104,6 +110,7 @@ export class Connection {
   /** Is busy until a request of `node:http` has been both read and answered. */
   followRequest(message: IncomingMessage, response: ServerResponse): void {
     this.#begin();
+    this.isWriting = isWrite(message.method);
     const end = (): void => {
       this.#bytesServed = this.#socket.bytesRead;
       this.#end();
