@@ -51,7 +51,7 @@ export class ConnectionBudget {
     this.#ignoresDistance = isLocal;
   }
 
-  /** Learns the agent's distance. One that has been full gets no further connections for it. */
+  /** Learns the agent's distance. One that has been full gets further connections only for renewals. */
   noteReply(tookMs: number, isFull: boolean): void {
     this.#replies++;
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
@@ -61,10 +61,12 @@ export class ConnectionBudget {
   }
 
   #sizeOf(name: LaneName): number {
-    if (name !== "calls" || this.#ignoresDistance || this.#replies < DISTANCE_REPLIES) return LANE_SIZES[name];
-    // By Little's law, the calls in flight are their rate times the time that each takes.
+    // Renewals are as many as the program has locks, and lose them if they are late.
+    const grows = name === "renewals" || (name === "calls" && !this.#ignoresDistance);
+    if (!grows || this.#replies < DISTANCE_REPLIES) return LANE_SIZES[name];
+    // By Little's law, the requests in flight are their rate times the time that each takes.
     const needed = Math.ceil((DISTANT_CALLS_PER_SECOND * this.#fastestMs) / 1_000);
-    return Math.min(Math.max(LANE_SIZES.calls, needed), DISTANT_CALLS_MAX);
+    return Math.min(Math.max(LANE_SIZES[name], needed), DISTANT_CALLS_MAX);
   }
 
   /** @param apart separates work that may be slow on its own, such as that for one datacenter */

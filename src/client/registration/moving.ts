@@ -2,7 +2,6 @@
 //
 // Heartbeats cannot tell when to move. An agent that is leaving or cut off still takes them, while the catalog drops
 // its services. So the agent is asked whether it is ready, more often than gossip can declare it dead.
-import { inLane } from "../budget/budget.ts";
 import { type Sleep, within } from "../clock.ts";
 import { atAddress } from "../failover/failover.ts";
 import { isOutage } from "../outage.ts";
@@ -10,11 +9,13 @@ import { ANSWER_MS, HEDGE_MS } from "../retries-and-timeouts.ts";
 import type { ClientError, Transport } from "../transport.ts";
 import type { CheckStatus } from "../types.ts";
 import { addressOf, type RegisteredService, type RegistrationTarget } from "./place.ts";
+import { type Asker, isReady, SharedQuestions } from "./readiness.ts";
 
-type Asker = Pick<Transport, "ask">;
+const shared = new WeakMap<Transport, SharedQuestions>();
 
 /** One address, and the instance's copy there. */
 interface Place {
+  readonly address: string;
   readonly agent: Asker;
   readonly copy: RegistrationTarget;
   mayHaveCopy?: boolean;
@@ -26,6 +27,7 @@ export interface MovingOptions {
   readonly addresses: readonly string[];
   readonly service: RegisteredService;
   readonly ttlMs: number;
+  readonly now: () => number;
   readonly sleep: Sleep;
   /** If false, nothing may run on after a heartbeat. */
   readonly background: boolean;
@@ -57,7 +59,7 @@ export class MovingTarget implements RegistrationTarget {
       const agent: Asker = {
         ask: (sent) => transport.ask({ ...sent, options: atAddress(address, { ...sent.options }) }),
       };
-      return { agent, copy: copyAt(agent) };
+      return { address, agent, copy: copyAt(agent) };
     });
     // A process that restarts must come to the same agent, to replace its predecessor.
     this.#home = this.#places[hashOf(service.ID ?? addressOf(service)) % addresses.length]!;
@@ -124,12 +126,20 @@ export class MovingTarget implements RegistrationTarget {
       let found!: (place: Place) => void;
       const first = new Promise<Place>((resolve) => (found = resolve));
       for (const place of this.#fromHome(except)) {
-        const asking = isReady(place.agent, inner).then((ready) => void (ready && found(place)));
+        const asking = this.#isReady(place, inner).then((ready) => void (ready && found(place)));
         const ready = await Promise.race([first, asking, this.#options.sleep(this.#silenceMs, inner)]);
         inner.throwIfAborted();
         if (ready) return void (this.#home = ready);
       }
     });
+  }
+
+  #isReady({ address, agent }: Place, signal: AbortSignal): Promise<boolean> {
+    const { transport, background, now } = this.#options;
+    // Without background work this may be a Worker, whose requests cannot wait for each other's.
+    if (!background) return isReady(agent, signal);
+    if (!shared.has(transport)) shared.set(transport, new SharedQuestions());
+    return shared.get(transport)!.isReady(address, agent, now(), this.#silenceMs, signal);
   }
 
   #fromHome(except?: Set<Place>): Place[] {
@@ -153,24 +163,6 @@ export class MovingTarget implements RegistrationTarget {
     };
     const isOld = (place: Place): unknown => place !== this.#home && place.mayHaveCopy;
     return Promise.all(this.#places.filter(isOld).map(remove));
-  }
-}
-
-/** Whether what is registered at an agent reaches the catalog, and stays there. */
-async function isReady(agent: Asker, signal: AbortSignal): Promise<boolean> {
-  const options = inLane("renewals", { signal, datacenter: "" });
-  try {
-    const { text } = await agent
-      .ask({ method: "GET", path: "status/ready", query: { notice: true }, options })
-      .catch((error: ClientError) => {
-        // Consul lacks the route, and a proxy may forbid it.
-        if (error.status !== 404 && error.status !== 403) throw error;
-        return agent.ask({ method: "GET", path: "status/leader", options });
-      });
-    return text.trim() !== '""';
-  } catch (error) {
-    // A move would only add to an overload.
-    return (error as ClientError).status === 429;
   }
 }
 

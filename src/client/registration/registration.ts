@@ -104,7 +104,7 @@ export async function register(
   const place: RegistrationTarget = node
     ? inCatalog({ transport, catalog }, service, node, entry, ttlMs)
     : addresses.length > 1
-      ? new MovingTarget({ transport, addresses, service, ttlMs, sleep, background: background !== false, copyAt })
+      ? new MovingTarget({ transport, addresses, service, ttlMs, now, sleep, background: background !== false, copyAt })
       : copyAt(transport);
   const needsAddress = !node && typeof Address !== "string" && (Port || Ports?.length);
   const located = needsAddress ? requireSameMachine(transport.identity({}).base, service.Name) : undefined;
