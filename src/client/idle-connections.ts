@@ -8,9 +8,9 @@ import {
   DISTANT_CALLS_MAX,
   POOL_AVOIDED_MAX,
   POOL_IDLE_MS,
-  POOL_PROBE_MS,
+  OWED_MS,
   POOL_ROUNDS_MAX,
-  RENEWAL_IDLE_MS,
+  BALANCER_MS,
 } from "./retries-and-timeouts.ts";
 import { unproxied } from "./unproxied.ts";
 
@@ -56,7 +56,7 @@ export function avoidingIdle(
   pool.goodAt = use.usedAt = nowMs;
   if (isRenewal) {
     if (!pool.keptUntil) keepGood(pool);
-    pool.keptUntil = nowMs + RENEWAL_IDLE_MS;
+    pool.keptUntil = nowMs + BALANCER_MS;
   }
   return pool.send(init, (own) => callFetch(fetch, url, own));
 }
@@ -92,7 +92,7 @@ function nodePool(_address: string, _use: Use, isRenewal: boolean): Pool {
         void copy?.close();
         model = globalDispatcher();
         const options = model && agentOptions(model);
-        const idle = isRenewal && { keepAliveTimeout: RENEWAL_IDLE_MS };
+        const idle = isRenewal && { keepAliveTimeout: BALANCER_MS };
         // A program that has chosen an idle time keeps it.
         copy = options && !options.keepAliveTimeout ? new model!.constructor({ ...options, ...idle }) : undefined;
       }
@@ -123,7 +123,7 @@ function bunPool(address: string, use: Use): Pool {
     const headers = new Headers(given);
     headers.delete("content-length");
     headers.set("connection", "close");
-    const signal = AbortSignal.timeout(POOL_PROBE_MS);
+    const signal = AbortSignal.timeout(OWED_MS);
     const url = `${address}/v1/status/leader`;
     return (await fetch(url, unproxied(url, { headers, signal, redirect: "manual" }))).text();
   };

@@ -17,18 +17,16 @@ export const ROTATIONS_MAX = 8;
 export const UPLOAD_BYTES_PER_MS = 4;
 /** After this long without a request, a NAT may have forgotten the connections in the pool. Node's time too. */
 export const POOL_IDLE_MS = 4_000;
-/** The connections of renewals are kept this long while the process runs. Many load balancers allow a minute. */
-export const RENEWAL_IDLE_MS = 50_000;
+/** Less than the minute after which load balancers close an idle connection, or repeat a silent request. */
+export const BALANCER_MS = 50_000;
 /** On Bun, that pool is emptied once this many requests have avoided it. */
 export const POOL_AVOIDED_MAX = 4;
-/** A connection that is silent for this long during that counts as dead. */
-export const POOL_PROBE_MS = 2_000;
-/** It takes at most this many rounds, so that a slow agent gets its pool back. */
+/** That takes at most this many rounds, so that a slow agent gets its pool back. */
 export const POOL_ROUNDS_MAX = 3;
 
 /** How many requests of each kind a process sends to one agent at a time. */
 export const LANE_SIZES = { calls: 16, upkeep: 16, renewals: 8, blocking: 32, polls: 6 } as const;
-/** A distant agent gets as many calls at a time as it takes to reach this rate. */
+/** A distant agent gets as many requests of a kind at a time as it takes to reach this rate. */
 export const DISTANT_CALLS_PER_SECOND = 1_000;
 /** It gets at most this many. */
 export const DISTANT_CALLS_MAX = 96;
@@ -85,7 +83,7 @@ export const PULSE_MS = 20;
 export const PULSE_LOST_POLLS = 20;
 /** See above. */
 export const PULSE_LOST_MS = 1_000;
-/** During an outage, a feed whose callers have nothing to use asks this often. */
+/** During an outage, a feed whose callers have nothing to use asks this often. So does a process with `addresses`. */
 export const ASK_AGAIN_MS = 500;
 /** A feed without a value asks this often while the agent refuses it. */
 export const REFUSED_AGAIN_MS = 5_000;
@@ -141,8 +139,8 @@ export const RESUMED_MS = 1_000;
 export const REFUSALS_MAX = 3;
 /** Watches that poll try a stream again after this time, which doubles with each refusal. */
 export const STREAM_AGAIN_MS = 60_000;
-/** The longest such time. */
-export const STREAM_AGAIN_MAX_MS = 600_000;
+/** The longest time until the client tries a refused feature again: streams, or idempotency keys. */
+export const FEATURE_AGAIN_MAX_MS = 600_000;
 /** A stream carries at most this many watches. */
 export const STREAM_WATCHES_MAX = 256;
 /** A stream of up to this many is cheap to open again, and its URL is short. */
@@ -173,7 +171,7 @@ export const REREAD_EACH_MS = 10;
 export const RETRIES = 2;
 /** By default, each attempt waits this long for the response headers. */
 export const CALL_MS = 30_000;
-/** Each call to a service earns this share of a retry. */
+/** Each call to a service, or with `addresses`, earns this share of a retry. */
 export const BUDGET_SHARE = 0.2;
 /** At most this many retries accumulate. */
 export const BUDGET_MAX = 10;
@@ -237,12 +235,10 @@ export const GATEWAY_STATUSES: readonly number[] = [502, 503, 504, 521, 523, 525
 export const HEDGE_MS = 1_000;
 /** An upload gets the time that it takes at this speed on top. */
 export const HEDGE_BYTES_PER_MS = 128;
-/** An address that has owed a reply for this long, and has sent none, gets no new calls. */
+/** An address or a connection that has owed a reply for this long, and has sent none, counts as dead. */
 export const OWED_MS = 2_000;
 /** After this long without a reply, an address's idle connections may be dead. */
 export const SWEEP_AFTER_MS = 3_000;
-/** A call pauses for at most this long before it tries an address again. */
-export const REPEAT_PAUSE_MAX_MS = 1_000;
 /**
  * A call that does not wait out an outage makes this many more attempts than there are addresses. So does a write whose
  * time the store refuses, before it goes without a key.
@@ -250,22 +246,12 @@ export const REPEAT_PAUSE_MAX_MS = 1_000;
 export const SPARE_ATTEMPTS = 2;
 /** A call that is refused by another cluster is repeated this often at once, to reach a balancer's other backends. */
 export const MISDIRECTED_MAX = 8;
-/** At most this many repeats accumulate. It covers all that a process has in flight when its server dies. */
-export const REPEATS_MAX = 200;
-/** Each call earns this share of a repeat. */
-export const REPEATS_PER_CALL = 0.1;
-/** So does time, for a program that makes few calls. */
-export const REPEATS_PER_MS = 0.002;
 /** An address that has refused an idempotency key gets plain writes for this long. */
 export const KEYLESS_MS = 10_000;
-/** With `address`, that time doubles up to this. */
-export const KEYLESS_MAX_MS = 600_000;
 /** With `address`, a process sends this many keys in a header before it looks for the strict form. */
 export const HEADER_KEYS_MAX = 8;
 /** It uses that form for bodies up to this size. */
 export const STRICT_BYTES_MAX = 65_536;
-/** A call that takes this long may meet nginx's repeat after a minute, when the servers have dropped its key. */
-export const REPEATED_MS = 50_000;
 /** A key that has been idle for this long is dropped, since the process may have been cloned meanwhile. */
 export const SLOT_IDLE_MS = 10_000;
 /** A clock that differs from the servers' by more than this is wrong. They refuse a write from 15 s ahead. */

@@ -1,8 +1,8 @@
-// What a process knows about its addresses: which one it uses, which cluster they belong to, and how many repeats it
-// may send. At the edge this is only data, because one request must not touch the promises or signals of another.
+// What a process knows about its addresses: which one it uses, and which cluster they belong to. At the edge this is
+// only data, because one request must not touch the promises or signals of another.
 import { CLUSTER_HEADER, CLUSTER_WAIT_MS, IN_MEMORY_HEADER } from "../../types/cluster-pin.ts";
 import { type Clock, isEdgeRuntime, type Sleep, startTimer } from "../clock.ts";
-import { HEDGE_MS, OWED_MS, REPEATS_MAX, REPEATS_PER_CALL, REPEATS_PER_MS } from "../retries-and-timeouts.ts";
+import { HEDGE_MS, OWED_MS } from "../retries-and-timeouts.ts";
 import { type ForeignReplyTest, foreignReplyTest } from "../strangers.ts";
 import { isCrossOrigin } from "./verdict.ts";
 
@@ -56,8 +56,6 @@ export class AddressList {
   readonly #followers = new Set<() => void>();
   /** How often it has left a server that was cut off. */
   #escapes = 0;
-  #repeats = REPEATS_MAX;
-  #earnedAt = -Infinity;
 
   constructor(urls: readonly string[], clock: Clock) {
     this.all = urls.map((url) => new Address(url));
@@ -166,20 +164,5 @@ export class AddressList {
   /** Whether calls have left this address for one that answers. */
   hasLeft(address: Address): boolean {
     return address !== this.#current && this.#current === this.#proven;
-  }
-
-  /** Adds a new call's share to the retry budget. */
-  earn(): void {
-    this.#repeats += REPEATS_PER_CALL;
-  }
-
-  /** Takes one repeat from the budget. Returns false if it has none. */
-  spend(): boolean {
-    const nowMs = this.#clock.now();
-    this.#repeats = Math.min(REPEATS_MAX, this.#repeats + (nowMs - this.#earnedAt) * REPEATS_PER_MS);
-    this.#earnedAt = nowMs;
-    if (this.#repeats < 1) return false;
-    this.#repeats--;
-    return true;
   }
 }

@@ -12,13 +12,13 @@ import {
   KEYLESS_MS,
   MISDIRECTED_MAX,
   PAUSE_MS,
-  REPEAT_PAUSE_MAX_MS,
   SPARE_ATTEMPTS,
 } from "../retries-and-timeouts.ts";
 import { takesLong, TIMER_MAX_MS, waitMsOf } from "../silence.ts";
 import type { ClientRequest } from "../transport.ts";
 import type { Address, AddressList } from "./address-list.ts";
 import { movable, sweep } from "./connections.ts";
+import type { RetryBudget } from "./retry-budget.ts";
 import { type Slot, type Slots, strictUrl } from "./slots.ts";
 import { type Form, judgeError, judgeReply, type Verdict, VERDICT_HEADER } from "./verdict.ts";
 import { CLUSTER_HEADER, CLUSTER_PARAM, MISDIRECTED } from "../../types/cluster-pin.ts";
@@ -27,6 +27,7 @@ import { CLUSTER_HEADER, CLUSTER_PARAM, MISDIRECTED } from "../../types/cluster-
 export interface Plan {
   readonly list: AddressList;
   readonly slots: Slots;
+  readonly budget: RetryBudget;
   readonly clock: Clock;
   /** Undefined for real time. */
   readonly sleep: Sleep | undefined;
@@ -49,6 +50,7 @@ interface Attempt {
   readonly form: Form;
   readonly cluster: string;
   readonly sentAt: number;
+  readonly isRepeat: boolean;
   readonly over: AbortController;
   stopFollowing?: () => void;
   hasReply?: boolean;
@@ -104,7 +106,7 @@ export class Call implements Carried {
       this.#settle = ({ reply, error }) => (reply ? resolve(reply) : reject(error as Error));
     });
     plan.ready.init.signal.addEventListener("abort", this.#abort);
-    plan.list.earn();
+    plan.budget.earn();
     this.#send(this.#next());
   }
 
@@ -138,7 +140,14 @@ export class Call implements Carried {
       if (form === "keyed" && !address.takesKeys(datacenter, sentAt)) form = "plain";
     }
     const cluster = (this.#cluster ||= list.cluster);
-    const attempt: Attempt = { address, form, cluster, sentAt, over: new AbortController() };
+    const attempt: Attempt = {
+      address,
+      form,
+      cluster,
+      sentAt,
+      isRepeat: this.#tried.length > 0,
+      over: new AbortController(),
+    };
     const waitMs = Math.max(0, (this.#waitEndsAt ?? sentAt) - sentAt);
     const url = this.#urlOf(attempt, waitMs);
     this.#running.add(attempt);
@@ -149,7 +158,8 @@ export class Call implements Carried {
     if (!waitMs && !isSlow) address.owesSince ??= sentAt;
     if (waitMs && !only) attempt.stopFollowing = list.onLeft(address, sleep, () => this.#move(attempt));
     const expect = (extraMs: number): void => {
-      if (form !== "plain" && !isSlow && this.#running.has(attempt)) this.#hedgeAfter(extraMs);
+      if (form !== "plain" && !isSlow && this.#running.has(attempt))
+        this.#hedgeAfter(extraMs + HEDGE_MS * 2 ** Math.max(0, this.#running.size - 2));
     };
     this.#stopTimer?.();
     expect((waitMs * 17) / 16 + (Object(request.body).length ?? 0) / HEDGE_BYTES_PER_MS);
@@ -191,7 +201,7 @@ export class Call implements Carried {
     const { address, form } = attempt;
     const { kind, reply } = verdict;
     const isClean = !this.isInDoubt;
-    if (kind === "final" || (kind === "answer" && isClean)) return this.#answer(address, reply!);
+    if (kind === "final" || (kind === "answer" && isClean)) return this.#answer(attempt, reply!);
     if (isClean && (kind === "keyless" || kind === "expired")) return this.#startAgain(address, verdict);
     if (kind === "expired") return this.#expire(attempt);
 
@@ -282,10 +292,10 @@ export class Call implements Carried {
 
   /** Pays for a repeat. Following other calls away from a dead address is free: it only moves the load. */
   #spend(): boolean {
-    const { list, only } = this.#plan;
+    const { list, budget, clock, only } = this.#plan;
     const first = this.#tried[0]!;
     const isOnlySlow = this.#running.size > 0 && first.owesSince === undefined;
-    return (!only && this.#tried.length === 1 && !isOnlySlow && list.hasLeft(first)) || list.spend();
+    return (!only && this.#tried.length === 1 && !isOnlySlow && list.hasLeft(first)) || budget.spend(clock.now());
   }
 
   #isHopeless(hasUntried: boolean): boolean {
@@ -297,14 +307,16 @@ export class Call implements Carried {
     return !!only || this.#lasting >= length || (isUpkeep && this.#tried.length >= length + SPARE_ATTEMPTS);
   }
 
-  #pause(verdict: Verdict): void {
-    const { list, clock } = this.#plan;
-    const fullMs = Math.min(PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length), REPEAT_PAUSE_MAX_MS);
+  #pause(verdict: Verdict, leastMs = 0): void {
+    const { list, budget, clock, patienceMs, isUpkeep } = this.#plan;
+    const doubledMs = PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length);
+    const fullMs = Math.max(leastMs, Math.min(doubledMs, HEDGE_MS));
     if (clock.now() + fullMs >= this.#lastStartAt) return this.#giveUp(verdict);
     this.#after(fullMs * (0.5 + 0.5 * clock.random()), () => {
-      if (this.#spend()) this.#send(this.#next());
-      // An unknown outcome is worse than a wait for the budget.
-      else if (this.isInDoubt) this.#pause(verdict);
+      if (this.#spend()) return this.#send(this.#next());
+      // In a long outage, a busy app's calls must not pile up. But an unknown outcome is worse than a wait.
+      if (this.isInDoubt || !(isUpkeep || budget.outageMs(clock.now()) > patienceMs))
+        this.#pause(verdict, Math.min(2 * fullMs, HEDGE_MS));
       else this.#giveUp(verdict);
     });
   }
@@ -316,11 +328,12 @@ export class Call implements Carried {
   }
 
   /** Starts another attempt after a silence, and lets the others run on. */
-  #hedgeAfter(extraMs: number): void {
+  #hedgeAfter(ms: number): void {
     const { ready, clock } = this.#plan;
-    this.#after(extraMs + HEDGE_MS * 2 ** Math.max(0, this.#running.size - 2), () => {
+    this.#after(ms, () => {
       if (!this.#waitEndsAt && clock.now() > this.#lastStartAt) return;
-      if (!this.#spend()) return this.#hedgeAfter(0);
+      // Calls that began together must not ask the budget together, or it could double only once a second.
+      if (!this.#spend()) return this.#hedgeAfter(PAUSE_MS + HEDGE_MS * clock.random());
       const address = this.#next();
       this.#failingSince ??= clock.now();
       sweep(address, ready, clock, (this.#sweeps ??= new AbortController()).signal);
@@ -343,22 +356,21 @@ export class Call implements Carried {
       if (repliedAt && !cluster) return;
       this.#doubt = { kind: "down", mayHaveWritten: true, error: new TimeoutError("no answer"), address: url };
     }
-    this.#forget(attempt);
-    attempt.over.abort();
+    this.#abandon(attempt);
   }
 
   /** A blocking query is meant to be silent, so it relies on what other calls have found. */
   #move(attempt: Attempt): void {
-    this.#forget(attempt);
-    attempt.over.abort();
+    this.#abandon(attempt);
     this.#tried = [];
     this.#failingSince = this.#plan.clock.now();
     this.#send(this.#next());
   }
 
-  #answer(address: Address, reply: Received): void {
-    const { list, sleep, request, only } = this.#plan;
+  #answer({ address, isRepeat }: Attempt, reply: Received): void {
+    const { list, budget, clock, sleep, request, only } = this.#plan;
     const { response, text } = reply;
+    budget.answered(clock.now(), isRepeat);
     if (!only && text === undefined && request.path.startsWith("watch"))
       reply.response = movable(response, (move) => list.onLeft(address, sleep, move));
     this.#end({ reply });
@@ -378,15 +390,18 @@ export class Call implements Carried {
     return true;
   }
 
+  /** This closes its connection, so a sweep need not look for that. */
+  #abandon(attempt: Attempt): void {
+    if (this.#forget(attempt)) attempt.address.peak--;
+    attempt.over.abort();
+  }
+
   #end(result: Partial<Verdict>): void {
     const [silent] = this.#running;
     this.address = result.address ?? (silent?.address ?? this.#tried.at(-1))?.url;
     this.#stopTimer?.();
     this.#plan.ready.init.signal.removeEventListener("abort", this.#abort);
-    for (const attempt of this.#running) {
-      this.#forget(attempt);
-      attempt.over.abort();
-    }
+    for (const attempt of this.#running) this.#abandon(attempt);
     this.#sweeps?.abort();
     if (this.#slot) this.#plan.slots.release(this.#slot);
     this.#settle(result);

@@ -8,6 +8,7 @@ import type { Carrier } from "../transport.ts";
 import { type Optional, withDefaults } from "../with-defaults.ts";
 import { AddressList } from "./address-list.ts";
 import { Call } from "./call.ts";
+import { RetryBudget } from "./retry-budget.ts";
 import { Slots } from "./slots.ts";
 import { formOf } from "./verdict.ts";
 
@@ -38,9 +39,10 @@ export function failoverOf(options: Options): Failover | undefined {
   const clock: Clock = withDefaults(systemClock, options.clock);
   // A client that is made for each request need not find the dead server again. The number keeps apart the list
   // of a copy of 0.7.0, which has another shape.
-  const { list, slots } = processWide(options, `failover 2 ${base}`, () => ({
+  const { list, slots, budget } = processWide(options, `failover 2 ${base}`, () => ({
     list: new AddressList(addresses, clock),
     slots: new Slots(clock),
+    budget: new RetryBudget(),
   }));
   return {
     base,
@@ -76,6 +78,7 @@ export function failoverOf(options: Options): Failover | undefined {
       return new Call({
         list,
         slots,
+        budget,
         clock,
         sleep,
         request,

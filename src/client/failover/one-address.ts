@@ -6,7 +6,13 @@ import type { Sender } from "../exchange.ts";
 import { identityOf, processWide, type Sharer } from "../process-wide.ts";
 import type { Carried, Ready, Received } from "../received.ts";
 import { discard } from "../redirects.ts";
-import { HEADER_KEYS_MAX, KEYLESS_MAX_MS, KEYLESS_MS, REPEATED_MS, STRICT_BYTES_MAX } from "../retries-and-timeouts.ts";
+import {
+  HEADER_KEYS_MAX,
+  FEATURE_AGAIN_MAX_MS,
+  KEYLESS_MS,
+  BALANCER_MS,
+  STRICT_BYTES_MAX,
+} from "../retries-and-timeouts.ts";
 import { foreignReplyTest } from "../strangers.ts";
 import type { ClientRequest, Keys } from "../transport.ts";
 import { withDefaults } from "../with-defaults.ts";
@@ -105,7 +111,7 @@ class OneAddress {
 
   /** Each key in a header takes a row of its own, and protects for only a minute. */
   #needsStrict(limitMs: number, isPage: boolean): boolean {
-    return this.#isReal && (isPage || this.#honoured >= HEADER_KEYS_MAX || limitMs > REPEATED_MS);
+    return this.#isReal && (isPage || this.#honoured >= HEADER_KEYS_MAX || limitMs > BALANCER_MS);
   }
 
   /** Tries the strict form on a read, since a proxy may do anything with a path that it does not know. */
@@ -140,13 +146,13 @@ class OneAddress {
     );
     if (kind !== "keyless" && kind !== "expired") return reply;
     // This may answer a proxy's repeat, after the servers have forgotten the first attempt.
-    if (tookMs > REPEATED_MS) throw this.#slots.expiredError();
+    if (tookMs > BALANCER_MS) throw this.#slots.expiredError();
     if (kind === "keyless" && response.headers?.get(VERDICT_HEADER) !== "full") this.#pause();
   }
 
   #pause(): void {
     this.#takesStrict = false;
     this.#askAt = this.#clock.now() + this.#pauseMs;
-    this.#pauseMs = Math.min(2 * this.#pauseMs, KEYLESS_MAX_MS);
+    this.#pauseMs = Math.min(2 * this.#pauseMs, FEATURE_AGAIN_MAX_MS);
   }
 }

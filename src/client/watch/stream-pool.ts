@@ -8,7 +8,7 @@ import {
   MERGE_FACTOR,
   SMALL_STREAM_WATCHES,
   REFUSALS_MAX,
-  STREAM_AGAIN_MAX_MS,
+  FEATURE_AGAIN_MAX_MS,
   STREAM_AGAIN_MS,
   STREAM_CHARS_MAX,
   STREAM_WATCHES_MAX,
@@ -68,7 +68,7 @@ export function streamPool(reserve: Reserve, sleep: Sleep, retryMs: (failures: n
 
   const refuse = (member: Member): void => {
     detach(member);
-    if (!refused.size) retryPause = after(Math.min(STREAM_AGAIN_MS * 2 ** retries++, STREAM_AGAIN_MAX_MS), retry);
+    if (!refused.size) retryPause = after(Math.min(STREAM_AGAIN_MS * 2 ** retries++, FEATURE_AGAIN_MAX_MS), retry);
     refused.add(member);
     // Its polls will get ahead of this ID.
     member.rows.since = "";

@@ -331,7 +331,52 @@ test("the budget bounds the repeats to a cluster that is slow everywhere", async
     const { cluster, client, clock } = setUp(everywhere(late(ms, FATES.well)), { concurrency: 100 });
     await cluster.run(Promise.all(times(700, (at) => client.kv.put(`${at}`, "v"))));
     assert.equal(cluster.writes.length, 700);
-    assert.ok(cluster.requests.length <= 700 * 1.1 + 200 + clock.now() / 500, `${cluster.requests.length}`);
+    assert.ok(cluster.requests.length <= 700 * 1.2 + 10 + clock.now() / 500, `${cluster.requests.length}`);
+  }
+});
+
+/** Calls come at this rate, whether or not earlier ones have ended. Returns how long each took, or its error. */
+async function visit({ cluster, client, clock }: ReturnType<typeof setUp>, perSecond: number, seconds: number) {
+  const call = async (at: number) => {
+    await clock.sleep(Math.floor(at / (perSecond / 10)) * 100);
+    const startMs = clock.now();
+    const result = at % 2 ? client.kv.get("k") : client.kv.put(`${at}`, "v");
+    return result.then(() => clock.now() - startMs, String);
+  };
+  return cluster.run(Promise.all(times(perSecond * seconds, call)));
+}
+
+test("no call fails while the leader is frozen for six seconds, however many wait", async () => {
+  const held: Fate = (serve, { clock }) => clock.sleep(Math.max(5, 6_000 - clock.now())).then(() => serve());
+  const behindBalancer: Fate = (serve, cluster) =>
+    cluster.clock.now() < 7_000 && cluster.requests.length % 3 === 0 ? FATES.silent() : held(serve, cluster);
+  for (const options of [{}, { addresses: ["b"] }]) {
+    const fates = options.addresses ? { b: behindBalancer } : { a: FATES.silent, b: held, c: held };
+    const world = setUp(fates, { ...options, concurrency: Infinity });
+    const results = await visit(world, 100, 8);
+    assert.deepEqual(results.filter((each) => !(Number(each) < 12_000)).slice(0, 3), []);
+    assert.equal(world.cluster.writes.length, 400);
+  }
+});
+
+test("300 calls that each lose one reply all succeed, behind one address", async () => {
+  for (const lose of [FATES.doneThenReset, FATES.doneThenSilent]) {
+    const a: Fate = (serve, cluster) => (cluster.requests.length <= 300 ? lose : late(10, FATES.well))(serve, cluster);
+    const { cluster, client, clock } = setUp({ a }, { addresses: ["a"], concurrency: Infinity });
+    await cluster.run(Promise.all(times(300, (at) => client.kv.put(`${at}`, "v"))));
+    assert.deepEqual([cluster.writes.length, cluster.requests.length], [300, 600]);
+    assert.ok(clock.now() < 4_000, `${clock.now()} ms`);
+  }
+});
+
+test("a total outage adds a fifth to the load, and its calls do not pile up for ever", async () => {
+  for (const fate of [FATES.silent, FATES.noLeader, FATES.doneThen502]) {
+    const world = setUp(everywhere(fate), { concurrency: Infinity });
+    const results = await visit(world, 20, 30);
+    const { length } = world.cluster.requests;
+    assert.ok(results.every((each) => typeof each === "string"));
+    assert.ok(length <= 600 * 1.2 + 10 + world.clock.now() / 500, `${length} requests`);
+    if (fate === FATES.noLeader) assert.ok(world.clock.now() < 35_000);
   }
 });
 
