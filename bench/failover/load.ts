@@ -35,7 +35,6 @@ export interface Outcome {
   readonly missing: number;
 }
 
-const LOCKS = 6;
 const LOGGED_MS = 500;
 
 let nextPort = 9000;
@@ -48,6 +47,7 @@ export class Load {
   /** The first holder of each lock that the app believes it has. */
   readonly #held = new Map<string, string | undefined>();
   readonly #calls: Promise<{ error: string; ms: number }>[] = [];
+  #locks = 0;
   #increments = 0;
   #log = "";
   #timer: NodeJS.Timeout | undefined;
@@ -73,15 +73,22 @@ export class Load {
   }
 
   /** Makes the first calls, and takes the locks. */
-  async prepare(): Promise<void> {
+  async prepare(locks: number): Promise<void> {
     await eventually(`${this.route.name} reads`, async () => !(await this.#call("get")).error);
     await this.#call("increment");
-    for (let n = 0; n < LOCKS; n++) await this.#hold(`lock-${this.#port}-${n}`);
+    this.#locks = locks;
+    const keys = Array.from({ length: locks }, (_, n) => `lock-${this.#port}-${n}`);
+    while (keys.length > 0) await Promise.all(keys.splice(0, 10).map((key) => this.#hold(key)));
   }
 
   start(rate: number): void {
     const calls = this.#calls;
-    this.#timer = setInterval(() => calls.push(this.#call(calls.length % 2 ? "get" : "increment")), 1000 / rate);
+    const startMs = performance.now();
+    // A timer that is late makes up for the calls that it has missed.
+    this.#timer = setInterval(() => {
+      while (calls.length < ((performance.now() - startMs) * rate) / 1000)
+        calls.push(this.#call(calls.length % 2 ? "get" : "increment"));
+    }, 1000 / rate);
   }
 
   /** A lock is lost if the app or the store says so. */
@@ -97,7 +104,7 @@ export class Load {
       wasExposed,
       calls: calls.length,
       errors: calls.filter(({ error }) => error).length,
-      locksLost: LOCKS - this.#held.size,
+      locksLost: this.#locks - this.#held.size,
       slowestMs: Math.max(...calls.map(({ ms }) => ms)),
       surplus: Math.max(0, difference),
       missing: Math.max(0, -difference),
@@ -106,7 +113,9 @@ export class Load {
 
   async #hold(key: string): Promise<void> {
     const { store } = this.route;
-    void this.#visit(`/hold/${key}`).then((reason) => this.#lose(key, reason));
+    void this.#visit(`/hold/${key}`)
+      .catch(String)
+      .then((reason) => this.#lose(key, reason));
     await eventually(`${key} is held`, async () => Boolean(await store.holder(key)));
     this.#held.set(key, await store.holder(key));
   }
@@ -118,7 +127,7 @@ export class Load {
 
   async #call(verb: "get" | "increment"): Promise<{ error: string; ms: number }> {
     const startMs = performance.now();
-    const error = await this.#visit(`/${verb}/${this.#counter}`);
+    const error = await this.#visit(`/${verb}/${this.#counter}`).catch(String);
     const ms = Math.round(performance.now() - startMs);
     if (verb === "increment" && !error) this.#increments++;
     if (error || ms > LOGGED_MS) this.#note(`${verb} took ${ms} ms ${error}`);

@@ -1,7 +1,7 @@
 // What apps without an agent notice when a server fails, beside etcd. It needs root. ../README.md has the method.
 //
 //   npm run build && node bench/failover/main.ts [--etcd3 FOLDER] [--only kill-leader,redeploy] [--routes REGEXP]
-//   [--rounds 3] [--rate 10] [--tool dist/cli.js] [--logs FOLDER]
+//   [--rounds 3] [--rate 10] [--locks 6] [--tool dist/cli.js] [--logs FOLDER]
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -11,13 +11,14 @@ import { parseArgs } from "node:util";
 import type { Outcome } from "./load.ts";
 import type { Trial } from "./trial.ts";
 
-const FAULTS = ["restart", "kill-follower", "kill-leader", "drop-follower", "drop-leader", "redeploy"];
+const FAULTS = ["restart", "kill-follower", "kill-leader", "drop-follower", "drop-leader", "freeze-leader", "redeploy"];
 const { values: flags } = parseArgs({
   options: {
     only: { type: "string", default: FAULTS.join() },
     routes: { type: "string", default: "" },
     rounds: { type: "string", default: "1" },
     rate: { type: "string", default: "10" },
+    locks: { type: "string", default: "6" },
     tool: { type: "string", default: join(import.meta.dirname, "../../dist/cli.js") },
     logs: { type: "string", default: "build/failover" },
     etcd3: { type: "string" },
@@ -73,6 +74,7 @@ const common = {
   balancers,
   routes: flags.routes,
   rate: Number(flags.rate),
+  locks: Number(flags.locks),
   tool: resolve(flags.tool),
   etcd3: flags.etcd3 && resolve(flags.etcd3),
 };
@@ -83,7 +85,7 @@ for (let round = 1; round <= Number(flags.rounds); round++)
       results.push({ ...outcome, fault });
       console.error(`  ${outcome.route}: ${cell([outcome])} (${outcome.calls} calls)`);
     }
-console.log("\nErrors / locks lost of six, the slowest call, and the counter if it differs from the successes:\n");
+console.log("\nErrors / locks lost, the slowest call, and the counter if it differs from the successes:\n");
 console.log(`| route | ${faults.join(" | ")} |\n|${" --- |".repeat(faults.length + 1)}`);
 for (const route of new Set(results.map((each) => each.route))) {
   const cells = faults.map((fault) => cell(results.filter((each) => each.route === route && each.fault === fault)));

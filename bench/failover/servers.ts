@@ -53,6 +53,11 @@ export class Servers {
     return this.#machines[at]!.kill();
   }
 
+  /** Its kernel still accepts connections and data. */
+  freeze(at: number): void {
+    process.kill(this.#machines[at]!.pid, "SIGSTOP");
+  }
+
   async restart(at: number): Promise<void> {
     const server = this.#machines[at]!;
     await server.stop();

@@ -21,6 +21,8 @@ export interface Trial {
   readonly balancers: readonly string[];
   /** The calls of each app in a second. */
   readonly rate: number;
+  /** How many locks each app holds. */
+  readonly locks: number;
   readonly tool: string;
   /** The folder in which the npm package `etcd3` is installed. */
   readonly etcd3: string | undefined;
@@ -57,22 +59,26 @@ async function onMachines({ fault, balancers, tool, etcd3 }: Trial): Promise<Sce
   const servers = await Servers.start(tool);
   const { hosts, token, caFile } = servers;
   const leader = await servers.leader();
-  const etcd = etcd3 === undefined || !isChosen("etcd") ? null : await Etcd.start(servers.places, leader);
+  const etcd =
+    etcd3 === undefined || !isChosen("etcd") || fault.startsWith("freeze")
+      ? null
+      : await Etcd.start(servers.places, leader);
   const victim = fault.endsWith("follower") ? (leader + 1) % hosts.length : leader;
   const order = hosts.map((_, at) => (victim + at) % hosts.length);
   const store = storeAt(`http://${hosts[order[1]!]}:8500`, token);
   const addresses = order.map((at) => `https://${hosts[at]}:8501`);
   const routes = directRoutes(addresses, token, { store, caFile });
-  for (const name of balancers.filter((each) => isChosen(`${each}, address`) || isChosen(`${each}, addresses`))) {
+  const kinds = [
+    ["addresses, Node", "addresses", "node"],
+    ["addresses, workerd", "addresses", "workerd"],
+    ["address", "address", "node"],
+  ] as const;
+  for (const name of balancers.filter((each) => kinds.some(([kind]) => isChosen(`${each}, ${kind}`)))) {
     const { address, ...balancer } = startBalancer(name, hosts, caFile);
-    for (const [option, value] of Object.entries({ addresses: [address], address }))
-      routes.push({
-        name: `${name}, ${option}`,
-        runtime: "node",
-        options: { [option]: value, token },
-        store,
-        ...balancer,
-      });
+    for (const [kind, option, runtime] of kinds) {
+      const options = { [option]: option === "address" ? address : [address], token };
+      routes.push({ name: `${name}, ${kind}`, runtime, options, store, ...balancer });
+    }
   }
   if (etcd !== null)
     routes.push({
@@ -91,6 +97,7 @@ async function onMachines({ fault, balancers, tool, etcd3 }: Trial): Promise<Sce
     async fail() {
       for (const group of [servers, etcd]) if (group) assert.equal(await group.leader(), leader, "the lead has moved");
       if (fault.startsWith("drop")) await servers.dropPackets(victim);
+      else if (fault.startsWith("freeze")) servers.freeze(victim);
       else if (fault.startsWith("kill")) await Promise.all([servers.kill(victim), etcd?.stop(victim, "SIGKILL")]);
       else
         for (const at of order) {
@@ -129,7 +136,7 @@ const scene = await (trial.fault === "redeploy" ? onWorker() : onMachines(trial)
 const routes = scene.routes.filter(({ name }) => isChosen(name));
 const loads = await Promise.all(routes.map((route) => Load.open(route)));
 // In turn, because an app leaves its server if a first call is slow.
-for (const load of loads) await load.prepare();
+for (const load of loads) await load.prepare(trial.locks);
 for (const load of loads) load.start(trial.rate);
 await sleep(BEFORE_MS + Math.random() * RENEWAL_MS);
 const sends = await recentTraffic();
