@@ -52,7 +52,13 @@ export function queueOf(client: Sharer & { clock?: Partial<Clock>; datacenter?: 
   };
 }
 
-function answererOf({ method, path, body, options: { consistency, maxStale, cached } = {} }: ClientRequest): Answerer {
+/** Who must answer this request. */
+export function answererOf({
+  method,
+  path,
+  body,
+  options: { consistency, maxStale, cached } = {},
+}: ClientRequest): Answerer {
   if (FOR_AGENT.test(path)) return "agent";
   if (FOR_ANY_SERVER.test(path)) return "server";
   const onlyReads = method === "GET" || (path === "txn" && typeof body === "string" && !WRITING_VERB.test(body));

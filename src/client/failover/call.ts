@@ -18,6 +18,7 @@ import { takesLong, TIMER_MAX_MS, waitMsOf } from "../silence.ts";
 import type { ClientRequest } from "../transport.ts";
 import type { Address, AddressList } from "./address-list.ts";
 import { movable, sweep } from "./connections.ts";
+import type { EdgeWindow } from "./edge-window.ts";
 import type { RetryBudget } from "./retry-budget.ts";
 import { type Slot, type Slots, strictUrl } from "./slots.ts";
 import { type Form, judgeError, judgeReply, type Verdict, VERDICT_HEADER } from "./verdict.ts";
@@ -28,6 +29,8 @@ export interface Plan {
   readonly list: AddressList;
   readonly slots: Slots;
   readonly budget: RetryBudget;
+  /** Set at the edge, for a call that needs the leader. */
+  readonly window: EdgeWindow | undefined;
   readonly clock: Clock;
   /** Undefined for real time. */
   readonly sleep: Sleep | undefined;
@@ -74,6 +77,7 @@ export class Call implements Carried {
   #tried: Address[] = [];
   /** When a blocking query's wait ends. */
   readonly #waitEndsAt: number | undefined;
+  #leaveWindow: (() => void) | undefined;
   #form: Form;
   #slot: Slot | undefined;
   #cluster = "";
@@ -107,7 +111,8 @@ export class Call implements Carried {
     });
     plan.ready.init.signal.addEventListener("abort", this.#abort);
     plan.budget.earn();
-    this.#send(this.#next());
+    if (waitMs || this.#mayBegin()) this.#send(this.#next());
+    else this.#pause(heldBack());
   }
 
   get isInDoubt(): boolean {
@@ -119,6 +124,12 @@ export class Call implements Carried {
     if (this.isInDoubt) this.#doubt = { kind: "down", mayHaveWritten: true, error };
     this.#end({ error });
   };
+
+  #mayBegin(): boolean {
+    const { window, clock } = this.#plan;
+    this.#leaveWindow = window?.enter(clock.now());
+    return !window || !!this.#leaveWindow;
+  }
 
   /** The address that this call has tried least, and among equals the first from the current one on. */
   #next(): Address {
@@ -312,8 +323,8 @@ export class Call implements Carried {
     const doubledMs = PAUSE_MS * 2 ** Math.max(0, this.#tried.length - list.all.length);
     const fullMs = Math.max(leastMs, Math.min(doubledMs, HEDGE_MS));
     if (clock.now() + fullMs >= this.#lastStartAt) return this.#giveUp(verdict);
-    this.#after(fullMs * (0.5 + 0.5 * clock.random()), () => {
-      if (this.#spend()) return this.#send(this.#next());
+    this.#after(this.#jittered(fullMs), () => {
+      if (this.#tried.length ? this.#spend() : this.#mayBegin()) return this.#send(this.#next());
       // In a long outage, a busy app's calls must not pile up. But an unknown outcome is worse than a wait.
       if (this.isInDoubt || !(isUpkeep || budget.outageMs(clock.now()) > patienceMs))
         this.#pause(verdict, Math.min(2 * fullMs, HEDGE_MS));
@@ -328,12 +339,11 @@ export class Call implements Carried {
   }
 
   /** Starts another attempt after a silence, and lets the others run on. */
-  #hedgeAfter(ms: number): void {
+  #hedgeAfter(ms: number, pauseMs = PAUSE_MS): void {
     const { ready, clock } = this.#plan;
     this.#after(ms, () => {
       if (!this.#waitEndsAt && clock.now() > this.#lastStartAt) return;
-      // Calls that began together must not ask the budget together, or it could double only once a second.
-      if (!this.#spend()) return this.#hedgeAfter(PAUSE_MS + HEDGE_MS * clock.random());
+      if (!this.#spend()) return this.#hedgeAfter(this.#jittered(pauseMs), Math.min(2 * pauseMs, HEDGE_MS));
       const address = this.#next();
       this.#failingSince ??= clock.now();
       sweep(address, ready, clock, (this.#sweeps ??= new AbortController()).signal);
@@ -377,6 +387,10 @@ export class Call implements Carried {
     if (!only) list.answered(address, this.#tried);
   }
 
+  #jittered(ms: number): number {
+    return ms * (0.5 + 0.5 * this.#plan.clock.random());
+  }
+
   #after(ms: number, task: () => void): void {
     this.#stopTimer?.();
     this.#stopTimer = startTimer(this.#plan.sleep, Math.min(Math.ceil(ms), TIMER_MAX_MS), task);
@@ -403,10 +417,17 @@ export class Call implements Carried {
     this.#plan.ready.init.signal.removeEventListener("abort", this.#abort);
     for (const attempt of this.#running) this.#abandon(attempt);
     this.#sweeps?.abort();
+    this.#leaveWindow?.();
     if (this.#slot) this.#plan.slots.release(this.#slot);
     this.#settle(result);
   }
 }
+
+const heldBack = (): Verdict => ({
+  kind: "down",
+  mayHaveWritten: false,
+  error: new TimeoutError("no answer to earlier calls, so it was not sent"),
+});
 
 /** Stands for a reply that reads like the call's result, but speaks only of one attempt. */
 const unconfirmed = (): Verdict => ({

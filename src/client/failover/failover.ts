@@ -1,5 +1,6 @@
 // The layer of a client that has `addresses` (docs/failover.md).
 import type { InLane } from "../budget/budget.ts";
+import { answererOf } from "../budget/queue.ts";
 import { type Clock, isEdgeRuntime, systemClock } from "../clock.ts";
 import { processWide, type Sharer } from "../process-wide.ts";
 import { ANSWER_MS, CUT_OFF_MS, HEDGE_MS, OWED_MS, SILENCE_MS } from "../retries-and-timeouts.ts";
@@ -8,6 +9,7 @@ import type { Carrier } from "../transport.ts";
 import { type Optional, withDefaults } from "../with-defaults.ts";
 import { AddressList } from "./address-list.ts";
 import { Call } from "./call.ts";
+import { EdgeWindow } from "./edge-window.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import { Slots } from "./slots.ts";
 import { formOf } from "./verdict.ts";
@@ -25,7 +27,12 @@ export interface Failover extends Carrier {
 /** Returns the options of a request that goes only to this one of `Failover.addresses`. It reports no failure. */
 export const atAddress = <const O extends object>(onlyAt: string, options: O): O => ({ ...options, onlyAt });
 
-type Options = Sharer & { addresses?: readonly string[] | undefined; datacenter?: string; clock?: Optional<Clock> };
+type Options = Sharer & {
+  addresses?: readonly string[] | undefined;
+  datacenter?: string;
+  concurrency?: number;
+  clock?: Optional<Clock>;
+};
 
 /** Returns the layer for these options, or undefined without `addresses`. @throws TypeError if they are invalid */
 export function failoverOf(options: Options): Failover | undefined {
@@ -79,6 +86,10 @@ export function failoverOf(options: Options): Failover | undefined {
         list,
         slots,
         budget,
+        window:
+          isEdgeRuntime() && answererOf(request) === "leader"
+            ? processWide(options, `window ${lane} ${datacenter}`, () => new EdgeWindow(options.concurrency))
+            : undefined,
         clock,
         sleep,
         request,

@@ -1,10 +1,10 @@
 // How many repeats a process may send. New calls and time pay for a few. A repeat that helps pays for two more, as in
 // TCP's slow start, so any number of calls get away from a fault, and an outage or an overload gets little extra load.
-import { ASK_AGAIN_MS, BUDGET_MAX, BUDGET_SHARE, OWED_MS } from "../retries-and-timeouts.ts";
+import { ASK_AGAIN_MS, BUDGET_SHARE, LANE_SIZES, OWED_MS } from "../retries-and-timeouts.ts";
 
 /** This is only data, so requests at the edge can share it. */
 export class RetryBudget {
-  #repeats = BUDGET_MAX;
+  #repeats: number = LANE_SIZES.calls;
   #earnedAt = -Infinity;
   /** What successful repeats have earned. It lapses, because it says nothing about the next fault. */
   #bonus = 0;
@@ -19,7 +19,8 @@ export class RetryBudget {
 
   /** Takes one repeat. Returns false if there is none. */
   spend(nowMs: number): boolean {
-    this.#repeats = Math.min(BUDGET_MAX, this.#repeats + (nowMs - this.#earnedAt) / ASK_AGAIN_MS);
+    // The calls that one lane has in flight can all move at once.
+    this.#repeats = Math.min(LANE_SIZES.calls, this.#repeats + (nowMs - this.#earnedAt) / ASK_AGAIN_MS);
     this.#earnedAt = nowMs;
     this.#failingSince ??= nowMs;
     if (nowMs - this.#helpedAt > OWED_MS) this.#bonus = 0;

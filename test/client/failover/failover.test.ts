@@ -331,7 +331,7 @@ test("the budget bounds the repeats to a cluster that is slow everywhere", async
     const { cluster, client, clock } = setUp(everywhere(late(ms, FATES.well)), { concurrency: 100 });
     await cluster.run(Promise.all(times(700, (at) => client.kv.put(`${at}`, "v"))));
     assert.equal(cluster.writes.length, 700);
-    assert.ok(cluster.requests.length <= 700 * 1.2 + 10 + clock.now() / 500, `${cluster.requests.length}`);
+    assert.ok(cluster.requests.length <= 700 * 1.2 + 16 + clock.now() / 500, `${cluster.requests.length}`);
   }
 });
 
@@ -375,7 +375,7 @@ test("a total outage adds a fifth to the load, and its calls do not pile up for 
     const results = await visit(world, 20, 30);
     const { length } = world.cluster.requests;
     assert.ok(results.every((each) => typeof each === "string"));
-    assert.ok(length <= 600 * 1.2 + 10 + world.clock.now() / 500, `${length} requests`);
+    assert.ok(length <= 600 * 1.2 + 16 + world.clock.now() / 500, `${length} requests`);
     if (fate === FATES.noLeader) assert.ok(world.clock.now() < 35_000);
   }
 });
