@@ -11,7 +11,7 @@ const NEW_CERTIFICATE =
 const FOLDERS = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${kind};`);
 
 const wholeNginx = (site: string): string =>
-  `daemon off; master_process off; user root; pid nginx.pid; error_log stderr warn; events { worker_connections 2000; }
+  `daemon off; master_process off; user root; pid nginx.pid; error_log stderr warn; events { worker_connections 8000; }
   http { access_log off; ${FOLDERS.join(" ")} ${site} }`;
 
 export function startBalancer(
@@ -32,6 +32,6 @@ export function startBalancer(
     .replaceAll("/etc/ssl/private/proconsul.pem", caFile);
   const file = join(dir, "config");
   writeFileSync(file, isNginx ? wholeNginx(config) : config);
-  const command = isNginx ? ["nginx", "-p", dir, "-c", file] : ["haproxy", "-db", "-n", "1000", "-f", file];
+  const command = isNginx ? ["nginx", "-p", dir, "-c", file] : ["haproxy", "-db", "-f", file];
   return { address: `https://127.0.0.1:${port}`, caFile, balancerPid: startProgram(name, command).pid! };
 }
