@@ -40,6 +40,9 @@ export const IDEMPOTENCY_LEVEL = 5;
 /** From this level, a session can outlive its node. */
 export const OUTLIVING_LEVEL = 5;
 
+/** From this level, a session can have a strict TTL. */
+export const STRICT_TTL_LEVEL = 6;
+
 /** From this level, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here. */
 export const CLUSTER_ID_LEVEL = 6;
 

@@ -154,8 +154,10 @@ export interface PrepareContext {
   newId(): string;
   /** True while a lost lock on `key` may not be taken again (Consul's lock delay). */
   lockDelayed(key: string): boolean;
-  /** Restarts a session's TTL. */
-  renewSession(session: Session): void;
+  /** Restarts a session's TTL. False if that is strict, and its expiry is already in the log. */
+  renewSession(session: Session): boolean;
+  /** Resolves with `answer` once a quorum has confirmed that this server still leads. */
+  confirmed<T>(answer: T): Promise<T>;
   /** Restarts the TTL of a check of type "heartbeat". False if it is missing, or its expiry is already in the log. */
   renewHeartbeat(node: string, checkId: string): boolean;
   /** Reports that there was no room for an idempotency key. */

@@ -1,11 +1,13 @@
 // Sessions: https://developer.hashicorp.com/consul/api-docs/session.
 import { type Need, type Rights, toWrite } from "../acl/rights.ts";
 import type { CommandResult } from "../state/command.ts";
+import { strictLimitMs } from "../state/lock-delay-rules.ts";
 import type { StateStore } from "../state/store.ts";
 import { checkIds } from "../state/tables/sessions.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Session, Unindexed } from "../types/records.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
+import { STRICT_TTL_LEVEL } from "../version.ts";
 import { nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { itself } from "./gateway-checks.ts";
@@ -13,6 +15,9 @@ import { isPassing } from "./health.ts";
 import { keep } from "./acl-filter.ts";
 
 const TTL_MAX_NS = 24 * 3600e9;
+const STRICT_TTL_MIN_MS = 1000;
+/** The longest lock delay must cover it, with the margin for drift. */
+const STRICT_TTL_MAX_MS = 50_000;
 
 /** The session fields that a client may set. The receiving agent fills in the node and its serfHealth check. */
 export type SessionDraft = Omit<Session, "ID" | "CreateIndex" | "ModifyIndex" | "Behavior"> & { Behavior: string };
@@ -31,20 +36,24 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
     if (draft.Node === "") throw new OperationalError("permission-denied", "Permission denied");
     throw rights.refusal(creationNeeds(draft, state).find((need) => !rights.meets(need))!);
   },
-  prepare(context, { OutlivesNode, ...draft }): Prepared<string> {
+  prepare(context, { OutlivesNode, StrictTTL, ...draft }): Prepared<string> {
     const { Behavior, TTL } = draft;
     const node = nodeOf(draft, context.state);
     if (node === "") throw new OperationalError("refused", "Must provide Node");
     if (Behavior !== "" && Behavior !== "release" && Behavior !== "delete")
       throw new OperationalError("refused", `Invalid Behavior setting '${Behavior}'`);
-    checkTtl(TTL, context.sessionTtlMinMs * nsPerMs);
+    const isStrict = StrictTTL === true;
+    if (!isStrict) checkTtl(TTL, context.sessionTtlMinMs * nsPerMs);
+    // If a strict session ends early, only the lock delay keeps the next holder back until this one has given up.
+    const leastDelayNs = isStrict ? strictLimitMs(strictTtlMs(TTL, context.state.level)) * nsPerMs : 0;
     const session = {
       ...draft,
       Node: node,
       ID: context.newId(),
       Behavior: Behavior === "delete" ? ("delete" as const) : ("release" as const),
       // The delay is shown as given. `releasedLocks` limits its effect to a minute.
-      LockDelay: Math.min(Math.max(0, draft.LockDelay), Number.MAX_SAFE_INTEGER),
+      LockDelay: Math.min(Math.max(leastDelayNs, draft.LockDelay), Number.MAX_SAFE_INTEGER),
+      ...(isStrict && { StrictTTL }),
     };
     const outlives = OutlivesNode === true && endsOnlyByTtl(session);
     return {
@@ -73,14 +82,31 @@ function creationNeeds(draft: SessionDraft, state: StateStore): Need[] {
   return nodeSpellings(state, nodeOf(draft, state)).map((node) => toWrite("session", node));
 }
 
-function checkTtl(ttl: string, minNs: number): void {
-  if (ttl === "") return;
-  let ns: number;
+function ttlNs(ttl: string): number {
   try {
-    ns = parseDuration(ttl);
+    return ttl === "" ? 0 : parseDuration(ttl);
   } catch (error) {
     throw new OperationalError("refused", `Session TTL '${ttl}' invalid: ${(error as Error).message}`);
   }
+}
+
+/** @throws OperationalError if the datacenter cannot grant this as a strict TTL */
+function strictTtlMs(ttl: string, level: number): number {
+  if (level < STRICT_TTL_LEVEL)
+    throw new OperationalError(
+      "invalid-request",
+      `StrictTTL needs format version ${STRICT_TTL_LEVEL}, but this datacenter is at ${level}: upgrade all servers, and remove max_format_version`,
+    );
+  const ms = ttlNs(ttl) / nsPerMs;
+  if (ms >= STRICT_TTL_MIN_MS && ms <= STRICT_TTL_MAX_MS) return ms;
+  throw new OperationalError(
+    "invalid-request",
+    `StrictTTL needs a TTL from ${STRICT_TTL_MIN_MS / 1000}s to ${STRICT_TTL_MAX_MS / 1000}s, not '${ttl}'`,
+  );
+}
+
+function checkTtl(ttl: string, minNs: number): void {
+  const ns = ttlNs(ttl);
   if (ns !== 0 && (ns < minNs || ns > TTL_MAX_NS))
     throw new OperationalError("refused", `Invalid Session TTL '${ns}', must be between [${minNs / 1e9}s=24h0m0s]`);
 }
@@ -108,8 +134,9 @@ export const sessionRenew: CommandEndpoint<string, Session | null> = {
   needs: sessionNeeds,
   prepare(context, id): Prepared<Session | null> {
     const session = context.state.session(id).value;
-    if (session !== null) context.renewSession(session);
-    return { answer: session };
+    if (session === null || !context.renewSession(session)) return { answer: null };
+    // A strict TTL has no slack for a leader that was replaced unawares, as when its machine was suspended.
+    return { answer: session.StrictTTL === true ? context.confirmed(session) : session };
   },
 };
 

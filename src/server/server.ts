@@ -113,8 +113,19 @@ export class Server implements LocalServer {
     const memory = (this.memory = MemoryGuard.of(host));
     if (memory !== null) this.add(memory);
     const keyRefusals = (this.keyRefusals = new KeyRefusals(host));
-    const { accessHold } = this;
-    this.writes = new Writes({ ...host, memory, store, group, federation, acl, duties, accessHold, keyRefusals });
+    const { accessHold, reads } = this;
+    this.writes = new Writes({
+      ...host,
+      memory,
+      store,
+      group,
+      federation,
+      acl,
+      duties,
+      reads,
+      accessHold,
+      keyRefusals,
+    });
     const snapshots = new SnapshotTaker({ ...host, store, taken: (point) => this.#transport.snapshotTaken(point) });
     for (const part of [this.#transport, duties, this.aclDuties, group, federation, snapshots]) this.add(part);
     // Readers come last, so that they wake to a server whose other parts know of the change.

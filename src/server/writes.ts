@@ -28,6 +28,7 @@ import type { RaftMembers } from "./group/operator-raft.ts";
 import type { KeyRefusals } from "./leader/key-refusals.ts";
 import type { LeaderDuties } from "./leader/leader-duties.ts";
 import type { MemoryGuard } from "./memory-guard.ts";
+import type { Reads } from "./reads/reads.ts";
 import { emptyNode } from "./remove-node-in-steps.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
@@ -42,6 +43,7 @@ export interface WritesHost
   readonly acl: AclView;
   readonly accessHold: AccessHold;
   readonly duties: LeaderDuties;
+  readonly reads: Pick<Reads, "confirmed">;
   readonly keyRefusals: KeyRefusals;
   readonly memory: MemoryGuard | null;
   readonly instruments: ServerInstruments;
@@ -191,7 +193,7 @@ export class Writes {
 }
 
 function prepareContext(host: WritesHost): PrepareContext {
-  const { store, platform, duties, datacenter, group, federation, sessionTtlMinMs } = host;
+  const { store, platform, duties, reads, datacenter, group, federation, sessionTtlMinMs } = host;
   return {
     get state() {
       return store.state;
@@ -202,6 +204,7 @@ function prepareContext(host: WritesHost): PrepareContext {
     newId: () => uuid(platform.random(16)),
     lockDelayed: (key) => duties.isLockDelayed(key),
     renewSession: (session) => duties.sessions.renew(session),
+    confirmed: (answer) => reads.confirmed(() => answer),
     renewHeartbeat: (node, checkId) => duties.renewHeartbeat(node, checkId),
     keyRefused: () => host.keyRefusals.add(),
     datacenter,

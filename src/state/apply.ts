@@ -34,7 +34,7 @@ function settled(tx: Transaction, command: Command, outcome: CommandValue | Refu
     return { ok: false, error: outcome };
   }
   endSessions(tx);
-  if (tx.tables.level >= lockDelays.level) startLockDelays(tx);
+  if (tx.tables.level >= lockDelays.level) startLockDelays(tx, command.type === "session.expire" ? command.id : null);
   settleVirtualIps(tx);
   // Replicated versions already have their stamps.
   if (tx.tables.federation.twoWay.length > 0 && command.type !== "kv.replicate") stampWrites(tx);

@@ -3,7 +3,7 @@
 import { OperationalError } from "../types/error.ts";
 import type { KeyFields } from "../types/key-fields.ts";
 import type { KVEntry } from "../types/records.ts";
-import { EXPIRY_LEVEL, fromNewerVersion, OUTLIVING_LEVEL, readableLevel } from "../version.ts";
+import { EXPIRY_LEVEL, fromNewerVersion, OUTLIVING_LEVEL, readableLevel, STRICT_TTL_LEVEL } from "../version.ts";
 import type { AppliedWrites, SenderRecord } from "./applied-writes.ts";
 import type { IndexTable } from "./index-table.ts";
 import { type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "./schema.ts";
@@ -117,6 +117,8 @@ export class SnapshotLoader {
         if (record.table === "kv") this.#checkKey(record.record);
         if (record.table === "sessions" && record.record.OutlivesNode === true && tables.level < OUTLIVING_LEVEL)
           throw damaged(`no session outlives its node at level ${tables.level}`);
+        if (record.table === "sessions" && record.record.StrictTTL === true && tables.level < STRICT_TTL_LEVEL)
+          throw damaged(`no session has a strict TTL at level ${tables.level}`);
         this.#addRow(record.table, record.record);
         if (record.table === "kv") tables.kv.summary?.note(record.record.Key, record.record.ModifyIndex);
     }

@@ -24,7 +24,7 @@ import { growthOf, type Written } from "./commands/growth.ts";
 import { usedStarts } from "./commands/forgotten-starts.ts";
 import { hasSpareKeys, type IdempotencyKey, keptKeys, keysRestored, repeatedBy } from "./commands/idempotency.ts";
 import { putInitialTokens } from "./commands/initial-token.ts";
-import { addLockDelays } from "./commands/lock-delay.ts";
+import { addLockDelays, delaysOfStrictLocks } from "./commands/lock-delay.ts";
 import type { HeldRows } from "./storage/held-rows.ts";
 import { federationRestored } from "./commands/federation.ts";
 import { isFrozen } from "./commands/source-of-truth-fence.ts";
@@ -230,7 +230,7 @@ export class StateStore extends AclReads {
       writes: this.#writes.records(),
       level: this.level,
       usedStarts: usedStarts(this.tables),
-      lockDelays: this.lockDelays(),
+      lockDelays: [...this.lockDelays(), ...delaysOfStrictLocks(this.tables)],
       deletedInitialTokens: this.tables.initialTokens.all().filter(({ IsDeleted }) => IsDeleted),
     };
   }

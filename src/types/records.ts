@@ -105,6 +105,8 @@ export interface Session extends Indexed {
   ServiceChecks: { ID: string; Namespace: string }[] | null;
   /** Set if the session stays when its node is removed. It has a TTL and no checks. Not in Consul. */
   OutlivesNode?: boolean;
+  /** Set if the session expires just after one TTL, and then frees its locks without a delay. Not in Consul. */
+  StrictTTL?: boolean;
 }
 
 /** https://developer.hashicorp.com/consul/api-docs/query */

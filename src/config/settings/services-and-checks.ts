@@ -43,6 +43,6 @@ export class ServiceRows {
   /** If false, the agent runs the commands of [`exec`](../../SECURITY.md#remote-execution). */
   disableRemoteExec: Row<boolean> = bool("disable_remote_exec", { default: true, shown });
   // ---- Servers
-  /** The shortest session TTL allowed. Default: 10 seconds. */
+  /** The shortest session TTL allowed, unless it is strict. Default: 10 seconds. */
   sessionTtlMinMs: Row<number> = duration("session_ttl_min", { shown: "SessionTTLMin", map: (ms) => ms || 10_000 });
 }

@@ -103,6 +103,7 @@ const sessionBody = object({
   NodeChecks: checkIds,
   ServiceChecks: nullable(list(object({ ID: string, Namespace: string }))),
   OutlivesNode: bool,
+  StrictTTL: bool,
 });
 
 async function create(c: Context): Promise<Reply> {
@@ -121,6 +122,7 @@ async function create(c: Context): Promise<Reply> {
   };
   if (Checks !== null && !sameList(Checks, NodeChecks)) draft.Checks = Checks;
   if (body.OutlivesNode) draft.OutlivesNode = true;
+  if (body.StrictTTL) draft.StrictTTL = true;
   return c.reply({ ID: await c.command(sessionCreate, draft) });
 }
 

@@ -56,7 +56,7 @@ export class LeaderDuties implements ServerPart {
     const expire = async (id: string): Promise<unknown> =>
       server.state.isFrozen ||
       server.writes.propose(
-        { type: "session.destroy", id },
+        { type: server.state.session(id).value?.StrictTTL === true ? "session.expire" : "session.destroy", id },
         "session expired",
         platform.now(),
         instruments.sessionExpiry,

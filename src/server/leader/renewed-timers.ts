@@ -60,6 +60,13 @@ export class RenewedTimers {
     if (isMoved) this.#times?.set(id, timer.at);
   }
 
+  /** Starts a timer anew, in memory only. A stored deadline is deleted, because it would be too early. */
+  renewUnstored(id: string, limitMs: number): void {
+    this.#cancel(id);
+    if ((this.#times?.get(id) ?? null) !== null) this.#times!.delete(id);
+    this.#start(id, limitMs, 0);
+  }
+
   /** Resumes a timer from its stored deadline. False if that is absent or was missed. A running timer stays. */
   resume(id: string, now: number, stored?: number): boolean {
     if (this.#running.has(id)) return true;

@@ -23,7 +23,7 @@ export {
 } from "./kv.ts";
 export { kvExpireCommand, kvSetExpiringCommand } from "./kv-expiry.ts";
 export { queryDeleteCommand, querySetCommand } from "./prepared-query.ts";
-export { sessionCreateCommand, sessionDestroyCommand } from "./session.ts";
+export { sessionCreateCommand, sessionDestroyCommand, sessionExpireCommand } from "./session.ts";
 export { timelineStartCommand } from "./backup-timeline.ts";
 export { txnCommand } from "./txn.ts";
 export { inviteWorkerCommand, noteReplicationTokenCommand } from "./replication-token.ts";

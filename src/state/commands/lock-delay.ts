@@ -2,7 +2,8 @@
 
 import { nsPerMs } from "../../util/duration.ts";
 import { integer, list, record, text } from "../../util/shape-check.ts";
-import { releasedLocks } from "../lock-delay-rules.ts";
+import { LOCK_DELAY_MAX_MS, type ReleasedLock, releasedLocks } from "../lock-delay-rules.ts";
+import type { Tables } from "../tables.ts";
 import { type DelayedKeys, lockDelays } from "../tables/lock-delays.ts";
 import type { CommandDescriptor } from "./descriptor.ts";
 import type { Transaction } from "./in-progress.ts";
@@ -11,9 +12,24 @@ import type { Transaction } from "./in-progress.ts";
 const ROW_LENGTH = 16_384;
 
 /** Starts the delays of the locks that this apply has taken from their sessions. */
-export function startLockDelays(tx: Transaction): void {
-  const released = releasedLocks(tx.changes);
-  if (released.length === 0) return;
+export function startLockDelays(tx: Transaction, expired: string | null): void {
+  const released = releasedLocks(tx.changes, expired);
+  if (released.length > 0) addLockDelays(tx, rowsOf(released, Math.floor(tx.atMs)));
+}
+
+/** The delays for the locks of sessions with a strict TTL, which a restore may take from holders that are at work. */
+export function delaysOfStrictLocks({ sessions, kv }: Tables): DelayedKeys[] {
+  const held = sessions.all().flatMap(({ ID, StrictTTL, LockDelay }) => {
+    const lockDelayNs = Math.min(LockDelay, LOCK_DELAY_MAX_MS * nsPerMs);
+    return StrictTTL === true ? kv.heldBy(ID).map((key) => ({ key, lockDelayNs })) : [];
+  });
+  // Servers must agree on the rows, in whichever order they have indexed the keys.
+  held.sort((a, b) => (a.key < b.key ? -1 : 1));
+  // A restore has no time. The leader counts a row from the future from when it sees it.
+  return rowsOf(held, Number.MAX_SAFE_INTEGER).map((row) => ({ ...row, ID: "" }));
+}
+
+function rowsOf(released: readonly ReleasedLock[], AtMs: number): Omit<DelayedKeys, "ID">[] {
   const rows: Omit<DelayedKeys, "ID">[] = [];
   const filling = new Map<number, { Keys: string[]; length: number }>();
   for (const { key, lockDelayNs } of released) {
@@ -21,12 +37,12 @@ export function startLockDelays(tx: Transaction): void {
     let row = filling.get(RemainingMs);
     if (row === undefined || row.length >= ROW_LENGTH) {
       filling.set(RemainingMs, (row = { Keys: [], length: 0 }));
-      rows.push({ Keys: row.Keys, RemainingMs, AtMs: Math.floor(tx.atMs) });
+      rows.push({ Keys: row.Keys, RemainingMs, AtMs });
     }
     row.Keys.push(key);
     row.length += key.length;
   }
-  addLockDelays(tx, rows);
+  return rows;
 }
 
 /** Writes rows under new IDs. */

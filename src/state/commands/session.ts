@@ -3,7 +3,7 @@
 
 import type { HealthCheck, Session, Unindexed } from "../../types/records.ts";
 import { text } from "../../util/shape-check.ts";
-import { OUTLIVING_LEVEL } from "../../version.ts";
+import { OUTLIVING_LEVEL, STRICT_TTL_LEVEL } from "../../version.ts";
 import { writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./descriptor.ts";
 import { sameRecord } from "../deep-equal.ts";
@@ -27,6 +27,18 @@ export const sessionCreateCommand: CommandDescriptor<{ type: "session.create"; s
 export const sessionDestroyCommand: CommandDescriptor<{ type: "session.destroy"; id: string }, true> = {
   type: "session.destroy",
   level: 1,
+  metric: ["session", "destroy"],
+  fields: { id: text },
+  apply(tx, { id }) {
+    tx.doomed.push(id);
+    return true;
+  },
+};
+
+/** Like `session.destroy`, for a strict TTL that has run out. The holder knows that, so its locks get no delay. */
+export const sessionExpireCommand: CommandDescriptor<{ type: "session.expire"; id: string }, true> = {
+  type: "session.expire",
+  level: STRICT_TTL_LEVEL,
   metric: ["session", "destroy"],
   fields: { id: text },
   apply(tx, { id }) {
@@ -71,6 +83,8 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
     NodeChecks: input.NodeChecks,
     ServiceChecks: input.ServiceChecks,
     ...(outlivesNode && { OutlivesNode: true }),
+    // A leader of 0.7.0 may put the field in the log, and ignores it.
+    ...(input.StrictTTL === true && tx.tables.level >= STRICT_TTL_LEVEL && { StrictTTL: true }),
     CreateIndex: tx.index,
     ModifyIndex: tx.index,
   };

@@ -31,6 +31,7 @@ export const sessionForm: Form<Unindexed<Session>> = record<Unindexed<Session>>(
   NodeChecks: nullable(list(text)),
   ServiceChecks: nullable(list(record({ ID: text, Namespace: text }))),
   OutlivesNode: optional(flag),
+  StrictTTL: optional(flag),
 });
 
 /** Sessions, keyed by ID. */

@@ -352,6 +352,6 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "renewal-ignored",
     what: "renewing a session does not put off its end",
-    edits: [edit("endpoint/session.ts", "    if (session !== null) context.renewSession(session);\n", "")],
+    edits: [edit("endpoint/session.ts", " || !context.renewSession(session)", "")],
   },
 ];

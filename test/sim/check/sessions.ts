@@ -37,11 +37,12 @@ export class SessionLives implements Checker {
   expired = 0;
 
   constructor(reference: Reference) {
-    reference.onCommitted(({ changes, entry, atMs }, sim) => {
+    reference.onCommitted(({ changes, command, entry, atMs }, sim) => {
       const ended = new Map<string, number>();
       for (const change of changes) {
         if (change.table !== "sessions" || change.before === null || change.after !== null) continue;
-        ended.set(change.before.ID, change.before.LockDelay / NANOSECONDS_PER_MS);
+        const isLapsed = change.before.StrictTTL === true && command?.type === "session.expire";
+        ended.set(change.before.ID, isLapsed ? 0 : change.before.LockDelay / NANOSECONDS_PER_MS);
         this.#ended(sim, change.before.ID, atMs);
       }
       for (const change of changes) {

@@ -91,6 +91,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "catalog.deregister": { type: "catalog.deregister", node: "n1", serviceId: "web", checkId: "c1" },
   "session.create": { type: "session.create", session: session("s2", "n1", { Name: "leader", ...bound }) },
   "session.destroy": { type: "session.destroy", id: "s1" },
+  "session.expire": { type: "session.expire", id: "s1" },
   "query.set": { type: "query.set", query: find },
   "query.delete": { type: "query.delete", id: "q1" },
   "config.set": { type: "config.set", entry: defaults, cas: 0 },

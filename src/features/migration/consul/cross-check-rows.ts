@@ -11,15 +11,16 @@ import type { Losses } from "./left-out.ts";
 import type { RowSet } from "./row-set.ts";
 
 /**
- * Turns sessions that outlive their node into ordinary ones, for Consul. A node that is gone comes back empty, because
- * dropping its sessions would free locks whose holders are at work.
+ * Turns sessions that outlive their node or have a strict TTL into ordinary ones, for Consul. A node that is gone comes
+ * back empty, because dropping its sessions would free locks whose holders are at work.
  */
 export function bindSessionsToNodes(rows: RowSet): void {
-  for (const [key, { OutlivesNode, ...session }] of rows.of("sessions")) {
-    if (OutlivesNode !== true) continue;
+  for (const [key, { OutlivesNode, StrictTTL, ...session }] of rows.of("sessions")) {
+    if (OutlivesNode !== true && StrictTTL !== true) continue;
     rows.of("sessions").set(key, session);
     const { Node, CreateIndex, ModifyIndex } = session;
-    if (!rows.of("nodes").has(fold(Node))) rows.add("nodes", { ...EMPTY_NODE, Node, CreateIndex, ModifyIndex });
+    if (OutlivesNode === true && !rows.of("nodes").has(fold(Node)))
+      rows.add("nodes", { ...EMPTY_NODE, Node, CreateIndex, ModifyIndex });
   }
 }
 

@@ -168,10 +168,10 @@ test("a session that has outlived its node keeps its lock in a snapshot for Cons
   const source = await read();
   const indexes = { CreateIndex: 2, ModifyIndex: 2 };
   const session = { ID: "s", Name: "", Node: "gone", LockDelay: 0, TTL: "15s", NodeChecks: [], ServiceChecks: null };
-  source.rows.add("sessions", { ...session, Behavior: "release", OutlivesNode: true, ...indexes });
+  source.rows.add("sessions", { ...session, Behavior: "release", OutlivesNode: true, StrictTTL: true, ...indexes });
   source.rows.add("kv", { Key: "lock", Session: "s", LockIndex: 1, Flags: 0, Value: Uint8Array.of(1), ...indexes });
   const { state, leftOut } = await writeConsulState(sourceOf(source));
   assert.deepEqual(leftOut, []);
-  assert.doesNotMatch(JSON.stringify(await valuesOf(state, TYPE.Session)), /OutlivesNode/);
+  assert.doesNotMatch(JSON.stringify(await valuesOf(state, TYPE.Session)), /OutlivesNode|StrictTTL/);
   assert.equal((await readConsulState(state)).rows.of("kv").get("lock")!.Session, "s");
 });
