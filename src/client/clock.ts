@@ -63,7 +63,10 @@ export const systemClock: Clock = {
  * Returns a `now` that also counts the time for which the machine was suspended, which only the wall clock shows. It
  * never goes back. A wall clock that is set forward looks the same, so things then seem older than they are.
  */
-export function countingSuspends({ now, wall }: Pick<Clock, "now"> & Partial<Clock>): Clock["now"] {
+export function countingSuspends(
+  { now, wall }: Pick<Clock, "now"> & Partial<Clock>,
+  leastMs: number = SUSPENDED_MS,
+): Clock["now"] {
   // A program's own clock cannot be compared with the runtime's.
   if (!wall || (now === systemClock.now) !== (wall === systemClock.wall)) return now;
   let lastOffsetMs = Infinity;
@@ -71,7 +74,7 @@ export function countingSuspends({ now, wall }: Pick<Clock, "now"> & Partial<Clo
   return () => {
     const nowMs = now();
     const offsetMs = wall() - nowMs;
-    if (offsetMs - lastOffsetMs > SUSPENDED_MS) suspendedMs += offsetMs - lastOffsetMs;
+    if (offsetMs - lastOffsetMs > leastMs) suspendedMs += offsetMs - lastOffsetMs;
     lastOffsetMs = offsetMs;
     return nowMs + suspendedMs;
   };

@@ -222,6 +222,12 @@ export const LAST_REPLY_MS = 1_000;
 export const NODE_KNOWN_MS = 120_000;
 /** The pause when a lock delay keeps us from taking a free key. */
 export const LOCK_DELAY_RETRY_MS = 5_000;
+/** The least `takeoverMs`. The most is the longest lock delay. */
+export const TAKEOVER_MIN_MS = 2_000;
+/** The TTL's share of `takeoverMs`. The servers add a ninth to it, and the rest is for the next holder's requests. */
+export const TAKEOVER_TTL_SHARE = 0.8;
+/** With `takeoverMs`, the pause after a failed renewal or a refused lock, and the shortest suspension that counts. */
+export const TAKEOVER_STEP_MS = 200;
 /** How often `update` tries its check-and-set. */
 export const UPDATE_ATTEMPTS = 100;
 /** The longest pause between those attempts. */

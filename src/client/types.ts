@@ -252,6 +252,11 @@ export interface SessionRequest {
    * and by Consul, it is ignored.
    */
   OutlivesNode?: boolean;
+  /**
+   * Ends the session just after one `TTL`, of 1 to 50 s, and then frees its locks without a delay. Consul and older
+   * agents ignore it, so look for it in the reply to a renewal.
+   */
+  StrictTTL?: boolean;
 }
 
 /** Takes any string, but an editor offers these. */

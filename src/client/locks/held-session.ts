@@ -1,11 +1,12 @@
-// Keeps a session alive by renewing it at half its TTL, as Consul's own clients do, or sooner with `addresses`.
+// Keeps a session alive by renewing it at half its TTL, as Consul's own clients do, or sooner with `addresses` or a
+// strict TTL.
 import { inLane, patient, timeoutIn } from "../budget/budget.ts";
 import type { Clock } from "../clock.ts";
-import { countingSuspends, onAbort, within } from "../clock.ts";
+import { countingSuspends, onAbort, TimeoutError, within } from "../clock.ts";
 import { abortedBecause, isRefusal } from "../outage.ts";
-import { ANSWER_MS, LAST_REPLY_MS, RENEW_RETRY_MS } from "../retries-and-timeouts.ts";
+import { ANSWER_MS, LAST_REPLY_MS, RENEW_RETRY_MS, TAKEOVER_STEP_MS } from "../retries-and-timeouts.ts";
 import type { SessionArea } from "../api/session.ts";
-import type { ClientError } from "../transport.ts";
+import { ClientError } from "../transport.ts";
 import type { SessionRequest } from "../types.ts";
 import { waitsOf } from "./lock-waits.ts";
 
@@ -26,6 +27,8 @@ export interface HeldSession {
 }
 
 const NOT_RENEWED = "the session could not be renewed within its TTL";
+const NOT_STRICT =
+  "takeoverMs needs Proconsul 0.8 on this agent and all servers: upgrade them, or leave the option out";
 
 /** Creates a session. If the caller gives up first, the request goes on, and its session is destroyed. */
 async function create(
@@ -58,6 +61,25 @@ async function create(
   }
 }
 
+/** Like `create`. Consul and agents of 0.7.0 refuse a short TTL, but make an ordinary session with a longer one. */
+async function createStrict(...args: Parameters<typeof create>): Promise<string> {
+  const [sessions, , sleep, stop, limitMs] = args;
+  const unsupported = (): Error => new ClientError(400, NOT_STRICT, NOT_STRICT);
+  const id = await create(...args).catch((error: Partial<ClientError>) => {
+    throw error.body?.includes("Invalid Session TTL") ? unsupported() : error;
+  });
+  try {
+    const session = await within(sleep, Math.min(limitMs, ANSWER_MS), stop, (signal) =>
+      sessions.renew(id, inLane("renewals", { signal })),
+    );
+    if (session?.StrictTTL) return id;
+    throw session ? unsupported() : new TimeoutError(NOT_RENEWED);
+  } catch (error) {
+    void destroy(sessions, id, sleep);
+    throw error;
+  }
+}
+
 async function destroy(sessions: SessionArea, id: string, sleep: Timing["sleep"]): Promise<void> {
   await within(sleep, ANSWER_MS, null, (signal) => sessions.destroy(id, inLane("renewals", { signal }))).catch(
     () => {},
@@ -74,16 +96,26 @@ export async function holdSession(
   createMs: number = Infinity,
 ): Promise<HeldSession> {
   const { sleep } = timing;
-  const now = countingSuspends(timing);
+  const { StrictTTL } = request;
+  const now = countingSuspends(timing, StrictTTL ? TAKEOVER_STEP_MS : undefined);
   // Count from the send time. The agent cannot start the TTL any earlier.
   let endsAt = now() + ttlMs;
-  const id = await create(sessions, { ...request, TTL: `${ttlMs / 1000}s` }, sleep, stop, createMs);
+  const id = await (StrictTTL ? createStrict : create)(
+    sessions,
+    { ...request, TTL: `${ttlMs / 1000}s` },
+    sleep,
+    stop,
+    createMs,
+  );
   const over = new AbortController();
   /** Returns when the session is lost or ended, and says why. */
   const keep = async (): Promise<string> => {
     // It renews when this much of the TTL is left, however late the last reply was. Failing over from a silent leader
     // takes an election and several attempts.
-    const marginMs = ttlMs * (waitsOf(sessions).failsOver ? 2 / 3 : 1 / 2);
+    const { failsOver } = waitsOf(sessions);
+    const marginMs = ttlMs * (StrictTTL || failsOver ? 2 / 3 : 1 / 2);
+    // With `addresses`, a silent call is repeated by itself.
+    const answerMs = StrictTTL && !failsOver ? marginMs / 2 : ANSWER_MS;
     let dueAt = endsAt - marginMs;
     for (;;) {
       await sleep(Math.max(0, Math.min(dueAt, endsAt) - now()), over.signal);
@@ -92,17 +124,19 @@ export async function holdSession(
       try {
         // Leave time for a second attempt, but stop when the TTL expires. Another client may then hold our locks.
         const leftMs = endsAt - sentAt;
-        const limitMs = Math.min(leftMs, Math.max(ANSWER_MS, leftMs / 2));
-        if (
-          !(await within(sleep, limitMs, over.signal, (signal) => sessions.renew(id, inLane("renewals", { signal }))))
-        )
-          return "the session has ended";
+        const limitMs = Math.min(leftMs, Math.max(answerMs, leftMs / 2));
+        const session = await within(sleep, limitMs, over.signal, (signal) =>
+          sessions.renew(id, inLane("renewals", { signal })),
+        );
+        if (!session) return "the session has ended";
+        // The datacenter has moved to Consul.
+        if (StrictTTL && !session.StrictTTL) return NOT_STRICT;
         endsAt = sentAt + ttlMs;
         dueAt = endsAt - marginMs;
       } catch (error) {
         // A 403 is final. Other errors may be transient.
         if (isRefusal(error) && (error as ClientError).status === 403) return String(error);
-        dueAt = sentAt + Math.min(RENEW_RETRY_MS, ttlMs / 2);
+        dueAt = sentAt + Math.min(StrictTTL ? TAKEOVER_STEP_MS : RENEW_RETRY_MS, ttlMs / 2);
       }
     }
   };

@@ -12,7 +12,10 @@ export interface Leadership extends Pick<Lock, "fence" | "guard" | "session"> {
 }
 
 /** Options for leader election with `lead`. */
-export interface LeadOptions extends Pick<LockOptions, "sessionName" | "sessionTtlMs" | "value" | "waitUntil"> {
+export interface LeadOptions extends Pick<
+  LockOptions,
+  "sessionName" | "sessionTtlMs" | "takeoverMs" | "value" | "waitUntil"
+> {
   /** Gives up leadership, or stops waiting for it. The lock is released when the function has returned. */
   signal?: AbortSignal;
   /**

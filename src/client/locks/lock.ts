@@ -11,6 +11,7 @@ import { holdSession } from "./held-session.ts";
 import type { Waits } from "./lock-waits.ts";
 import { waitsOf } from "./lock-waits.ts";
 import { requestExtension } from "./request-extension.ts";
+import { sessionFor } from "./session-for-lock.ts";
 import { abortedBecause, isOutage, report } from "../outage.ts";
 import {
   ANSWER_MS,
@@ -18,13 +19,13 @@ import {
   LAST_TRY_MS,
   LET_GO_MS,
   LOCK_DELAY_MAX_MS,
-  LOCK_DELAY_MS,
   LOCK_DELAY_RETRY_MS,
   LOCK_WAIT_MS,
   MONITOR_WAIT_MS,
   NODE_KNOWN_MS,
   RELEASE_MS,
   RENEW_RETRY_MS,
+  TAKEOVER_STEP_MS,
   WAIT_GRACE_MS,
 } from "../retries-and-timeouts.ts";
 import type { ClientError, Read } from "../transport.ts";
@@ -49,7 +50,12 @@ export interface LockOptions extends Optional<Timing> {
   sessionName?: string;
   /** The session's TTL. During an outage, the lock is held until this long after the last renewal. Default: 15 s. */
   sessionTtlMs?: number;
-  /** The node checks whose failure releases the lock. Default: `serfHealth`, or none with `addresses`. */
+  /**
+   * Replaces a dead holder within this time, from 2,000 to 60,000. The lock then survives an outage of only about half
+   * as long. It takes the place of `sessionTtlMs`. Consul and older agents cannot do that, and the call throws.
+   */
+  takeoverMs?: number;
+  /** The node checks whose failure releases the lock. Default: `serfHealth`, or none with `addresses` or `takeoverMs`. */
   nodeChecks?: string[];
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
@@ -192,14 +198,12 @@ async function waitFor<E>(
   recipe: Recipe<E>,
   stop: AbortSignal,
 ): Promise<Lock | null> {
-  const { sessionName, sessionTtlMs = 15_000, tryForMs, now, sleep } = options;
+  const { tryForMs, now, sleep } = options;
   const waits = waitsOf(client.session);
   const timer = patient(sleep, waits.budget);
   const isLasting = lastingErrors(waits, now);
-  // A server also ends a session whose node fails. A holder that is cut off must have given up before the next begins.
-  const LockDelay = sessionTtlMs > LOCK_DELAY_MS ? `${Math.min(sessionTtlMs, LOCK_DELAY_MAX_MS)}ms` : undefined;
-  const request = { Name: sessionName, LockDelay, NodeChecks: options.nodeChecks };
-  if (waits.failsOver && !options.nodeChecks?.length) Object.assign(request, { NodeChecks: [], OutlivesNode: true });
+  const { request, sessionTtlMs } = sessionFor(options, waits.failsOver);
+  const refusedMs = request.StrictTTL ? TAKEOVER_STEP_MS : LOCK_DELAY_RETRY_MS;
   const endsAt = now() + tryForMs;
   const left = (mostMs: number): number => Math.min(mostMs, Math.max(1, Math.ceil(endsAt - now())));
   // A short time means "do not wait for the holder". Its one attempt must also succeed over a slow link.
@@ -227,7 +231,7 @@ async function waitFor<E>(
     mayHold = result === "ours";
     if (!mayHold) extension.end();
     index = result === "taken" ? read.index : undefined;
-    if (result === "refused") await sleep(left(LOCK_DELAY_RETRY_MS), signal);
+    if (result === "refused") await sleep(left(refusedMs), signal);
     signal.throwIfAborted();
     if (mayHold)
       return hold(recipe, session as HeldSession, key, timed, { ...options, sessionTtlMs, timer }, extension.end);

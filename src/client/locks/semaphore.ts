@@ -39,21 +39,29 @@ export async function acquireSemaphore(
   const base = checkedPrefix(prefix).replace(/\/+$/, "");
   const lockKey = `${base}/.lock`;
   const contender = (session: string): string => `${base}/${session}`;
-  const slots = (entries: KeyValue[]): { index: number; limit: number; holders: Set<string> } => {
+  // No server delays a slot. So with `takeoverMs`, a dead holder counts until the delay of its contender key is over.
+  const awaitsDelays = options.takeoverMs !== undefined;
+  const slots = (entries: KeyValue[]): { index: number; limit: number; holders: Set<string>; dead: string[] } => {
     const entry = entries.find(({ Key }) => Key === lockKey);
     if (entry !== undefined && Number(entry.Flags) !== Number(semaphoreFlags))
       throw new LockConflict("Existing key does not match semaphore use");
     if (entry === undefined || entry.Value.length === 0)
-      return { index: entry?.ModifyIndex ?? 0, limit, holders: new Set() };
+      return { index: entry?.ModifyIndex ?? 0, limit, holders: new Set(), dead: [] };
     const stored = Object(parseJson(text.decode(entry.Value))) as {
       Limit: number;
       Holders?: Record<string, boolean> | null;
     };
     // A holder is dead if its session no longer holds a contender key.
     const alive = new Set(entries.map(({ Session }) => Session));
-    const holders = new Set(Object.keys(stored.Holders ?? {}).filter((session) => alive.has(session)));
-    return { index: entry.ModifyIndex, limit: stored.Limit, holders };
+    const listed = Object.keys(stored.Holders ?? {});
+    const holders = new Set(listed.filter((session) => alive.has(session)));
+    const dead = awaitsDelays ? listed.filter((session) => !alive.has(session)) : [];
+    return { index: entry.ModifyIndex, limit: stored.Limit, holders, dead };
   };
+  /** Deletes a dead holder's key. False while its delay runs, which shows only in that nobody can lock it. */
+  const bury = async (dead: string, session: string, signal: AbortSignal): Promise<boolean> =>
+    (await kv.put(contender(dead), "", inLane("upkeep", { acquire: session, flags: semaphoreFlags, signal }))) &&
+    kv.delete(contender(dead), inLane("upkeep", { signal }));
   const store = (index: number, holders: Set<string>, signal: AbortSignal): Promise<boolean> => {
     const Holders = Object.fromEntries([...holders].map((session) => [session, true]));
     return kv.put(
@@ -80,6 +88,9 @@ export async function acquireSemaphore(
       // The reply to an earlier attempt was lost.
       if (found.holders.has(session)) return "ours";
       if (found.holders.size >= limit) return "taken";
+      for (const dead of found.dead)
+        if (!(await timed((signal) => bury(dead, session, signal)))) found.holders.add(dead);
+      if (found.holders.size >= limit) return "refused";
       return (await timed((signal) => store(found.index, found.holders.add(session), signal))) ? "ours" : "again";
     },
     // The key that lists the holders is the one written last.
@@ -88,6 +99,7 @@ export async function acquireSemaphore(
     async release(session, signal) {
       for (;;) {
         const found = slots((await kv.list(`${base}/`, inLane("upkeep", { signal }))).value);
+        for (const dead of found.dead) found.holders.add(dead);
         if (!found.holders.delete(session) || (await store(found.index, found.holders, signal))) break;
       }
       await kv.delete(contender(session), inLane("upkeep", { signal }));
@@ -96,7 +108,7 @@ export async function acquireSemaphore(
     async cleanUp() {
       const found = slots((await kv.list(`${base}/`)).value);
       if (found.index === 0) return true;
-      return found.holders.size === 0 && kv.delete(lockKey, { cas: found.index });
+      return found.holders.size + found.dead.length === 0 && kv.delete(lockKey, { cas: found.index });
     },
   });
 }
