@@ -34,6 +34,7 @@ const USAGE = `npm run sim -- [options]
   --small-clusters    each fault of each member of each small cluster; takes --only REGEX, --seed and --trace
   --failover          applications with several addresses increment, take and lock with the real client
   --old-agent         like --failover, and one agent runs 0.7.0
+  --short-locks       like --failover, with locks, leaders and semaphores that have takeoverMs
   --expiring          clients use expiring keys, counters and one-time codes
   --slow-links        large values, lists and snapshots cross thin and far links
   --wide              long lists are read during writes, in tiny turns and pages
@@ -82,6 +83,7 @@ const { values: flags } = parseArgs({
     apps: { type: "boolean" },
     forming: { type: "boolean" },
     failover: { type: "boolean" },
+    "short-locks": { type: "boolean" },
     "old-agent": { type: "boolean" },
     expiring: { type: "boolean" },
     "slow-links": { type: "boolean" },
@@ -228,7 +230,8 @@ function wishesOf(): ScenarioWishes {
   if (flags.alerts === true) wishes.alerts = true;
   if (flags.apps === true) wishes.apps = true;
   if (flags.forming === true) wishes.forming = true;
-  if ((flags.failover ?? flags["old-agent"]) === true) wishes.failover = true;
+  if ((flags.failover ?? flags["old-agent"] ?? flags["short-locks"]) === true) wishes.failover = true;
+  if (flags["short-locks"] === true) wishes.shortLocks = true;
   if (flags["old-agent"] === true) wishes.oldAgent = true;
   if (flags.expiring === true) wishes.expiring = true;
   if (flags["slow-links"] === true) wishes.slowLinks = true;

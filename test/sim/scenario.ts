@@ -78,6 +78,8 @@ export interface Scenario {
   expiring?: true;
   /** Applications give the real client several addresses. */
   failover?: true;
+  /** With `failover`: the applications also contend for locks with `takeoverMs`. */
+  shortLocks?: true;
   /** With `failover`: one agent of this kind runs 0.7.0. */
   oldAgent?: "client" | "server";
   /** Each server's `bootstrap_expect`. The servers then start at different times, under faults. */
@@ -120,6 +122,8 @@ export interface ScenarioWishes {
   expiring?: true;
   /** Applications give the real client several addresses. */
   failover?: true;
+  /** With `failover`: the applications also contend for locks with `takeoverMs`. */
+  shortLocks?: true;
   /** With `failover`: one agent runs 0.7.0. */
   oldAgent?: true;
   /** Servers with mixed values of `bootstrap_expect` form the cluster under faults. */
@@ -251,6 +255,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     (datacenters > 1 || (wishes.alerts ?? wishes.apps ?? wishes.expiring ?? upgrade ?? acl ?? backup ?? wide ?? setup))
   )
     throw new Error("--failover can be combined only with --witness and --read-replicas");
+  if (wishes.shortLocks && wishes.oldAgent) throw new Error("--short-locks cannot be combined with --old-agent");
   const clients = (acl ?? wide ?? setup ?? readReplicas) === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
@@ -293,6 +298,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.apps === true ? { apps: true } : {}),
     ...(wishes.expiring === true ? { expiring: true } : {}),
     ...(wishes.failover === true ? { failover: true } : {}),
+    ...(wishes.shortLocks === true ? { shortLocks: true } : {}),
     ...(wishes.oldAgent === true ? { oldAgent: pick(streams.of("old agent"), ["client", "server"] as const) } : {}),
     ...(setup === true ? { setup } : {}),
     ...(setup === true && wishes.restores === true ? { restores: true } : {}),

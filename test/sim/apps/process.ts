@@ -5,6 +5,9 @@ import type { Sim, SimReply } from "../types.ts";
 // Node loads this class on its first use, with globals that a simulation forbids.
 void new Headers();
 
+/** If rounding ended a sleep slightly early, it would be repeated endlessly. */
+const ROUNDING_MS = 0.001;
+
 /** How a process reaches its agents. */
 export interface Uplink {
   /** Absent if it has one agent. */
@@ -22,6 +25,8 @@ export class AppProcess {
   resumedMs = -1;
   /** What its wall clock shows at the start of the run. */
   epochMs = 0;
+  /** How fast its clocks run. Set it before the process does anything. */
+  rate = 1;
   readonly #sim: Sim;
   readonly #uplink: Uplink;
   readonly #cuts: ("refuse" | "silent")[] = [];
@@ -34,8 +39,8 @@ export class AppProcess {
     this.#uplink = uplink;
     const random = sim.random(`process ${name}`);
     this.clock = {
-      now: () => sim.now,
-      wall: () => this.epochMs + sim.now,
+      now: () => sim.now * this.rate,
+      wall: () => this.epochMs + sim.now * this.rate,
       random: () => random.float(),
       sleep: (ms, signal) =>
         new Promise((resolve) => {
@@ -45,7 +50,7 @@ export class AppProcess {
             signal?.removeEventListener("abort", done);
             resolve();
           };
-          const cancel = sim.after(ms, () => this.#run(done));
+          const cancel = sim.after(this.rate === 1 ? ms : ms / this.rate + ROUNDING_MS, () => this.#run(done));
           signal?.addEventListener("abort", done);
         }),
     };

@@ -31,6 +31,8 @@ export interface Bug {
   readonly failover?: true;
   /** With `failover`: it shows only beside an agent of 0.7.0. */
   readonly oldAgent?: true;
+  /** With `failover`: it shows only in locks with `takeoverMs`. */
+  readonly shortLocks?: true;
   /** It shows only with expiring keys and counters. */
   readonly expiring?: true;
   /** It shows only while servers form a cluster under faults. */

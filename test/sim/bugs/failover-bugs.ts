@@ -11,7 +11,9 @@ const bug = (name: string, what: string, file: string, find: string, replace: st
   edits: [{ file, find, replace }],
 });
 
-/** Bugs of idempotency keys, in the store and in the client. */
+const short = (...args: Parameters<typeof bug>): Bug => ({ ...bug(...args), shortLocks: true });
+
+/** Bugs of idempotency keys and of short locks, in the store and in the client. */
 export const FAILOVER_BUGS: readonly Bug[] = [
   bug(
     "key-forgotten",
@@ -53,5 +55,33 @@ export const FAILOVER_BUGS: readonly Bug[] = [
     "src/client/exchange.ts",
     "this.#carried?.isInDoubt ??",
     "!this.#carried &&",
+  ),
+  short(
+    "strict-ttl-without-margin",
+    "the leader ends a strict session before a holder with a slow clock has given up",
+    "src/state/lock-delay-rules.ts",
+    "Math.ceil(ttlMs / 0.9)",
+    "ttlMs",
+  ),
+  short(
+    "strict-session-without-delay",
+    "a strict session that an operator destroys frees its lock at once",
+    "src/endpoint/session.ts",
+    "Math.max(leastDelayNs, draft.LockDelay)",
+    "Math.max(0, draft.LockDelay)",
+  ),
+  short(
+    "slot-ignores-delay",
+    "a semaphore gives away the slot of a destroyed session at once",
+    "src/client/locks/semaphore.ts",
+    "options.takeoverMs !== undefined",
+    "false",
+  ),
+  short(
+    "holder-counts-from-reply",
+    "a holder counts its TTL from the reply to a renewal, which may be late",
+    "src/client/locks/held-session.ts",
+    "endsAt = sentAt + ttlMs;",
+    "endsAt = now() + ttlMs;",
   ),
 ];

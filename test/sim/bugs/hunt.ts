@@ -95,6 +95,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.alerts === true ? { alerts: true, opsPerSecond: 10 } : {}),
       ...(bug?.apps === true ? { apps: true, opsPerSecond: 10 } : {}),
       ...(bug?.failover === true ? { failover: true, opsPerSecond: 10 } : {}),
+      ...(bug?.shortLocks === true ? { shortLocks: true } : {}),
       ...(bug?.oldAgent === true ? { oldAgent: true } : {}),
       ...(bug?.expiring === true ? { expiring: true } : {}),
       ...(bug?.forming === true ? { forming: true, opsPerSecond: 10 } : {}),

@@ -38,3 +38,15 @@ test("simulator: late requests and wrong clocks make no write happen twice, and 
   for (const event of ["http-late", "key-expired"]) assert.ok(fired.has(event), `the run never came to ${event}`);
   assert.equal((await passes(scenario)).hash, hash, "the run does not replay");
 });
+
+test("simulator: short locks have one holder through partitions, elections, pauses and drifting clocks", async () => {
+  const faults: [string, number, number][] = [
+    ["clock-skew", 4000, 50_000],
+    ["crash-leader", 10_000, 5000],
+    ["net-halves", 22_000, 8000],
+    ["freeze-leader", 36_000, 8000],
+  ];
+  const { fired } = await passes({ ...scenarioOf(55_000, ...faults), shortLocks: true });
+  for (const event of ["lock", "lead", "semaphore", "expired", "destroyed"])
+    assert.ok(fired.has(`short-${event}`), `the run never came to short-${event}`);
+});

@@ -22,3 +22,8 @@ for (const oldAgent of ["client", "server"] as const)
     }
     for (const event of ["key-at-old-agent", "key-replayed"]) assert.ok(events.has(event), `no run came to ${event}`);
   });
+
+for (let seed = 1; seed <= 4; seed++)
+  test(`simulator: with seed ${seed}, short locks never have two holders`, async () => {
+    await passes(makeScenario(seed, faultKinds, { ...WISHES, shortLocks: true }));
+  });

@@ -6,6 +6,7 @@ import type { Workload } from "../types.ts";
 import type { World } from "../world.ts";
 import { Callers } from "./callers.ts";
 import { callersIn } from "./faults.ts";
+import { ShortLocks } from "./short-locks.ts";
 
 /** A lost holder's session ends after two TTLs. The lock delay and a contender's silent wait follow. */
 const RECOVER_MS = 120_000;
@@ -30,11 +31,12 @@ export function createFailoverSuite(world: World, options: SuiteOptions & { opsP
       return world.fired.get("lock-held") === locks ? "nobody gets the lock" : null;
     },
   };
+  const short = world.scenario.shortLocks === true ? [new ShortLocks(world, callers.front, suite.reference)] : [];
   return {
-    workloads: [...suite.workloads, oldAgentOf(world), callers],
+    workloads: [...suite.workloads, oldAgentOf(world), callers, ...short],
     checkers: suite.checkers,
     operations: () => suite.operations() + callers.answered,
-    demands: { healed: [], writable: [recovery], converged: [] },
+    demands: { healed: [], writable: [recovery, ...short.map((each) => each.recovery)], converged: [] },
   };
 }
 
