@@ -55,7 +55,7 @@ export interface LockOptions extends Optional<Timing> {
    * as long. It takes the place of `sessionTtlMs`. Consul and older agents cannot do that, and the call throws.
    */
   takeoverMs?: number;
-  /** The node checks whose failure releases the lock. Default: `serfHealth`, or none with `addresses` or `takeoverMs`. */
+  /** Node checks whose failure releases the lock. Default: `serfHealth`, or none with `addresses` or `takeoverMs`. */
   nodeChecks?: string[];
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;

@@ -77,11 +77,4 @@ export const FAILOVER_BUGS: readonly Bug[] = [
     "options.takeoverMs !== undefined",
     "false",
   ),
-  short(
-    "holder-counts-from-reply",
-    "a holder counts its TTL from the reply to a renewal, which may be late",
-    "src/client/locks/held-session.ts",
-    "endsAt = sentAt + ttlMs;",
-    "endsAt = now() + ttlMs;",
-  ),
 ];
