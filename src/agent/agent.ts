@@ -106,6 +106,7 @@ export class Agent implements Topology {
     this.events = new Events(platform.tables?.table("events"));
     const timers = (this.timers = new Timers(platform));
     const logs = (this.logs = new Logs(platform));
+    logs.setLevel(config.logLevel);
     const logger = (this.log = logs.logger("agent"));
     const random = (this.random = new Random(seedOf(platform.random(4))));
     const tokens = (this.tokens = new AgentTokens(config.acl, platform.blobs, logger));
@@ -232,6 +233,7 @@ export class Agent implements Topology {
     this.local.reload(config);
     for (const apply of prepared) apply?.();
     this.reloaded = config;
+    this.logs.setLevel(config.logLevel);
     const warning = restartWarning(diffReloadable(this.config, config));
     if (warning !== null) this.log.warn(warning);
     this.tokens.reload(config.acl.tokens);

@@ -30,10 +30,11 @@ import {
   withHeaders,
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
+import { logged, shownTarget } from "./request-log.ts";
 import { RouteMetrics } from "./route-metrics.ts";
 import type { Method, RouteRow } from "./route-table.ts";
 import { routerOf } from "./router.ts";
-import { canonicalTarget, collapsedTarget, decodeTail, pathOf, redacted, Retargeted } from "./canonical-path.ts";
+import { canonicalTarget, collapsedTarget, decodeTail, pathOf, Retargeted } from "./canonical-path.ts";
 import { WebRequest } from "./web-request.ts";
 
 /** Rate limits do not apply to the agent's local routes, or to those that diagnose and repair a cluster. */
@@ -90,6 +91,12 @@ export class HttpApp {
     if (!limits.isOn || UNLIMITED.test(target)) return null;
     const error = limits.refusal(method === "GET" ? "read" : "write", pathOf(target));
     return error === null ? null : errorReply(error, () => {});
+  }
+
+  /** Like `handle`, for a request from outside. The reads of a batch or of a stream get no debug lines of their own. */
+  receive(request: HttpRequest): Reply | Promise<Reply> {
+    if (!this.#agent.logs.isDebugRead) return this.handle(request);
+    return logged(this.#agent, request, this.handle.bind(this, request));
   }
 
   /** Handles a request, synchronously if the reply is ready. Never throws or rejects. */
@@ -174,7 +181,7 @@ export class HttpApp {
   }
 
   async fetch(request: Request, remoteAddress = ""): Promise<Response> {
-    return toResponse(await this.handle(new WebRequest(request, () => remoteAddress)));
+    return toResponse(await this.receive(new WebRequest(request, () => remoteAddress)));
   }
 
   #server({ path, methods }: PathRoutes): Serve {
@@ -253,7 +260,7 @@ export class HttpApp {
     release?.();
     metrics.record(this.#agent.platform.now() - startedMs, false);
     const answer = errorReply(error, (cause) => {
-      const fields = { method: request.method, url: redacted(request.target), error: cause };
+      const fields = { method: request.method, url: shownTarget(request.target), error: cause };
       this.#agent.logs.log("error", "agent.http", "request failed: this is a bug", fields);
     });
     return this.#dress(idempotency?.mark(answer) ?? answer);

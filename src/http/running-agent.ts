@@ -132,7 +132,7 @@ export async function startAgent<O>(
   await agent.start();
   return {
     agent,
-    handle: (request) => app.handle(request),
+    handle: (request) => app.receive(request),
     fetch: (request, remoteAddress) => app.fetch(request, remoteAddress),
     dns: (packet, transport, from) => agent.dns.handle(packet, transport, from),
     peer: (...call) => network.peer(...call),

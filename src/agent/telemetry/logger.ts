@@ -73,9 +73,23 @@ interface Follower {
 export class Logs {
   readonly #platform: Pick<Platform, "report" | "wall">;
   readonly #followers = new Set<Follower>();
+  #level: LogLevel = "info";
+  /** Whether anybody reads debug lines. A hot path tests this before it builds one. */
+  isDebugRead = false;
 
   constructor(platform: Pick<Platform, "report" | "wall">) {
     this.#platform = platform;
+  }
+
+  /** Takes the lowest level that the platform writes. */
+  setLevel(level: LogLevel): void {
+    this.#level = level;
+    this.#noteReaders();
+  }
+
+  #noteReaders(): void {
+    const levels = [this.#level, ...[...this.#followers].map(({ least }) => least)];
+    this.isDebugRead = levels.some((least) => atLeast("debug", least));
   }
 
   /** Reports one event; `module` is a logger's name such as `agent.server`. */
@@ -103,7 +117,11 @@ export class Logs {
   follow(least: LogLevel, take: (event: LogEvent, wallMs: number) => void): () => void {
     const follower: Follower = { least, take };
     this.#followers.add(follower);
-    return () => this.#followers.delete(follower);
+    this.#noteReaders();
+    return () => {
+      this.#followers.delete(follower);
+      this.#noteReaders();
+    };
   }
 }
 
