@@ -2,7 +2,8 @@
 import type { Context, Handler } from "hono";
 import type { StatusCode } from "hono/utils/http-status";
 import { TimeoutError } from "../../src/client/clock.ts";
-import { type DiscoverOptions, type Discovery, NoInstanceError } from "../../src/client/discovery/discovery.ts";
+import type { DiscoverOptions, Discovery } from "../../src/client/discovery/discovery.ts";
+import { NoInstanceError } from "../../src/client/discovery/no-instance.ts";
 import type { Client } from "../../src/client/app-client.ts";
 import { replyHeaders, requestHeaders } from "./headers.ts";
 import { uploadFetch, uploadUrls, WITHOUT_BODY } from "./node-upload.ts";

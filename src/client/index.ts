@@ -9,7 +9,7 @@ export type { Codec } from "./kv/codec.ts";
 export { bytes, json, text } from "./kv/codec.ts";
 export type * from "./definitions.ts";
 export type { Discovery, DiscoverOptions, ServiceRequest } from "./discovery/discovery.ts";
-export { NoInstanceError } from "./discovery/discovery.ts";
+export { NoInstanceError } from "./discovery/no-instance.ts";
 export type { HealthArea } from "./api/health.ts";
 export type { Instance } from "./discovery/instance.ts";
 export type { FollowOptions, KvArea, KvReplica } from "./kv/kv.ts";

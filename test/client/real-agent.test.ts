@@ -75,11 +75,11 @@ test("a discovery error mentions missing permissions only if ACLs hide the insta
         message: "no instance of web is known: the token needs service:read and node:read",
       });
       await assert.rejects(client.discover("wbe", { background }).fetch("/"), {
-        message: "no instance of wbe is known",
+        message: "no instance of wbe is known: no such service is registered",
       });
     }
-  // For each name: a stream, and one read without a watch.
-  assert.equal(requests, 4);
+  // For each name: a stream, and one read without a watch. Both clients of the unknown one ask twice for the reason.
+  assert.equal(requests, 8);
   await assert.rejects(client.kv.follow("flag", text, { background: false }).ready(), /key:read/);
 });
 

@@ -6,7 +6,8 @@ import type { BalancerOptions } from "./balancer.ts";
 import type { Clock } from "../clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf, rooted } from "./instance.ts";
-import { poolOf, RIGHTS } from "./instance-pool.ts";
+import { poolOf } from "./instance-pool.ts";
+import { noInstance } from "./no-instance.ts";
 import { CALL_MS } from "../retries-and-timeouts.ts";
 import type { LookupOptions, Replica, ReplicaOptions } from "../replica/replica.ts";
 import type { ReadyOptions } from "../replica/feed.ts";
@@ -38,11 +39,6 @@ export interface ServiceRequest extends RequestInit {
   timeoutMs?: number;
   /** Keeps a refresh of the instances alive after the response. */
   waitUntil?(promise: Promise<unknown>): void;
-}
-
-/** There is no instance to call. */
-export class NoInstanceError extends Error {
-  override readonly name: string = "NoInstanceError";
 }
 
 /** Finds and calls the instances of one service. Returned by `discover`. */
@@ -91,8 +87,9 @@ export function discover(
         await replica.ready({ ...lookup, isUrgent: !pool.instances().length } as ReadyOptions);
         if (!pool.instances().length) await feed.renew(lookup, Infinity);
         if (!pool.instances().length) {
-          const hint = feed.filteredByAcls() ? RIGHTS : "";
-          throw new NoInstanceError(`no instance of ${name} is known${hint}`);
+          const why = await pool.explain(lookup.signal);
+          // An instance may have come meanwhile.
+          if (!pool.instances().length) throw noInstance([name], [why]);
         }
         const isSafe = idempotent ?? IDEMPOTENT.test(method);
         const rules: Rules = {

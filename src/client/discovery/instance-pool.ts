@@ -5,6 +5,7 @@ import { balancer } from "./balancer.ts";
 import type { Clock } from "../clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf } from "./instance.ts";
+import { type Explain, explainer, RIGHTS } from "./no-instance.ts";
 import type { LookupOptions, ReplicaOptions } from "../replica/replica.ts";
 import type { Feed } from "../replica/feed.ts";
 import type { FeedOf } from "../replica/registry.ts";
@@ -12,9 +13,6 @@ import { BUDGET_MAX, DOWN_MAX_MS, DOWN_MS, DOWN_RISKY_MS, FORMER_MS, RENEW_MS } 
 import type { ReadOptions } from "../transport.ts";
 import { segment } from "../transport.ts";
 import type { ServiceEntry } from "../types.ts";
-
-/** What a token needs to see an instance. */
-export const RIGHTS = ": the token needs service:read and node:read";
 
 /** How an attempt failed: before anything was sent, or with any other error. */
 export type Failure = "not-sent" | "broken";
@@ -48,6 +46,7 @@ export interface Pool {
   begin(instance: Instance): (failure: Failure | null) => void;
   /** Reads the list again, unless it is recent and has been read since the last instance went down. */
   renew(options: LookupOptions): Promise<unknown>;
+  readonly explain: Explain;
 }
 
 type PoolOptions = ReplicaOptions & BalancerOptions & InstanceOptions & ReadOptions;
@@ -64,12 +63,13 @@ export function poolOf(
   const path = `health/service/${segment(name)}`;
   const hiding = { message: `ACLs hide instances of ${name}${RIGHTS}` };
   const feed = feedOf<ServiceEntry[]>(path, { passing, tag: options.tag }, options, undefined, hiding);
-  return feed.shared(poolOf, () => newPool(feed, clock, options, isCalled));
+  return feed.shared(poolOf, () => newPool(feed, clock, name, options, isCalled));
 }
 
 function newPool(
   feed: Feed<ServiceEntry[]>,
   clock: Clock,
+  name: string,
   options: PoolOptions,
   isCalled: (entry: ServiceEntry) => boolean,
 ): Pool {
@@ -80,6 +80,8 @@ function newPool(
   /** The unreachable instances by their place: when each first failed, when it was last tried, and how it failed. */
   const down = new Map<string, [since: number, at: number, failure: Failure]>();
   let lostAt = -Infinity;
+  /** Made by the first call that finds no instance, and dropped when there is one again. */
+  let explain: Explain | undefined;
 
   const instances = (): readonly Instance[] => (listed.length || now() > formerUntil ? listed : former);
   /** After a pause, a request's first attempt finds out whether the instance is back. */
@@ -102,6 +104,7 @@ function newPool(
     decode(entries) {
       const next = entries.filter(isCalled).map((entry) => instanceOf(entry, options));
       if (listed.length && !next.length) [former, formerUntil] = [listed, feed.backAt() + FORMER_MS];
+      if (next.length) explain = undefined;
       const places = new Set(next.map(placeOf));
       for (const place of down.keys()) if (!places.has(place)) down.delete(place);
       return (listed = next);
@@ -120,5 +123,6 @@ function newPool(
       };
     },
     renew: (given) => feed.renew(given, Math.min(RENEW_MS, now() - lostAt)),
+    explain: (signal) => (explain ??= explainer(feed, clock, name, options))(signal),
   };
 }

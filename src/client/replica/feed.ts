@@ -5,7 +5,7 @@ import type { BatchedFeed } from "./refresh-together.ts";
 import type { Lookup, LookupOptions, Replica } from "./replica.ts";
 import type { Answers, Decode } from "./decoder.ts";
 import type { Kept } from "./storage.ts";
-import type { Read } from "../transport.ts";
+import type { Read, ReadOptions } from "../transport.ts";
 
 /** How a feed of a list reports the rows that ACLs hide. */
 export interface Hiding<W> {
@@ -81,6 +81,8 @@ export interface Feed<W> extends BatchedFeed {
   ): [replica: Replica<T>, peek: () => Lookup<T>];
   /** Returns the value that the feed keeps for `key`. The first call makes it. */
   shared<T>(key: object, make: () => T): T;
+  /** Reads another path with the same datacenter, token and consistency. A 404 gives null. */
+  ask(path: string, options: ReadOptions): Promise<Read<unknown>>;
   /** Whether ACLs removed rows from the answer. */
   filteredByAcls(): boolean;
   /** Whether the last read has failed, and the next one is not due yet. */

@@ -425,6 +425,7 @@ export function openFeed<W>(
     // From half of its time on. Feeds that began at different times then fall into step within one round.
     wants: (sinceMs) => !!answers.latest && usedAt >= sinceMs && isDue(freshMs / 2),
     ride,
+    ask: target.ask,
     filteredByAcls: () => !!hidden,
     isPausing,
     isAway,

@@ -3,7 +3,7 @@ import { IDEMPOTENT, visitOf } from "../discovery/attempts.ts";
 import type { Clock } from "../clock.ts";
 import { asyncDispose, within } from "../clock.ts";
 import type { DiscoverOptions, Discovery } from "../discovery/discovery.ts";
-import { NoInstanceError } from "../discovery/discovery.ts";
+import { NoInstanceError } from "../discovery/no-instance.ts";
 import type { Instance } from "../discovery/instance.ts";
 import { rooted } from "../discovery/instance.ts";
 import type { Pool } from "../discovery/instance-pool.ts";

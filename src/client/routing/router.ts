@@ -3,9 +3,8 @@
 import type { ChainTarget } from "../../types/discovery-chain.ts";
 import type { Clock } from "../clock.ts";
 import { within } from "../clock.ts";
-import { NoInstanceError } from "../discovery/discovery.ts";
 import type { Pool, Visit } from "../discovery/instance-pool.ts";
-import { RIGHTS } from "../discovery/instance-pool.ts";
+import { noInstance, RIGHTS } from "../discovery/no-instance.ts";
 import type { Lookup, LookupOptions, Replica } from "../replica/replica.ts";
 import type { ChangesOptions, Feed, ReadyOptions } from "../replica/feed.ts";
 import type { FeedOf } from "../replica/registry.ts";
@@ -163,9 +162,12 @@ export class Router {
     if (unread[0]) throw unreadable(...unread[0]);
     const peer = split.targets.find(({ Peer }) => Peer);
     if (peer) throw new RoutingError(`${this.name} leads to the peer ${peer.Peer}, which this client cannot call`);
-    const hidden = pools.map(({ feed }) => feed.filteredByAcls());
-    const hint = hidden.includes(true) ? RIGHTS : "";
-    throw new NoInstanceError(`no instance of ${own.map(({ ID }) => ID).join(" or ")} is known${hint}`);
+    // Only a request's error is shown to anybody.
+    const whys = visit ? await Promise.all(pools.map((pool) => pool.explain(options.signal))) : [];
+    // An instance may have come meanwhile.
+    if (visit && pools.some((pool) => pool.instances().length)) return null;
+    const names = own.map(({ ID }) => ID);
+    throw noInstance(names, whys);
   }
 
   /**

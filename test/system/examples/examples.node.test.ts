@@ -93,7 +93,10 @@ describe("examples", () => {
     };
     const first = start();
     const none = await first.dispatchFetch("http://worker/");
-    assert.deepEqual([none.status, await none.text()], [503, "NoInstanceError: no instance of api is known\n"]);
+    assert.deepEqual(
+      [none.status, await none.text()],
+      [503, "NoInstanceError: no instance of api is known: no such service is registered\n"],
+    );
     assert.equal(await (await first.dispatchFetch("http://worker/register")).text(), "registered\n");
     const consul = createClient({ address: agent.base });
     const [entry] = (await consul.health.service("api")).value;
