@@ -26,6 +26,7 @@ import { idempotencyKeys } from "./idempotency-check.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { otherAgents } from "./other-agents-check.ts";
 import { otherDatacenters } from "./other-datacenters-check.ts";
+import { outages } from "./outage-check.ts";
 import { overload } from "./overload-check.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
 import { readReplicas } from "./read-replica-check.ts";
@@ -72,6 +73,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "other-agents": otherAgents,
   "other-datacenters": otherDatacenters,
   routes,
+  outages,
   alerts,
   backup: backups,
   "recovery-file": ({ recovery }) => recoveryFile(recovery),

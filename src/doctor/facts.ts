@@ -1,6 +1,7 @@
 // What `doctor` knows before it judges.
 import { type Meaning, means } from "../types/error-phrases.ts";
 import type { Exposure } from "../util/describe-exposure.ts";
+import type { AlertStatus } from "../types/alerts.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import type { BrokenLink, RefusedCluster } from "../types/broken-link.ts";
 import type { EmptiedVoters } from "../types/emptied-voters.ts";
@@ -318,6 +319,7 @@ export interface Facts {
   readonly usage?: QuotaReport | Unknown;
   readonly mesh?: XdsUnobeyedLists | Unknown;
   readonly routes?: RouteHealth | Unknown;
+  readonly alerts?: AlertStatus | Unknown;
   /** Only from an agent that `init` set up. */
   readonly recovery?: RecoveryFileFacts | Unknown;
 }

@@ -1,4 +1,5 @@
 // Asks an agent for the facts. A route that fails leaves its facts unknown, and the others still count.
+import type { AlertStatus } from "../types/alerts.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import { errorMeans } from "../types/error-phrases.ts";
 import { fullCodeOf } from "../types/error.ts";
@@ -119,20 +120,26 @@ export async function gather(
       async () => (await transport.read<RouteHealth>("routes/health", options)).value,
       ({ Problems }) => Problems.every(({ Cause }) => typeof Cause === "string"),
     ),
+    ask(
+      "alerts",
+      async () => (await transport.read<AlertStatus>("alerts", options)).value,
+      ({ Alerts }) => Alerts.every(({ Name }) => typeof Name === "string"),
+    ),
   ]);
   if (silences.length === answers.length) return new Unknown(silences[0]!);
-  const [agent, group, members, backup, mesh, routes] = answers;
+  const [agent, group, members, backup, mesh, routes, alerts] = answers;
+  const facts = { agent, group, members, backup, mesh, routes, alerts };
   if (!(agent instanceof Unknown) && agent.Managed) {
     const route = "operator/recovery-file";
     const read = async (): Promise<RecoveryFileFacts> =>
       (await transport.read<RecoveryFileFacts>(route, options)).value;
     // It needs the same right and the same leader, so it would only fail again, and slowly.
     const recovery = group instanceof Unknown ? group : await ask(route, read, ({ Changed }) => Array.isArray(Changed));
-    return { agent, group, members, backup, mesh, routes, recovery };
+    return { ...facts, recovery };
   }
-  if (agent instanceof Unknown || !agent.OnWorkers) return { agent, group, members, backup, mesh, routes };
+  if (agent instanceof Unknown || !agent.OnWorkers) return facts;
   const readUsage = async (): Promise<QuotaReport> =>
     (await transport.read<QuotaReport>("operator/quotas", options)).value;
   const usage = await ask("operator/quotas", readUsage, ({ Days }) => Array.isArray(Days));
-  return { agent, group, members, backup, mesh, routes, usage };
+  return { ...facts, usage };
 }

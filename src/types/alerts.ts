@@ -67,6 +67,8 @@ export interface AlertStatus {
   Alerts: OpenAlert[];
   /** How many more the token may see. */
   More: number;
+  /** There may be alerts that the token cannot see. */
+  Partial?: true;
   /** Null if the token lacks `operator = "read"`. */
   Receivers: AlertReceiver[] | null;
 }

@@ -35,8 +35,11 @@ const alertsStatus: AgentAction<null, LeaderStatus> = {
     const isOperator = rights.allows("operator", "", "read");
     // The reason may be an error of the leader's disk.
     const hidesReason = status.State === "blocked" && !isOperator;
+    // Only an operator learns whether some are hidden.
+    const isPartial = isOperator ? shown.length < status.Alerts.length : status.State !== "off";
     return {
       ...status,
+      ...(isPartial && { Partial: true }),
       Reason: hidesReason ? 'A token with operator = "read" can see the reason.' : status.Reason,
       Alerts: seesAll(rights) ? shown : shown.map((alert) => ({ ...alert, Summary: alert.Headline })),
       Receivers: isOperator ? status.Receivers : null,
@@ -83,9 +86,10 @@ export const alertsApi: Api = {
       params: [],
       summary: "Lists the open alerts, their deliveries and the receivers; not in Consul",
       async handle(c) {
-        const { State, Reason, Alerts: all, Receivers } = await c.act(alertsStatus, null);
+        const { State, Reason, Alerts: all, Receivers, Partial } = await c.act(alertsStatus, null);
         const Alerts = all.slice(0, SHOWN_MAX).map(({ Headline: _headline, ...alert }) => alert);
-        return c.reply({ State, Reason, Alerts, More: all.length - Alerts.length, Receivers } satisfies AlertStatus);
+        const More = all.length - Alerts.length;
+        return c.reply({ State, Reason, Alerts, More, ...(Partial && { Partial }), Receivers } satisfies AlertStatus);
       },
     },
     {
