@@ -1,5 +1,6 @@
 // Finds the API, learns what kind of agent serves it, and sends requests.
 import { signal } from "@preact/signals";
+import { isObjectOf } from "../../src/causes/overview.ts";
 import { keysOf } from "../../src/client/failover/one-address.ts";
 import { ClientError, type Query, Transport } from "../../src/client/transport.ts";
 import { skewAfter } from "../model/clock.ts";
@@ -128,9 +129,8 @@ async function consulSelf(): Promise<Self> {
   };
 }
 
-/** Whether a node is the Durable Object of a Worker. It is no machine, so its address and its Serf check mean nothing. */
-export const isObject = (node: string | undefined): boolean =>
-  !!agent.value?.Sleeps && node === (agent.value.Node ?? `${agent.value.Datacenter}-object`);
+/** Whether a node is the Durable Object of a Worker. */
+export const isObject = (node: string | undefined): boolean => isObjectOf(agent.value, node);
 
 /** " on app-04", or nothing for a Worker's own node. */
 export const onNode = (node: string): string => (isObject(node) ? "" : ` on ${node}`);

@@ -1,5 +1,5 @@
 // The reads about servers and datacenters that the first view needs too.
-import type { Health } from "../model/servers.ts";
+import type { Health } from "../../src/causes/servers.ts";
 import { api, get, inTime } from "./agent.ts";
 import { leader } from "./connection.ts";
 import { type Reading, useRead } from "./reads.ts";

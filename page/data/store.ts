@@ -1,14 +1,8 @@
 // The live data that several views share.
 import { computed, effect } from "@preact/signals";
-import {
-  CatalogBuilder,
-  type CatalogRow,
-  type CheckRow,
-  type NodeRow,
-  type ServiceRow,
-  worstFirst,
-} from "../../src/causes/catalog.ts";
+import { CatalogBuilder, type CatalogRow, type CheckRow, worstFirst } from "../../src/causes/catalog.ts";
 import type { JournalRow } from "../../src/causes/changes.ts";
+import { failingSinceMs, isObjectItself, isOpen, type NodeDump, rowsOfNode } from "../../src/causes/overview.ts";
 import { byUrgency, problemsOf } from "../../src/causes/problems.ts";
 import { marked, withRoutes } from "../../src/causes/routes.ts";
 import { History } from "../model/journal.ts";
@@ -17,24 +11,15 @@ import { Feed } from "./feed.ts";
 import { retarget, use } from "./live.ts";
 import { followRoutes, routeProblems } from "./route-health.ts";
 
-type NodeDump = NodeRow & { Services: ServiceRow[] | null; Checks: CheckRow[] | null };
-
-/** A Worker registers itself as a node with the service "consul", at an address and a port where nothing listens. */
-const isObjectItself = (row?: Partial<ServiceRow & CheckRow> | null): boolean =>
-  isObject(row?.Node) && (row?.ID === "consul" || row?.CheckID === "serfHealth");
-
 const builder = new CatalogBuilder();
 const catalogFeed = new Feed<CatalogRow>({
   of: "internal/ui/nodes?flat",
   poll: {
     path: "internal/ui/nodes",
-    rows: ({ Services, Checks, ...node }: NodeDump) =>
-      [node, ...(Services ?? []).map((service) => ({ ...service, Node: node.Node })), ...(Checks ?? [])].map(
-        (row, at) => [`${at}/${node.Node}`, row],
-      ),
+    rows: (node: NodeDump) => rowsOfNode(node).map((row, at) => [`${at}/${node.Node}`, row]),
   },
   changed(before, after) {
-    if (!isObjectItself(after ?? before)) builder.change(before, after);
+    if (!isObjectItself(agent.value, after ?? before)) builder.change(before, after);
   },
 });
 const stored = computed(() => ({ ...catalogFeed.state.value, ...builder.read() }));
@@ -67,7 +52,8 @@ const journalFeed = new Feed<JournalRow>({
       isCut = whole.Earlier ?? changes.length === DEPTHS[depth];
     }
     for (const { Value: row } of changes)
-      if (!(row!.Kind === "node" ? isObject(row!.Key) : isObjectItself(row!.After ?? row!.Before))) history.add(row!);
+      if (!(row!.Kind === "node" ? isObject(row!.Key) : isObjectItself(agent.value, row!.After ?? row!.Before)))
+        history.add(row!);
   },
 });
 
@@ -90,18 +76,16 @@ export const lastChangeMs = (kind: string, name: string): number | undefined =>
 /** The server remembers when a check began to fail for longer than it keeps the row. */
 const sinceFeed = new Feed<{ Status: string; Since: string | null }>({ of: "health/since" });
 
-export function statusSinceMs({ Node, CheckID, Status }: CheckRow): number | undefined {
-  const key = `${Node}/${CheckID}`;
-  if (Status === "passing") return lastChangeMs("check", key);
-  const row = sinceFeed.state.value.rows.get(key);
-  return row?.Since && row.Status === Status ? Date.parse(row.Since) : undefined;
+export function statusSinceMs(check: CheckRow): number | undefined {
+  const key = `${check.Node}/${check.CheckID}`;
+  if (check.Status === "passing") return lastChangeMs("check", key);
+  return failingSinceMs(check, sinceFeed.state.value.rows.get(key));
 }
 
 export const problems = computed(() =>
   withRoutes(problemsOf(stored.value, statusSinceMs), routeProblems.value).sort(byUrgency),
 );
-/** Maintenance is listed with the problems, but is not one. */
-export const openProblems = computed(() => problems.value.filter(({ status }) => status !== "maintenance"));
+export const openProblems = computed(() => problems.value.filter(isOpen));
 
 export interface Session {
   ID: string;

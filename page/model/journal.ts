@@ -1,7 +1,14 @@
 // The rows of the server's journal that the page has read. Answers "since when?".
 import { RUN_KEPT, Runs } from "../../src/causes/busy-keys.ts";
 import type { Catalog, CheckRow } from "../../src/causes/catalog.ts";
-import { type Change, changeBefore, changeOf, type JournalRow, timeOf } from "../../src/causes/changes.ts";
+import {
+  type Change,
+  changeBefore,
+  changeOf,
+  changesStatus,
+  type JournalRow,
+  timeOf,
+} from "../../src/causes/changes.ts";
 import type { HealthProblem } from "../../src/causes/problems.ts";
 import { foldLocks, type Line } from "./lock-bursts.ts";
 import { compare } from "./words.ts";
@@ -52,8 +59,7 @@ export class History {
 
     this.rows.push(row);
     const { Node, CheckID, ServiceID, ID } = row.After ?? row.Before ?? {};
-    if (row.Kind === "check" && row.Before?.Status !== row.After?.Status)
-      this.#times.set(`check/${Node}/${CheckID}`, atMs);
+    if (changesStatus(row)) this.#times.set(`check/${Node}/${CheckID}`, atMs);
     const change = changeOf(row);
     if (change !== null) {
       this.changes.push(change);

@@ -3,7 +3,7 @@ import type { AlertStatus } from "../../src/types/alerts.ts";
 import { get } from "../data/agent.ts";
 import { href } from "../data/place.ts";
 import { useRead } from "../data/reads.ts";
-import { alertTrouble } from "../model/alert-trouble.ts";
+import { alertTrouble } from "../../src/causes/alert-trouble.ts";
 
 export function AlertNote() {
   const { value } = useRead("alerts", () => get<AlertStatus>("alerts").then(alertTrouble), null, 30_000);

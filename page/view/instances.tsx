@@ -10,9 +10,9 @@ import {
   type Group,
   type Instance,
   isUrl,
-  STATUSES,
   statusOfCheck,
   versionOf,
+  worstCheckFirst,
   worstFirst,
 } from "../../src/causes/catalog.ts";
 import type { Change } from "../../src/causes/changes.ts";
@@ -194,21 +194,18 @@ function InstanceDetail({ instance, past }: { instance: Instance | undefined; pa
 export function Checks({ of: all, isPast }: { of: readonly CheckRow[]; isPast?: boolean }) {
   const of = all.filter(({ Node, CheckID }) => CheckID !== "serfHealth" || !isObject(Node));
   if (of.length === 0) return <Empty>There are no checks.</Empty>;
-  const rank = (check: CheckRow): number => STATUSES.indexOf(statusOfCheck(check));
   return (
     <div class="problems">
-      {of
-        .toSorted((a, b) => rank(a) - rank(b) || byName(a.CheckID, b.CheckID))
-        .map((check) => (
-          <article key={`${check.Node}/${check.CheckID}`} class={`problem is-${statusOfCheck(check)}`}>
-            <Icon name={statusOfCheck(check)} />
-            <p class="title">
-              <b>{check.Name}</b> <span class="dim">{check.Notes || check.CheckID}</span>
-            </p>
-            {!isPast && <Age ms={statusSinceMs(check)} before="for " />}
-            {check.Output && <pre class="output">{check.Output}</pre>}
-          </article>
-        ))}
+      {of.toSorted(worstCheckFirst).map((check) => (
+        <article key={`${check.Node}/${check.CheckID}`} class={`problem is-${statusOfCheck(check)}`}>
+          <Icon name={statusOfCheck(check)} />
+          <p class="title">
+            <b>{check.Name}</b> <span class="dim">{check.Notes || check.CheckID}</span>
+          </p>
+          {!isPast && <Age ms={statusSinceMs(check)} before="for " />}
+          {check.Output && <pre class="output">{check.Output}</pre>}
+        </article>
+      ))}
     </div>
   );
 }

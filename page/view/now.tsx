@@ -5,6 +5,7 @@ import { now } from "../data/connection.ts";
 import { areRoutesChecked, routeProblems } from "../data/route-health.ts";
 import { shortcuts } from "../data/settings.ts";
 import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
+import { headlineOf, MAY_BE_HIDDEN } from "../../src/causes/overview.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
 import { count } from "../model/words.ts";
 import { AlertNote } from "./alert-note.tsx";
@@ -22,19 +23,14 @@ export function Now() {
   const isBlind = state.nodes.size === 0;
   const isWaiting = !state.isLoaded || (open === 0 && areRoutesChecked.value === undefined);
   const isSure = areRoutesChecked.value && !routeProblems.value.some(({ State }) => State === "unchecked");
-  const title =
-    isWaiting || isBlind ? "Now" : open ? count(open, "problem") : isSure ? "No problems" : "No known problems";
+  const title = isWaiting || isBlind ? "Now" : headlineOf(open, !!isSure);
   return (
     <Split side={hasJournal.value && <Changes />}>
       <Head
         title={title}
         text={
           <>
-            {trafficSummary(state)}{" "}
-            {!isBlind &&
-              !seesCatalog() &&
-              "Your token cannot read all services and nodes, so some may be missing here."}{" "}
-            <ServerSummary />
+            {trafficSummary(state)} {!isBlind && !seesCatalog() && MAY_BE_HIDDEN} <ServerSummary />
             {state.isLoaded && <UncheckedRoutes />}
           </>
         }

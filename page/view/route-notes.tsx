@@ -1,16 +1,11 @@
 // Says on the first view which routes are not known to work, although they are no problem.
 import { href } from "../data/place.ts";
 import { areRoutesChecked, routeProblems } from "../data/route-health.ts";
-import { someOf } from "../model/words.ts";
-
-function routedWith(state: string): string {
-  const rows = routeProblems.value.filter(({ State }) => State === state);
-  return someOf([...new Set(rows.flatMap(({ Routed }) => Routed))], "services");
-}
+import { routedWith } from "../../src/causes/overview.ts";
 
 /** Continues the heading's text. */
 export function UncheckedRoutes() {
-  const names = routedWith("unchecked");
+  const names = routedWith(routeProblems.value, "unchecked");
   if (names)
     return (
       <>
@@ -26,7 +21,7 @@ export function UncheckedRoutes() {
 }
 
 export function IgnoredRoutes() {
-  const names = routedWith("off");
+  const names = routedWith(routeProblems.value, "off");
   return names ? (
     <p class="note">
       The routes of {names} have no effect. Set <code>{"connect { enabled = true }"}</code> on the servers.

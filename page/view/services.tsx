@@ -10,6 +10,7 @@ import { catalog, hasMachines, journal, lastChangeMs, problems, services } from 
 import { dashboardUrl } from "../model/address.ts";
 import { entry, type Group, isUrl, tagsOf } from "../../src/causes/catalog.ts";
 import { mentions } from "../../src/causes/changes.ts";
+import { hasNoOwnService, remarkOn } from "../../src/causes/overview.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
 import { concerns } from "../../src/causes/routes.ts";
 import { serviceFilter, termsOf } from "../model/search.ts";
@@ -45,7 +46,7 @@ const ServiceIntentions = onDemand(async () => (await import("./intentions.tsx")
 const ServiceRoutes = onDemand(async () => (await import("./routes.tsx")).ServiceRoutes);
 const FirstService = onDemand(async () => (await import("./urls.tsx")).FirstService);
 
-const isEmpty = computed(() => services.value.every(({ name }) => name === "consul"));
+const isEmpty = computed(() => hasNoOwnService(services.value));
 
 export const Services = () => (
   <div class="pane">
@@ -63,17 +64,8 @@ export const Services = () => (
 
 /** Cached by service, which stays the same object until one of its nodes changes. */
 const remarks = new WeakMap<Group, string>();
-function remarkOn(service: Group): string {
-  if (service.routeNote) return service.routeNote;
-  if (!remarks.has(service)) {
-    const lost = new Set(service.instances.filter(({ status }) => status === "hit").map(({ node }) => node));
-    remarks.set(
-      service,
-      lost.size > 0
-        ? `${someOf([...lost])} ${lost.size > 1 ? "are" : "is"} down`
-        : tagsOf(service).slice(0, 20).join("\u2002"),
-    );
-  }
+function remarkCell(service: Group): string {
+  if (!remarks.has(service)) remarks.set(service, remarkOn(service, "\u2002"));
   return remarks.get(service)!;
 }
 
@@ -142,7 +134,7 @@ export function ServiceTable({ title }: { title?: string }) {
           },
           { title: "Instances", class: "l clip", cell: (row) => <Marks of={row} /> },
           { title: "Passing", class: "s end", cell: (row) => <Passing of={row} /> },
-          { title: "Tags", class: "wide tags", cell: remarkOn },
+          { title: "Tags", class: "wide tags", cell: remarkCell },
           hasMachines.value
             ? { title: "DNS name", class: "wide", cell: ({ name }) => <Copy text={dnsName(name)} /> }
             : { title: "Address", class: "wide", cell: addressCell },

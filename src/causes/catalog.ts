@@ -105,6 +105,9 @@ export const outOf = ({ counts }: Group): number => counts.critical + counts.hit
 /** Sorts by status, then by name. */
 export const worstFirst = <T extends Group | Instance>(items: Iterable<T>): T[] =>
   [...items].sort((a, b) => compare(a.order, b.order));
+/** Compares checks by status, then by ID. */
+export const worstCheckFirst = (a: CheckRow, b: CheckRow): number =>
+  STATUSES.indexOf(statusOfCheck(a)) - STATUSES.indexOf(statusOfCheck(b)) || byName(a.CheckID, b.CheckID);
 /** The `order` of a group or an instance. */
 export const orderOf = (status: Status, name: string): string =>
   sortKeyOf(`${"abcde"[STATUSES.indexOf(status)]}${name}`);

@@ -184,3 +184,7 @@ export function changeBefore(
 /** Begins the sentence about that change: "5 s before this began," is followed by the change's title and text. */
 export const leadOf = ({ atMs }: Change, sinceMs: number): string =>
   `${duration(Math.max(1000, sinceMs - atMs))} before this began,`;
+
+/** Whether a row gives a check another status, or its first. */
+export const changesStatus = ({ Kind, Before, After }: JournalRow): boolean =>
+  Kind === "check" && Before?.Status !== After?.Status;

@@ -34,6 +34,8 @@ export interface CliIo {
   endWithReader?(): void;
   /** Whether a stream goes to a terminal. Absent if none does. */
   isTerminal?(stream: "stdout" | "stderr"): boolean;
+  /** The width of the terminal on standard output. Undefined if that is none. */
+  terminalColumns?(): number | undefined;
   /**
    * Redraws one line on standard error, which any other output and a signal erase. "" erases it too. Absent unless
    * that is a terminal.

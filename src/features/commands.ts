@@ -19,6 +19,7 @@ export const cliFeatures: CliFeatures = {
     ["xds", async () => (await import("./mesh/commands/xds.ts")).xdsCommands],
     ["migrate", async () => (await import("./migration/commands/migrate.ts")).migrateCommands],
     ["migrate check", async () => (await import("./migration/commands/migrate-check.ts")).migrateCheck],
+    ["status", async () => (await import("./page/commands/status/index.ts")).status],
     ["ui", async () => (await import("./page/commands/ui.ts")).ui],
     ["doctor", async () => (await import("./setup/doctor/command.ts")).doctor],
     ["try", async () => (await import("./setup/try/command.ts")).tryOut],

@@ -1,7 +1,7 @@
 // The words of the Alerts view, and the warning on the first view.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { alertTrouble } from "../../page/model/alert-trouble.ts";
+import { alertTrouble } from "../../src/causes/alert-trouble.ts";
 import { causeOf } from "../../page/model/alerts.ts";
 import type { AlertStatus } from "../../src/types/alerts.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { backupFacts, backupVerdict } from "../../page/model/backups.ts";
 import { validFirst, validity, whoMayJoin } from "../../page/model/invitations.ts";
-import { type Health, serverSummary } from "../../page/model/servers.ts";
+import { type Health, serverSummary } from "../../src/causes/servers.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
 

@@ -40,6 +40,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     stderr: (text) => stderr.write(text),
     endWithReader: () => void stdout.closed.then(() => exitWith(0)),
     isTerminal: (stream) => process[stream].isTTY === true,
+    terminalColumns: () => (process.stdout.isTTY ? process.stdout.columns || 80 : undefined),
     statusLine: hasStatusLine() ? setStatusLine : undefined,
     printsData: keepOutOfData,
     interruptNote: hasStatusLine() ? setInterruptNote : undefined,

@@ -1,5 +1,5 @@
 // The one sentence about alerts that the first view needs.
-import type { AlertStatus } from "../../src/types/alerts.ts";
+import type { AlertStatus } from "../types/alerts.ts";
 import { someOf } from "./words.ts";
 
 /** Empty unless somebody is not being told. A token that may not see the receivers still sees the deliveries. */

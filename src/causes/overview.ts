@@ -1,0 +1,64 @@
+// What the web UI's first view and the command `status` say about a whole datacenter.
+import type { RouteProblem } from "../types/route-health.ts";
+import { type CatalogRow, type CheckRow, type Group, type NodeRow, type ServiceRow, tagsOf } from "./catalog.ts";
+import type { HealthProblem } from "./problems.ts";
+import { count, someOf } from "./words.ts";
+
+/** An item of /v1/internal/ui/nodes. */
+export type NodeDump = NodeRow & { Services: Omit<ServiceRow, "Node">[] | null; Checks: CheckRow[] | null };
+
+/** The node, its instances and its checks. */
+export const rowsOfNode = ({ Services, Checks, ...node }: NodeDump): CatalogRow[] => [
+  node,
+  ...(Services ?? []).map((service) => ({ ...service, Node: node.Node })),
+  ...(Checks ?? []),
+];
+
+/** The fields of /v1/internal/ui/self that tell a Worker. */
+export interface AgentKind {
+  Datacenter: string;
+  Node?: string;
+  Sleeps: boolean;
+}
+
+/** Whether a node is the Durable Object of a Worker. It is no machine, so its address and its Serf check mean nothing. */
+export const isObjectOf = (agent: AgentKind | null, node: string | undefined): boolean =>
+  !!agent?.Sleeps && node === (agent.Node ?? `${agent.Datacenter}-object`);
+
+/** A Worker registers itself as a node with the service "consul", at an address and a port where nothing listens. */
+export const isObjectItself = (agent: AgentKind | null, row?: Partial<ServiceRow & CheckRow> | null): boolean =>
+  isObjectOf(agent, row?.Node) && (row?.ID === "consul" || row?.CheckID === "serfHealth");
+
+/** Whether nothing but the servers' own service is registered. */
+export const hasNoOwnService = (services: readonly Group[]): boolean => services.every(({ name }) => name === "consul");
+
+/** When a failing check got its status, by its row of /v1/watch/health/since. The row may be about another status. */
+export const failingSinceMs = (
+  { Status }: CheckRow,
+  row: { Status: string; Since: string | null } | undefined,
+): number | undefined => (row?.Since && row.Status === Status ? Date.parse(row.Since) : undefined);
+
+/** Maintenance is listed with the problems, but is not one. */
+export const isOpen = ({ status }: HealthProblem): boolean => status !== "maintenance";
+
+/** "2 problems". `isSure` is false if something could not be checked. */
+export const headlineOf = (open: number, isSure: boolean): string =>
+  open > 0 ? count(open, "problem") : isSure ? "No problems" : "No known problems";
+
+/** ACLs filter lists silently. */
+export const MAY_BE_HIDDEN = "Your token cannot read all services and nodes, so some may be missing here.";
+
+/** The services whose routes are in a state, as a phrase. Empty if there are none. */
+export function routedWith(routes: readonly RouteProblem[], state: RouteProblem["State"]): string {
+  const rows = routes.filter(({ State }) => State === state);
+  return someOf([...new Set(rows.flatMap(({ Routed }) => Routed))], "services");
+}
+
+/** What a list of services says beside one: its routes' trouble, its dead nodes, or else its tags. */
+export function remarkOn(service: Group, gap: string): string {
+  if (service.routeNote) return service.routeNote;
+  const lost = new Set(service.instances.filter(({ status }) => status === "hit").map(({ node }) => node));
+  return lost.size > 0
+    ? `${someOf([...lost])} ${lost.size > 1 ? "are" : "is"} down`
+    : tagsOf(service).slice(0, 20).join(gap);
+}

@@ -1,0 +1,133 @@
+// Reads what `status` needs, in the same few requests however large the catalog is. Only the catalog must answer.
+import type { CatalogRow } from "../../../../causes/catalog.ts";
+import type { JournalRow } from "../../../../causes/changes.ts";
+import { type AgentKind, type NodeDump, rowsOfNode } from "../../../../causes/overview.ts";
+import type { Health } from "../../../../causes/servers.ts";
+import type { Client } from "../../../../client/command-client.ts";
+import { ClientError, type Read, type ReadOptions } from "../../../../client/transport.ts";
+import type { AlertStatus } from "../../../../types/alerts.ts";
+import { errorMeans } from "../../../../types/error-phrases.ts";
+import type { FailingCheck } from "../../../../types/journal.ts";
+import type { RouteHealth } from "../../../../types/route-health.ts";
+
+/** Longer than an agent holds a request while there is no leader. */
+const SILENCE_MS = 15_000;
+const JOURNAL_ROWS = 400;
+
+/** A reply, `lacking` if the agent has no such route, as with Consul, or `failed`. */
+export type Extra<T> = T | "lacking" | "failed";
+
+/** The reply, or undefined. */
+export const known = <T extends object>(extra: Extra<T>): T | undefined =>
+  typeof extra === "string" ? undefined : extra;
+
+/** What the agent has said. */
+export interface StatusFacts {
+  readonly rows: readonly CatalogRow[];
+  readonly hasLeader: boolean;
+  /** ACLs hide rows, or may do so. */
+  readonly isPartial: boolean;
+  readonly agent: Extra<AgentKind>;
+  readonly failing: Extra<FailingCheck[]>;
+  readonly journal: Extra<JournalRow[]>;
+  readonly routes: Extra<RouteHealth>;
+  readonly alerts: Extra<AlertStatus>;
+  readonly servers: Extra<Health>;
+  /** The registered names. They are read only if the wanted one is not among them. */
+  readonly names: readonly string[];
+}
+
+const extra = <T>(reading: Promise<T>): Promise<Extra<T>> =>
+  reading.catch((error: unknown) => (error instanceof ClientError && error.status === 404 ? "lacking" : "failed"));
+
+/** With a `name`, the rows are only that service's, with their nodes. @throws ClientError */
+export async function readFacts(client: Client, name: string | undefined, reads: ReadOptions): Promise<StatusFacts> {
+  const options = { ...reads, silenceMs: SILENCE_MS };
+  // Asking first spares the seconds for which an agent would hold each read.
+  const leader = await client.transport.read<string>("status/leader", { silenceMs: SILENCE_MS });
+  try {
+    if (leader.value !== "") return await readAll(client, name, options, true);
+  } catch (error) {
+    if (!errorMeans(error, "no-leader")) throw error;
+  }
+  return readAll(client, name, { ...options, consistency: "stale" }, false);
+}
+
+async function readAll(
+  client: Client,
+  name: string | undefined,
+  given: ReadOptions,
+  hasLeader: boolean,
+): Promise<StatusFacts> {
+  const { transport, changes } = client;
+  const over = new AbortController();
+  const options = { ...given, signal: over.signal };
+  const get = <T>(path: string): Promise<Extra<T>> =>
+    extra(transport.read<T>(path, options).then(({ value }) => value));
+  // An unhealthy cluster answers 429, with the same body.
+  const readServers = async (): Promise<Health> =>
+    JSON.parse(
+      (await transport.ask({ method: "GET", path: "operator/autopilot/health", options, outcomes: [429] })).text,
+    );
+  const kinds = ["kv", "config", "service", "check"] as const;
+  const [catalog, mayRead, agent, failing, journal, routes, alerts, servers] = await Promise.all([
+    readRows(client, name, options),
+    mayReadAll(client, name, options),
+    get<AgentKind>("internal/ui/self"),
+    extra(changes.failing(options)),
+    extra(changes.recent({ ...options, kinds, limit: JOURNAL_ROWS }) as Promise<JournalRow[]>),
+    get<RouteHealth>("routes/health"),
+    hasLeader ? get<AlertStatus>("alerts") : ("failed" as const),
+    hasLeader && name === undefined ? extra(readServers()) : ("failed" as const),
+  ]).catch((error: unknown) => {
+    over.abort();
+    throw error;
+  });
+  const isMissing = name !== undefined && catalog.value.length === 0;
+  const names = isMissing ? Object.keys(known(await get<object>("catalog/services")) ?? {}) : [];
+  return {
+    rows: catalog.value,
+    hasLeader: hasLeader && (given.consistency !== "stale" || catalog.knownLeader),
+    isPartial: catalog.filteredByAcls || !mayRead,
+    agent,
+    failing,
+    journal,
+    routes,
+    alerts,
+    servers,
+    names,
+  };
+}
+
+async function readRows(
+  { transport, health }: Client,
+  name: string | undefined,
+  options: ReadOptions,
+): Promise<Read<CatalogRow[]>> {
+  if (name === undefined) {
+    const read = await transport.read<NodeDump[] | null>("internal/ui/nodes", options);
+    return { ...read, value: (read.value ?? []).flatMap(rowsOfNode) };
+  }
+  const read = await health.service(name, options);
+  const seen = new Set<string>();
+  const value = read.value.flatMap(({ Node, Service, Checks }): CatalogRow[] => {
+    const instance = { ...Service, Node: Node.Node };
+    // Each entry repeats its node, and that node's checks.
+    if (seen.has(Node.Node)) return [instance, ...Checks.filter(({ ServiceID }) => ServiceID !== "")];
+    seen.add(Node.Node);
+    return [Node, instance, ...Checks];
+  });
+  return { ...read, value };
+}
+
+/** A request without a token is not told that rows were hidden, and an old Consul tells nobody. */
+function mayReadAll({ transport }: Client, name: string | undefined, options: ReadOptions): Promise<boolean> {
+  const questions = [
+    { Resource: "service", Segment: name ?? "", Access: "read" },
+    { Resource: "node", Segment: "", Access: "read" },
+  ];
+  return transport.write<{ Allow: boolean }[]>("POST", "internal/acl/authorize", options, {}, questions).then(
+    (answers) => answers.every(({ Allow }) => Allow),
+    (error: unknown) => errorMeans(error, "acls-disabled"),
+  );
+}
