@@ -164,6 +164,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   plan: [1, 1],
   apply: [1, 1],
   dump: [1, 1],
+  status: [0, 1],
   validate: [1, Infinity],
   "alerts retire": [1, 1],
   "alerts test": [1, 1],

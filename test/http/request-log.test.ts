@@ -11,7 +11,7 @@ const linesOf = ({ platform }: TestAgent): string[] =>
     .map(({ level, fields }) => `${level} ${fields!.method} ${fields!.url} ${fields!.status}`);
 
 test("each request gets one debug line, also from the cache, in a batch or without a route", async (t) => {
-  const agent = await startTestAgent();
+  const agent = await startTestAgent({ settings: { log_level: "debug" } });
   t.after(() => agent.stop());
   await agent.fetch("PUT", "/v1/kv/a", "x");
   for (const path of ["/v1/kv/a", "/v1/kv/a", "/v1/batch?read=kv/a&read=kv/b", "/nowhere"])

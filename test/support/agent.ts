@@ -201,7 +201,8 @@ export function testConfig({ settings = {}, flags = ["-dev"], config = {} }: Tes
   if ("error" in parsed) throw new Error(parsed.error);
   const result = buildConfig({
     flags: parsed,
-    sources: [{ name: "test.json", format: "json", text: JSON.stringify(settings) }],
+    // Not the level of -dev, because test platforms would keep a line for each request.
+    sources: [{ name: "test.json", format: "json", text: JSON.stringify({ log_level: "info", ...settings }) }],
     hostname: "test-host",
     interfaces: [{ name: "lo", address: "127.0.0.1", prefixBits: 8, loopback: true }],
   });

@@ -256,7 +256,7 @@ test("`doctor` passes three servers with a backup, and reports a failed server o
   assert.match(`${lost.Otherwise?.Remedy} ${lost.Otherwise?.Commands}`, /loses the writes.*raft recover -dry-run/);
   assert.deepEqual(
     [...new Set(checksOf(alone.Unchecked))],
-    ["failure-tolerance", "routes", "backup", "clocks", "server-count"],
+    ["failure-tolerance", "routes", "outages", "backup", "clocks", "server-count"],
   );
 });
 
@@ -399,11 +399,11 @@ test("`doctor` exits with 1 if it cannot reach a working agent or the flags are 
   assert.match(`${refused.code} ${refused.out}${refused.err}`, /^1 Error asking the agent: .*connection refused/);
   const io = new FakeIo(["doctor"], never);
   const ended = runCli(io);
-  await until(() => io.agent.asked.length === 6);
+  await until(() => io.agent.asked.length === 7);
   io.advance(20_000);
   assert.deepEqual([await ended, io.err], [1, "Error asking the agent: No answer in 20 s\n"]);
   for (const body of ["<html>", "{}", "[]"])
-    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 16\./);
+    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 17\./);
   for (const flag of ["-format=yaml", "-datacenter=dc2"]) {
     const { code, lines } = await run(`doctor ${flag}`);
     assert.deepEqual([code, lines], [1, []]);

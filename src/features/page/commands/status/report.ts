@@ -27,7 +27,7 @@ import {
 import { byUrgency, type HealthProblem, problemsOf, routeText, trafficSummary } from "../../../../causes/problems.ts";
 import { concerns, marked, withRoutes } from "../../../../causes/routes.ts";
 import { serverSummary } from "../../../../causes/servers.ts";
-import { count } from "../../../../causes/words.ts";
+import { count, numbers } from "../../../../causes/words.ts";
 import type { RouteProblem } from "../../../../types/route-health.ts";
 import { eitherOf, nearest } from "../../../../util/did-you-mean.ts";
 import { shownOutput } from "../../../../util/secrets.ts";
@@ -177,7 +177,7 @@ function verdictOf(
   const Notes = [
     !hasLeader && 'This is what one server last knew, and it may be outdated. "proconsul doctor" says why.',
     meant.length > 0 && `Did you mean ${eitherOf(meant)}?`,
-    !isEmpty && trafficSummary(catalog),
+    !isEmpty && (name === undefined ? trafficSummary(catalog) : passingSummary(services)),
     ...gone.map(({ Summary }) => `An alert is open: ${shown(Summary)}`),
     isPartial && `${MAY_BE_HIDDEN} It needs service:read and node:read.`,
     servers && serverSummary(servers),
@@ -193,6 +193,12 @@ function verdictOf(
     Headline: name === undefined ? Headline : `${name}: ${Headline}`,
     Notes,
   };
+}
+
+function passingSummary(services: readonly Group[]): string {
+  const instances = services.flatMap((service) => service.instances);
+  const passing = instances.filter(({ status }) => status === "passing").length;
+  return `${numbers(passing)} of ${count(instances.length, "instance")} passing.`;
 }
 
 function problemReport(problem: HealthProblem, changes: readonly Change[]): ProblemReport {
