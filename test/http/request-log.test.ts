@@ -1,6 +1,7 @@
 // The debug log's line for each HTTP request.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { redactLog } from "../../src/cli/commands/debug/redact.ts";
 import { shownTarget } from "../../src/http/request-log.ts";
 import { startTestAgent, type TestAgent, testConfig } from "../support/agent.ts";
 
@@ -84,4 +85,9 @@ test("a logged target has no secret, however it is spelled", () => {
   ];
   for (const [target, shown] of rows) assert.equal(shownTarget(target), shown);
   assert.ok(shownTarget(`/v1/kv/${"a/".repeat(500_000)}?token=root`).length < 1100);
+});
+
+test("the archive of `debug` keeps only the area of a request", () => {
+  const line = (url: string): string => `agent.http: Request finished: method=GET url=${url} from=::1 status=200\n`;
+  assert.equal(redactLog(line('"/v1/kv/users/ada b?dc=x"') + line("/v1/kv/a")), line("/v1/kv").repeat(2));
 });

@@ -318,7 +318,10 @@ test("the load balancer prefers the nearest half of the instances when given a l
 });
 
 test("the load balancer throws different errors for an empty service and a failed discovery", async () => {
-  await assert.rejects(world([]).web.fetch("/"), { name: "NoInstanceError", message: /^no instance of web is known/ });
+  await assert.rejects(
+    world([]).web.fetch("/"),
+    (error) => error instanceof NoInstanceError && error.message.startsWith("no instance of web is known"),
+  );
   const it = world(named("a"));
   it.consul.gone = 500;
   await assert.rejects(it.web.fetch("/"), ClientError);

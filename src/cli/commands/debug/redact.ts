@@ -7,6 +7,8 @@ const FREE_TEXT =
   /^(?:(?:script)?args|handler|body|notes|.*headers?|.*json|proxy|ConnectCAConfig|ConfigEntryBootstrap)$/i;
 /** The rest of the line is dropped too, because a failed handler's error contains its output. */
 const LOGGED_TEXT = /\b(watch_handler|output|args|script|command)=[^\n]*/g;
+/** Of a request's target, only the area of the API stays, because the rest names keys. */
+const REQUEST_TARGET = /(Request finished: method=\S+ url=)"?((?:\/[\w-]+){0,2}).*(?= from=)/g;
 
 /** Reduces each URL to its scheme and host. */
 const withoutUrlSecrets = (text: string): string =>
@@ -30,7 +32,7 @@ export function redactValue(value: unknown, hidesAll = false): unknown {
 
 /** Returns log lines without commands, their output, tokens and URL paths. */
 export const redactLog = (lines: string): string =>
-  withoutUrlSecrets(lines.replace(LOGGED_TEXT, `$1=${hidden}`)).replace(
+  withoutUrlSecrets(lines.replace(REQUEST_TARGET, "$1$2").replace(LOGGED_TEXT, `$1=${hidden}`)).replace(
     /\b(?=\w*?(?:token|secret|password))(\w+=)\S+/gi,
     `$1${hidden}`,
   );
