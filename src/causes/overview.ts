@@ -21,7 +21,7 @@ export interface AgentKind {
   Sleeps: boolean;
 }
 
-/** Whether a node is the Durable Object of a Worker. It is no machine, so its address and its Serf check mean nothing. */
+/** Whether a node is the Durable Object of a Worker. It is no machine, so its address and Serf check mean nothing. */
 export const isObjectOf = (agent: AgentKind | null, node: string | undefined): boolean =>
   !!agent?.Sleeps && node === (agent.Node ?? `${agent.Datacenter}-object`);
 

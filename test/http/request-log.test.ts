@@ -73,7 +73,7 @@ test("a logged target has no secret, however it is spelled", () => {
     ["/v1/once/kv/a?once-key=k1", "/v1/once/kv/a?once-key=<hidden>"],
     ["/v1/acl/token/self", "/v1/acl/token/self"],
     ["/v1/acl/token/root", "/v1/acl/token/<hidden>"],
-    ["/v1//acl/./%74oken//root/clone", "/v1/acl/token/<hidden>"],
+    ["/v1//acl/./%74oken//boss/clone", "/v1/acl/token/<hidden>"],
     ["/v1/acl/info/root", "/v1/acl/info/<hidden>"],
     [`/v1/session/renew/${ID}`, "/v1/session/renew/0a1b2c3d-<hidden>"],
     [`/v1/query/${ID.replaceAll("-", "%2D")}/execute`, "/v1/query/0a1b2c3d-<hidden>/execute"],
