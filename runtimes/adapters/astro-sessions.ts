@@ -1,6 +1,6 @@
 // `proconsul/astro-sessions`: a session driver for Astro (https://docs.astro.build/en/guides/sessions/). Astro names an
 // item after the session's cookie, and never deletes one that is abandoned. So names are hashed, and items expire.
-import { sha256 } from "./sha256.ts";
+import { sha256 } from "../../src/client/sha256.ts";
 import unstorageDriver, { type DriverOptions } from "./unstorage-driver.ts";
 
 const DEFAULT_TTL_SECONDS = 30 * 86_400;

@@ -2,9 +2,9 @@
 // (https://www.better-auth.com/docs/concepts/database#secondary-storage). It does not import Better Auth.
 import type { Client } from "../../src/client/app-client.ts";
 import { checkedPrefix } from "../../src/client/kv/prefix.ts";
+import { sha256 } from "../../src/client/sha256.ts";
 import type { KeyValue } from "../../src/client/types.ts";
 import { ttlMsOf } from "./seconds.ts";
-import { sha256 } from "./sha256.ts";
 
 /** Options for `secondaryStorage`. */
 export interface SecondaryStorageOptions {

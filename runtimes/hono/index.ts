@@ -1,9 +1,11 @@
-// `proconsul/hono`: the client as Hono middleware, and a proxy to a service. It loads neither the agent nor Hono.
+// `proconsul/hono`: the client as Hono middleware, a rate limiter, and a proxy to a service. It loads neither the agent nor Hono.
 import type { Client } from "../../src/client/app-client.ts";
 
 export { consul } from "./middleware.ts";
 export { proxy } from "./proxy.ts";
 export type { ProxyOptions } from "./proxy.ts";
+export { rateLimit } from "./rate-limit.ts";
+export type { RateLimitOptions } from "./rate-limit.ts";
 
 declare module "hono" {
   interface ContextVariableMap {

@@ -18,7 +18,11 @@ const ENTRIES: readonly (readonly [string, string, string])[] = [
     "src/client/routing/index.ts",
     "All of `proconsul/client`, with a client that obeys routes and splits.",
   ],
-  ["proconsul/hono", "runtimes/hono/index.ts", "Middleware that sets `c.var.consul`, and a proxy to a service."],
+  [
+    "proconsul/hono",
+    "runtimes/hono/index.ts",
+    "Middleware that sets `c.var.consul`, a rate limiter, and a proxy to a service.",
+  ],
   [
     "proconsul/unstorage-driver",
     "runtimes/adapters/unstorage-driver.ts",

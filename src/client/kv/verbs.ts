@@ -56,9 +56,9 @@ const FORBIDDEN = /^(rpc error[^:]*: )*Permission denied|\(kv_replication\)$/;
 const UNKNOWN = /^(Failed to parse body: .*unknown field "(TTL|By)"|unknown KV operation)/;
 
 /** A TTL as the API takes it. @throws ClientError */
-export function ttlText(ttlMs: unknown): string {
+export function ttlText(ttlMs: unknown, name = "ttlMs"): string {
   if (typeof ttlMs === "number" && ttlMs >= TTL_MS_MIN && ttlMs <= TTL_MS_MAX) return `${Math.ceil(ttlMs)}ms`;
-  throw new ClientError(0, "", "ttlMs must be a number of milliseconds, from 1000 to ten years");
+  throw new ClientError(0, "", `${name} must be a number of milliseconds, from 1000 to ten years`);
 }
 
 /** Returns the first result, or null if the transaction failed in the `expected` way. @throws ClientError */

@@ -11,7 +11,6 @@ const manual = filesUnder("Better Auth", "app-storage");
 const root = await startAgentWithToken();
 writeFiles(project, {
   ...manual,
-  ...filesUnder("hono-rate-limiter", "app-storage"),
   "default-auth.ts": manual["auth.ts"].replace(/ *rateLimit:.*\n/, ""),
   "app.ts": `import { memoryAdapter } from "better-auth/adapters/memory";
 export const database = memoryAdapter({ user: [], session: [], account: [], verification: [] });
@@ -20,11 +19,12 @@ export const sendMagicLink = async ({ url }: { url: string }) => void links.push
   "limited.ts": `import { Hono } from "hono";
 import { rateLimiter, type Store, UnstorageStore } from "hono-rate-limiter";
 import { createClient } from "proconsul/client";
+import { consul, rateLimit } from "proconsul/hono";
 import driver from "proconsul/unstorage-driver";
 import { createStorage } from "unstorage";
-import { limiterStore } from "./limiter-store.ts";
 const client = createClient({ address: process.env.CONSUL_HTTP_ADDR, token: process.env.CONSUL_HTTP_TOKEN });
-export const ours = limiterStore(client, "shop/attempts/");
+const limit = rateLimit({ prefix: "shop/attempts/", limit: 5, windowMs: 600_000, timeoutMs: 20_000, key: () => "a b" });
+export const app = new Hono().use(consul(client), limit).get("/", (c) => c.text("ok"));
 export const theirs = new UnstorageStore({ storage: createStorage({ driver: driver({ base: "shop/theirs", client }) }) });
 export const limited = (store: Store) =>
   new Hono().use(rateLimiter({ windowMs: 600_000, limit: 5, keyGenerator: () => "a b", store })).get("/", (c) => c.text("ok"));`,
@@ -134,16 +134,15 @@ async function costsAreAsStated(): Promise<void> {
 }
 
 async function limiterHolds(): Promise<void> {
-  const { limited, ours, theirs } = await load("limited.ts");
-  const app = limited(ours);
+  const { limited, app, theirs } = await load("limited.ts");
   const racy = limited(theirs);
   assert.deepEqual(statusesOf(await fifty(async () => app.request("/"))), [5, 45]);
   assert.ok(Number((await app.request("/")).headers.get("Retry-After")) > 300);
-  await ours.resetKey("a b");
-  assert.equal((await app.request("/")).status, 200);
-  await ours.decrement("late");
   const counters = (await root.kv.list("shop/attempts/")).value;
-  assert.deepEqual(counters.map(({ Value, ExpiresAt }) => ExpiresAt && text.decode(Value)).toSorted(), ["-1", "1"]);
+  assert.deepEqual(
+    counters.map(({ Value, ExpiresAt }) => ExpiresAt && text.decode(Value)),
+    ["5"],
+  );
 
   // If these fail, the manual's warning can go.
   const [passed] = statusesOf(await fifty(async () => racy.request("/")));
