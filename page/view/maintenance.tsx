@@ -5,6 +5,7 @@ import { datacenter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
 import { catalog } from "../data/store.ts";
 import { type CatalogNode, type Instance, statusOfCheck } from "../../src/causes/catalog.ts";
+import { URL_NODE } from "../../src/types/url-node.ts";
 import { shellWord } from "../model/words.ts";
 import { ask, closeDialog, dialog, Dialog } from "./dialog.tsx";
 import { Button, Copy } from "./parts.tsx";
@@ -13,9 +14,11 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
   const instance = "id" in of ? of : null;
   const [name, node] = "id" in of ? [of.id, of.node] : [of.name, of.name];
   const current = of.checks.find((check) => statusOfCheck(check) === "maintenance");
-  // Only a live agent can do it. External nodes have none, and no agent owns the service "consul".
+  const isUrl = instance !== null && node === URL_NODE;
+  // Only a live agent can do it, or the servers for their URLs. External nodes have none, and no agent owns the service "consul".
   const hasAgent =
     isObject(node) ||
+    (isUrl && datacenter.value === agent.value?.Datacenter) ||
     catalog.value.nodes
       .get(node.toLowerCase())
       ?.checks.some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === "passing");
@@ -62,7 +65,7 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
         (instance
           ? `It keeps running${onNode(node)}, but gets no traffic.`
           : "Its instances keep running, but get no traffic.") +
-        ((agent.value?.ACLs || token) && !isObject(node)
+        ((agent.value?.ACLs || token) && !isObject(node) && !isUrl
           ? ` The agent on ${node} receives your token, and keeps it until maintenance ends.`
           : ""),
       field: { label: "Reason", value: "" },

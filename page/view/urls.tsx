@@ -2,7 +2,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Instance } from "../../src/causes/catalog.ts";
-import type { AgentArea } from "../../src/client/api/agent.ts";
 import { registerUrl } from "../../src/client/discovery/url-service.ts";
 import { agent, apiAddress, get, isObject, put, token } from "../data/agent.ts";
 import { useDatacenters } from "../data/cluster.ts";
@@ -22,13 +21,13 @@ const deregister = (id: string): Promise<unknown> => put(`agent/service/deregist
 async function add(name: string, url: string, checkPath: string): Promise<void> {
   const fault = urlFault(name, url, checkPath);
   if (fault) throw new Error(fault);
-  const registerService = async (service: { ID: string }): Promise<void> => {
+  const registerService = async (service: { ID?: string }): Promise<void> => {
     // A registration would replace the tags and checks of an existing one.
-    if (await get(`agent/service/${encodeURIComponent(service.ID)}`, {}, null))
+    if (await get(`agent/service/${encodeURIComponent(service.ID!)}`, {}, null))
       throw new Error(`${name} already has this URL. Nothing was changed.`);
-    await put("agent/service/register", {}, service);
+    await put("agent/service/register", { "prefer-servers": true }, service);
   };
-  const id = await registerUrl({ registerService } as unknown as AgentArea, name, url, { checkPath });
+  const id = await registerUrl(registerService, name, url, { checkPath });
   const done = `Added ${url} to ${name}`;
   notify(done, () => deregister(id).then(() => notify(`Undone: ${done}`)));
 }
@@ -49,11 +48,10 @@ export function AddUrl({ service = "" }: { service?: string }) {
       />
     </label>
   );
-  const { Node, Sleeps } = agent.value!;
   return (
     <Ask
       title="Add a URL"
-      text={`${Sleeps ? "The datacenter" : `The agent on ${Node ?? "this node"}`} requests it every 10 seconds. It gets traffic while it answers with a status from 200 to 299.`}
+      text="It is requested every 10 seconds, and gets traffic while it answers with a status from 200 to 299."
       verb="Add URL"
       run={() => add(fields.name.trim(), fields.url.trim(), fields.path.trim())}
     >

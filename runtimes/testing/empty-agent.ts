@@ -99,7 +99,7 @@ export async function startEmptyAgent(options: EmptyAgentOptions): Promise<TestA
     await stop();
     throw error;
   }
-  const made = (settler = new Settler(running.agent.local));
+  const made = (settler = new Settler(running.agent));
   agent = inProcess(running, stop, (init) => made.note(init));
   return { ...agent, settled: (given) => made.settled(given) };
 }

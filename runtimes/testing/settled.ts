@@ -1,9 +1,10 @@
 // Waits until a test's changes have reached the application: through the agent's checks and its sync with the catalog,
 // and then through the replicas of every client that has read from this agent.
 import { pendingKeys } from "../../src/agent/local/catalog-diff.ts";
-import type { LocalAgent } from "../../src/agent/local/local-agent.ts";
+import type { Agent } from "../../src/agent/agent.ts";
 import { systemClock, TimeoutError, within } from "../../src/client/clock.ts";
 import { RELOAD } from "../../src/client/exchange.ts";
+import { urlCheckers } from "../../src/features/urls/index.ts";
 
 /** Options for `settled`. */
 export interface SettledOptions {
@@ -20,13 +21,13 @@ const NAMED_MAX = 5;
 
 /** Learns of replicas from their requests, and brings them up to date. */
 export class Settler {
-  readonly #local: LocalAgent;
+  readonly #agent: Agent;
   readonly #reloads = new Set<Reload>();
   /** Set when the agent closes. */
   isClosed = false;
 
-  constructor(local: LocalAgent) {
-    this.#local = local;
+  constructor(agent: Agent) {
+    this.#agent = agent;
   }
 
   /** Sees the options of each request to the agent. */
@@ -63,13 +64,14 @@ export class Settler {
   }
 
   #agentsWork(): string[] {
-    const { state, checks } = this.#local;
+    const { state, checks } = this.#agent.local;
     const unsynced = pendingKeys(state, true).flatMap((key) => {
       if (key.kind === "node") return [];
       const record = (key.kind === "service" ? state.services : state.checks).get(key.id);
-      const refusal = record && this.#local.refusalOf(record);
+      const refusal = record && this.#agent.local.refusalOf(record);
       return `the catalog lags behind ${key.kind} "${key.id}"${refusal ? ` (${refusal})` : ""}`;
     });
-    return [...checks.runNewChecks().map((id) => `the first run of check "${id}" has not ended`), ...unsynced];
+    const unrun = [...checks.runNewChecks(), ...(urlCheckers.get(this.#agent)?.unsettled ?? [])];
+    return [...unrun.map((id) => `the first run of check "${id}" has not ended`), ...unsynced];
   }
 }

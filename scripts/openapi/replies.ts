@@ -104,6 +104,7 @@ export interface Replies {
 
   "PUT /v1/catalog/register": true;
   "PUT /v1/catalog/deregister": true;
+  "PUT /v1/catalog/register-url": void;
   "GET /v1/catalog/datacenters": string[];
   "GET /v1/catalog/nodes": api.Node[];
   "GET /v1/catalog/services": UserMap<string[]>;

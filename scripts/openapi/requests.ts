@@ -73,12 +73,15 @@ const NAMES = new Map<Decoder, string>([
   [ruleBody, "AclBindingRuleInput"],
 ]);
 
+const serviceSchema = (components: Components): Schema => ({
+  ...decoderSchema(serviceRequestFields, components),
+  required: ["Name"],
+});
+
 /** The routes that first read any JSON, and decode it in a second step. */
 const DECODED_LATER: Record<string, (components: Components) => Schema> = {
-  "/v1/agent/service/register": (components) => ({
-    ...decoderSchema(serviceRequestFields, components),
-    required: ["Name"],
-  }),
+  "/v1/agent/service/register": serviceSchema,
+  "/v1/catalog/register-url": serviceSchema,
   "/v1/agent/check/register": (components) => ({ ...decoderSchema(checkFields.http, components), required: ["Name"] }),
   "/v1/discovery-chain/*": (components) => fieldSchema(overrideFields, components),
   "/v1/config": configEntrySchema,

@@ -28,7 +28,7 @@ export const TASKS: readonly Task[] = [
   {
     title: "Registration and health checks",
     summary:
-      "`consul.register` registers this process, and `consul.registerUrl` registers a URL for the agent to check.",
+      "`consul.register` registers this process, and `consul.registerUrl` registers a URL for the servers to check.",
     files: /src\/client\/(registration\/|api\/agent\.ts$)/,
     first: ["Registration", "RegisterOptions", "RegisteredService", "UrlServiceOptions", "AgentArea"],
   },

@@ -103,6 +103,9 @@ const ENTRIES: Variant[] = [
 const VARIANTS: Record<string, Variant[]> = {
   "/v1/agent/maintenance": [{ suffix: "?enable=true" }],
   "/v1/agent/service/maintenance/*": [{ suffix: "?enable=true" }],
+  "/v1/catalog/register-url": [
+    { body: { Name: "pay", Address: "pay.invalid", Check: { HTTP: "https://pay.invalid", Interval: "1h" } } },
+  ],
   "/v1/agent/service/register": [{ body: { Name: "web" } }],
   "/v1/agent/check/register": [
     { label: "service check", body: { Name: "new", TTL: "1h", ServiceID: "web" } },

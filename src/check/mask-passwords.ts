@@ -55,3 +55,13 @@ export function withoutPasswords(output: string, spec: CheckSpec): string {
   // A runtime may quote the URL with other escapes, and a script may print its own.
   return hideQueries(shown).replaceAll(/(:\/\/[^\s/?#":@]*:)[^\s/?#"]+@/g, "$1***@");
 }
+
+/** Masks the values of a check's headers, which a reply or an error may echo. Each word of one counts too. */
+export function withoutHeaders(output: string, headers: Readonly<Record<string, readonly string[]>>): string {
+  const values = Object.entries(headers).flatMap(([name, all]) =>
+    /^(host|accept|content-type)$/i.test(name) ? [] : all,
+  );
+  const parts = values.flatMap((value) => [value, ...value.split(/[\s;,=]+/)]);
+  const forms = parts.filter((part) => part.length >= ALONE_CHARS_MIN).flatMap(spellingsOf);
+  return forms.sort((a, b) => b.length - a.length).reduce((shown, form) => shown.replaceAll(form, "***"), output);
+}

@@ -33,7 +33,7 @@ import { closeWaits, waitsOf } from "./locks/lock-waits.ts";
 import type { RegisteredService, RegisterOptions, Registration } from "./registration/registration.ts";
 import { register } from "./registration/registration.ts";
 import type { UrlServiceOptions } from "./discovery/url-service.ts";
-import { registerUrl } from "./discovery/url-service.ts";
+import { registerUrl, sendUrl } from "./discovery/url-service.ts";
 import { sharedFeeds } from "./replica/registry.ts";
 import type { Feed } from "./replica/feed.ts";
 import type { ClientStorage } from "./replica/storage.ts";
@@ -117,8 +117,8 @@ export interface Client extends AsyncDisposable {
    */
   lead(key: string, work: (leadership: Leadership) => unknown, options?: LeadOptions): Promise<void>;
   /**
-   * Registers a URL as an instance of a service, with an HTTP check that the agent runs. It stays until
-   * `agent.deregisterService` removes it. Returns its id. @throws ClientError
+   * Registers a URL as an instance of a service, with an HTTP check that the servers run, or else the agent. It stays
+   * until `agent.deregisterService` removes it. Returns its id. @throws ClientError
    */
   registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
 }
@@ -184,7 +184,7 @@ export function clientWith<D extends Discovery>(
     },
     register: (service, given) =>
       register({ ...client, addresses: failover?.addresses }, clock, registrations, service, given),
-    registerUrl: (name, url, given) => registerUrl(client.agent, name, url, given),
+    registerUrl: (name, url, given) => registerUrl(sendUrl(transport, !!failover), name, url, given),
     close,
     [asyncDispose]: close,
     kv: kvArea(transport, feeds, updater(clock), waitUntil),

@@ -45,6 +45,8 @@ export interface GroupHealth {
 export interface ServerGroup {
   /** The servers in the current configuration. */
   readonly servers: readonly Server[];
+  /** The cluster's ID, once the configuration has it. */
+  readonly cluster?: string | undefined;
   /** The leader's id, null when none is known. */
   readonly leader: string | null;
   readonly health: GroupHealth;

@@ -12,6 +12,7 @@ import { migration, type MigrationOptions } from "./migration/index.ts";
 import { page } from "./page/index.ts";
 import { setup } from "./setup/index.ts";
 import { stack } from "./stack/index.ts";
+import { urls } from "./urls/index.ts";
 
 /** The options of `createAgent`. */
 export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, MigrationOptions {}
@@ -30,5 +31,6 @@ export const features: readonly Feature<AgentOptions>[] = [
   setup,
   alerts,
   stack,
+  urls,
   onDemand,
 ];

@@ -10,6 +10,7 @@ import type { AnyRequest } from "../../src/rpc/request.ts";
 import type { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
 import { stringifyJson } from "../../src/util/json.ts";
+import { URL_COMMANDS } from "../state/url-fixtures.ts";
 import { alertsBlock, HOOK } from "../features/alerts/support.ts";
 import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
@@ -71,6 +72,8 @@ const ARGS: Record<string, unknown> = {
   "virtual-ip.get": "hush",
   "virtual-ip.ensure": "hush",
   "history.undo": { key: "hush", recurse: false, cas: 1, writes: [] },
+  "url.register": URL_COMMANDS["url.register"],
+  "url.lookup": { ids: ["hush-url"], mustSee: false },
   "kv.changes": { prefix: "" },
   "kv.range": { prefix: "" },
   "kv.touched": [{ key: "a", recurse: false, index: 1 }],
@@ -172,6 +175,11 @@ test("no route lets a token without permissions read protected data or change an
     const { ID: holder } = (await dc.must("PUT session/create", { Node: "hush", NodeChecks: [], TTL: "1h" })).json();
     await dc.must(`PUT kv/hush?acquire=${holder}`, "hush");
     await dc.must("PUT config", { Kind: "service-resolver", Name: "hush-old", Redirect: { Service: "hush-gone" } });
+    await dc.must("PUT catalog/register-url", {
+      ...(BODIES["catalog/register-url"] as object),
+      ID: "hush-url",
+      Name: "hush",
+    });
     const { running } = dc.agent;
     running.reload({ ...running.agent.config, alerts: alertsBlock([HOOK], { after: "0s" }) });
     await dc.agent.advance(100);

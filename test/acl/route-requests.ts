@@ -44,6 +44,7 @@ const ENDINGS: Record<string, string[]> = {
 
 /** Valid bodies, where `{}` is not one. */
 export const BODIES: Record<string, TestBody> = {
+  "catalog/register-url": { Name: "new", Address: "a.invalid", Check: { HTTP: "http://a.invalid", Interval: "1h" } },
   "agent/service/register": { Name: "new" },
   "agent/check/register": { Name: "new", TTL: "1h" },
   "agent/check/update/*": { Status: "critical" },

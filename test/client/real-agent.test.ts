@@ -32,6 +32,7 @@ test("a service registered by URL is health-checked and called under that URL's 
   await eventually("it fails", () => api.lookup().value.length === 0);
   await client.agent.deregisterService(id);
   assert.deepEqual((await client.agent.services()).value, {});
+  assert.deepEqual((await client.health.service("api")).value, []);
 });
 
 test("a service is called at its registered URL, for every URL form", async () => {

@@ -15,7 +15,7 @@ test("an option that is undefined counts as absent, and so does an empty address
     assert.equal((await client.kv.follow("a", text, { timeoutMs: undefined }).ready()).value, "1");
     await (await client.lock("lock", { ...clock, sessionTtlMs: undefined })).release();
     await client.registerUrl("api", "http://127.0.0.1/", { Check: { HTTP: undefined, Interval: undefined } });
-    const [check] = Object.values(await (await agent.fetch("/v1/agent/checks")).json());
+    const [check] = await (await agent.fetch("/v1/health/checks/api")).json();
     assert.deepEqual([check.Type, check.Interval], ["http", "10s"]);
   } finally {
     await client.close();

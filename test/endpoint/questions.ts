@@ -94,6 +94,7 @@ const JOURNAL = "it reads the journal, which every write extends";
 
 /** The other queries, each with the reason and with arguments, if the families can show anything about it. */
 export const WHOLE: Record<string, [reason: string, ...args: unknown[]]> = {
+  "url.lookup": ["all URLs share one node, and only a read with ?hash waits"],
   "catalog.nodes": [LIST, plain],
   "catalog.services": [LIST, plain, onRack],
   "coordinate.nodes": [LIST, ""],

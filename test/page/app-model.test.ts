@@ -7,14 +7,13 @@ import { weightsFault, withWeight } from "../../page/model/splits.ts";
 import { urlFault } from "../../page/model/urls.ts";
 import { addressOf, type ServiceRow } from "../../src/causes/catalog.ts";
 import { changeOf, type JournalRow } from "../../src/causes/changes.ts";
-import type { AgentArea } from "../../src/client/api/agent.ts";
 import { registerUrl } from "../../src/client/discovery/url-service.ts";
 
 test("a registered URL is shown as it was given", async () => {
   for (const url of ["https://a.example", "https://a.example/v2/", "http://a.example:443/x", "http://[::1]:8080"]) {
     let shown = "";
     const registerService = async (service: ServiceRow) => void (shown = addressOf(service));
-    await registerUrl({ registerService } as unknown as AgentArea, "web", url);
+    await registerUrl(registerService as never, "web", url);
     assert.equal(shown, url);
   }
   assert.equal(addressOf({ Address: "https://a.example/x", Port: 443 }), "https://a.example/x");

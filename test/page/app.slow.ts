@@ -43,7 +43,9 @@ async function addsAndRemovesUrl(visitor: Visitor, place: Place, where: string):
   await page.getByLabel("Path to check").fill("health");
   await visitor.click("button", "Add URL");
   await visitor.sees(`Added ${url} to pay`);
-  assert.deepEqual(Object.keys(await read(place, "agent/services")), [`pay-${url}`.replace(/[:/]+/g, "-")]);
+  const [added, ...others] = await read(place, "catalog/service/pay");
+  assert.deepEqual([added.ServiceID, others], [`pay-${url}`.replace(/[:/]+/g, "-"), []]);
+  assert.equal(added.Node === "proconsul-urls", where === "agent");
   await visitor.sees("passed its first check");
   await visitor.picture(`${where}-now`);
 
@@ -64,7 +66,7 @@ async function addsAndRemovesUrl(visitor: Visitor, place: Place, where: string):
   await visitor.picture(`${where}-remove-url`);
   await visitor.click("button", "Remove URL");
   await visitor.sees("The last instance of pay was removed");
-  assert.deepEqual(await read(place, "agent/services"), {});
+  assert.deepEqual([await read(place, "agent/services"), await read(place, "catalog/service/pay")], [{}, []]);
   await visitor.sees("Not registered", ".head");
   assert.doesNotMatch(await page.innerText("main"), /instance passing|Maintenance…|Remove…/);
   await visitor.picture(`${where}-removed`);

@@ -26,6 +26,7 @@ import { CA_SET } from "./ca-fixtures.ts";
 import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
 import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
 import { BEFORE_LEVEL_4_COMMANDS, LEVEL_4_COMMANDS } from "./level-4-fixtures.ts";
+import { URL_COMMANDS } from "./url-fixtures.ts";
 
 const rule = { From: "dc2", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" } as const;
 const LEVEL_1: Command[] = [
@@ -69,6 +70,7 @@ const COMMANDS: Command[] = [
   { type: "level.set", level: LEVELS.max },
   { type: "config.set", entry: { Kind: "mesh", Name: "own" }, cas: null },
   { type: "acl.note-initial-token", hash: "h" },
+  URL_COMMANDS["url.register"],
   ...Object.values(ACL_COMMANDS).filter(({ type }) => !type.endsWith("-delete")),
   CA_SET,
   { type: "migration.set", epoch: 0, record: { ...NO_MIGRATION, Phase: "done" }, minIndex: 0, raisesIndexes: false },

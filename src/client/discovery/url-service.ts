@@ -1,10 +1,9 @@
 // Services that are URLs, as those at the edge are. The catalog holds a host and a port, which Consul's clients expect.
 // The scheme and the base path go into the metadata, where `instance.ts` finds them.
-import type { AgentArea } from "../api/agent.ts";
 import { rooted, URL_PARTS } from "./instance.ts";
 import type { RegisteredService } from "../registration/registration.ts";
-import type { RequestOptions } from "../transport.ts";
-import type { CheckDefinition } from "../types.ts";
+import type { ClientError, RequestOptions, Transport } from "../transport.ts";
+import type { CheckDefinition, ServiceRegistration } from "../types.ts";
 import { withDefaults } from "../with-defaults.ts";
 
 /** The rest of a URL's registration, with Consul's field names. */
@@ -18,9 +17,28 @@ export interface UrlServiceOptions
   Check?: CheckDefinition;
 }
 
-/** Registers `url` with an HTTP check that the agent runs, and returns the instance's id. */
+/** Sends a URL's registration. */
+export type SendUrl = (service: ServiceRegistration, options: RequestOptions) => Promise<unknown>;
+
+/**
+ * The agent decides who checks the URL. Consul and agents of 0.7.0 ignore the parameter, and check it themselves.
+ * @param hasOthers an agent's route goes only to the first address, so any other may take it for the servers first.
+ */
+export const sendUrl =
+  (transport: Transport, hasOthers: boolean): SendUrl =>
+  async (service, options) => {
+    const toAgent = () =>
+      transport.write("PUT", "agent/service/register", options, { "prefer-servers": true }, service);
+    if (!hasOthers) return toAgent();
+    return transport.write("PUT", "catalog/register-url", options, {}, service).catch((error: ClientError) => {
+      if (error.status > 400 && error.status < 410) return toAgent();
+      throw error;
+    });
+  };
+
+/** Registers `url` with an HTTP check, and returns the instance's id. */
 export async function registerUrl(
-  agent: AgentArea,
+  send: SendUrl,
   Name: string,
   url: string,
   {
@@ -35,7 +53,7 @@ export async function registerUrl(
 ): Promise<string> {
   const [, scheme, Address, port, path] = URL_PARTS.exec(url) ?? [];
   if (!Address) throw new Error("registerUrl() needs http(s)://host:port/path");
-  await agent.registerService(
+  await send(
     {
       ...service,
       ID,

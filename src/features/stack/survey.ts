@@ -121,7 +121,7 @@ async function requireVisible(
   if (lacked !== "") throw hidden(lacked);
 }
 
-/** A URL belongs to the agent that checks it. Through another agent, it would look deleted. */
+/** A URL that one agent checks would look deleted through another. */
 async function requireUrlsHere(api: Transport, owned: Entries, live: State): Promise<void> {
   const missing = [...owned].filter(([id, { Service }]) => Service !== undefined && !live.has(id));
   const nodes = await nodesOfUrls(

@@ -43,7 +43,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
   {
     method: "PUT",
     path: "/v1/agent/service/register",
-    params: ["replace-existing-checks", "if-notes"],
+    params: ["replace-existing-checks", "if-notes", "prefer-servers", "take-over"],
     summary: "Registers a service and its checks with the agent",
     handle: register,
   },

@@ -69,6 +69,10 @@ export class RaftMembers implements ServerGroup, ServerPart {
     });
   }
 
+  get cluster(): string | undefined {
+    return this.#host.consensus().raft.configuration.cluster;
+  }
+
   /** On the leader, makes the next autopilot change. A failure is retried after the next health check. */
   async #care(health: GroupHealth): Promise<void> {
     const { server: self, care, isStray, log } = this.#host;

@@ -5,6 +5,7 @@ import type { Command } from "../../state/command.ts";
 import { sameData } from "../../state/deep-equal.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { UserMap } from "../../types/records.ts";
+import { URL_NODE } from "../../types/url-node.ts";
 
 /** A member as the pool sees it. */
 export interface Member {
@@ -86,7 +87,8 @@ export function poolNodes(datacenter: string, state: StateStore, except: readonl
   const isThere = (name: string): boolean => state.check(name, SERF_HEALTH).value?.Node === name;
   if (state.held !== null && state.held.counts.members === [...names].filter(isThere).length) return [];
   return state.nodes().value.flatMap(({ Node: name, ID: id, Address: address, Datacenter }) => {
-    const health = names.has(name) ? null : state.check(name, SERF_HEALTH).value;
+    // Whoever may write one URL could give their node a check of that name.
+    const health = names.has(name) || (name === URL_NODE && id === "") ? null : state.check(name, SERF_HEALTH).value;
     return Datacenter !== datacenter || health === null
       ? []
       : [{ name, id, address, isPassing: health.Status === "passing" }];

@@ -3,6 +3,7 @@
 // Rows are built and compared field by field, because a loop over util/catalog-fields.ts makes apply slower.
 
 import type { HealthCheck, Node, NodeService, Unindexed } from "../../types/records.ts";
+import { URL_NODE } from "../../types/url-node.ts";
 import { flag, list, nullable, text } from "../../util/shape-check.ts";
 import { invalidateBoundSessions, serviceTopicsOfNode, writeCheck } from "./check.ts";
 import { type CommandDescriptor, type Refusal, refuse } from "./descriptor.ts";
@@ -313,7 +314,10 @@ export interface CatalogDeregister {
   checkId: string;
 }
 
-/** Removes the service if one is named, otherwise the check, otherwise the node. A missing target is a no-op. */
+/**
+ * Removes the service if one is named, otherwise the check, otherwise the node. A missing target is a no-op.
+ * `URL_NODE` goes with its last URL.
+ */
 export const deregisterCommand: CommandDescriptor<CatalogDeregister, true> = {
   type: "catalog.deregister",
   level: 1,
@@ -323,6 +327,8 @@ export const deregisterCommand: CommandDescriptor<CatalogDeregister, true> = {
     if (serviceId !== "") serviceDelete(tx, node, serviceId);
     else if (checkId !== "") checkDelete(tx, node, checkId);
     else nodeDelete(tx, node);
+    if (tx.changes.some(({ table }) => table === "urlChecks") && tx.tables.services.onNode(URL_NODE).length === 0)
+      nodeDelete(tx, URL_NODE);
     return true;
   },
 };

@@ -2,7 +2,8 @@
 // sessions for invalidation when their check fails.
 
 import type { HealthCheck, NodeService } from "../../types/records.ts";
-import { keyOf } from "../row-key.ts";
+import { URL_NODE } from "../../types/url-node.ts";
+import { fold, keyOf } from "../row-key.ts";
 import type { Tables } from "../tables.ts";
 import { instanceTopics } from "../topic.ts";
 import type { Transaction } from "./in-progress.ts";
@@ -37,6 +38,15 @@ export function writeCheck(tx: Transaction, before: HealthCheck | null, after: H
     concerns = [...new Set([...concerns, ...checkConcerns(tx, before)])];
   tx.write({ table: "checks", key: keyOf(check.Node, check.CheckID), before, after, concerns });
   if (after === null || after.Status === "critical") invalidateBoundSessions(tx, check);
+  if (before !== null && after?.ServiceID !== before.ServiceID && fold(before.Node) === URL_NODE)
+    endUrlCheck(tx, before);
+}
+
+/** The servers stop calling a URL once its check is gone, or belongs to another instance. */
+function endUrlCheck(tx: Transaction, { CheckID }: HealthCheck): void {
+  const key = fold(CheckID);
+  const before = tx.tables.urlChecks.records.get(key);
+  if (before !== undefined) tx.write({ table: "urlChecks", key, before, after: null });
 }
 
 /** Queues the sessions bound to a check for invalidation. */

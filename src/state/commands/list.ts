@@ -33,3 +33,4 @@ export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";
 export { idempotencyAnswerCommand, idempotencyExpireCommand } from "./idempotency.ts";
 export { lockDelayCheckpointCommand } from "./lock-delay.ts";
 export { noteInitialTokenCommand } from "./initial-token.ts";
+export { urlHandOverCommand, urlRegisterCommand } from "./url.ts";

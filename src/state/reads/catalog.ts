@@ -17,6 +17,7 @@ import {
   SERVICES_TOPIC,
   TYPICAL_NAMES_TOPIC,
 } from "../tables/services.ts";
+import type { UrlCheck } from "../tables/url-checks.ts";
 import { connectTopic, nodeTopic, serviceTopic } from "../topic.ts";
 import { KVReads } from "./kv.ts";
 
@@ -25,6 +26,18 @@ export class CatalogReads extends KVReads {
   /** The catalog as it is now. It has the tables whose topics are given. */
   catalogSnapshot(...topics: string[]): Read<CatalogSnapshot> {
     return this.read(new CatalogSnapshot(this.tables, topics), ...topics);
+  }
+  /** The checks that the servers run. They hold secrets, so no answer may have one. */
+  urlChecks(): UrlCheck[] {
+    return this.tables.urlChecks.all();
+  }
+  /** One of those, or null. */
+  urlCheck(checkId: string): UrlCheck | null {
+    return this.tables.urlChecks.records.get(fold(checkId)) ?? null;
+  }
+  /** The checks of one instance. */
+  instanceChecks(node: string, id: string): HealthCheck[] {
+    return this.tables.checks.ofInstance(node, id).slice();
   }
   /** How many rows these tables have together. */
   catalogRows(...names: ("nodes" | "services" | "checks")[]): number {

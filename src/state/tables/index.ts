@@ -36,3 +36,4 @@ export { lockDelays } from "./lock-delays.ts";
 export { initialTokens } from "./initial-tokens.ts";
 export { ownEntries } from "./own-entries.ts";
 export { forgottenStarts } from "./forgotten-starts.ts";
+export { urlChecks } from "./url-checks.ts";

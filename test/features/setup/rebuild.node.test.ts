@@ -137,3 +137,20 @@ test("a rebuild keeps the deadlines of keys", async (t) => {
   decoder.push(rebuiltStore(await readRebuild(call), config, host).seed.snapshot);
   assert.equal(decoder.finish().store.kvFirstDeadlineMs, Date.parse(ExpiresAt));
 });
+
+test("a rebuild takes over the checks of URLs, and a rehearsal does not", async (t) => {
+  const dc = await datacenter(t, "init");
+  const Check = { HTTP: "https://a.invalid", Interval: "1h" };
+  await dc.ok("PUT catalog/register-url", { Name: "api", Address: "a.invalid", Check });
+  const files = { rebuild: utf8((await dc.ok(`PUT ${ROUTE}`)).File), snapshot: await dc.save() };
+  const flags = { has: (name: string) => name in files, string: (name: string) => (name in files ? name : "") };
+  const call = { flags, io: { readFile: async (name: string) => files[name] } } as unknown as Invocation;
+  const config = { ...testConfig({}), nodeName: "rebuilt" };
+  const host = { wall: Date.now, random: (length: number) => crypto.getRandomValues(new Uint8Array(length)) };
+  for (const isRehearsal of [false, true]) {
+    const decoder = new SnapshotDecoder();
+    decoder.push(rebuiltStore({ ...(await readRebuild(call)), isRehearsal }, config, host).seed.snapshot);
+    const [{ Cluster }] = decoder.finish().store.urlChecks();
+    assert.equal(Cluster, isRehearsal ? dc.agent.agent.server.group.cluster : "");
+  }
+});

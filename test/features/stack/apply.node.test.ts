@@ -6,7 +6,16 @@ import { type ClientRequest, Transport } from "../../../src/client/transport.ts"
 import { LOCK_KEY } from "../../../src/features/stack/lock.ts";
 import { requireReviewed, reviewOf } from "../../../src/features/stack/saved-plan.ts";
 import type { Body, Wanted } from "../../../src/features/stack/types.ts";
-import { applied, assertNothingToDo, assertProperties, datacenter, planOf, seedsFrom, stackOf } from "./datacenter.ts";
+import {
+  applied,
+  assertNothingToDo,
+  assertProperties,
+  datacenter,
+  everything,
+  planOf,
+  seedsFrom,
+  stackOf,
+} from "./datacenter.ts";
 import { randomRecords } from "./random-stacks.ts";
 
 const isWrite = ({ method, path }: ClientRequest): boolean => method !== "GET" && !/^(?:internal|session)\//.test(path);
@@ -101,15 +110,34 @@ test("a URL that another agent checks is not taken for deleted", async (t) => {
   const api = await datacenter(t);
   const place = { path: "services/pay.hcl", line: 1 };
   const url: Wanted = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "http://127.0.0.1:1" }, place };
-  await applied(api, stackOf([url, key("a", "1")]));
+  // As the agents of 0.7.0 do, this one keeps every URL.
+  const toOld = (request: ClientRequest) =>
+    api.send({ ...request, query: { ...request.query, "prefer-servers": undefined } });
+  await applied(Object.assign(new Transport(), { send: toOld }), stackOf([url, key("a", "1")]));
   const send = async (request: ClientRequest) =>
-    request.path === "agent/services" ? Response.json({}) : api.send(request);
+    request.path === "agent/services"
+      ? Response.json({})
+      : api.send({ ...request, path: request.path.replace("agent/service/pay-1", "agent/service/unknown") });
   const otherAgent = Object.assign(new Transport(), { send });
   for (const records of [[url], [key("a", "1")]])
     await assert.rejects(
       planOf(otherAgent, stackOf(records)),
       /the agent on "rehearsal-\w+" checks the stack's URL "pay-1"/,
     );
+});
+
+test("a URL is the datacenter's, and is dumped as a URL", async (t) => {
+  const api = await datacenter(t);
+  const place = { path: "services/pay.hcl", line: 1 };
+  const url: Wanted = { kind: "url", name: "pay-1", body: { Name: "pay", URL: "https://pay.invalid" }, place };
+  const nodes = async () => (await api.read<{ Node: string }[]>("catalog/service/pay")).value.map(({ Node }) => Node);
+  await applied(api, stackOf([url, key("a", "1")]));
+  assert.deepEqual(await nodes(), ["proconsul-urls"]);
+  await assertNothingToDo(api, stackOf([url, key("a", "1")]), "the URL");
+  const inCatalog = [...(await everything(api)).keys()].filter((id) => /^(url|node|service) /.test(id));
+  assert.deepEqual(inCatalog, ["url pay-1"]);
+  await applied(api, stackOf([key("a", "1")]));
+  assert.deepEqual(await nodes(), []);
 });
 
 const granting = (policy: string, role: string): Wanted[] => [

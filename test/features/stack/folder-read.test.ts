@@ -43,7 +43,7 @@ test("every kind of file becomes records in the API's spelling", async () => {
     TaggedAddresses: { lan: { Port: 1 }, wan: { Port: 2 } },
     Proxy: { Upstreams: [{ DestinationName: "x" }] },
   };
-  const url = await registerUrl({ registerService: async () => {} } as never, "pay", "https://pay.example/v1");
+  const url = await registerUrl(async () => {}, "pay", "https://pay.example/v1");
   assert.deepEqual(await recordsIn(SAMPLE), [
     { kind: "policy", name: "web", body: { Rules: SAMPLE["acl/policies/web.hcl"], Description: "Web" } },
     { kind: "role", name: "ops", body: { Policies: [{ Name: "web" }], ServiceIdentities: [{ ServiceName: "web" }] } },

@@ -18,6 +18,7 @@ import { CA_SET } from "../ca-fixtures.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "../fixtures.ts";
 import { INVITATION_COMMANDS } from "../invitation-fixtures.ts";
 import { BEFORE_LEVEL_4_COMMANDS, LEVEL_4_COMMANDS } from "../level-4-fixtures.ts";
+import { URL_COMMANDS } from "../url-fixtures.ts";
 
 const LINK = "dc2\u0000two/\u0000two/";
 const primary = { Datacenter: "dc2", Epoch: 3, From: "dc1", Family: "dc1" };
@@ -126,6 +127,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "virtual-ip.assign": { type: "virtual-ip.assign", service: "web", addresses: ["10.0.0.1"] },
   "timeline.start": { type: "timeline.start", id: "0123456789ab" },
   ...INVITATION_COMMANDS,
+  ...URL_COMMANDS,
   ...ALERT_COMMANDS,
   ...LEVEL_4_COMMANDS,
   "level.set": { type: "level.set", level: 2 },
@@ -171,6 +173,7 @@ function commandsBefore({ type }: Command): readonly Command[] {
   if (type === "ca.set") return [VALID["level.set"]];
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];
   if (type === "virtual-ip.assign") return [...BEFORE, VALID["level.set"], VALID["virtual-ip.start"]];
+  if (type.startsWith("url.")) return [{ type: "level.set", level: 6 }, VALID["url.register"]];
   if (type === "timeline.start") return [VALID["level.set"]];
   if (type.startsWith("alert.")) return [{ type: "level.set", level: 3 }, VALID["alert.record"]];
   if (type === "invitation.create") return [{ type: "level.set", level: 3 }];

@@ -157,6 +157,11 @@ class ConsulWriter {
     if (!("record" in record) || BOOKKEEPING.has(record.table)) return;
     // Consul would keep such a key for ever. Its name may be a secret.
     if (record.table === "kv" && record.record.ExpiresAtMs !== undefined) this.#losses.add("expiring keys");
+    else if (record.table === "urlChecks")
+      this.#losses.add(
+        "checks of URLs, which keep their last status until you register them again",
+        record.record.ServiceID,
+      );
     else if (CONSUL_TABLES.has(record.table)) this.#rows.add(record.table, record.record);
     else if (record.table !== "federation") this.#losses.add(`${TABLE_BY_NAME.get(record.table)!.label} records`);
     else {

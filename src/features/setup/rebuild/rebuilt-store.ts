@@ -63,6 +63,7 @@ export function rebuiltStore(
   // They may have been spent or deleted since.
   for (const { ID: id } of store.invitations().value) apply({ type: "invitation.delete", id });
   if (isRehearsal) for (const { AccessorID: id } of workerTokens(store)) apply({ type: "acl.token-delete", id });
+  else if (store.urlChecks().length > 0) apply({ type: "url.hand-over", cluster: "" });
 
   const holder = { node: config.nodeName, datacenter, origin: "init" };
   const agent = newToken("agent", holder, host);

@@ -2,6 +2,7 @@
 import { segment, type Transport } from "../../../client/transport.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { HealthCheck } from "../../../types/records.ts";
+import { URL_NODE } from "../../../types/url-node.ts";
 import { type Body, type Change, idOf } from "../types.ts";
 import { forEach, nullIfFailed, nullIfRefused } from "./requests.ts";
 
@@ -21,7 +22,7 @@ export interface Seen {
 /** Stands for the nodes that the token cannot see. */
 const HIDDEN_NODE = "hidden.plan.invalid";
 /** Stands for the node on which a new URL will be registered. */
-const URL_NODE = "urls.plan.invalid";
+const NEW_URL_NODE = "urls.plan.invalid";
 const QUESTIONS_MAX = 63;
 
 /** Reads the services' instances and sidecars. */
@@ -79,8 +80,8 @@ export async function copyInstances(
       [node, service].every((change) => keepsStatus(change, CheckID)),
     );
     const copy = await register({
-      // The agent would remove what it has not registered on its own node.
-      Node: fold(Node.Node) === fold(own) ? `${own}.plan.invalid` : Node.Node,
+      // The agent would replace what is on its own node, and the results of the URLs' checks.
+      Node: [fold(own), URL_NODE].includes(fold(Node.Node)) ? `${Node.Node}.plan.invalid` : Node.Node,
       Address: Node.Address || "192.0.2.1",
       NodeMeta: Node.Meta,
       TaggedAddresses: Node.TaggedAddresses,
@@ -101,7 +102,7 @@ export async function copyInstances(
   });
   // Nothing is known against a new URL, and its check cannot run here.
   const urls = changes.filter(({ kind, action }) => kind === "url" && action === "add");
-  await forEach(urls, ({ name, after }) => standIn(URL_NODE, { ID: name, ...urlService(after!) }));
+  await forEach(urls, ({ name, after }) => standIn(NEW_URL_NODE, { ID: name, ...urlService(after!) }));
   if (hidden.size === 0) return undefined;
   await forEach(hidden, (Service) => standIn(HIDDEN_NODE, { Service }));
   const Rules = `service_prefix "" { policy = "read" }\nnode_prefix "" { policy = "read" }\nnode "${HIDDEN_NODE}" { policy = "deny" }`;

@@ -1,5 +1,6 @@
 // Nodes without an agent, and their services. A check's status and output are news, not settings.
 import { segment, type Transport } from "../../../client/transport.ts";
+import { URL_NODE } from "../../../types/url-node.ts";
 import { quote } from "../../../util/quote.ts";
 import { listIn, pruned, unindexed, without } from "../bodies.ts";
 import type { Body } from "../types.ts";
@@ -57,7 +58,7 @@ async function nodesWithoutAgent(api: Transport): Promise<string[]> {
   const checks = await readWhole(api, "health/state/any", ALL);
   const agents = new Set(checks.filter(({ CheckID }) => CheckID === AGENT_CHECK).map(({ Node }) => Node));
   const nodes = await readWhole<{ Node: string }>(api, "catalog/nodes", ALL);
-  return nodes.map(({ Node }) => Node).filter((name) => !agents.has(name));
+  return nodes.map(({ Node }) => Node).filter((name) => !agents.has(name) && name !== URL_NODE);
 }
 
 /** Sets the checks of a node or a service, and removes its others. An existing check keeps its status. */

@@ -1,7 +1,8 @@
-// Services that are URLs. The catalog runs no checks, so they are registered at the agent that is asked.
+// Services that are URLs. The agent that is asked decides whether it checks them, or the servers do.
 import { agentArea } from "../../../client/api/agent.ts";
 import { segment, type Transport } from "../../../client/transport.ts";
-import { registerUrl } from "../../../client/discovery/url-service.ts";
+import { registerUrl, type SendUrl } from "../../../client/discovery/url-service.ts";
+import { URL_NODE } from "../../../types/url-node.ts";
 import { pruned, without } from "../bodies.ts";
 import type { Body } from "../types.ts";
 import { type KindApi, mapReads, type Present } from "./kind.ts";
@@ -37,19 +38,28 @@ export async function nodesOfUrls(api: Transport, services: readonly string[]): 
 /** The kind. */
 export const urls: KindApi = {
   async read(api, names) {
-    const all = Object.values((await api.read<Record<string, Body>>("agent/services")).value).map(presentOf);
+    if (names?.size === 0) return [];
+    const { value: own } = await api.read<Record<string, Body>>("agent/services");
+    const { value: node } = await api.read<{ Services: Record<string, Body> } | null>(`catalog/node/${URL_NODE}`);
+    const byId = new Map(Object.entries({ ...node?.Services, ...own }));
+    // An agent shows them by ID even to a token that may not read their node.
+    const missing = node ? [] : [...(names ?? [])].filter((id) => !byId.has(id));
+    const found = await mapReads(missing, async (id) => (await agentArea(api).service(id)).value as Body | null);
+    const all = [...byId.values(), ...found.filter((each) => each !== null)].map(presentOf);
     return all.filter(
       ({ name, body }) => names?.has(name) ?? (body["URL"] !== undefined && body["Interval"] !== undefined),
     );
   },
   needs: (_name, body, access) => (body === null ? [] : [{ resource: "service", name: String(body["Name"]), access }]),
   async write(api, { name: ID, body }) {
-    const agent = agentArea(api);
-    if (body === null) await agent.deregisterService(ID);
+    if (body === null) await agentArea(api).deregisterService(ID);
     else {
       const { Name, URL, CheckPath, Interval = "10s", Timeout, Tags, Meta } = body as unknown as UrlBody;
       const settings = pruned({ url: URL, check_path: CheckPath, check_interval: Interval, check_timeout: Timeout });
-      await registerUrl(agent, Name, URL, {
+      // A stack's IDs are its own, through whichever agent it is applied.
+      const send: SendUrl = (service) =>
+        api.write("PUT", "agent/service/register", {}, { "prefer-servers": true, "take-over": true }, service);
+      await registerUrl(send, Name, URL, {
         ID,
         Tags,
         Meta: { ...Meta, ...(settings as Record<string, string>) },

@@ -1,0 +1,206 @@
+// The leader runs the checks of the datacenter's URLs, with the scheduler and the probe that agents use.
+import type { Agent } from "../../agent/agent.ts";
+import { probe } from "../../agent/local/check-probe.ts";
+import type { CheckOutcome } from "../../check/alias.ts";
+import { boundedSpec } from "../../check/defaults-and-limits.ts";
+import type { KeptCheck } from "../../check/kept-check.ts";
+import { withoutHeaders } from "../../check/mask-passwords.ts";
+import { type CheckEffect, type CheckInput, CheckScheduler } from "../../check/scheduler.ts";
+import { type CheckSpec, isSameSpec } from "../../check/spec.ts";
+import { MachineHost } from "../../host/machine-host.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { Command } from "../../state/command.ts";
+import { fold } from "../../state/row-key.ts";
+import type { UrlCheck } from "../../state/tables/url-checks.ts";
+import type { HealthCheck } from "../../types/records.ts";
+import { URL_NODE } from "../../types/url-node.ts";
+
+/** A new leader spreads its first runs over this time at most. It cannot know how long ago the last ones were. */
+const FIRST_RUNS_MS = 5000;
+const RETRY_MS = 1000;
+const NOT_CALLED: CheckOutcome = {
+  status: "critical",
+  output: "This URL was restored from another cluster's data, and a copy calls no URL. Register it again",
+};
+
+/** One check, while this server leads. */
+interface Checked {
+  readonly row: UrlCheck;
+  /** False if it came with another cluster's data. */
+  readonly isOwn: boolean;
+  firstRun: Timer | null;
+  running: AbortController | null;
+  hasRun: boolean;
+  /** What the catalog should show. It counts once the check has run. */
+  verdict: CheckOutcome | null;
+  /** The catalog should also get the verdict's output, and not only its status. */
+  isOutputDue: boolean;
+  isWriting: boolean;
+}
+
+/** The checks of one term of one store. */
+export class UrlChecker {
+  readonly #agent: Agent;
+  readonly #host: MachineHost<CheckInput, CheckEffect>;
+  /** By folded ID. */
+  readonly #checks = new Map<string, Checked>();
+  readonly #stopped = new AbortController();
+
+  constructor(agent: Agent) {
+    const { platform, timers, random, config } = (this.#agent = agent);
+    this.#host = new MachineHost<CheckInput, CheckEffect>({
+      machine: new CheckScheduler({ random, updateIntervalMs: config.checkUpdateIntervalMs }),
+      platform,
+      timers,
+      timeout: { type: "timeout" },
+      perform: (effect) => this.#perform(effect),
+      failed: (error) => agent.failed(error),
+    });
+    const rows = agent.server.state.urlChecks();
+    for (const row of rows) this.#add(row, random.float() * Math.min(row.Spec.intervalMs, FIRST_RUNS_MS));
+    if (rows.some(({ Cluster }) => Cluster === "")) void this.#claim();
+  }
+
+  /** The IDs of the checks whose first result is not in the catalog yet. */
+  get unsettled(): string[] {
+    const waiting = [...this.#checks.values()].filter((each) => (each.isOwn && !each.hasRun) || each.isWriting);
+    return waiting.map(({ row }) => row.CheckID);
+  }
+
+  /** Follows a write of a check, or of its definition. */
+  changed(checkId: string): void {
+    const id = fold(checkId);
+    const row = this.#agent.server.state.urlCheck(id);
+    const known = this.#checks.get(id);
+    if (row && known && isSameSpec(known.row.Spec, row.Spec) && known.isOwn === this.#owns(row))
+      return void this.#write(known);
+    this.#remove(id);
+    if (row !== null) this.#add(row, 0);
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    for (const id of this.#checks.keys()) this.#remove(id);
+    this.#host.stop();
+  }
+
+  #owns({ Cluster }: UrlCheck): boolean {
+    const { state, group } = this.#agent.server;
+    return !state.isStored && (Cluster === "" || Cluster === group.cluster);
+  }
+
+  #add(row: UrlCheck, delayMs: number): void {
+    const { timers, server, config } = this.#agent;
+    const id = fold(row.CheckID);
+    const isOwn = this.#owns(row);
+    const idle = { firstRun: null, running: null, hasRun: false, isWriting: false };
+    const checked: Checked = { ...idle, row, isOwn, verdict: isOwn ? null : NOT_CALLED, isOutputDue: !isOwn };
+    this.#checks.set(id, checked);
+    if (!isOwn) return void this.#write(checked);
+    checked.firstRun = timers.after(delayMs, () => {
+      const check = server.state.check(URL_NODE, id).value;
+      if (check === null) return;
+      const { spec } = boundedSpec(row.Spec, config.checkOutputBytesMax);
+      const { ServiceID: serviceId, Status: status, Output: output } = check;
+      checked.verdict = { status, output };
+      this.#host.dispatch({ type: "add", id, serviceId, spec, status, output, kept: keptOf(check, spec), isDue: true });
+    });
+  }
+
+  #remove(id: string): void {
+    const checked = this.#checks.get(id);
+    if (checked === undefined) return;
+    this.#checks.delete(id);
+    this.#agent.timers.cancel(checked.firstRun);
+    checked.running?.abort();
+    this.#host.dispatch({ type: "remove", id });
+  }
+
+  #perform(effect: CheckEffect): void {
+    if (effect.type === "deregister-service") {
+      const command: Command = { type: "catalog.deregister", node: URL_NODE, serviceId: effect.serviceId, checkId: "" };
+      // The scheduler asks again if this fails.
+      return void this.#propose(command, "critical for too long");
+    }
+    const checked = this.#checks.get(effect.id);
+    if (checked === undefined) return;
+    if (effect.type === "run") void this.#run(checked, effect);
+    else if (effect.type === "status") {
+      checked.verdict = effect;
+      checked.isOutputDue ||= effect.sync === "now";
+      void this.#write(checked);
+    }
+  }
+
+  async #run(checked: Checked, { id, run, spec }: CheckEffect & { type: "run" }): Promise<void> {
+    const { signal } = (checked.running = new AbortController());
+    const outcome = await probe(spec, this.#agent, signal);
+    if (signal.aborted) return;
+    const isDiscarded = this.#agent.reloaded.discardCheckOutput;
+    const output = isDiscarded ? "" : withoutHeaders(outcome.output, checked.row.Spec.headers);
+    checked.hasRun = true;
+    this.#host.dispatch({ type: "result", id, run, ...outcome, output });
+    // The scheduler reports only changes, but somebody may have written another status to the catalog.
+    void this.#write(checked);
+  }
+
+  /** Writes the verdict until the catalog has it. It compares the check's index, so it brings back no removed check. */
+  async #write(checked: Checked): Promise<void> {
+    if (checked.isWriting || this.#unwritten(checked) === null) return;
+    const { timers } = this.#agent;
+    checked.isWriting = true;
+    // Nothing may be proposed while an entry is applied.
+    await timers.sleep(0);
+    for (let command; (command = this.#unwritten(checked)) !== null;) {
+      const { verdict } = checked;
+      await this.#propose(command, "URL check");
+      if (verdict === checked.verdict && this.#unwritten(checked) !== null) await this.#pause();
+    }
+    checked.isWriting = false;
+  }
+
+  #unwritten(checked: Checked): Command | null {
+    const { row, verdict } = checked;
+    if (checked.isOwn && !checked.hasRun) return null;
+    const stored = this.#agent.server.state.check(URL_NODE, row.CheckID).value;
+    if (verdict === null || stored === null || this.#checks.get(fold(row.CheckID)) !== checked) return null;
+    if (stored.Output === verdict.output) checked.isOutputDue = false;
+    if (stored.Status === verdict.status && !checked.isOutputDue) return null;
+    const { CreateIndex: _created, ModifyIndex: index, ...rest } = stored;
+    const check = { ...rest, Status: verdict.status, Output: verdict.output };
+    return { type: "txn", operations: [{ kind: "check", verb: "cas", check, index }] };
+  }
+
+  /** Takes the checks that a rebuild has released, so that a copy of this cluster does not call them. */
+  async #claim(): Promise<void> {
+    const { server } = this.#agent;
+    while (!this.#stopped.signal.aborted && server.state.urlChecks().some(({ Cluster }) => Cluster === "")) {
+      await this.#pause();
+      const { cluster } = server.group;
+      if (cluster !== undefined) await this.#propose({ type: "url.hand-over", cluster }, "rebuild");
+    }
+  }
+
+  #pause(): Promise<unknown> {
+    return this.#agent.timers.sleep(RETRY_MS, this.#stopped.signal);
+  }
+
+  async #propose(command: Command, reason: string): Promise<void> {
+    const { server, log } = this.#agent;
+    if (this.#stopped.signal.aborted || server.state.isFrozen) return;
+    try {
+      await server.write(command, reason);
+    } catch (error) {
+      if (server.leading) log.warn("failed to record the result of a URL's check", { error });
+    }
+  }
+}
+
+/** The thresholds go on from the stored status, so that one odd result after an election changes nothing. */
+function keptOf({ Status: status, Output: output }: HealthCheck, spec: CheckSpec): KeptCheck | undefined {
+  // It has never run, so its first result counts at once.
+  if (output === "" && status === "critical") return undefined;
+  const counts = status === "critical" ? { successes: 0, failures: spec.failuresBeforeCritical } : { failures: 0 };
+  const times = { expiresAt: null, criticalSince: null, deferredUntil: null, outputPaidAt: null, ranAt: null };
+  return { kind: "http", status, output, pushed: "", isSlow: false, ...counts, ...times };
+}

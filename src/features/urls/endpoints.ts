@@ -1,0 +1,104 @@
+// What agents ask the servers about URLs. No answer has a check's definition.
+import { toWrite, toRead } from "../../acl/rights.ts";
+import { boundedSpec } from "../../check/defaults-and-limits.ts";
+import { isMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { keep, seesService } from "../../endpoint/acl-filter.ts";
+import { checkService } from "../../endpoint/catalog.ts";
+import { nodeSpellings, serviceNeeds } from "../../endpoint/catalog-permissions.ts";
+import type { CommandEndpoint, Prepared, QueryEndpoint } from "../../endpoint/endpoint.ts";
+import { malformedCall } from "../../rpc/errors.ts";
+import { checkCommand } from "../../state/commands/form.ts";
+import type { UrlDeclined, UrlRegistration } from "../../state/commands/url.ts";
+import { fold } from "../../state/row-key.ts";
+import { urlChecks, type UrlSpec } from "../../state/tables/url-checks.ts";
+import { nodeTopic } from "../../state/topic.ts";
+import { refused } from "../../types/error.ts";
+import type { NodeService } from "../../types/records.ts";
+import { URL_NODE } from "../../types/url-node.ts";
+
+/** The most that a check's URL, headers and body may take as JSON. */
+const SPEC_CHARS_MAX = 16_384;
+const CHECKS_PER_URL_MAX = 8;
+
+/** Why the servers do not check a URL. `unable` is their own state: their platform, their format or a migration. */
+export type Declined = UrlDeclined | "unable";
+
+/** Makes a URL a record of the datacenter. */
+export const urlRegister: CommandEndpoint<UrlRegistration, true | Declined> = {
+  kind: "command",
+  name: "url.register",
+  gateway: { route: "/v1/catalog/register", isWrite: true, values: null },
+  isRepeatable: true,
+  // Servers make the call, so it takes the node's right even if the node does not change.
+  needs(args, state) {
+    checkCommand({ ...fieldsOf(args), datacenter: "", cluster: "" }, urlChecks.level);
+    const onNode = nodeSpellings(state, URL_NODE).map((name) => toWrite("node", name));
+    return [...serviceNeeds(state, URL_NODE, args.service), ...onNode];
+  },
+  prepare({ state, group, datacenter }, args): Prepared<true | Declined> {
+    const { service, checks } = args;
+    const { cluster } = group;
+    checkService(service.ID, service.Service, service.Address);
+    if (service.ID === "" || checks.length === 0 || !checks.every(isSound)) throw malformedCall();
+    const isMigrating = state.migration !== null && state.migration.Phase !== "done";
+    // A server on storage sleeps. Its own agent outlives everything already, and runs its checks in rounds.
+    if (state.isStored || state.level < urlChecks.level || cluster === undefined || isMigrating)
+      return { answer: "unable" };
+    if (checks.some(({ check }) => isReserved(fold(check.CheckID)))) return { answer: "taken" };
+    const isLarge = checks.some(({ spec }) => JSON.stringify(spec).length > SPEC_CHARS_MAX);
+    if (isLarge || checks.length > CHECKS_PER_URL_MAX) return { answer: "full" };
+    const bounded = checks.map(({ check, spec }) => ({
+      check,
+      spec: { ...(boundedSpec(spec, 0).spec as UrlSpec), outputBytesMax: spec.outputBytesMax },
+    }));
+    return {
+      command: { ...fieldsOf(args), checks: bounded, datacenter, cluster },
+      reply(result) {
+        if (!result.ok) throw refused(result.error.message);
+        return result.value as true | Declined;
+      },
+    };
+  },
+};
+
+/** A forwarded request could carry fields that only the leader may set. */
+function fieldsOf(args: UrlRegistration): { type: "url.register" } & UrlRegistration {
+  const { service, checks, via, takesOver } = args ?? {};
+  return { type: "url.register", service, checks, via, takesOver };
+}
+
+const isSound = ({ check, spec }: UrlRegistration["checks"][number]): boolean =>
+  check.CheckID !== "" && Object.values(spec).every((value) => typeof value !== "number" || Number.isFinite(value));
+
+const isReserved = (id: string): boolean => id === "serfhealth" || isMaintenanceId(id);
+
+/** An instance on `URL_NODE`. */
+export interface HeldUrl {
+  readonly service: NodeService;
+  readonly via: string;
+  readonly checks: readonly { CheckID: string; Status: string; Notes: string }[];
+}
+
+/** Finds instances by their IDs. It needs no right to the node, as at an agent. `mustSee` refuses to hide one. */
+export const urlLookup: QueryEndpoint<{ ids: readonly string[]; mustSee: boolean }, readonly HeldUrl[]> = {
+  kind: "query",
+  name: "url.lookup",
+  gateway: { route: "/v1/catalog/node/*" },
+  needs(args, state) {
+    if (!Array.isArray(args?.ids) || !args.ids.every((id) => typeof id === "string")) throw malformedCall();
+    const found = args.mustSee ? args.ids.flatMap((id) => state.instance(URL_NODE, id) ?? []) : [];
+    return found.map(({ Service }) => toRead("service", Service));
+  },
+  visible: (all, rights) => keep(all, ({ service }) => seesService(rights, service.Service)),
+  run(state, { ids }) {
+    const value = [...new Set(ids)].flatMap((id): HeldUrl[] => {
+      const service = state.instance(URL_NODE, id);
+      if (service?.ID !== id) return [];
+      const checks = state.instanceChecks(URL_NODE, id);
+      const via = checks.map(({ CheckID }) => state.urlCheck(CheckID)?.Via).find((each) => each !== undefined) ?? "";
+      return [{ service, via, checks: checks.map(({ CheckID, Status, Notes }) => ({ CheckID, Status, Notes })) }];
+    });
+    return state.alsoOn({ value, index: 1, topics: [] }, [nodeTopic(URL_NODE)]);
+  },
+  key: () => null,
+};

@@ -1,0 +1,118 @@
+// URLs that belong to the datacenter, and that its leader checks. See DESIGN.md.
+import type { Agent } from "../../agent/agent.ts";
+import type { Feature, FeaturePart } from "../../http/feature.ts";
+import type { Context } from "../../http/handler-context.ts";
+import { emptyReply, type Reply } from "../../http/reply.ts";
+import type { ServerPart } from "../../server/server-part.ts";
+import { OperationalError } from "../../types/error.ts";
+import { URL_NODE } from "../../types/url-node.ts";
+import { UrlChecker } from "./checker.ts";
+import { urlLookup, urlRegister } from "./endpoints.ts";
+import { deregister, lookUp, QUICK_MS, readService, setMaintenance } from "./held-urls.ts";
+import { dropOldCopies } from "./old-copies.ts";
+import { registerUrl } from "./register.ts";
+
+/** Syncs can follow each other closely, and a server that sleeps pays for each question. */
+const COMPARE_MS = 30_000;
+const COMPARE_ASLEEP_MS = 600_000;
+
+/** By agent. Only a leader has one, from the first URL on. */
+export const urlCheckers: WeakMap<object, UrlChecker> = new WeakMap();
+
+/** The feature. */
+export const urls: Feature = {
+  routes: [
+    {
+      method: "PUT",
+      path: "/v1/catalog/register-url",
+      params: ["take-over"],
+      summary: "Registers a service whose HTTP checks the servers run, or replies 409 if they cannot; not in Consul",
+      handle(c) {
+        const agent = c.agent as Agent;
+        if (!sleeps(agent)) return registerUrl(agent, c, false);
+        throw new OperationalError("conflict", "A Worker's own agent checks its URLs. Register the URL with the agent");
+      },
+    },
+  ],
+  endpoints: [urlRegister, urlLookup],
+  attach(agent) {
+    agent.role.server?.add(leading(agent));
+    return sleeps(agent) ? null : onAgent(agent);
+  },
+};
+
+/** Such an agent is its whole datacenter, so what it holds outlives everything already. */
+const sleeps = ({ platform }: Agent): boolean => platform.tables !== undefined;
+
+function leading(agent: Agent): ServerPart {
+  const stop = (): void => {
+    urlCheckers.get(agent)?.stop();
+    urlCheckers.delete(agent);
+  };
+  const restart = (): void => {
+    stop();
+    if (agent.server.leading && agent.readOnlyStore === null) urlCheckers.set(agent, new UrlChecker(agent));
+  };
+  // It leads anew at each wake-up, and only a restore can bring it such checks.
+  if (sleeps(agent)) return { restoreDone: restart, lost: stop, stop };
+  return {
+    led: restart,
+    replaced: restart,
+    restoreDone: restart,
+    lost: stop,
+    stop,
+    changed(changes) {
+      for (const change of changes) {
+        if (change.table === "urlChecks") urlCheckers.get(agent)?.changed(change.key);
+        else if (change.table === "checks" && change.after?.Node === URL_NODE)
+          urlCheckers.get(agent)?.changed(change.after.CheckID);
+      }
+    },
+  };
+}
+
+function onAgent(agent: Agent): FeaturePart {
+  let compareAt = 0;
+  agent.local.afterSync.add(() => {
+    if (agent.timers.now < compareAt) return;
+    compareAt = agent.timers.now + (agent.sleeps(agent.datacenter) ? COMPARE_ASLEEP_MS : COMPARE_MS);
+    dropOldCopies(agent).catch((error: unknown) => agent.log.warn("failed to compare the agent's URLs", { error }));
+  });
+  const isUnknown = ({ tail }: Context): boolean => tail !== "" && !agent.local.state.services.has(tail);
+  return {
+    wrap({ method, path, handle }) {
+      /** Asks the datacenter if `applies`. The agent's own route answers if `serve` returns null. */
+      const orHeld =
+        (applies: (c: Context) => boolean, serve: (c: Context) => Promise<Reply | null>): typeof handle =>
+        (c) =>
+          applies(c) ? serve(c).then((reply) => reply ?? handle(c)) : handle(c);
+      switch (`${method} ${path}`) {
+        case "PUT /v1/agent/service/register":
+          return (c) => (c.query.has("prefer-servers") ? registerUrl(agent, c, true) : handle(c));
+        case "PUT /v1/agent/service/deregister/*":
+          return orHeld(isUnknown, async (c) => {
+            if ((await lookUp(agent, c, c.tail)) === null) return null;
+            await deregister(agent, c, c.tail);
+            return emptyReply();
+          });
+        case "PUT /v1/agent/service/maintenance/*":
+          return orHeld(
+            (c) =>
+              (c.datacenter || agent.datacenter) === agent.datacenter &&
+              (c.query.has("node") ? c.query.get("node") === URL_NODE : isUnknown(c)),
+            async (c) => {
+              const held = await lookUp(agent, c, c.tail);
+              return held && setMaintenance(agent, c, held);
+            },
+          );
+        case "GET /v1/agent/service/*":
+          return orHeld(isUnknown, async (c) => {
+            const held = await lookUp(agent, c, c.tail, QUICK_MS).catch(() => null);
+            return held && readService(agent, c, held);
+          });
+        default:
+          return handle;
+      }
+    },
+  };
+}

@@ -1,0 +1,133 @@
+// Decides who checks a URL: the datacenter's servers, or the agent that was asked. It is the only place that does.
+import { toRegister, toWrite } from "../../acl/rights.ts";
+import { authorize } from "../../agent/actions/action.ts";
+import { localMaintenance, localServiceDeregister, localServiceRegister } from "../../agent/actions/services.ts";
+import type { Agent } from "../../agent/agent.ts";
+import { completeService, emptyCheck, serviceRegistration } from "../../agent/local/registration.ts";
+import type { CheckSpec } from "../../check/spec.ts";
+import { isCheckStatus, serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import {
+  decodeServiceDefinition,
+  serviceChecks,
+  type ServiceDefinition,
+} from "../../config/definitions/service-definition.ts";
+import type { Context } from "../../http/handler-context.ts";
+import { emptyReply, headerValue, type Reply } from "../../http/reply.ts";
+import { newRequest } from "../../rpc/request.ts";
+import { isAnothers, type UrlRegistration } from "../../state/commands/url.ts";
+import { OperationalError } from "../../types/error.ts";
+import { URL_NODE } from "../../types/url-node.ts";
+import { raw } from "../../util/decode-json.ts";
+import { isLoopback } from "../../util/ip-address.ts";
+import { type Declined, type HeldUrl, urlRegister } from "./endpoints.ts";
+import { deregister, hasNoUrls, lookUp, QUICK_MS } from "./held-urls.ts";
+
+/** Why a URL stays with its agent. */
+const REASONS: Record<Declined | "rights" | "local", string> = {
+  local: "it depends on this machine, or has more than HTTP checks",
+  rights: `the token lacks node:write on "${URL_NODE}"`,
+  taken: "another instance there has its ID, or that of its check",
+  full: "the limits on the datacenter's checks are reached",
+  unable: "they are on a Worker, below format version 6, or in a migration",
+};
+
+type Reason = keyof typeof REASONS;
+
+/** The IDs that an agent is taking back from the datacenter. For a moment, both have them. */
+export const returning: WeakMap<Agent, Set<string>> = new WeakMap();
+
+/** True if only this machine can mean the right host by it. Servers that advertise loopback all share one machine. */
+export function isOfThisMachine({ config }: Agent, spec: CheckSpec): boolean {
+  if (spec.kind !== "http" || !URL.canParse(spec.url)) return true;
+  const host = new URL(spec.url).hostname.replaceAll(/^\[|\]$|\.$/g, "");
+  const isOwn = isLoopback(host) || /^(0\.0\.0\.0|::|::ffff:7f..:.+|(.+\.)?localhost)$/.test(host);
+  return isOwn && !(config.server && isLoopback(config.advertiseAddress));
+}
+
+/** Serves a registration. @param mayStay lets the agent check what the servers do not. Otherwise that is a conflict. */
+export async function registerUrl(agent: Agent, c: Context, mayStay: boolean): Promise<Reply> {
+  const body = await c.json(raw, "Request decode failed", agent.config.limits.httpRequestBytesMax);
+  const definition = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
+  if (!mayStay) await c.act(authorize, [toRegister(definition.name), toWrite("node", URL_NODE)]);
+  const url = registrationOf(agent, definition, c.query.has("take-over"));
+  const outcome = url.checks.length === 0 ? "local" : await offer(agent, c, url);
+  if (outcome === true) {
+    if (agent.local.state.services.has(definition.id)) await removeLocal(c, definition.id);
+    return emptyReply();
+  }
+  const why = `The servers do not check this URL, because ${REASONS[outcome]}`;
+  if (!mayStay) throw new OperationalError("conflict", `${why}. Register it with an agent`);
+  // A caller without rights must not wait for servers that are away, since it never had to.
+  const held = outcome !== "unable" ? await lookUp(agent, c, definition.id, QUICK_MS).catch(() => null) : null;
+  await keepHere(agent, c, definition, held && !isAnothers(held.service, held.via, url) ? held : null);
+  if (outcome === "full") agent.log.warn(why, { service: definition.id });
+  return emptyReply(["X-Proconsul-Warning", headerValue(`${why}. This agent does`)]);
+}
+
+/** It has no checks if the instance needs this agent. */
+function registrationOf(agent: Agent, definition: ServiceDefinition, takesOver: boolean): UrlRegistration {
+  const { config, local, platform } = agent;
+  const given = serviceRegistration({ ...definition, locality: definition.locality ?? config.locality }, "remote");
+  const service = completeService(given.service, URL_NODE);
+  const bare = { service, checks: [], via: config.server ? "" : config.nodeName, takesOver };
+  if (definition.kind !== "" || definition.connect?.sidecarService || definition.address === "") return bare;
+  // What the agent has under this ID must fit into the new record, which has no place for its maintenance or sidecar.
+  const old = local.state.services.get(service.ID);
+  const ids = new Set(given.checks.map(({ id }) => id));
+  const hasMore = local.state.checksOf(service.ID).some(({ check }) => !ids.has(check.CheckID));
+  if (old && (old.source !== "remote" || old.service.Service !== service.Service || hasMore)) return bare;
+  const checks: UrlRegistration["checks"] = [];
+  for (const { id, name, notes, status, interval, timeout, spec } of given.checks) {
+    if (spec.kind !== "http" || isOfThisMachine(agent, spec) || platform.checkRefusal?.(spec)) return bare;
+    const known = old && local.state.checks.get(id)?.check;
+    const fields = { CheckID: id, Name: name, Notes: notes, Type: "http", Interval: interval, Timeout: timeout };
+    checks.push({
+      check: { ...emptyCheck(URL_NODE, service), ...fields, Status: known?.Status ?? (status || "critical") },
+      spec,
+    });
+  }
+  return { ...bare, checks };
+}
+
+/** @throws OperationalError if the servers are away. To stay then would hide that the URL depends on this agent. */
+async function offer(agent: Agent, c: Context, url: UrlRegistration): Promise<true | Reason> {
+  try {
+    await c.act(authorize, [toWrite("node", URL_NODE)]);
+    return await agent.route.command(newRequest(urlRegister, url, c.originIn("")));
+  } catch (error) {
+    if (error instanceof OperationalError && error.code === "permission-denied") return "rights";
+    if (hasNoUrls(error)) return "unable";
+    throw error;
+  }
+}
+
+async function removeLocal(c: Context, id: string): Promise<void> {
+  try {
+    await c.act(localServiceDeregister, id);
+  } catch (error) {
+    // Another request may have been first.
+    if (!(error instanceof OperationalError && error.code === "not-found")) throw error;
+  }
+}
+
+/** Registers the URL with the agent. It replaces `held`, and starts with its health and its maintenance. */
+async function keepHere(agent: Agent, c: Context, definition: ServiceDefinition, held: HeldUrl | null): Promise<void> {
+  const replaceChecks = ["", "true"].includes(c.query.get("replace-existing-checks") ?? "false");
+  if (held === null) return c.act(localServiceRegister, { definition, replaceChecks });
+  const { id } = definition;
+  await c.act(authorize, [toWrite("service", held.service.Service)]);
+  const checks = serviceChecks(definition).map(({ id: checkId, check }) => {
+    const status = held.checks.find(({ CheckID }) => CheckID === checkId)?.Status ?? "";
+    return isCheckStatus(status) ? { ...check, status } : check;
+  });
+  const ids = returning.get(agent) ?? new Set();
+  returning.set(agent, ids.add(id));
+  try {
+    await c.act(localServiceRegister, { definition: { ...definition, checks }, replaceChecks });
+    const maintenance = held.checks.find(({ CheckID }) => CheckID === serviceMaintenanceId(id));
+    if (maintenance) await c.act(localMaintenance, { id, enable: true, reason: maintenance.Notes });
+    await deregister(agent, c, id);
+  } finally {
+    ids.delete(id);
+  }
+}
