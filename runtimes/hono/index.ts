@@ -1,4 +1,4 @@
-// `proconsul/hono`: the client as Hono middleware, a rate limiter, and a proxy to a service. It loads neither the agent nor Hono.
+// `proconsul/hono`: the client as middleware, a rate limiter and a proxy. It loads neither the agent nor Hono.
 import type { Client } from "../../src/client/app-client.ts";
 
 export { consul } from "./middleware.ts";

@@ -1,5 +1,5 @@
-// A rate limiter with fixed windows, on an expiring counter for each name. The process keeps a count too, which is never
-// higher than the true one. So it can refuse without a request, and can go on alone while the datacenter is away.
+// A rate limiter with fixed windows, on an expiring counter for each name. The process keeps a count too. So it can
+// refuse without a request, and can go on alone while the datacenter is away.
 import { type Clock, systemClock, within } from "./clock.ts";
 import { checkedPrefix } from "./kv/prefix.ts";
 import { type Count, type KvVerbs, ttlText } from "./kv/verbs.ts";
