@@ -43,6 +43,8 @@ export type CheckInput =
       isElsewhere?: boolean;
     }
   | { type: "remove"; id: string }
+  /** Runs a check with an interval at once. A run in progress is cancelled, since it may show an earlier state. */
+  | { type: "run-now"; id: string }
   /** A result from a checker that runs the check for this agent. Thresholds have already been applied. */
   | { type: "told"; id: string; status: CheckStatus; output: string }
   /**
@@ -160,6 +162,9 @@ export class CheckScheduler {
       case "remove":
         this.#remove(input.id, effects);
         break;
+      case "run-now":
+        this.#runNow(input.id, effects);
+        break;
       case "result":
         this.#result(now, input, effects);
         break;
@@ -237,6 +242,14 @@ export class CheckScheduler {
     this.#rounds?.delete(id);
     if (entry.deadline !== null) this.#deadlines.cancel(entry.deadline);
     if (entry.run !== 0) effects.push({ type: "cancel", id, run: entry.run });
+  }
+
+  #runNow(id: string, effects: CheckEffect[]): void {
+    const entry = this.#entries.get(id);
+    if (entry === undefined || entry.spec.kind === "ttl" || entry.spec.kind === "alias") return;
+    entry.lateMs = 0;
+    this.#run(entry, effects, entry.run !== 0);
+    this.#place(entry, effects);
   }
 
   /** Starts a run. A re-added alias must `restart` its watch, because its status was reset. */

@@ -159,6 +159,14 @@ export class CheckRunner {
     return [...this.#unrun];
   }
 
+  /** Runs the checks of a service at once, or all checks for "". */
+  runNow(serviceId: string): void {
+    const { local } = this.#options;
+    for (const { check, spec } of serviceId === "" ? [...local.checks.values()] : local.checksOf(serviceId))
+      if (this.#remote?.runs(spec) === true) this.#remote.set(check.CheckID, spec, true);
+      else this.#host.dispatch({ type: "run-now", id: check.CheckID });
+  }
+
   /** Aborts all probes and stops updating checks. */
   stop(): void {
     this.#unsubscribe();

@@ -375,6 +375,8 @@ export class LocalAgent {
     const wasOn = state.checks.has(id);
     if (serviceId === "") state.disableNodeMaintenance(token);
     else state.disableServiceMaintenance(serviceId, token);
+    // The program was probably restarted meanwhile, so the last results say little.
+    if (wasOn) this.#runner?.runNow(serviceId);
     if (!wasOn && this.tokens.areNeededToRemove) {
       // The servers may have refused an earlier end, and this agent cannot see whether the catalog still has it.
       state.removedChecks.set(id, { checkIds: [], by: byCaller(token) });

@@ -104,10 +104,13 @@ export class RemoteChecks {
     this.#schedule(this.#hasOrders() || this.#failures.size > 0 ? 0 : null);
   }
 
-  /** Adds or updates a check. Does nothing if all regions are already assigned this spec. */
-  set(id: string, spec: CheckSpec): void {
+  /**
+   * Adds or updates a check. Does nothing if all regions are already assigned this spec.
+   * @param isAnew makes a new revision even so, which the checkers run at once.
+   */
+  set(id: string, spec: CheckSpec, isAnew = false): void {
     const before = this.#rows.get(id);
-    const isSame = before !== undefined && before.spec !== null && isSameSpec(before.spec, spec);
+    const isSame = !isAnew && before !== undefined && before.spec !== null && isSameSpec(before.spec, spec);
     if (isSame && this.#isComplete(before)) return;
     const regions: Record<string, InRegion> = { ...before?.regions };
     for (const region of this.#regions) {

@@ -287,3 +287,19 @@ test("a checker holds 200 checks, and a freed slot is reused", async () => {
   await world.time.advance(10);
   assert.ok(world.checker("weur").tasks.has("new"));
 });
+
+test("a check that is set anew gets a new revision, and keeps its status until the checker reports", async () => {
+  const world = new World("weur");
+  const spec = http("https://a.example/");
+  const revision = () => world.checker("weur").tasks.get("a")!.revision;
+  world.set("a", spec);
+  await world.time.advance(1);
+  world.says("weur", "a", "critical");
+  const first = revision();
+  world.remote.set("a", spec, true);
+  await world.time.advance(1);
+  assert.ok(revision() > first);
+  assert.match(world.shown.get("a")!, /^critical/);
+  world.says("weur", "a", "passing");
+  assert.match(world.shown.get("a")!, /^passing/);
+});
