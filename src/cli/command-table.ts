@@ -9,7 +9,7 @@ const groups: readonly Command[] = [
   { name: "operator autopilot", synopsis: "Shows and changes the autopilot configuration" },
   { name: "operator primary", synopsis: "Shows and moves the primary datacenter" },
   { name: "operator raft", synopsis: "Shows and changes the servers of the Raft configuration" },
-  { name: "services", synopsis: "Registers and deregisters services" },
+  { name: "services", synopsis: "Registers, drains and deregisters services" },
   { name: "snapshot", synopsis: "Saves, restores and shows the state of a cluster" },
 ];
 

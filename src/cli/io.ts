@@ -88,6 +88,9 @@ export interface CliIo {
   /** Starts `args[0]` with the rest as arguments, without a shell. The child inherits stdout and stderr. */
   spawn(args: readonly string[], options: SpawnOptions): ChildHandle;
 
+  /** Absent if the runtime cannot run a program as a service. */
+  supervisor?(): Promise<Supervisor>;
+
   /** Absent if the runtime cannot hand its process to another program. */
   programs?(): Promise<OtherPrograms>;
 
@@ -175,6 +178,25 @@ export interface OtherPrograms {
    * /dev/fd/0, which is a file without a name.
    */
   become(words: readonly string[], input: Uint8Array, env: Record<string, string>): Promise<number>;
+}
+
+/** What it takes to run a program as a service. */
+export interface Supervisor {
+  /**
+   * Starts a program with this process's streams and environment. It gets the signals that programs give a meaning of
+   * their own, such as SIGHUP. Passing on SIGINT and SIGTERM is left to the caller.
+   */
+  start(words: readonly string[]): SupervisedProgram;
+  /** Opens a TCP connection, and closes it. Rejects if that fails, or `signal` aborts. */
+  connect(host: string, port: number, signal: AbortSignal): Promise<void>;
+}
+
+/** A program that a `Supervisor` has started. */
+export interface SupervisedProgram {
+  /** Its exit code as a shell gives it: 128 plus a signal's number, or 126 or 127 with a `failure` to start. */
+  readonly exit: Promise<{ code: number; failure?: string }>;
+  /** No effect once the program has ended. */
+  kill(signal: CliSignal | "SIGKILL"): void;
 }
 
 /** What it takes to prepare a machine for an agent. Every method throws an error that names the path or the address. */

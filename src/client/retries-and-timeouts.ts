@@ -193,6 +193,8 @@ export const DOWN_RISKY_MS = 20_000;
 export const RENEW_MS = 1_000;
 /** For this long after an outage, an empty list may only mean that the heartbeats have not arrived yet. */
 export const FORMER_MS = 15_000;
+/** The default of `freshMs`. A drain waits for it. */
+export const FRESH_MS = 5_000;
 
 /** The pause after a failed heartbeat, or a failed request for a lock. */
 export const RENEW_RETRY_MS = 1_000;

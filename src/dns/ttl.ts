@@ -4,7 +4,7 @@ import type { DnsConfig } from "./config.ts";
 import type { PreparedQueryResult } from "./source.ts";
 
 /** Returns a service's TTL in seconds. Tries the exact name, the longest prefix, then "*". Defaults to 0. */
-export function serviceTtlSeconds(config: DnsConfig, service: string): number {
+export function serviceTtlSeconds(config: Pick<DnsConfig, "serviceTtlSeconds">, service: string): number {
   const exact = config.serviceTtlSeconds.get(service);
   if (exact !== undefined && !service.endsWith("*")) return exact;
   let longest = -1;

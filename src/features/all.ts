@@ -5,6 +5,7 @@ import { lazy } from "../util/lazy.ts";
 import { alerts } from "./alerts/index.ts";
 import { backup, type BackupOptions } from "./backup/index.ts";
 import { ca, type CaOptions } from "./ca/index.ts";
+import { deploy } from "./deploy/index.ts";
 import { history } from "./history/index.ts";
 import { login } from "./login/index.ts";
 import { mesh } from "./mesh/index.ts";
@@ -32,5 +33,6 @@ export const features: readonly Feature<AgentOptions>[] = [
   alerts,
   stack,
   urls,
+  deploy,
   onDemand,
 ];

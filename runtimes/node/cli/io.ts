@@ -60,6 +60,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     archive: async (url, keyFile, keyLines) =>
       (await import("../backup/open-archive.ts")).archiveAccess(url, keyFile, process.env, keyLines),
     spawn: spawnChild,
+    supervisor: async () => (await import("./supervisor.ts")).supervisor,
     programs: async () => (await import("./other-programs.ts")).otherPrograms,
     serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),
     browse,

@@ -22,6 +22,7 @@ interface Holder {
  * @param mark tells this process from other instances at the same address
  * @param check the heartbeats' check
  * @param others the checks for the agent to run
+ * @param isMarked whether the instance defends its ID. Otherwise all processes with that ID share one instance.
  */
 export function atAgent(
   transport: Pick<Transport, "ask">,
@@ -29,10 +30,11 @@ export function atAgent(
   mark: string,
   check: CheckDefinition,
   others: readonly CheckDefinition[],
+  isMarked: boolean = service.ID === undefined,
 ): RegistrationTarget {
   const { Name, ID: given } = service;
   const address = addressOf(service);
-  const notes = given === undefined ? `Heartbeats from ${`${address} ${mark}`.trim() || Name}` : undefined;
+  const notes = isMarked ? `Heartbeats from ${`${address} ${mark}`.trim() || Name}` : undefined;
   const ids =
     given === undefined
       ? [Name, ...(service.Address ? [idWith(Name, address)] : []), idWith(Name, mark || address)]
@@ -123,8 +125,8 @@ export function atAgent(
     },
     async report(status, output, signal) {
       try {
-        // Only the service's name is wanted by instances at other addresses.
-        if (isRegistered && (isGuarded || id !== Name || !(await isTaken(signal))))
+        // Only the first ID is wanted by instances at other addresses.
+        if (isRegistered && (isGuarded || id !== ids[0] || !(await isTaken(signal))))
           return await update(status, output, signal);
       } catch (error) {
         // The agent was replaced or has forgotten the service, or another instance has the ID.

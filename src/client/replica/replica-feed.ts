@@ -15,6 +15,7 @@ import {
   ASK_AGAIN_MS,
   CATCH_UP_MS,
   FIRST_MS,
+  FRESH_MS,
   IDLE_MS,
   KEEP_MS,
   LOOKUP_MS,
@@ -43,7 +44,7 @@ type Vetted<W> = Read<W> & { isWithheld?: boolean; isBehind?: boolean };
 /** Starts a feed. */
 export function openFeed<W>(
   target: Target<W>,
-  { freshMs = 5_000, youngMs = 60_000, timeoutMs: givenMs, consistency = "stale" }: ReplicaOptions & ReadOptions,
+  { freshMs = FRESH_MS, youngMs = 60_000, timeoutMs: givenMs, consistency = "stale" }: ReplicaOptions & ReadOptions,
   { clock, watch, kept, hiding, initial, budget, onClose, together }: FeedContext<W>,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;

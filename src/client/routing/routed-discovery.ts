@@ -10,7 +10,7 @@ import type { Pool } from "../discovery/instance-pool.ts";
 import type { Lookup, LookupOptions } from "../replica/replica.ts";
 import type { FeedOf } from "../replica/registry.ts";
 import { segment } from "../transport.ts";
-import { TICK_MS } from "../retries-and-timeouts.ts";
+import { FRESH_MS, TICK_MS } from "../retries-and-timeouts.ts";
 import { send } from "./call.ts";
 import type { ChainReply } from "./chain-transport.ts";
 import { CHAINS } from "./chain-transport.ts";
@@ -68,7 +68,7 @@ export function discoverRouted(
 function routedDiscovery(
   router: Router,
   clock: Clock,
-  { fetch, waitUntil: defaultWaitUntil, freshMs = 5_000 }: DiscoverOptions,
+  { fetch, waitUntil: defaultWaitUntil, freshMs = FRESH_MS }: DiscoverOptions,
   forget?: () => void,
 ): RoutedDiscovery {
   const settled = ({ signal, waitUntil = defaultWaitUntil }: LookupOptions = {}): LookupOptions => ({

@@ -11,6 +11,7 @@ import { after, before, test, type TestContext } from "node:test";
 import { type Binary, buildBinary } from "../../../scripts/binary.ts";
 import { buildCommit } from "../../../scripts/build-commit.ts";
 import { buildDebian } from "../../../scripts/debian.ts";
+import { checkRun } from "../../features/deploy/processes.ts";
 import { eventually, temporaryDir } from "../../support/process.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type AgentProcessOptions, startAgentProcess } from "../conformance/agent-process.ts";
@@ -56,6 +57,10 @@ test("the executable runs the tour and serves the web page", needs("dig"), async
   await checkTour(agent, { cwd: alone, PATH, tool: "./proconsul" });
   const script = /page-\w+\.js/.exec(await (await fetch(`${agent.base}/ui/`)).text())?.[0];
   assert.match(await (await fetch(`${agent.base}/ui/${script}`)).text(), /Includes Preact/);
+});
+
+test("the executable runs a program as a service", async (t) => {
+  await checkRun(t, [tool], (await start(t)).base);
 });
 
 test("the executable serves xDS", async (t) => {

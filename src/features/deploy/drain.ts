@@ -1,0 +1,101 @@
+// `services drain`: takes an instance out of discovery and waits for its callers, or brings it back.
+import { serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
+import { CliError, type Command, type Invocation, UsageError } from "../../cli/command.ts";
+import { attempt, failed } from "../../cli/error-text.ts";
+import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
+import { ANSWER_MS } from "../../client/retries-and-timeouts.ts";
+import { limited, type Means } from "./catalog.ts";
+import { durationFlag, durationText, graceFlag, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
+import { graceOf } from "./grace.ts";
+import { clearIntents, type Drain, takeOut } from "./take-out.ts";
+import { TIMEOUT_MS, waitAndReport, warnOfReasons } from "./wait.ts";
+
+const IS_LAST = 2;
+
+/** The command. */
+export const servicesDrain: Command = {
+  name: "services drain",
+  synopsis: "Takes an instance out of discovery, and waits for its callers",
+  help: `Puts an instance of this agent into maintenance, and returns when callers have
+had time to notice. It refuses the last healthy instance, also when several
+machines drain at once. With -end, it returns when the instance is back in
+discovery.
+
+    $ proconsul services drain -id=web-1
+    $ proconsul services drain -id=web-1 -end
+
+The exit code is 2 for the last healthy instance, or if it is not back in
+time, and 1 for an error.`,
+  flags: [
+    { name: "end", type: "bool", usage: "End the drain, and wait until the instance is healthy." },
+    { name: "force", type: "bool", usage: "Drain even the last healthy instance." },
+    formatFlag,
+    graceFlag,
+    { name: "id", type: "string", usage: "Id of the instance." },
+    { name: "reason", type: "string", placeholder: "text", usage: "Reason for the maintenance." },
+    durationFlag("timeout", "With -end: how long to wait. The default is 1m."),
+  ],
+  http: true,
+  async run(call) {
+    const { flags, io } = call;
+    const id = textOf(flags, "id");
+    if (id === undefined) throw new UsageError("Give the instance's -id");
+    const isEnd = flags.bool("end");
+    const odd = (isEnd ? ["force", "grace", "reason"] : ["timeout"]).find((name) => flags.has(name));
+    if (odd !== undefined) throw new UsageError(`-${odd} has no effect ${isEnd ? "with" : "without"} -end`);
+    requireOwnDatacenter(flags);
+    const isJson = wantsJson(flags);
+    const graceMs = msOf(flags, "grace");
+    const timeoutMs = msOf(flags, "timeout", 1) ?? TIMEOUT_MS;
+    const means = { io, client: await call.client() };
+    const found = await instanceAt(means, id);
+    if (isEnd) {
+      await attempt(`Error ending the drain of ${id}`, () =>
+        limited(io, timeoutMs, null, async (signal) => {
+          if (found.wasInMaintenance) await clearIntents(means, id, signal);
+          await means.client.agent.serviceMaintenance(id, false, undefined, { signal });
+        }),
+      );
+      return waitAndReport(call, { id, count: 1 }, timeoutMs, isJson);
+    }
+    const drain = { ...found, id, reason: flags.string("reason") || "Drained", isForced: flags.bool("force") };
+    return call.interruptible((signal) => drainAndReport(call, means, drain, { graceMs, isJson }, signal));
+  },
+};
+
+async function instanceAt({ client, io }: Means, id: string): Promise<Pick<Drain, "service" | "wasInMaintenance">> {
+  const local = await attempt(`Error reading the instance ${id}`, () =>
+    limited(io, ANSWER_MS, null, (signal) => client.agent.serviceHealth(id, { signal })),
+  );
+  if (local === null)
+    throw new CliError(
+      `This agent has no instance with the id ${id}. Check the id, and ask the agent that it is registered at`,
+    );
+  const wasInMaintenance = (local.Checks ?? []).some(({ CheckID }) => CheckID === serviceMaintenanceId(id));
+  return { service: local.Service.Service, wasInMaintenance };
+}
+
+async function drainAndReport(
+  call: Invocation,
+  means: Means,
+  drain: Drain,
+  { graceMs, isJson }: { graceMs: number | undefined; isJson: boolean },
+  signal: AbortSignal,
+): Promise<number> {
+  const { id, service } = drain;
+  const grace = await graceOf(means, service, graceMs);
+  const reasons = await takeOut(means, drain, signal).catch((error: unknown) =>
+    error instanceof CliError ? Promise.reject(error) : failed(`${id} was not drained`)(error),
+  );
+  if (reasons === null) {
+    call.warn(`${id} has left discovery. Waiting ${durationText(grace.ms)}, ${grace.reason}.`);
+    await call.io.sleep(grace.ms, signal);
+    if (signal.aborted) throw new CliError(`Interrupted. ${id} stays in maintenance, but callers may still use it`);
+    if (!isJson) call.printRow(`Drained ${id}. Bring it back with: proconsul services drain -end -id=${id}`);
+  } else
+    warnOfReasons(call, `${id} is the last healthy instance of ${service}. Start another one, or add -force.`, reasons);
+  const Drained = reasons === null;
+  const report = { ID: id, Service: service, Drained, GraceMs: Drained ? grace.ms : 0, Reasons: reasons ?? [] };
+  if (isJson) call.print(JSON.stringify(report, null, 2));
+  return Drained ? 0 : IS_LAST;
+}
