@@ -1,7 +1,7 @@
 // What discovery says about the instances of a service, and waiting for that to change.
 import { aggregateStatus, isMaintenanceId } from "../../check/status-and-thresholds.ts";
 import type { CliIo } from "../../cli/io.ts";
-import { type Sleep, within } from "../../client/clock.ts";
+import { within } from "../../client/clock.ts";
 import type { Client } from "../../client/command-client.ts";
 import { isOutage } from "../../client/outage.ts";
 import type { ClientError, Read } from "../../client/transport.ts";
@@ -16,12 +16,6 @@ export interface Means {
   readonly io: CliIo;
 }
 
-/** A command's `Sleep`. */
-export const sleepOf =
-  (io: CliIo): Sleep =>
-  (ms, signal) =>
-    io.sleep(ms, signal);
-
 /** Runs `task` for at most `ms`. @throws TimeoutError, the reason of `outer`, or the task's error */
 export function limited<T>(
   io: CliIo,
@@ -29,7 +23,7 @@ export function limited<T>(
   outer: AbortSignal | null,
   task: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  return within(sleepOf(io), ms, outer, task);
+  return within((pauseMs, signal) => io.sleep(pauseMs, signal), ms, outer, task);
 }
 
 /** True if the request may succeed later. An agent without servers refuses tokens that it cannot look up. */
@@ -56,7 +50,7 @@ export function faultsOf(checks: ServiceEntry["Checks"]): string {
   return texts.join("; ");
 }
 
-/** Reads a service's instances consistently until `judge` returns something. @throws ClientError, or the signal's reason */
+/** Reads instances consistently until `judge` returns something. @throws ClientError, or the signal's reason */
 export async function untilCatalog<T>(
   { client, io }: Means,
   service: string,

@@ -85,7 +85,7 @@ export class Presence {
     await Promise.all([this.#checks(signal), this.#beats(signal)]);
   }
 
-  /** Deregisters the instance, unless a successor has its ID. It tries until `signal` aborts. Returns whether it has. */
+  /** Deregisters it, unless a successor has its ID. Tries until `signal` aborts, and returns whether it has left. */
   async leave(signal: AbortSignal): Promise<boolean> {
     const { io } = this.#means;
     while (!this.#hasLeft && !signal.aborted)

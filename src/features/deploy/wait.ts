@@ -143,7 +143,7 @@ async function look(call: Invocation, means: Means, wanted: Wanted, signal: Abor
   return { healthy: named.filter((entry) => !faultOf(entry)), reasons };
 }
 
-/** Where the catalog has an instance of the agent. Returns the reason if the agent, which knows first, finds it unwell. */
+/** Where the catalog has an instance of the agent, or else what the agent, which knows first, has against it. */
 async function atAgent(
   { client: { agent } }: Means,
   id: string,

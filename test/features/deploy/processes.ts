@@ -9,7 +9,8 @@ import { freePorts } from "../../support/ports.ts";
 import { childEnvironment } from "../../system/conformance/agent-process.ts";
 
 const SERVER = `
-  require("node:http").createServer((request, reply) => request.resume().on("end", () => reply.end("ok")))
+  require("node:http")
+    .createServer({ keepAliveTimeout: 0 }, (request, reply) => request.resume().on("end", () => reply.end("ok")))
     .listen(process.argv[1], "127.0.0.1");
   for (const name of ["SIGHUP", "SIGUSR1"]) process.on(name, () => console.log("got " + name));
   for (const name of ["SIGTERM", "SIGINT"]) process.on(name, () => process.exit(7));

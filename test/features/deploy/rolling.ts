@@ -1,9 +1,11 @@
 // Deploys two instances in turn, while three kinds of callers each send 50 requests a second. None of them retries.
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
+import { Agent, request } from "node:http";
 import type { TestContext } from "node:test";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
-import { eventuallyWorks } from "../../support/eventually.ts";
+import { reasonOf } from "../../../src/util/error-reason.ts";
+import { eventuallyWorks, pace } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type AgentProcess, RUNTIMES, startAgent } from "../../support/process.ts";
 import { bundle } from "../../system/client-runtimes/harness.ts";
@@ -11,6 +13,8 @@ import { toolCommand } from "../../system/conformance/agent-process.ts";
 import { launch, type Launched, server } from "./processes.ts";
 
 const GAP_MS = 20;
+/** After a stall, a caller catches up with this many at a time. A burst would pass the agent's limit on connections. */
+const IN_FLIGHT_MAX = 16;
 const DNS_TTL_MS = 2000;
 
 const WORKER = `
@@ -24,7 +28,7 @@ const WORKER = `
     },
   };`;
 
-type Caller = () => Promise<{ text(): Promise<string> }>;
+type Caller = () => Promise<string>;
 
 /** What each kind of caller has seen. */
 export type Tally = Record<string, { sent: number; failures: string[] }>;
@@ -38,8 +42,20 @@ export interface Rollout {
 }
 
 async function callersOf(t: TestContext, agent: AgentProcess): Promise<Record<string, Caller>> {
-  const call = (ports: number[]): Promise<Response> =>
-    fetch(`http://127.0.0.1:${ports[Math.floor(Math.random() * ports.length)]}/`, { method: "POST", body: "x" });
+  const pool = new Agent({ keepAlive: true });
+  t.after(() => pool.destroy());
+  // `fetch` takes several times the CPU time.
+  const send = (method: string, url: string | URL): Promise<string> =>
+    new Promise((resolve, reject) => {
+      const sent = request(url, { method, agent: pool }, (reply) => {
+        let text = "";
+        reply.on("data", (chunk) => (text += chunk));
+        reply.on("end", () => resolve(text)).on("error", reject);
+      });
+      sent.on("error", reject).end();
+    });
+  const call = (ports: number[]): Promise<string> =>
+    send("POST", `http://127.0.0.1:${ports[Math.floor(Math.random() * ports.length)]}/`);
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${agent.ports.dns}`]);
   let cached = { until: 0, ports: [0] };
@@ -56,28 +72,36 @@ async function callersOf(t: TestContext, agent: AgentProcess): Promise<Record<st
       return call(cached.ports);
     },
     async health() {
-      const entries: { Service: { Port: number } }[] = (
-        await agent.send("GET", "/v1/health/service/web?passing")
-      ).json();
+      const text = await send("GET", `${agent.base}/v1/health/service/web?passing`);
+      const entries: { Service: { Port: number } }[] = JSON.parse(text);
       return call(entries.map(({ Service }) => Service.Port));
     },
-    workerd: () => fetch(url),
+    workerd: () => send("GET", url),
   };
 }
 
-async function underLoad(callers: Record<string, Caller>, work: () => Promise<void>): Promise<Tally> {
-  const tally: Tally = Object.fromEntries(Object.keys(callers).map((kind) => [kind, { sent: 0, failures: [] }]));
-  const calls: Promise<unknown>[] = [];
+async function underLoad(t: TestContext, callers: Record<string, Caller>, work: () => Promise<void>): Promise<Tally> {
+  const tally: Tally = {};
   const startMs = performance.now();
-  const timer = setInterval(() => {
-    for (const [kind, seen] of Object.entries(tally))
-      for (; seen.sent < (performance.now() - startMs) / GAP_MS; seen.sent++) {
-        const text = callers[kind]!().then((reply) => reply.text());
-        calls.push(text.catch(String).then((said) => said === "ok" || seen.failures.push(said)));
-      }
-  }, GAP_MS);
-  await work().finally(() => clearInterval(timer));
-  await Promise.all(calls);
+  let isOver = false;
+  const lanes = Object.entries(callers).flatMap(([kind, caller]) => {
+    const seen: Tally[string] = (tally[kind] = { sent: 0, failures: [] });
+    let turns = 0;
+    const lane = async (): Promise<void> => {
+      await pace(Math.max(0, startMs + GAP_MS * turns++ - performance.now()));
+      if (isOver) return;
+      seen.sent++;
+      const said = await caller().catch(reasonOf);
+      if (said !== "ok") seen.failures.push(`after ${Math.round(performance.now() - startMs)} ms: ${said}`);
+      return lane();
+    };
+    return Array.from({ length: IN_FLIGHT_MAX }, lane);
+  });
+  await work().finally(() => (isOver = true));
+  await Promise.all(lanes);
+  const seconds = Math.round((performance.now() - startMs) / 1000);
+  for (const [kind, { sent, failures }] of Object.entries(tally))
+    t.diagnostic(`${kind}: ${failures.length} of ${sent} requests failed in ${seconds} s ${failures[0] ?? ""}`);
   return tally;
 }
 
@@ -109,7 +133,7 @@ export async function rollOut(t: TestContext, { way, rounds, flags = [] }: Rollo
     }
     await start(Port);
   }
-  const tally = await underLoad(await callersOf(t, agent), async () => {
+  return underLoad(t, await callersOf(t, agent), async () => {
     for (let round = 0; round < rounds; round++)
       for (const port of ports) {
         if (way === "drain") await command("services", "drain", `-id=web-${port}`, ...flags);
@@ -119,9 +143,6 @@ export async function rollOut(t: TestContext, { way, rounds, flags = [] }: Rollo
         await start(port);
       }
   });
-  for (const [kind, { sent, failures }] of Object.entries(tally))
-    t.diagnostic(`${kind}: ${failures.length} of ${sent} requests failed`);
-  return tally;
 }
 
 export function assertNoFailure(tally: Tally): void {
