@@ -146,6 +146,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   "kv import": [1, 1],
   "kv increment": [1, 1],
   "kv put": [1, 2],
+  run: [1, Infinity],
   lock: [2, Infinity],
   "lock-out": [1, 1],
   "migrate check": [0, 1],

@@ -52,7 +52,7 @@ time, and 1 for an error.`,
     if (isEnd) {
       await attempt(`Error ending the drain of ${id}`, () =>
         limited(io, timeoutMs, null, async (signal) => {
-          if (found.wasInMaintenance) await clearIntents(means, id, signal);
+          await clearIntents(means, id, signal);
           await means.client.agent.serviceMaintenance(id, false, undefined, { signal });
         }),
       );

@@ -6,6 +6,7 @@ import { atAgent } from "../../client/registration/at-agent.ts";
 import type { RegisteredService, RegistrationTarget } from "../../client/registration/place.ts";
 import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "../../client/retries-and-timeouts.ts";
 import type { ClientError } from "../../client/transport.ts";
+import { errorMeans } from "../../types/error-phrases.ts";
 import { hex } from "../../util/bytes.ts";
 import { isDiscovered, limited, mayPass, type Means, PAUSE_MS, untilCatalog } from "./catalog.ts";
 import { durationText } from "./flags.ts";
@@ -93,9 +94,7 @@ export class Presence {
         await limited(io, START_MS, signal, (inner) => this.#target.leave(inner));
         this.#hasLeft = true;
       } catch (error) {
-        const { status, body } = error as ClientError;
-        // Old versions of Consul answer 500.
-        if (status === 404 || body?.startsWith("Unknown service")) this.#hasLeft = true;
+        if (errorMeans(error, "not-registered")) this.#hasLeft = true;
         else if (mayPass(error)) await io.sleep(PAUSE_MS, signal);
         else break;
       }

@@ -50,9 +50,10 @@ export async function takeOut(means: Means, drain: Drain, signal: AbortSignal): 
   }
 }
 
-/** Removes an instance's intents, including those of drains that were killed. Safe only while it is in maintenance. */
+/** Removes the intents of an instance that is out of discovery anyway, including those of drains that were killed. */
 export async function clearIntents({ client: { agent } }: Means, id: string, signal: AbortSignal): Promise<void> {
   const checks = (await agent.serviceHealth(id, { signal }))?.Checks ?? [];
+  if (checks.every(({ Status }) => Status !== "critical")) return;
   for (const { CheckID } of checks.filter(isIntent)) await agent.deregisterCheck(CheckID, { signal });
 }
 
@@ -117,7 +118,7 @@ async function announce(
   ID: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const Notes = "`services drain` is looking whether this instance may leave. This check always passes.";
+  const Notes = "`services drain` is looking whether this instance may leave. If this check fails, run it with -end.";
   await agent.registerCheck(
     { ID, Name: "Drain intent", Notes, ServiceID, TTL: INTENT_TTL, Status: "passing" },
     { signal },

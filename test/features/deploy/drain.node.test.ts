@@ -1,6 +1,8 @@
 // `services drain`, `services wait`, and the end of maintenance.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryBlobs } from "../../../src/host/memory-store.ts";
+import { startTestAgent } from "../../support/agent.ts";
 import { stageOf, WITH_ACLS } from "./stage.ts";
 
 test("a drain leaves discovery at once, returns after the edge's caches, and can be ended", async (t) => {
@@ -73,6 +75,22 @@ test("a drain that is killed midway leaves its instance healthy, and delays anot
   assert.deepEqual([other.code, await stage.ids()], [0, ["a"]]);
   await stage.run("services drain -id=a -force -grace=0s");
   assert.ok(!(await stage.checkIds()).some((id) => id.includes("intent")));
+});
+
+test("an intent that is left behind passes after a restart, and -end removes one that fails", async (t) => {
+  const options = { blobs: new MemoryBlobs(), config: { dataDir: "/data" } };
+  const stage = await stageOf(t, options);
+  await stage.put("agent/service/register", { ID: "a", Name: "web" });
+  const killed = stage.start("services drain -id=a -force", (io) => {
+    io.before = (_, url) => (io.isDead ||= url.includes("maintenance"));
+  });
+  await stage.until(() => killed.isDead);
+  await stage.agent.stop();
+  stage.agent = await startTestAgent(options);
+  await stage.until(async () => (await stage.ids()).length);
+  await stage.put(`agent/check/fail/${(await stage.checkIds())[0]}`);
+  assert.deepEqual(await stage.ids(), []);
+  assert.deepEqual([(await stage.run("services drain -id=a -end")).code, await stage.checkIds()], [0, []]);
 });
 
 test("a drain that the catalog does not confirm is undone", async (t) => {

@@ -42,7 +42,8 @@ export interface Rollout {
 }
 
 async function callersOf(t: TestContext, agent: AgentProcess): Promise<Record<string, Caller>> {
-  const pool = new Agent({ keepAlive: true });
+  // workerd closes a connection that is idle for 5 s, which would race with the next request to the Worker.
+  const pool = new Agent({ keepAlive: true, timeout: 1000 });
   t.after(() => pool.destroy());
   // `fetch` takes several times the CPU time.
   const send = (method: string, url: string | URL): Promise<string> =>

@@ -73,6 +73,15 @@ test("a program that was never healthy gets the signal at once", async (t) => {
   assert.equal(await stage.until(async () => run.killed.length && !(await stage.ids("")).length), 0);
 });
 
+test("an instance that somebody else has deregistered counts as gone", async (t) => {
+  const stage = await stageOf(t);
+  const run = await healthy(stage);
+  await stage.put("agent/service/deregister/web");
+  run.exit.resolve({ code: 0 });
+  assert.equal(await stage.until(() => run.code === 0), 0);
+  assert.doesNotMatch(run.err, /could not/);
+});
+
 test("a program that dies leaves at once, also during the drain", async (t) => {
   const stage = await stageOf(t);
   for (const isDraining of [false, true]) {
