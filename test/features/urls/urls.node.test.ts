@@ -1,6 +1,9 @@
 // URLs that belong to the datacenter.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { writeConsulState } from "../../../src/features/migration/consul/rows-to-snapshot.ts";
+import { readConsulState } from "../../../src/features/migration/consul/snapshot-to-rows.ts";
+import { leftOutLines } from "../../../src/util/print-left-out.ts";
 import { registerUrl, sendUrl } from "../../../src/client/discovery/url-service.ts";
 import { ClientError, type Transport } from "../../../src/client/transport.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
@@ -289,4 +292,16 @@ test("a client with several addresses needs its first only for a URL that the se
     await (expected === 0 ? assert.rejects(registering) : registering);
     assert.deepEqual(paths, ["catalog/register-url", "agent/service/register"].slice(0, expected || 1));
   }
+});
+
+test("a snapshot for Consul lists a URL, and leaves out its instance, which nobody would check", async (t) => {
+  const dc = await datacenter(t, 1);
+  await dc.add(dc.first);
+  await dc.add(dc.first, { ID: "api-2", query: "" });
+  await dc.cluster.advance(11_000);
+  const { state, leftOut } = await writeConsulState(dc.first.server.state.snapshot());
+  assert.match(leftOutLines(leftOut).join(), /^URLs that the servers check.*: 1 \("api-1"\)$/);
+  const { rows } = await readConsulState(state);
+  assert.deepEqual([...rows.of("services").values()].map(({ ID }) => ID).toSorted(), ["api-2", "consul"]);
+  assert.deepEqual([...rows.of("checks").values()].map(({ ServiceID }) => ServiceID).toSorted(), ["", "api-2"]);
 });

@@ -5,6 +5,7 @@ import { fold } from "../../../state/row-key.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
+import { URL_NODE } from "../../../types/url-node.ts";
 import { parseDuration } from "../../../util/duration.ts";
 import type { Pause } from "../../../util/interruptible-work.ts";
 import { ACL_TO_CONSUL } from "./acl-rows.ts";
@@ -141,6 +142,8 @@ type Records = Generator<[type: number, value: unknown] | Uint8Array, void, unde
 class ConsulWriter {
   readonly #rows = new RowSet();
   readonly #losses = new Losses();
+  /** The IDs of the instances that the servers check. */
+  readonly #urls = new Set<string>();
   readonly #index: number;
   readonly #base: ConsulState | undefined;
   readonly #minor: number;
@@ -157,11 +160,7 @@ class ConsulWriter {
     if (!("record" in record) || BOOKKEEPING.has(record.table)) return;
     // Consul would keep such a key for ever. Its name may be a secret.
     if (record.table === "kv" && record.record.ExpiresAtMs !== undefined) this.#losses.add("expiring keys");
-    else if (record.table === "urlChecks")
-      this.#losses.add(
-        "checks of URLs, which keep their last status until you register them again",
-        record.record.ServiceID,
-      );
+    else if (record.table === "urlChecks") this.#urls.add(record.record.ServiceID);
     else if (CONSUL_TABLES.has(record.table)) this.#rows.add(record.table, record.record);
     else if (record.table !== "federation") this.#losses.add(`${TABLE_BY_NAME.get(record.table)!.label} records`);
     else {
@@ -175,11 +174,22 @@ class ConsulWriter {
     return { leftOut: this.#losses.list(), oldestConsul: `1.${this.#minorNeeded}` };
   }
 
+  /** Consul would never run their checks, so a dead one would pass for ever, even beside its new registration. */
+  #dropUrls(): void {
+    const isUrl = (node: string, id: string): boolean => node === URL_NODE && this.#urls.has(id);
+    const services = this.#rows.of("services");
+    const checks = this.#rows.of("checks");
+    for (const [key, { Node, ID }] of services) if (isUrl(Node, ID)) services.delete(key);
+    for (const [key, { Node, ServiceID }] of checks) if (isUrl(Node, ServiceID)) checks.delete(key);
+    for (const id of this.#urls) this.#losses.add("URLs that the servers check, which you must register again", id);
+  }
+
   /** The order follows Consul's own: virtual IPs come before the services that use them, and indexes come last. */
   *records(): Records {
     const rows = this.#rows;
     const foreign = this.#base?.foreign ?? [];
     const isEarly = ([type]: Uint8Array): boolean => type === TYPE.ServiceVirtualIP || type === TYPE.FreeVirtualIP;
+    this.#dropUrls();
     bindSessionsToNodes(rows);
     dropOrphans(rows, this.#losses);
     makeRestorable(rows, this.#minor, this.#base?.rows, this.#losses);
