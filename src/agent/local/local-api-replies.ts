@@ -126,10 +126,19 @@ export function serviceHealth(local: LocalState, serviceId: string, datacenter: 
   const checks = [serviceId, ""].flatMap((id) =>
     Array.from(local.checksOf(id), ({ check }) => check).sort((a, b) => (a.CheckID < b.CheckID ? -1 : 1)),
   );
+  return healthOf(record.service, checks, datacenter);
+}
+
+/** The same for any instance, with these checks. */
+export function healthOf(
+  service: Parameters<typeof agentService>[0],
+  checks: readonly HealthCheck[],
+  datacenter: string,
+): ServiceHealth {
   return {
     AggregatedStatus: aggregateStatus(checks),
     Checks: checks.map(agentHealthCheck),
-    Service: agentService(record.service, datacenter),
+    Service: agentService(service, datacenter),
   };
 }
 

@@ -4,6 +4,7 @@ import { CliError, type Command, type Invocation, UsageError } from "../../cli/c
 import { attempt, failed } from "../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
 import { ANSWER_MS } from "../../client/retries-and-timeouts.ts";
+import { URL_NODE } from "../../types/url-node.ts";
 import { limited, type Means } from "./catalog.ts";
 import { durationFlag, durationText, graceFlag, msOf, requireOwnDatacenter, textOf } from "./flags.ts";
 import { graceOf } from "./grace.ts";
@@ -63,7 +64,10 @@ time, and 1 for an error.`,
   },
 };
 
-async function instanceAt({ client, io }: Means, id: string): Promise<Pick<Drain, "service" | "wasInMaintenance">> {
+async function instanceAt(
+  { client, io }: Means,
+  id: string,
+): Promise<Pick<Drain, "service" | "isInCatalog" | "wasInMaintenance">> {
   const local = await attempt(`Error reading the instance ${id}`, () =>
     limited(io, ANSWER_MS, null, (signal) => client.agent.serviceHealth(id, { signal })),
   );
@@ -72,7 +76,7 @@ async function instanceAt({ client, io }: Means, id: string): Promise<Pick<Drain
       `This agent has no instance with the id ${id}. Check the id, and ask the agent that it is registered at`,
     );
   const wasInMaintenance = (local.Checks ?? []).some(({ CheckID }) => CheckID === serviceMaintenanceId(id));
-  return { service: local.Service.Service, wasInMaintenance };
+  return { service: local.Service.Service, isInCatalog: local.Checks?.[0]?.Node === URL_NODE, wasInMaintenance };
 }
 
 async function drainAndReport(

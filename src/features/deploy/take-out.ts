@@ -5,6 +5,7 @@ import { CliError } from "../../cli/command.ts";
 import { errorText } from "../../cli/error-text.ts";
 import { TimeoutError } from "../../client/clock.ts";
 import type { ServiceEntry } from "../../client/types.ts";
+import { URL_NODE } from "../../types/url-node.ts";
 import { hex } from "../../util/bytes.ts";
 import { faultsOf, isDiscovered, isHealthy, limited, type Means, nameOf, untilCatalog } from "./catalog.ts";
 import { durationText } from "./flags.ts";
@@ -24,6 +25,8 @@ const STALE_MS = 15_000;
 export interface Drain {
   readonly id: string;
   readonly service: string;
+  /** True for a URL that the servers check, which no agent has. */
+  readonly isInCatalog: boolean;
   readonly reason: string;
   readonly isForced: boolean;
   /** Such a mode is the operator's, so a failure does not end it. */
@@ -51,10 +54,10 @@ export async function takeOut(means: Means, drain: Drain, signal: AbortSignal): 
 }
 
 /** Removes the intents of an instance that is out of discovery anyway, including those of drains that were killed. */
-export async function clearIntents({ client: { agent } }: Means, id: string, signal: AbortSignal): Promise<void> {
-  const checks = (await agent.serviceHealth(id, { signal }))?.Checks ?? [];
+export async function clearIntents(means: Means, id: string, signal: AbortSignal): Promise<void> {
+  const checks = (await means.client.agent.serviceHealth(id, { signal }))?.Checks ?? [];
   if (checks.every(({ Status }) => Status !== "critical")) return;
-  for (const { CheckID } of checks.filter(isIntent)) await agent.deregisterCheck(CheckID, { signal });
+  for (const { CheckID, Node } of checks.filter(isIntent)) await withdraw(means, Node === URL_NODE, CheckID, signal);
 }
 
 const isIntent = ({ CheckID }: Check): boolean => CheckID.startsWith(INTENT);
@@ -75,7 +78,7 @@ async function round(
   let isOut = false;
   try {
     return await limited(io, ROUND_MS, outer, async (signal) => {
-      await announce(means, id, intentId, signal);
+      await announce(means, drain, intentId, signal);
       const { own, others, isFiltered } = await untilCatalog(means, service, signal, ({ value, filteredByAcls }) => {
         const found = value.find(({ Checks }) => Checks.some(isOwn));
         return found && { own: found, others: value.filter((each) => each !== found), isFiltered: filteredByAcls };
@@ -107,24 +110,32 @@ async function round(
     throw new CliError(`${id} was not drained: ${failureText(error, outer)}${rest}`, { cause: error });
   } finally {
     await tried(means, (signal) =>
-      isOut ? clearIntents(means, id, signal) : client.agent.deregisterCheck(intentId, { signal }),
+      isOut ? clearIntents(means, id, signal) : withdraw(means, drain.isInCatalog, intentId, signal),
     );
   }
 }
 
 async function announce(
-  { client: { agent } }: Means,
-  ServiceID: string,
+  { client: { agent, catalog } }: Means,
+  { id: ServiceID, isInCatalog }: Drain,
   ID: string,
   signal: AbortSignal,
 ): Promise<void> {
   const Notes = "`services drain` is looking whether this instance may leave. If this check fails, run it with -end.";
-  await agent.registerCheck(
-    { ID, Name: "Drain intent", Notes, ServiceID, TTL: INTENT_TTL, Status: "passing" },
-    { signal },
-  );
+  const check = { Name: "Drain intent", Notes, ServiceID, Status: "passing" } as const;
+  if (isInCatalog)
+    return void (await catalog.register(
+      { Node: URL_NODE, SkipNodeUpdate: true, Check: { ...check, CheckID: ID } },
+      { signal },
+    ));
+  await agent.registerCheck({ ...check, ID, TTL: INTENT_TTL }, { signal });
   // Only a status that was reported survives a restart of the agent.
   await agent.updateCheck(ID, "passing", "", { signal });
+}
+
+async function withdraw({ client }: Means, isInCatalog: boolean, CheckID: string, signal: AbortSignal): Promise<void> {
+  if (isInCatalog) await client.catalog.deregister({ Node: URL_NODE, CheckID }, { signal });
+  else await client.agent.deregisterCheck(CheckID, { signal });
 }
 
 /** Whether a step of cleaning up has worked. */

@@ -78,6 +78,12 @@ export class UrlChecker {
     if (row !== null) this.#add(row, 0);
   }
 
+  /** Runs an instance's checks at once, as an agent does when its maintenance ends. */
+  runNow(serviceId: string): void {
+    for (const [id, { row }] of this.#checks)
+      if (row.ServiceID === serviceId) this.#host.dispatch({ type: "run-now", id });
+  }
+
   stop(): void {
     this.#stopped.abort();
     for (const id of this.#checks.keys()) this.#remove(id);
@@ -125,6 +131,7 @@ export class UrlChecker {
     const checked = this.#checks.get(effect.id);
     if (checked === undefined) return;
     if (effect.type === "run") void this.#run(checked, effect);
+    else if (effect.type === "cancel") checked.running?.abort();
     else if (effect.type === "status") {
       checked.verdict = effect;
       checked.isOutputDue ||= effect.sync === "now";

@@ -13,7 +13,7 @@ import { fold } from "../../state/row-key.ts";
 import { urlChecks, type UrlSpec } from "../../state/tables/url-checks.ts";
 import { nodeTopic } from "../../state/topic.ts";
 import { refused } from "../../types/error.ts";
-import type { NodeService } from "../../types/records.ts";
+import type { HealthCheck, NodeService } from "../../types/records.ts";
 import { URL_NODE } from "../../types/url-node.ts";
 
 /** The most that a check's URL, headers and body may take as JSON. */
@@ -76,7 +76,7 @@ const isReserved = (id: string): boolean => id === "serfhealth" || isMaintenance
 export interface HeldUrl {
   readonly service: NodeService;
   readonly via: string;
-  readonly checks: readonly { CheckID: string; Status: string; Notes: string }[];
+  readonly checks: readonly HealthCheck[];
 }
 
 /** Finds instances by their IDs. It needs no right to the node, as at an agent. `mustSee` refuses to hide one. */
@@ -96,7 +96,7 @@ export const urlLookup: QueryEndpoint<{ ids: readonly string[]; mustSee: boolean
       if (service?.ID !== id) return [];
       const checks = state.instanceChecks(URL_NODE, id);
       const via = checks.map(({ CheckID }) => state.urlCheck(CheckID)?.Via).find((each) => each !== undefined) ?? "";
-      return [{ service, via, checks: checks.map(({ CheckID, Status, Notes }) => ({ CheckID, Status, Notes })) }];
+      return [{ service, via, checks }];
     });
     return state.alsoOn({ value, index: 1, topics: [] }, [nodeTopic(URL_NODE)]);
   },

@@ -1,8 +1,11 @@
 // URLs that belong to the datacenter, and that its leader checks. See DESIGN.md.
 import type { Agent } from "../../agent/agent.ts";
+import { healthOf } from "../../agent/local/local-api-replies.ts";
+import { isMaintenanceId } from "../../check/status-and-thresholds.ts";
 import type { Feature, FeaturePart } from "../../http/feature.ts";
 import type { Context } from "../../http/handler-context.ts";
 import { emptyReply, type Reply } from "../../http/reply.ts";
+import { instanceHealthReply } from "../../http/routes/agent-services.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import { OperationalError } from "../../types/error.ts";
 import { URL_NODE } from "../../types/url-node.ts";
@@ -66,6 +69,12 @@ function leading(agent: Agent): ServerPart {
         if (change.table === "urlChecks") urlCheckers.get(agent)?.changed(change.key);
         else if (change.table === "checks" && change.after?.Node === URL_NODE)
           urlCheckers.get(agent)?.changed(change.after.CheckID);
+        else if (
+          change.table === "checks" &&
+          change.before?.Node === URL_NODE &&
+          isMaintenanceId(change.before.CheckID)
+        )
+          urlCheckers.get(agent)?.runNow(change.before.ServiceID);
       }
     },
   };
@@ -109,6 +118,11 @@ function onAgent(agent: Agent): FeaturePart {
           return orHeld(isUnknown, async (c) => {
             const held = await lookUp(agent, c, c.tail, QUICK_MS).catch(() => null);
             return held && readService(agent, c, held);
+          });
+        case "GET /v1/agent/health/service/id/*":
+          return orHeld(isUnknown, async (c) => {
+            const held = await lookUp(agent, c, c.tail, QUICK_MS).catch(() => null);
+            return held && instanceHealthReply(c, healthOf(held.service, held.checks, agent.datacenter));
           });
         default:
           return handle;

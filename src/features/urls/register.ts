@@ -24,8 +24,8 @@ import { deregister, hasNoUrls, lookUp, QUICK_MS } from "./held-urls.ts";
 
 /** Why a URL stays with its agent. */
 const REASONS: Record<Declined | "rights" | "local", string> = {
-  local: "it depends on this machine, or has more than HTTP checks",
-  rights: `the token lacks node:write on "${URL_NODE}"`,
+  local: "it depends on this machine, has more than HTTP checks, or has the ID of another of its instances",
+  rights: `the token lacks node:write on "${URL_NODE}", or service:write for the instance that has its ID there`,
   taken: "another instance there has its ID, or that of its check",
   full: "the limits on the datacenter's checks are reached",
   unable: "they are on a Worker, below format version 6, or in a migration",
@@ -60,7 +60,8 @@ export async function registerUrl(agent: Agent, c: Context, mayStay: boolean): P
   // A caller without rights must not wait for servers that are away, since it never had to.
   const held = outcome !== "unable" ? await lookUp(agent, c, definition.id, QUICK_MS).catch(() => null) : null;
   await keepHere(agent, c, definition, held && !isAnothers(held.service, held.via, url) ? held : null);
-  if (outcome === "full") agent.log.warn(why, { service: definition.id });
+  // Few callers read the header, and these are not what they expect.
+  if (outcome === "full" || held !== null) agent.log.warn(why, { service: definition.id });
   return emptyReply(["X-Proconsul-Warning", headerValue(`${why}. This agent does`)]);
 }
 

@@ -9,7 +9,7 @@ import {
   localServiceList,
   localServiceRegister,
 } from "../../agent/actions/services.ts";
-import { healthStatusCode, worstHealth } from "../../agent/local/local-api-replies.ts";
+import { healthStatusCode, type ServiceHealth, worstHealth } from "../../agent/local/local-api-replies.ts";
 import { decodeServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { nodeServiceFields } from "../../filter/record-fields.ts";
 import { READ_NOW } from "../../rpc/request.ts";
@@ -127,8 +127,12 @@ async function healthById(c: Context): Promise<Reply> {
   const found = await c.act(localHealthById, id);
   if (found === null)
     return missing(c, `ServiceId ${id} not found`, { AggregatedStatus: "critical", Checks: null, Service: null });
-  return health(c, healthStatusCode(found.AggregatedStatus), found.AggregatedStatus, found);
+  return instanceHealthReply(c, found);
 }
+
+/** Its status code tells the health too. */
+export const instanceHealthReply = (c: Context, found: ServiceHealth): Reply =>
+  health(c, healthStatusCode(found.AggregatedStatus), found.AggregatedStatus, found);
 
 async function healthByName(c: Context): Promise<Reply> {
   const name = c.requireTail("Missing service Name");

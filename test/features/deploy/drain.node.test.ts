@@ -190,3 +190,21 @@ test("bad flags change nothing, and say what to do", async (t) => {
     assert.match(err, said);
   }
 });
+
+test("a URL that the servers check is drained and awaited like any instance, and checked at once afterwards", async (t) => {
+  const web = { calls: 0 };
+  const fetch = async () => new Response(`${++web.calls}`);
+  const stage = await stageOf(t, { platform: { fetch } });
+  for (const ID of ["a", "b"]) {
+    const Check = { HTTP: `http://192.0.2.7/${ID}`, Interval: "1h" };
+    await stage.put("catalog/register-url", { ID, Name: "web", Address: "192.0.2.7", Check });
+  }
+  assert.equal((await stage.run("services wait -id=b")).out, "In discovery: b on proconsul-urls\n");
+  assert.equal((await stage.run("services drain -id=a -grace=0s")).code, 0);
+  assert.equal((await stage.run("services drain -id=b -grace=0s")).code, 2);
+  const checks = (await stage.agent.fetch("GET", "/v1/health/checks/web")).json().map(({ CheckID }) => CheckID);
+  assert.deepEqual(checks.toSorted(), ["_service_maintenance:a", "service:a", "service:b"]);
+  assert.equal(web.calls, 2);
+  assert.equal((await stage.run("services drain -id=a -end")).code, 0);
+  assert.deepEqual([await stage.ids(), web.calls], [["a", "b"], 3]);
+});
