@@ -51,22 +51,22 @@ export function atAgent(
     return response.headers;
   };
 
-  /** The agent's instances of the service, by ID. */
-  const look = async (signal: AbortSignal): Promise<Map<string, Holder>> => {
-    const holders = new Map<string, Holder>();
-    if (!notes) return holders;
+  /** The agent's instances of the service, by ID. Undefined if they are not known. */
+  const look = async (signal: AbortSignal): Promise<Map<string, Holder> | undefined> => {
+    if (!notes) return;
     // The status of this reply is the instances' worst health. A proxy may forbid the route.
     const path = `agent/health/service/name/${segment(Name)}`;
     const { response, text } = await transport
       .ask({ method: "GET", path, options: inLane("renewals", { signal }), outcomes: [429, 503] })
       .catch((error: ClientError) => {
         if (error.status !== 403 && error.status !== 404) throw error;
-        return { response: error, text: "" };
+        return { response: error, text: error.body };
       });
     if (text[0] !== "[") {
       if (response.status > 404) throw new ClientError(response.status, text.trim());
-      return holders;
+      return;
     }
+    const holders = new Map<string, Holder>();
     for (const { Service, Checks } of parseJson(text) as { Service: AgentService; Checks: HealthCheck[] | null }[]) {
       const found = Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`);
       // A successor at another address must not inherit its maintenance mode, or its other checks.
@@ -76,7 +76,7 @@ export function atAgent(
     return holders;
   };
   const isTaken = async (signal: AbortSignal): Promise<boolean> => {
-    const holder = (await look(signal)).get(id);
+    const holder = (await look(signal))?.get(id);
     return !!holder && holder.notes !== notes;
   };
 
@@ -86,7 +86,7 @@ export function atAgent(
   };
 
   const place = async (status: CheckStatus, output: string, signal: AbortSignal): Promise<void> => {
-    const holders = await look(signal);
+    const holders = (await look(signal)) ?? new Map<string, Holder>();
     // A new process replaces its predecessor at the same address. Later it yields, or two would take turns for ever.
     const isOurs = (each: string): boolean => {
       const holder = holders.get(each);
@@ -135,6 +135,11 @@ export function atAgent(
       }
       return place(status, output, signal);
     },
-    leave: async (signal) => hasSent && !(await isTaken(signal)) && put(`service/deregister/${segment(id)}`, signal),
+    async leave(signal) {
+      const holders = hasSent ? await look(signal) : undefined;
+      // An ID that this service lacks may be another service's.
+      if (hasSent && (!holders || holders.get(id)?.notes === notes))
+        await put(`service/deregister/${segment(id)}`, signal);
+    },
   };
 }
