@@ -88,6 +88,7 @@ async function drainAndReport(
 ): Promise<number> {
   const { id, service } = drain;
   const grace = await graceOf(means, service, graceMs);
+  if (drain.wasInMaintenance) call.warn(`${id} is in maintenance already. -end will end that too.`);
   const reasons = await takeOut(means, drain, signal).catch((error: unknown) =>
     error instanceof CliError ? Promise.reject(error) : failed(`${id} was not drained`)(error),
   );

@@ -21,6 +21,8 @@ const OCCUPIED_MS = 500;
 const SHARED_PORT_MS = 5000;
 /** A check that fails for this long after the start is worth a line. */
 const QUIET_START_MS = 10_000;
+/** Agents may keep an output for minutes while the status stays, so this one must remain true. */
+const NOT_YET = 'The program has not passed its check yet. The log of "proconsul run" says why';
 
 /** How a program is registered and checked. */
 export interface PresenceOptions {
@@ -40,7 +42,7 @@ export class Presence {
   readonly #options: PresenceOptions;
   readonly #mark: string;
   readonly #target: RegistrationTarget;
-  #outcome: CheckOutcome = { status: "critical", output: "The program is starting" };
+  #outcome: CheckOutcome = { status: "critical", output: NOT_YET };
   /** Aborts when the status changes, to send a heartbeat at once. */
   #news = new AbortController();
   #isPortShared = false;

@@ -116,6 +116,9 @@ function serviceOf(flags: FlagValues): RegisteredService {
   if (Name === undefined) throw new UsageError("Give the service's -name");
   const ID = textOf(flags, "id");
   const Address = textOf(flags, "address");
+  if (Address !== undefined && /\s/.test(Address)) throw new UsageError("-address must be one address or host name");
+  if (ID === "consul" || Name === "consul")
+    throw new UsageError('"consul" stands for the servers. Choose another name');
   const Port = flags.number("port");
   if (flags.has("port") && (Port < 1 || Port > 65_535)) throw new UsageError("-port must be between 1 and 65535");
   return {

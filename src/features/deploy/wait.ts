@@ -102,7 +102,7 @@ export function warnOfReasons(call: Invocation, failure: string, reasons: readon
 async function lookUntil(call: Invocation, wanted: Wanted, timeoutMs: number): Promise<Seen> {
   const { io } = call;
   const means = { io, client: await call.client() };
-  let seen: Seen = { healthy: [], reasons: ["the agent has not answered"] };
+  let seen: Seen = { healthy: [], reasons: ["no answer from the agent, or from its servers"] };
   const startMs = io.now();
   await limited(io, timeoutMs, null, async (signal) => {
     while (!signal.aborted) {

@@ -164,3 +164,29 @@ test("an ID that a live instance on another port has is taken only after it", as
   await stage.until(() => old.code === 0);
   assert.deepEqual(await stage.ids("?passing&filter=Service.Port==81"), ["x"]);
 });
+
+test("another service's instance with the same ID stays, whenever it came", async (t) => {
+  const stage = await stageOf(t);
+  const addOther = () => stage.put("agent/service/register", { ID: "db", Name: "db", Port: 5432 });
+  const isKept = async () => (await stage.agent.fetch("GET", "/v1/agent/services")).json().db?.Service === "db";
+  const earlier = await healthy(stage, "-id=db -port=80");
+  await addOther();
+  earlier.exit.resolve({ code: 0 });
+  await stage.until(() => earlier.code === 0);
+  assert.ok(await isKept());
+
+  const later = stage.start("run -name=web -id=db -port=80 app");
+  await stage.until(() => later.err.includes("another instance has its id"));
+  later.exit.resolve({ code: 0 });
+  await stage.until(() => later.code === 0);
+  assert.ok(await isKept());
+});
+
+test("the servers' name, and two addresses, are refused", async (t) => {
+  const stage = await stageOf(t);
+  for (const flags of ["-name=consul", "-name=web -id=consul", "-name=web -address=10.0.0.1\t::1"]) {
+    const run = await stage.run(`run ${flags} -port=80 app`);
+    assert.deepEqual([run.code, run.words], [1, null]);
+    assert.match(run.err, /stands for the servers|one address/);
+  }
+});
