@@ -117,7 +117,8 @@ test("in workerd, lookup() refreshes through waitUntil, and reports an error at 
 test("in workerd, the client refuses TTL registration, but registers a URL and calls it through a binding", async () => {
   assert.match(String(await ask("/register")), /use registerUrl\(\)/);
   const id = await ask("/register-url");
-  assert.deepEqual(Object.keys((await agent.client.agent.services()).value), [id]);
+  const listed = (await agent.client.catalog.service("api")).value.map(({ ServiceID }) => ServiceID);
+  assert.deepEqual(listed, [id]);
   for (const path of ["/call", "/call", "/call?later&skip=6000"])
     assert.equal(await ask(path, "body"), "https://api.example.com/v2/orders body");
 });
