@@ -56,10 +56,9 @@ import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { verifiedFetch } from "./tls/outside-fetch.ts";
 import { openWebSocket } from "./sockets/web-socket.ts";
-import { OperationalError } from "../../src/types/error.ts";
 import { hostname } from "./host/system-answers.ts";
 import { onDisk } from "./host/thread-pool.ts";
-import { lookUp } from "./lookup/look-up.ts";
+import { addressesOf } from "./lookup/look-up.ts";
 
 /** Options for `NodePlatform`. */
 export interface NodePlatformOptions {
@@ -223,12 +222,8 @@ export class NodePlatform implements Platform {
     return this.#lastMemory;
   }
 
-  async resolve(name: string): Promise<readonly string[]> {
-    try {
-      return (await lookUp(name)).map(({ address }) => address);
-    } catch (error) {
-      throw new OperationalError("unreachable", `lookup ${name}: no such host`, { cause: error });
-    }
+  resolve(name: string): Promise<readonly string[]> {
+    return addressesOf(name);
   }
 }
 

@@ -1,11 +1,12 @@
 // The `agent` command on Node, Bun and Deno: flags, the banner, signals and the exit code.
 import type { ShownBackup } from "../../src/cli/io.ts";
 import type { AgentConfig } from "../../src/config/agent-config.ts";
-import { agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
+import { type AgentFlags, agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
+import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../src/features/setup/secrets/variables.ts";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import type { RunningAgent } from "../../src/index.ts";
-import { OperationalError } from "../../src/types/error.ts";
+import { OperationalError, refused } from "../../src/types/error.ts";
 import { deferred } from "../../src/util/deferred.ts";
 import { whenShellEnds } from "../exit-with-npm.ts";
 import { blameRuntime } from "../unsupported-runtime.ts";
@@ -19,7 +20,7 @@ import { tuneCollector } from "./host/tune-collector.ts";
 import { whileWorking } from "./host/while-working.ts";
 import { consulsDataFault, devRegistrations, imageDataDir } from "./config/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./config/image-variables.ts";
-import { invitedConfigDir, takeInvitation } from "./config/invited-start.ts";
+import { type SecuredStart, securedStart, takeCredentials } from "./config/invited-start.ts";
 import { LateCluster, mayStartAfresh } from "./late-cluster.ts";
 import { print } from "./telemetry/log-output.ts";
 import { selfCommand } from "./cli/self-command.ts";
@@ -37,31 +38,12 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     else console.error(`${parsed.error}\n\n${agentUsage("proconsul")}`);
     return parsed.help ? 0 : 1;
   }
-  const flags = backupStore === undefined ? withLocalConfig(parsed, process.env) : parsed;
-  const dataDir = backupStore === undefined ? imageDataDir(flags, process.env, readConfig) : null;
+  const given = backupStore === undefined ? withLocalConfig(parsed, process.env) : parsed;
+  const dataDir = backupStore === undefined ? imageDataDir(given, process.env, readConfig) : null;
   if (dataDir !== null) return runAgent([`-data-dir=${dataDir}`, ...args], runtime);
-  const invitation = takeInvitation();
-  const read = readConfig(flags);
-  if ("errors" in read) {
-    for (const error of read.errors) console.error(`==> ${error}`);
-    const advice = refusalAdvice(read, flags, interfaceAddresses(), invitation !== undefined);
-    for (const line of advice) console.error(`    ${line}`);
-    return 1;
-  }
-  // `backup open` may run in a container that has the variable, and only shows an archive.
-  if (backupStore === undefined) {
-    const fault = consulsDataFault(read.config.dataDir, process.env);
-    if (fault !== null) {
-      console.error(`==> ${fault}`);
-      return 1;
-    }
-    const dir = await invitedConfigDir(read.config, invitation).catch((error: unknown) => error as Error);
-    if (dir instanceof Error) {
-      console.error(`==> ${dir.message}`);
-      return 1;
-    }
-    if (dir !== null && !flags.configPaths.includes(dir)) return runAgent([`-config-dir=${dir}`, ...args], runtime);
-  }
+  const configured = await configure(given, backupStore !== undefined);
+  if (configured === null) return 1;
+  const { flags, sources, ...read } = configured;
   const { promise: ended, resolve: end } = deferred<number>();
   const starting = (config: AgentConfig, advice: string | null): void => {
     if (backupStore === undefined) print(`==> Starting Proconsul agent...\n${banner(config, runtime.name)}\n`);
@@ -76,7 +58,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
       instance?.sink.report({ type: "log", level: "warn", module: "agent", message });
     const late = !isAlone && mayStartAfresh(read.config) ? new LateCluster() : null;
     const noteRequest = late?.noteRequest;
-    const options = { ...read, runtime, flags, isAlone, tool, backupStore, starting, noteRequest, stopped: end };
+    const options = { ...configured, runtime, isAlone, tool, backupStore, starting, noteRequest, stopped: end };
     instance = new AgentInstance(options);
     // Watch the memory during startup too. Bun's heap has no limit of its own.
     const checks = [residentWatch(warn, residentUse, read.config.server)];
@@ -105,7 +87,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
       instance.isHurried = true;
       await instance.close();
       // The files may have been reloaded since the first start.
-      const again = readConfig(flags);
+      const again = readConfig(flags, sources);
       instance = new AgentInstance({ ...options, ...("errors" in again ? {} : again) });
       running = await instance.start(registrations);
       stopHandling = handleSignals(instance, running, end);
@@ -122,6 +104,36 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   } finally {
     stopHandling?.();
     await instance?.close();
+  }
+}
+
+/** Reads the configuration, after setting the machine up if that is asked for. Prints why it returns null. */
+async function configure(
+  flags: AgentFlags,
+  showsBackup: boolean,
+): Promise<(SecuredStart & { config: AgentConfig; warnings: string[] }) | null> {
+  const credentials = takeCredentials();
+  const [variable] = credentials.keys();
+  const read = (start: SecuredStart) => {
+    const result = readConfig(start.flags, start.sources);
+    if (!("errors" in result)) return { ...start, ...result };
+    for (const error of result.errors) console.error(`==> ${error}`);
+    for (const line of refusalAdvice(result, flags, interfaceAddresses(), variable)) console.error(`    ${line}`);
+    return null;
+  };
+  // The secret is not read yet, but it already allows `bootstrap_expect` beside the files of `init`.
+  const hasSecret = credentials.has(SECRET_VARIABLE) || credentials.has(SECRET_FILE_VARIABLE);
+  const first = read({ flags: hasSecret ? { ...flags, secretDigest: "unread" } : flags, sources: [] });
+  // `backup open` may run in a container that has a variable, and only shows an archive.
+  if (first === null || showsBackup) return first;
+  try {
+    const fault = consulsDataFault(first.config.dataDir, process.env);
+    if (fault !== null) throw refused(fault);
+    const start = await securedStart(first.config, first.flags, credentials);
+    return start === null ? first : read(start);
+  } catch (error) {
+    console.error(`==> ${(error as Error).message}`);
+    return null;
   }
 }
 

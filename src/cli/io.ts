@@ -218,6 +218,8 @@ export interface Installer extends MachineInfo {
   openStopped?(dataDir: string): Promise<StoppedServer | null>;
   /** Completes a TLS handshake and sends nothing. Returns the certificates that it saw, unverified, in DER. */
   chainAt(address: string): Promise<Uint8Array[]>;
+  /** The addresses that `retry_join` leads to, with the server port, and why some entries have none. */
+  serversOf(config: AgentConfig): Promise<{ found: string[]; failures: { text: string }[] }>;
   /** Calls agents as one with this configuration would. */
   peersOf(config: AgentConfig): Peers;
 }

@@ -47,7 +47,8 @@ export function buildConfig(input: ConfigInput): ConfigResult {
   const reader = new SettingReader(configKeys, merged.settings, errors, merged.places);
   const dev = input.flags?.dev ?? false;
   const takeOverDir = input.flags?.values.string("take-over") ?? "";
-  const values: Record<string, unknown> = { dev, takeOverDir, anchor: "", settings: merged.settings };
+  const secretDigest = input.flags?.secretDigest ?? "";
+  const values: Record<string, unknown> = { dev, takeOverDir, secretDigest, anchor: "", settings: merged.settings };
   const resolver = new AddressResolver(reader, input.interfaces);
   let addresses: AgentAddresses | undefined;
   const context: RowContext = {

@@ -219,6 +219,8 @@ export interface AgentFlags {
   hcl: readonly string[];
   /** In the container image: `CONSUL_LOCAL_CONFIG`, and the folder in which it counts as `local.json`. */
   localConfig?: { text: string; dir: string };
+  /** See `AgentConfig`. */
+  secretDigest?: string;
 }
 
 /** Parses the arguments after `agent`. `help` is true if the user only asked for help. */

@@ -15,6 +15,8 @@ export interface AgentConfig extends ValuesOf<AgentRows> {
   dev: boolean;
   /** The data directory of the Consul agent that this agent replaces (`-take-over`), or "". */
   takeOverDir: string;
+  /** Identifies the `PROCONSUL_SECRET` that the agent was started with, or "". */
+  secretDigest: string;
   /** The URL through which a client agent joins its datacenter, `https://host[:port]`. "" if it uses a pool. */
   anchor: string;
   /** The merged settings behind this configuration. A reload compares them. */

@@ -13,8 +13,9 @@ export function refusalAdvice(
   { codes = new Set() }: ConfigRefusal,
   flags: AgentFlags,
   interfaces: readonly InterfaceAddress[],
-  isInvited: boolean = false,
+  joinsBy?: string,
 ): string[] {
+  const isInvited = joinsBy !== undefined;
   const { values, lists } = flags.settings;
   const has = (...keys: string[]): boolean => keys.some((key) => values.has(key) || lists.has(key));
   const reasons: string[] = [];
@@ -43,7 +44,7 @@ export function refusalAdvice(
   }
   if (isServer && isUntold)
     add("-bootstrap-expect=1", "the number of servers to begin with; -retry-join <address> to join others");
-  if (isInvited) return [`To join by PROCONSUL_INVITATION, add ${reasons.join(" and ")}`];
+  if (isInvited) return [`To join by ${joinsBy}, add ${reasons.join(" and ")}`];
   const advice = `Add ${reasons.join(" and ")}`;
   // Such an agent would be a client without a server. In a clone, any flag ends the implied -dev.
   return isUntold && !has("server", "data_dir")

@@ -4,7 +4,8 @@ import { serverNameRules } from "./server-names.ts";
 
 /** Why `mayBootstrap` is refused. The second group would have the real one's keys, and give anybody its first token. */
 export const NO_BOOTSTRAP: string =
-  'bootstrap and bootstrap_expect could start a second Raft group beside the one that "proconsul init" creates: remove them';
+  'bootstrap and bootstrap_expect could start a second Raft group beside the one that "proconsul init" creates: remove them. ' +
+  "Only servers with PROCONSUL_SECRET take bootstrap_expect";
 
 /** True if an empty server with this configuration may start a group. */
 export const mayBootstrap = (config: AgentConfig): boolean => config.bootstrap || config.bootstrapExpect > 0;
@@ -53,7 +54,7 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
     errors.push(
       'tls.managed needs ca_file, verify_server_hostname, ACLs and a data directory: keep the file of "init"',
     );
-  if (tls.isManaged && mayBootstrap(config)) errors.push(NO_BOOTSTRAP);
+  if (tls.isManaged && mayBootstrap(config) && config.secretDigest === "") errors.push(NO_BOOTSTRAP);
   if (tls.isManaged && tls.enrols)
     errors.push("tls.managed cannot be used with auto_encrypt.tls or auto_config.enabled");
   serverNameRules(config, errors, warnings);

@@ -31,6 +31,7 @@ import { overload } from "./overload-check.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
 import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
+import { secrets } from "./secrets-check.ts";
 import { routes } from "./route-checks.ts";
 import { speed } from "./speed-check.ts";
 import { strayServers } from "./stray-servers.ts";
@@ -77,6 +78,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   alerts,
   backup: backups,
   "recovery-file": ({ recovery }) => recoveryFile(recovery),
+  secrets: ({ recovery }) => secrets(recovery),
   history: ({ agent }) => (agent instanceof Unknown ? null : history(agent)),
   clocks,
   overload: ({ agent }) => (agent instanceof Unknown ? null : overload(agent)),

@@ -279,6 +279,18 @@ export interface RecoveryFileFacts {
   Changed: string[];
   /** The saved file has a backup or a key that the leader lacks, so a new file could not open that archive. */
   LosesBackup?: boolean;
+  /** Absent unless an agent was started with a secret. */
+  Secrets?: SecretsFacts | undefined;
+}
+
+/** The running agents that were started with a secret. */
+export interface SecretsFacts {
+  /** The names of those whose secret is not a current one. */
+  Outdated: string[];
+  /** The names of the servers whose `bootstrap_expect` is below `Servers`. */
+  ExpectTooFew: string[];
+  /** How many servers run, without read replicas. */
+  Servers: number;
 }
 
 /** What `doctor` reads of /v1/agent/members. */

@@ -26,6 +26,7 @@ export const cliFeatures: CliFeatures = {
     ["init", async () => (await import("./setup/commands/init.ts")).init],
     ["invite", async () => (await import("./setup/commands/invite.ts")).inviteCommands],
     ["recovery-file", async () => (await import("./setup/commands/recovery-file.ts")).recoveryFileCommands],
+    ["secrets", async () => (await import("./setup/secrets/commands.ts")).secretsCommands],
     [["lock-out", "authority"], async () => (await import("./setup/commands/lock-out.ts")).lockOutCommands],
     [["plan", "apply", "dump"], async () => (await import("./stack/commands.ts")).stackCommands],
     ["run", async () => (await import("./deploy/run.ts")).runService],

@@ -372,6 +372,8 @@ export type FailureReason =
   /** The connection was refused. */
   | "refused"
   | "timeout"
+  /** The two agents have different keys or CAs. */
+  | "untrusted"
   /** There is no route, or the connection broke. */
   | "unreachable";
 

@@ -3,9 +3,13 @@ import { existsSync } from "node:fs";
 import { chmod, mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import type { TLSSocket } from "node:tls";
+import { JoinAddresses } from "../../../src/agent/pool/join-addresses.ts";
+import { splitHostPort, withPort } from "../../../src/agent/pool/member-address.ts";
 import type { Installer } from "../../../src/cli/io.ts";
 import type { Peers } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { cloudLookup } from "../cloud-lookup.ts";
+import { addressesOf } from "../lookup/look-up.ts";
 import { configFiles, machineInfo } from "../config/files.ts";
 import { dial } from "../peers/dialler.ts";
 import { readableError } from "../file-error.ts";
@@ -48,6 +52,13 @@ const installer = (): Installer => ({
     } finally {
       socket.end().unref();
     }
+  },
+  async serversOf({ retryJoin, ports }) {
+    const platform = { now: () => performance.now(), resolve: addressesOf, discover: cloudLookup };
+    const addresses = new JoinAddresses({ platform, retryJoin, defaultPort: ports.server }, { info() {}, warn() {} });
+    const { found, failures } = await addresses.resolve(retryJoin.addresses);
+    // An entry's own port is for gossip.
+    return { found: found.map((address) => withPort(splitHostPort(address).host, ports.server)), failures };
   },
   peersOf: (config) => new NodeTls(config, () => {}).peers as Peers,
 });

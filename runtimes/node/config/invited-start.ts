@@ -1,41 +1,103 @@
-// Lets a container join by `PROCONSUL_INVITATION` and just run `agent`. What `init` would write to the configuration
-// directory goes to a folder of the data directory, which is the only place that lasts. An agent that was meant to be
-// protected, by that variable or by `init`, never starts without the protection.
+// Lets a container set itself up from `PROCONSUL_INVITATION` or a secret, and just run `agent`. What `init` would write
+// to the configuration directory goes to a folder of the data directory, which is the only place that lasts. An agent
+// that was meant to be protected, by a variable or by `init`, never starts without the protection.
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { CLUSTER_ID_BLOB } from "../../../src/agent/pool/cluster-id.ts";
+import type { AgentFlags } from "../../../src/config/agent-flags.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
+import type { ConfigSource } from "../../../src/config/merge.ts";
 import { mayBootstrap, NO_BOOTSTRAP } from "../../../src/config/tls-config.ts";
 import { ADOPTING, CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../../src/features/setup/init-files.ts";
+import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../../../src/features/setup/secrets/variables.ts";
 import { refused } from "../../../src/types/error.ts";
+import { readConfig } from "./files.ts";
 import { print } from "../telemetry/log-output.ts";
 
 const FOLDER = "init";
+const VARIABLES = [VARIABLE, SECRET_VARIABLE, SECRET_FILE_VARIABLE];
+
+const clock = {
+  now: () => performance.now(),
+  wall: () => Date.now(),
+  sleep: (ms: number) => sleep(ms),
+  random: (length: number) => crypto.getRandomValues(new Uint8Array(length)),
+};
 
 const holds = ({ dataDir }: AgentConfig, name: string): boolean => dataDir !== "" && existsSync(`${dataDir}/${name}`);
 
-/** Removes the variable, which checks and watches would inherit, and returns its value. */
-export function takeInvitation(): string | undefined {
-  const given = process.env[VARIABLE];
-  delete process.env[VARIABLE];
+const setting = (name: string, value: object): ConfigSource => ({ name, format: "json", text: JSON.stringify(value) });
+
+/** Removes the variables, which checks and watches would inherit, and returns those that were set. */
+export function takeCredentials(): Map<string, string> {
+  const given = new Map(VARIABLES.flatMap((name) => (name in process.env ? [[name, process.env[name] ?? ""]] : [])));
+  for (const name of given.keys()) delete process.env[name];
   return given;
 }
 
-/** Returns the folder that the agent must read first, or null. It may join to fill it. @throws OperationalError */
-export async function invitedConfigDir(config: AgentConfig, given: string | undefined): Promise<string | null> {
-  if (config.dev && given !== undefined)
+/** How the agent reads its configuration once the machine is set up. */
+export interface SecuredStart {
+  readonly flags: AgentFlags;
+  readonly sources: readonly ConfigSource[];
+}
+
+/** Sets the machine up if a variable asks for that. Returns null if the flags need no change. @throws OperationalError */
+export async function securedStart(
+  config: AgentConfig,
+  flags: AgentFlags,
+  given: ReadonlyMap<string, string>,
+): Promise<SecuredStart | null> {
+  const [name, other] = given.keys();
+  if (other !== undefined) throw refused(`${name} and ${other} are both set: unset one of them`);
+  if (config.dev && name !== undefined)
     throw refused(
-      `${VARIABLE} is set, but a development agent cannot join, and would be unprotected. ` +
+      `${name} is set, but a development agent cannot join, and would be unprotected. ` +
         "Use -data-dir instead of -dev, or unset the variable",
     );
+  const hasSecret = name !== undefined && name !== VARIABLE;
+  const secretDigest = hasSecret ? await useSecret(config, flags, name, given.get(name) as string) : "";
+  const dir = await invitedConfigDir(config, given.get(VARIABLE));
+  if (dir === null && !hasSecret && !holds(config, FOLDER)) return null;
+  const configPaths = dir === null || flags.configPaths.includes(dir) ? flags.configPaths : [dir, ...flags.configPaths];
+  // init.hcl cannot name the address of a container, which gets a new one at each start.
+  const sources = holds(config, FOLDER) ? [setting("-bind", { addresses: { https: config.bindAddress } })] : [];
+  return { flags: { ...flags, configPaths, secretDigest }, sources };
+}
+
+/** Returns the secret's digest. An agent that has data starts whatever is wrong with the secret. */
+async function useSecret(config: AgentConfig, flags: AgentFlags, name: string, value: string): Promise<string> {
+  if (config.bootstrap)
+    throw refused(
+      `With ${name}, -bootstrap and -bootstrap-expect=1 are refused: a server that lost its disk would start a second ` +
+        'cluster. Expect three servers, or set a single one up with "proconsul init"',
+    );
+  const { checkSecret, readSecret, setUp } = await import("./given-secret.ts");
+  const dataDir = resolve(config.dataDir);
+  const isNewServer = holds(config, FILES.awaitsAdmission) && !holds(config, CLUSTER_ID_BLOB);
+  if (isSetUp(config) && !isNewServer) {
+    const caFile = config.tls.isManaged ? config.tls.internalRpc.caFile : `${dataDir}/${FOLDER}/${CA_FILE}`;
+    return checkSecret(name, value, { dataDir, authorities: knownAuthorities(caFile, dataDir) });
+  }
+  const secret = readSecret(name, value);
+  // The secret's datacenter is only a default, so that a setting which contradicts it shows.
+  const read = readConfig(flags, [setting("the secret", { datacenter: secret.datacenter })]);
+  if ("errors" in read) throw refused(read.errors.join("; "));
+  const configDir = `${dataDir}/${FOLDER}`;
+  return setUp(secret, { config: { ...read.config, dataDir }, ports: {}, configDir, followsAddress: true }, clock);
+}
+
+const isSetUp = (config: AgentConfig): boolean => holds(config, FILES.settings) && !holds(config, FILES.unfinished);
+
+/** Returns the folder that the agent must read first, or null. It may join to fill it. @throws OperationalError */
+async function invitedConfigDir(config: AgentConfig, given: string | undefined): Promise<string | null> {
   if (config.dev) {
     refuseWithoutSettings(config);
     return null;
   }
   const dataDir = resolve(config.dataDir);
   const configDir = `${dataDir}/${FOLDER}`;
-  const isSetUp = holds(config, FILES.settings) && !holds(config, FILES.unfinished);
-  if (isSetUp && (config.tls.isManaged || holds(config, FOLDER))) {
+  if (isSetUp(config) && (config.tls.isManaged || holds(config, FOLDER))) {
     const caFile = config.tls.isManaged ? config.tls.internalRpc.caFile : `${configDir}/${CA_FILE}`;
     if (given) {
       await refuseOtherAuthority(given, caFile, dataDir);
@@ -45,7 +107,7 @@ export async function invitedConfigDir(config: AgentConfig, given: string | unde
   }
   // Without its keys, a managed agent does not start, and says why.
   if (config.tls.isManaged) return null;
-  if (given === undefined || isSetUp) {
+  if (given === undefined || isSetUp(config)) {
     refuseWithoutSettings(config);
     return null;
   }
@@ -64,9 +126,10 @@ export async function refuseUnprotected(config: AgentConfig): Promise<void> {
     if (given) await refuseOtherAuthority(given, config.tls.internalRpc.caFile, config.dataDir);
     return;
   }
-  if (given !== undefined)
+  const name = VARIABLES.find((each) => each in process.env);
+  if (name !== undefined)
     throw refused(
-      `${VARIABLE} is set, but startAgent does not join, and would be unprotected. Run "proconsul init -join" first, ` +
+      `${name} is set, but startAgent does not join, and would be unprotected. Run "proconsul init -join" first, ` +
         "and pass its -config-dir in flags, with cluster: true. Or unset the variable",
     );
   refuseWithoutSettings(config);
@@ -76,7 +139,7 @@ export async function refuseUnprotected(config: AgentConfig): Promise<void> {
 function refuseWithoutSettings(config: AgentConfig): void {
   const dataDir = resolve(config.dataDir);
   if (holds(config, FILES.unfinished))
-    throw refused(`"proconsul init" has not finished in ${dataDir}: repeat it, or set ${VARIABLE} again`);
+    throw refused(`"proconsul init" has not finished in ${dataDir}: repeat it, or set ${VARIABLE} or the secret again`);
   if (holds(config, ADOPTING) && !holds(config, FILES.machineKey))
     throw refused(`"proconsul init -adopt" has not finished in ${dataDir}: repeat it`);
   if (holds(config, FILES.settings))
@@ -91,14 +154,17 @@ async function refuseOtherAuthority(given: string, caFile: string, dataDir: stri
   const { isOfAuthority, parseInvitation } = await import("../../../src/features/setup/invitation-text.ts");
   // The agent reports a missing file itself.
   if (!existsSync(caFile)) return;
-  // The CA may have been replaced since. That file is JSON, and names the earlier ones.
-  const files = [caFile, `${dataDir}/${FILES.rotation}`].filter((file) => existsSync(file));
-  const known = files.map((file) => readFileSync(file, "utf8").replaceAll("\\n", "\n")).join("");
-  if (isOfAuthority(named(parseInvitation, given), known)) return;
+  if (isOfAuthority(named(parseInvitation, given), knownAuthorities(caFile, dataDir))) return;
   throw refused(
     `${VARIABLE} is for another datacenter than the one that ${dataDir} belongs to. ` +
       "To join it, use an empty data directory. To stay, unset the variable",
   );
+}
+
+/** A text with their certificates. The CA may have been replaced, and the rotation's JSON names the earlier ones. */
+function knownAuthorities(caFile: string, dataDir: string): string {
+  const files = [caFile, `${dataDir}/${FILES.rotation}`].filter((file) => existsSync(file));
+  return files.map((file) => readFileSync(file, "utf8").replaceAll("\\n", "\n")).join("");
 }
 
 /** Names the variable in an error, because the user may not know that it is set. */
@@ -114,12 +180,6 @@ async function join(config: AgentConfig, configDir: string, given: string): Prom
   const { initialize } = await import("../../../src/features/setup/init/initialize.ts");
   const { parseInvitation } = await import("../../../src/features/setup/invitation-text.ts");
   const { nodeInstaller } = await import("../cli/init-installer.ts");
-  const clock = {
-    now: () => performance.now(),
-    wall: () => Date.now(),
-    sleep: (ms: number) => sleep(ms),
-    random: (length: number) => crypto.getRandomValues(new Uint8Array(length)),
-  };
   const request = { config, ports: {}, configDir, invitation: named(parseInvitation, given), followsAddress: true };
   const { datacenter, isServer } = await initialize(request, nodeInstaller(), clock);
   print(`==> Joined ${datacenter} as ${isServer ? "server" : "client agent"} ${config.nodeName}.\n`);

@@ -1,6 +1,7 @@
 // Every name that an agent resolves goes through here, so that names without an answer hold up nothing else.
 import dns, { type LookupAddress, type LookupOptions } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";
+import { OperationalError } from "../../../src/types/error.ts";
 import { poolThreads } from "../host/thread-pool.ts";
 import { forecast } from "./forecast.ts";
 import { LookupQueue, type Question } from "./lookup-queue.ts";
@@ -27,4 +28,13 @@ function system({ name, ...options }: Question): Promise<LookupAddress[]> {
   return new Promise((resolve, reject) => {
     dns.lookup(name, { ...options, all: true }, (error, all) => (error ? reject(error) : resolve(all)));
   });
+}
+
+/** Implements `Platform.resolve`. */
+export async function addressesOf(name: string): Promise<readonly string[]> {
+  try {
+    return (await lookUp(name)).map(({ address }) => address);
+  } catch (error) {
+    throw new OperationalError("unreachable", `lookup ${name}: no such host`, { cause: error });
+  }
 }

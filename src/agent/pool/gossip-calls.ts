@@ -102,9 +102,12 @@ export class PoolCalls {
   }
 }
 
+const UNTRUSTED: readonly string[] = ["gossip-key", "own-certificate", "peer-certificate"];
+
 function failureOf(error: unknown): FailureReason {
   if (!(error instanceof OperationalError)) return "unreachable";
   if (error.code === "timeout") return "timeout";
+  if (UNTRUSTED.includes(error.subcode ?? "")) return "untrusted";
   return error.isRefused ? "refused" : "unreachable";
 }
 

@@ -39,6 +39,7 @@ const WHY: Record<FailureReason | RefusalReason, string> = {
   refused: "connection refused",
   timeout: "i/o timeout",
   unreachable: "unreachable",
+  untrusted: "it has other keys",
   malformed: "its answer cannot be read",
   "wrong-target": "another agent is there",
   vetoed: "it refuses this agent as a member",
@@ -46,6 +47,9 @@ const WHY: Record<FailureReason | RefusalReason, string> = {
   address: "it does not take calls from this agent's address",
   left: "the agent there is leaving",
 };
+
+/** The reason of a failure that has no text, in words. */
+export const whyFailed = (reason: JoinFailure["reason"]): string => WHY[reason];
 
 /** Builds the error for a failed join: one line per address, in Go's multierror format as in Consul. */
 export function joinError(failures: readonly JoinFailure[]): OperationalError {

@@ -64,6 +64,8 @@ const KNOWN_MAX = 256;
 
 /** Tracks the other servers, bootstraps the group and adds new servers to it. */
 export class BootstrapDirectory {
+  /** A feature clears it while this server must not help to form a group. */
+  mayPledge = true;
   readonly #options: BootstrapDirectoryOptions;
   readonly #known = new Map<string, { hello: Hello }>();
   /** Ids of the servers for which a refusal has already been logged. */
@@ -135,6 +137,8 @@ export class BootstrapDirectory {
     const { peers, client, timers, server } = this.#options;
     const hello = encode(this.#description());
     const asked = peers();
+    // It holds for the peers that were known when it was set.
+    const { mayPledge } = this;
     const ids = new Set(asked.map(({ id }) => id));
     for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
     for (const id of this.#reached) if (!ids.has(id)) this.#reached.delete(id);
@@ -154,7 +158,7 @@ export class BootstrapDirectory {
     this.#isAsking = true;
     await Promise.all(asked.map(ask));
     this.#silent = asked.filter(({ id }) => !answers.has(id));
-    await this.#found();
+    await this.#found(mayPledge && this.mayPledge);
     this.#sayIfEmptied();
     this.#isAsking = false;
     if (this.#stopped) return;
@@ -219,14 +223,14 @@ export class BootstrapDirectory {
   }
 
   /** Takes the next step towards a first configuration. Rounds never overlap, so the pledge changes only here. */
-  async #found(): Promise<void> {
+  async #found(mayPledge: boolean): Promise<void> {
     const { server, founders, log } = this.#options;
     try {
       if (server.raft.stableIndex > 0) await founders.forget();
       if (!server.isVirgin || this.#stopped) return;
       const prospect = this.#prospect();
       await founders.add(prospect.candidates.map(({ id }) => id).filter((id) => id !== prospect.ownId));
-      const pledge = nextPledge(prospect);
+      const pledge = mayPledge ? nextPledge(prospect) : null;
       if (pledge !== null) await founders.keep({ pledge, proposal: founders.proposal || this.#options.newId() });
       await this.#bootstrap();
     } catch (error) {

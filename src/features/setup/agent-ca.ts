@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AgentConfig } from "../../config/config-types.ts";
 import { GENERATION_URI, serverName } from "../../rpc/tls-policy.ts";
-import { decodeBase64 } from "../../util/base64.ts";
+import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { hex } from "../../util/bytes.ts";
 import { type Authority, loadPki, type Terms } from "../ca/pki/index.ts";
 import type { HeldCertificate } from "./init-files.ts";
@@ -15,6 +15,7 @@ const AUTHORITY_MS = 100 * 365 * DAY_MS;
 const BACKDATED_MS = 3_600_000;
 /** Whoever trusts one of this many earlier CAs can still verify an agent. */
 const LINKS_MAX = 4;
+const KEY_BYTES = 32;
 const LOOPBACK = ["127.0.0.1", "::1"];
 
 /** A clock and a source of random bytes. */
@@ -47,7 +48,21 @@ export async function newAuthority(host: SigningHost): Promise<string> {
   return (await pki.createAuthority(key, { ...termsOf(host, AUTHORITY_MS), commonName })) + key;
 }
 
+/** The keys of a new datacenter. */
+export async function newDatacenterKeys(
+  host: SigningHost,
+): Promise<{ authority: string; gossipKey: string; caSecrets: string[] }> {
+  const newKey = (): string => encodeBase64(host.random(KEY_BYTES));
+  return { authority: await newAuthority(host), gossipKey: newKey(), caSecrets: [newKey()] };
+}
+
 const blocksOf = (pem: string): string[] => pem.split(/(?=-----BEGIN )/);
+
+/** The certificate of a CA, without its key and its links. */
+export const certificateIn = (pem: string): string => blocksOf(pem)[0] as string;
+
+/** The bytes of one certificate. */
+export const derOf = (certificate: string): Uint8Array => decodeBase64(certificate.replaceAll(/-----.*?-----|\s/g, ""));
 
 /** A CA that can sign. */
 export class AgentAuthority {
@@ -78,7 +93,7 @@ export class AgentAuthority {
 
   /** The certificate's bytes. */
   get der(): Uint8Array {
-    return decodeBase64(this.certificate.replaceAll(/-----.*?-----|\s/g, ""));
+    return derOf(this.certificate);
   }
 
   /** What an invitation pins. */
@@ -89,7 +104,7 @@ export class AgentAuthority {
   /** A new CA that this one vouches for. So programs that know only this one go on working. */
   async successor(): Promise<AgentAuthority> {
     const pem = await newAuthority(this.#host);
-    const link = await this.#authority.crossSign(blocksOf(pem)[0] as string, termsOf(this.#host, AUTHORITY_MS));
+    const link = await this.#authority.crossSign(certificateIn(pem), termsOf(this.#host, AUTHORITY_MS));
     return AgentAuthority.open(pem + [link, ...this.links].slice(0, LINKS_MAX).join(""), this.#host);
   }
 

@@ -12,6 +12,7 @@ import {
   invitationList,
   invitationUse,
   replicationTokenShare,
+  serverAdmit,
 } from "./endpoints.ts";
 import { rotationNotice, rotationStep, rotationSurvey } from "./lock-out/endpoints.ts";
 import { lockOutRoutes } from "./lock-out/routes.ts";
@@ -29,6 +30,7 @@ export const setupApi: Api = {
     invitationList,
     invitationUse,
     replicationTokenShare,
+    serverAdmit,
     serverClock,
     formatHoldUps,
     serverSettings,

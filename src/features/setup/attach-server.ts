@@ -21,6 +21,7 @@ import { rotators } from "./lock-out/endpoints.ts";
 import { Signer } from "./lock-out/signer.ts";
 import { step, survey } from "./lock-out/step.ts";
 import { recoveryIssuers } from "./rebuild/routes.ts";
+import { newServer } from "./secrets/new-server.ts";
 import { InvitedWorkers } from "./worker/invited-workers.ts";
 
 /** @throws OperationalError if the CA's file is missing or damaged. */
@@ -57,6 +58,10 @@ export async function attachServer(agent: Agent): Promise<Part> {
   if (watchToken !== null) agent.tokens.forWatch = (watch) => secretFor(watch, watchToken, agent.datacenter);
   const isNew = (await platform.blobs.read(FILES.mayFound)) !== null;
   if (isNew) server.add(await founding(agent, watchToken));
+  // Any other server would form a cluster without a management token.
+  agent.serverRole.forming.directory.mayPledge = false;
+  const firstToken = await platform.blobs.read(FILES.awaitsAdmission);
+  if (firstToken !== null) server.add(newServer(agent, signer, text(firstToken)));
   server.add(identifyingDatacenter(agent));
   recoveryIssuers.set(agent, async () =>
     (await import("./rebuild/issue-recovery-file.ts")).recoveryIssuer(agent, signer),

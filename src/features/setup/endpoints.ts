@@ -9,6 +9,7 @@ import { fold } from "../../state/row-key.ts";
 import { type ErrorCode, invalid, OperationalError } from "../../types/error.ts";
 import type { Invitation, InvitationTerms } from "../../types/invitation.ts";
 import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
+import type { Listed } from "./lock-out/rotation.ts";
 import { workerTokens } from "./machine-tokens.ts";
 
 /** What `invite create` asks for. */
@@ -30,11 +31,22 @@ export interface Admitted extends Pick<InvitationTerms, "Server" | "Datacenter">
   readonly tokens: JoinTokens;
 }
 
-/** The leader's side of invitations. */
+/** The secrets of a machine's own two tokens. */
+export type MachineTokens = Record<"agent" | "dns", string>;
+
+/** A server from a secret asks the leader to create its tokens. */
+export interface ServerAdmission {
+  readonly node: string;
+  readonly tokens: MachineTokens;
+  readonly proof: string;
+}
+
+/** The leader's side of invitations and secrets. */
 export interface Inviter {
   create(request: InvitationRequest, accessor: string): Promise<{ invitation: Invitation; text: string }>;
   createForWorker(request: WorkerRequest): Promise<{ ID: string; Invitation: string }>;
   use(join: Omit<Join, "wallMs">): Promise<Admitted>;
+  admitServer(asked: ServerAdmission): Promise<readonly Listed[]>;
 }
 
 /** By agent. Only a server that `init` set up has one. */
@@ -94,6 +106,16 @@ export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
   isClosedAtGateway: true,
   needs: noToken,
   run: (agent, join) => inviterOf(agent, "permission-denied").use(join),
+};
+
+/** The proof stands in for a token. */
+export const serverAdmit: AgentAction<ServerAdmission, readonly Listed[]> = {
+  ...ON_LEADER,
+  name: "setup.admit-server",
+  gateway: { route: null, values: null },
+  isClosedAtGateway: true,
+  needs: noToken,
+  run: (agent, asked) => inviterOf(agent, "permission-denied").admitServer(asked),
 };
 
 /** All invitations, without the hashes of their secrets. */

@@ -2,6 +2,7 @@
 // gone, and no command of the pool could remove those.
 import type { Agent } from "../../agent/agent.ts";
 import { forShell } from "../../doctor/finding.ts";
+import type { MemberView } from "../../gossip/types.ts";
 import { SERF_HEALTH } from "../../server/leader/member-to-catalog.ts";
 import { holdsName, type Joiner, NAME_HELD_MS } from "../../state/commands/invitation.ts";
 import { fold } from "../../state/row-key.ts";
@@ -11,12 +12,13 @@ import { quote } from "../../util/quote.ts";
 
 const CALL_MS = 3000;
 
-/** Removes the node of that name if its agent is gone. @throws OperationalError that says how to free the name. */
-export async function freeName({ server, lan, timers }: Agent, { node, nowMs }: Joiner): Promise<void> {
+const taken = (node: string, why: string): OperationalError =>
+  new OperationalError("conflict", `The node name ${quote(node)} is taken: choose another with -node. ${why}`);
+
+/** The member that has the name of a node in the catalog. @throws OperationalError if that node has no agent. */
+export async function holderOf({ server, lan, timers }: Agent, node: string): Promise<MemberView | undefined> {
   const isAgent = (): boolean => server.state.check(node, SERF_HEALTH).value !== null;
   const member = () => lan.pool.members.find(({ name, status }) => fold(name) === fold(node) && status !== "left");
-  const taken = (why: string): OperationalError =>
-    new OperationalError("conflict", `The node name ${quote(node)} is taken: choose another with -node. ${why}`);
   const address = server.state.nodeNamed(node)?.Address;
   // Its agent may run, and only not have found these servers yet.
   if (address !== undefined && isAgent() && member() === undefined) {
@@ -24,11 +26,27 @@ export async function freeName({ server, lan, timers }: Agent, { node, nowMs }: 
     await Promise.race([lan.seek([address]).catch(() => {}), timers.sleep(CALL_MS, waiting.signal)]);
     waiting.abort();
   }
-  const known = server.state.nodeNamed(node);
-  const holder = known === null ? undefined : member();
-  if (holder?.status === "alive") throw taken(`A running agent at ${holder.address} has it`);
-  if (known !== null && !isAgent())
-    throw taken(`No agent registered that node. To remove it, PUT {"Node":${quote(node)}} to /v1/catalog/deregister`);
+  const holder = member();
+  if (server.state.nodeNamed(node) === null) return holder?.status === "alive" ? holder : undefined;
+  if (isAgent() || holder?.status === "alive") return holder;
+  throw taken(
+    node,
+    `No agent registered that node. To remove it, PUT {"Node":${quote(node)}} to /v1/catalog/deregister`,
+  );
+}
+
+/** Removes the node of an agent that is gone, and its member if there is one. */
+export async function removeHolder({ server, lan }: Agent, node: string, holder?: MemberView): Promise<void> {
+  if (holder !== undefined) await lan.pool.forceLeave(holder.name, true);
+  if (server.state.nodeNamed(node) !== null)
+    await server.write({ type: "catalog.deregister", node, serviceId: "", checkId: "" }, "node replaced");
+}
+
+/** Removes the node of that name if its agent is gone. @throws OperationalError that says how to free the name. */
+export async function freeName(agent: Agent, { node, nowMs }: Joiner): Promise<void> {
+  const { server } = agent;
+  const holder = await holderOf(agent, node);
+  if (holder?.status === "alive") throw taken(node, `A running agent at ${holder.address} has it`);
   const holding = server.state.invitations().value.filter((each) => holdsName(each, node, nowMs));
   const commands = [
     ...(holder === undefined ? [] : [`proconsul force-leave -prune ${forShell(holder.name)}`]),
@@ -36,10 +54,12 @@ export async function freeName({ server, lan, timers }: Agent, { node, nowMs }: 
   ];
   if (commands.length > 0) {
     const held = holding.map((each) => describeHold(each, node, nowMs)).join("");
-    throw taken(`${held}If that machine is gone, run this at a server, and join again:\n  ${commands.join("\n  ")}`);
+    throw taken(
+      node,
+      `${held}If that machine is gone, run this at a server, and join again:\n  ${commands.join("\n  ")}`,
+    );
   }
-  if (known !== null)
-    await server.write({ type: "catalog.deregister", node, serviceId: "", checkId: "" }, "node replaced");
+  await removeHolder(agent, node);
 }
 
 /** Every server must refuse the same joins, so the leader cannot end a hold early. Only the deletion can. */

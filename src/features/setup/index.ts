@@ -3,6 +3,7 @@
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
 import { hadAddress, noteAddress } from "./own-address.ts";
+import { SECRET_TAG } from "./secrets/variables.ts";
 import { yieldingLead } from "./yield-lead.ts";
 
 const loadServer = lazy(() => import("./attach-server.ts"));
@@ -11,10 +12,11 @@ const loadClient = lazy(() => import("./client-certificate.ts"));
 /** The feature. */
 export const setup: Feature = {
   async attach(agent) {
-    const { tls, server } = agent.config;
+    const { tls, server, secretDigest } = agent.config;
     await noteAddress(agent);
     if (server && hadAddress.has(agent)) agent.server.add(yieldingLead(agent));
     if (!tls.isManaged) return null;
+    if (secretDigest !== "") agent.moreTags.set(SECRET_TAG, secretDigest);
     return server ? (await loadServer()).attachServer(agent) : (await loadClient()).keepCertificate(agent);
   },
 };

@@ -19,6 +19,8 @@ export const FILES = {
   rotation: "rotation.json",
   /** Lets this server start a new group, once. On an adopted server, it holds the token of its registrations. */
   mayFound: "may-found",
+  /** On a server from a secret, until the leader has given it its tokens. It holds the first management token. */
+  awaitsAdmission: "awaits-admission",
   /** On an adopted server that had watches: a `WatchToken`. */
   watchToken: "watch-token.json",
   /** On a rebuilt server: the keys of the archive. */
@@ -49,6 +51,12 @@ export const CA_DIR = "tls";
 export const CA_FILE: string = `${CA_DIR}/agent-ca.pem`;
 /** The environment variable by which the `agent` command joins. */
 export const INVITATION_VARIABLE = "PROCONSUL_INVITATION";
+
+/** The names that a new datacenter may have. */
+export const DATACENTER_NAME: RegExp = /^[a-z\d_-]{1,64}$/;
+/** That rule in words. */
+export const DATACENTER_NAME_RULE =
+  "A datacenter's name has up to 64 lower-case letters, digits, dashes and underscores";
 
 /** A certificate with its key. Times are epoch milliseconds. */
 export interface HeldCertificate {

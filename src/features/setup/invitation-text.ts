@@ -17,6 +17,8 @@ export interface InvitationText {
   readonly domain: string;
   /** The servers' `host:port`. */
   readonly servers: readonly string[];
+  /** It stands for the secret of client agents. */
+  readonly isSecret?: boolean;
 }
 
 /** The length of a secret. */
@@ -24,9 +26,11 @@ export const SECRET_BYTES = 32;
 const PREFIX = "pci1_";
 const WITH_AUTHORITY = "pci2_";
 const HASH_BYTES = 32;
-const CHECKSUM_BYTES = 4;
+/** The length of `checksumOf`. */
+export const CHECKSUM_BYTES = 4;
 
-const checksumOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarray(0, CHECKSUM_BYTES);
+/** Finds a wrong or missing character. */
+export const checksumOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarray(0, CHECKSUM_BYTES);
 
 /** What the store keeps of a secret or a public key. */
 export const digestOf = (bytes: Uint8Array): string => hex(sha256(bytes));
@@ -51,7 +55,7 @@ const WRAPPING = /[\s<>`\u00b4*\p{Quotation_Mark}\p{Cf}]/gu;
 const FENCE = /^[\s>]*(?:`{3,}|~{3,}) *(?:(?!pci)[\w-]+[ \r]*\n)?/;
 
 /** The text's first word without its wrapping, and whether something ends it, such as a full stop or a fence. */
-function unwrapped(given: string): { word: string; isClosed: boolean } {
+export function unwrapped(given: string): { word: string; isClosed: boolean } {
   const inner = given.replace(FENCE, "");
   const bare = inner.replaceAll(WRAPPING, "");
   const word = /^[\w=+/-]*/.exec(bare)![0];
@@ -81,6 +85,8 @@ export function parseInvitation(given: string): InvitationText {
   const isKnown = hasAuthority || word.startsWith(PREFIX);
   if (word.startsWith(WORKER_PREFIX))
     throw invalid("This invitation is for a Worker: make it that Worker's secret PROCONSUL_INVITATION");
+  if (/^(?:PROCONSUL_SECRET=)?pcs\d+_/.test(word))
+    throw invalid("This is a secret, and not an invitation: start the agent with it in PROCONSUL_SECRET");
   if (/^pci\d+_/.test(word) && !isKnown)
     throw invalid("This invitation comes from a newer version: upgrade this program");
   if (!isKnown)
@@ -109,7 +115,8 @@ export const isOfAuthority = ({ authorityHash }: InvitationText, pem: string): b
     equal(sha256(decodeBase64(body.replaceAll(/\s/g, ""))), authorityHash),
   );
 
-function bytesOf(encoded: string): Uint8Array {
+/** Decodes base64url. Empty if it is invalid. */
+export function bytesOf(encoded: string): Uint8Array {
   try {
     return decodeBase64Url(encoded);
   } catch {

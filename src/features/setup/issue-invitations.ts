@@ -1,4 +1,4 @@
-// The leader's side of invitations: it makes them, and spends their uses.
+// The leader's side of invitations: it makes them, and spends their uses. Secrets come in the same way.
 import type { Agent } from "../../agent/agent.ts";
 import { serversOf } from "../../agent/pool/known-servers.ts";
 import { serverAddress } from "../../agent/pool/member-address.ts";
@@ -6,19 +6,23 @@ import { malformedCall } from "../../rpc/errors.ts";
 import { refused } from "../../server/consensus/proposal-errors.ts";
 import { isRefusal } from "../../state/commands/descriptor.ts";
 import { admission } from "../../state/commands/invitation.ts";
+import { fold } from "../../state/row-key.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
 import type { Invitation } from "../../types/invitation.ts";
 import { utf8, uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import { flag, integer, record, text } from "../../util/shape-check.ts";
-import { loadPki, type Subject } from "../ca/pki/index.ts";
 import { checkHolder } from "../ca/signing-request.ts";
-import type { AgentAuthority } from "./agent-ca.ts";
-import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
-import type { Admitted, InvitationRequest, Inviter, WorkerRequest } from "./endpoints.ts";
+import { type Join, type JoinTokens, subjectOf } from "./join-and-renew-calls.ts";
+import type { Admitted, InvitationRequest, Inviter, ServerAdmission, WorkerRequest } from "./endpoints.ts";
 import { freeName } from "./free-name.ts";
+import { DATACENTER_NAME, DATACENTER_NAME_RULE } from "./init-files.ts";
 import { digestOf, formatInvitation, SECRET_BYTES } from "./invitation-text.ts";
+import type { Listed } from "./lock-out/rotation.ts";
+import type { Signer } from "./lock-out/signer.ts";
 import { newToken } from "./machine-tokens.ts";
+import { admitClient, admitServer } from "./secrets/admit.ts";
+import { joinKeyOf } from "./secrets/secret.ts";
 import { inviteWorker } from "./worker/invite-worker.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -26,7 +30,6 @@ const CLIENT_DAYS_MAX = 365;
 /** Each use rewrites the invitation's row. */
 const USES_MAX = 1000;
 const SERVERS_NAMED_MAX = 5;
-const CSR_LENGTH_MAX = 16 * 1024;
 
 const requestForm = record<InvitationRequest>({
   Server: flag,
@@ -37,26 +40,16 @@ const requestForm = record<InvitationRequest>({
 });
 const workerForm = record<WorkerRequest>({ Datacenter: text, Address: text });
 
-/** Parses a signing request and checks its signature. @throws OperationalError */
-export async function subjectOf(csr: unknown): Promise<Subject> {
-  if (typeof csr !== "string" || csr.length > CSR_LENGTH_MAX) throw malformedCall();
-  const subject = await (await loadPki()).readRequest(csr);
-  if (subject.keyKind?.type !== "ec") throw invalid("the key of an agent must be an EC key");
-  return subject;
-}
-
-/** What the inviter needs of the server's CA. */
-interface InvitingSigner {
-  readonly authority: AgentAuthority;
-  refuseWhileClosed(code: "conflict"): void;
-}
+const keyHashOf = async (csr: string): Promise<string> => digestOf(utf8((await subjectOf(csr)).publicKey));
 
 /** The inviter of one server. It works only while that server leads. */
 export class ServerInviter implements Inviter {
   readonly #agent: Agent;
-  readonly #signer: InvitingSigner;
+  readonly #signer: Signer;
+  /** By node name, the admission that is under way. It takes several writes. */
+  readonly #admitting = new Set<string>();
 
-  constructor(agent: Agent, signer: InvitingSigner) {
+  constructor(agent: Agent, signer: Signer) {
     this.#agent = agent;
     this.#signer = signer;
   }
@@ -119,8 +112,7 @@ export class ServerInviter implements Inviter {
 
   #checkNewDatacenter(name: string): void {
     const { isPrimary, primary } = this.#agent.server.federation;
-    if (!/^[a-z\d_-]{1,64}$/.test(name))
-      throw invalid("A datacenter's name has up to 64 lower-case letters, digits, dashes and underscores");
+    if (!DATACENTER_NAME.test(name)) throw invalid(DATACENTER_NAME_RULE);
     if (!isPrimary) throw invalid(`Only the primary, ${quote(primary.Datacenter)}, can invite a new datacenter`);
   }
 
@@ -131,16 +123,33 @@ export class ServerInviter implements Inviter {
     return inviteWorker(this.#agent, request);
   }
 
+  admitServer(asked: ServerAdmission): Promise<readonly Listed[]> {
+    return this.#alone(String(asked?.node), () => admitServer(this.#agent, this.#signer, asked));
+  }
+
+  async #alone<T>(node: string, admit: () => Promise<T>): Promise<T> {
+    if (this.#admitting.has(fold(node)))
+      throw new OperationalError("refused", `Another machine is joining as ${quote(node)}`);
+    this.#admitting.add(fold(node));
+    return admit().finally(() => this.#admitting.delete(fold(node)));
+  }
+
   async use(join: Omit<Join, "wallMs">): Promise<Admitted> {
     const { platform, server, datacenter } = this.#agent;
     if (!(join?.secret instanceof Uint8Array)) throw malformedCall();
     const { secret, node, csr } = join;
     checkHolder({ kind: "node", name: node });
     const secretHash = digestOf(secret);
+    const { authority, keeper } = this.#signer;
+    if (secretHash === digestOf(joinKeyOf(authority.pem, datacenter, keeper.progress.generation))) {
+      const keyHash = await keyHashOf(csr);
+      const tokens = await this.#alone(node, () => admitClient(this.#agent, this.#signer, node, keyHash));
+      return { Server: false, Datacenter: "", tokens };
+    }
     const find = (): Invitation | null =>
       server.state.invitations().value.find((each) => each.SecretHash === secretHash) ?? null;
     // A stranger must cost neither a check of a signature nor an entry in the log.
-    const keyHash = find() === null ? "" : digestOf(utf8((await subjectOf(csr)).publicKey));
+    const keyHash = find() === null ? "" : await keyHashOf(csr);
     const joiner = { node, keyHash, nowMs: Math.floor(platform.wall()) };
     // Only a machine that nothing but its name keeps out may free that name.
     const isNew = admission(find(), joiner, { invitations: [], hasNode: () => false }) === null;

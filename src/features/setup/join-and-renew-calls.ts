@@ -3,15 +3,18 @@
 import { decode, encode } from "../../codec/value.ts";
 import type { Peers } from "../../platform.ts";
 import { decodeReply } from "../../rpc/envelope.ts";
+import { malformedCall } from "../../rpc/errors.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { invalid } from "../../types/error.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
-import { loadPki } from "../ca/pki/index.ts";
+import { loadPki, type Subject } from "../ca/pki/index.ts";
 import type { SignedCertificate } from "./agent-ca.ts";
 import type { Rotation } from "./lock-out/rotation.ts";
 
 const MARK = utf8("setup/1\n");
 /** Covers an election. */
 const CALL_MS = 15_000;
+const CSR_LENGTH_MAX = 16 * 1024;
 
 /** Shows an invitation. `wallMs` is the caller's clock. */
 export interface Join {
@@ -72,3 +75,11 @@ export const askToRenew = (peers: Peers, address: string, renewal: Renewal): Pro
 /** A signing request that asks for the machine's address, so that its HTTPS port can be verified. */
 export const requestFor = async (key: string, address: string): Promise<string> =>
   (await loadPki()).createRequest(key, { ipAddresses: [address] });
+
+/** Parses a signing request and checks its signature. @throws OperationalError */
+export async function subjectOf(csr: unknown): Promise<Subject> {
+  if (typeof csr !== "string" || csr.length > CSR_LENGTH_MAX) throw malformedCall();
+  const subject = await (await loadPki()).readRequest(csr);
+  if (subject.keyKind?.type !== "ec") throw invalid("the key of an agent must be an EC key");
+  return subject;
+}

@@ -38,6 +38,8 @@ export class AclDuties implements ServerPart {
   firstPolicies: readonly Unindexed<AclPolicy>[] = [];
   /** The initial management token is created only with the built-in records, so that a deletion is for good. */
   createsManagementOnce = false;
+  /** A management token that is created with the built-in records, and is no setting. */
+  foundingManagement = "";
   readonly #host: AclDutiesHost;
   #isActive = false;
   #isSetUpDue = false;
@@ -131,6 +133,7 @@ export class AclDuties implements ServerPart {
   }
 
   get #managementSecret(): string {
+    if (this.foundingManagement !== "" && !this.#isFounded) return this.foundingManagement;
     if (this.#isInitialDeleted) return "";
     return this.createsManagementOnce && this.#isFounded ? "" : this.#host.acl.tokens.initialManagement;
   }

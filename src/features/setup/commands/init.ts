@@ -13,6 +13,7 @@ import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
 import type { InitRequest } from "../init/initialize.ts";
 import type { Machine } from "../init/write-init-hcl.ts";
 import { isPasteOver, parseInvitation } from "../invitation-text.ts";
+import { SECRET_FILE_VARIABLE, SECRET_VARIABLE } from "../secrets/variables.ts";
 import { hasWindowsShell, hint } from "../../../cli/shell-hints.ts";
 
 const CONFIG_DIR = "/etc/proconsul.d";
@@ -67,6 +68,7 @@ data or keys.`,
       placeholder: "invitation",
       usage: 'Joins with an invitation: "-" reads it from standard input, and "@FILE" from a file.',
     },
+    ...agentFlagSpecs.filter(({ name }) => name === "retry-join"),
     { name: "adopt", type: "bool", usage: "Secures the stopped single server in -data-dir, and keeps its data." },
     { name: "read-replica", type: "bool", usage: "Joins as a read replica. It needs an invitation for a server." },
     {
@@ -90,7 +92,9 @@ data or keys.`,
     };
     const isFound = flags.string("advertise") === "" && config.bindAddress === "0.0.0.0";
     const advertise = isFound ? findingTemplate(config.advertiseAddress, host.interfaces ?? []) : undefined;
-    const request = { config, ports, advertise, configDir, invitation, isReadReplica: flags.bool("read-replica") };
+    const join = config.retryJoin.addresses;
+    const isReadReplica = flags.bool("read-replica");
+    const request = { config, ports, advertise, configDir, invitation, join, isReadReplica };
     const setUp = flags.bool("adopt") ? adopting : flags.has("rebuild") ? rebuilding : invitation ? joining : founding;
     printNextSteps(call, request, await setUp(call, request, host));
     return 0;
@@ -107,6 +111,13 @@ function checkFlags(call: Invocation): void {
     throw new UsageError("-adopt cannot be used with -join or -rebuild: it makes this server the first");
   if (flags.bool("read-replica") && !flags.has("join"))
     throw new UsageError("-read-replica needs -join: a read replica cannot be a datacenter's first server");
+  if (flags.has("retry-join") && !flags.has("join"))
+    throw new UsageError("-retry-join needs -join: it names the servers, if they have moved since the invitation");
+  const secret = [SECRET_VARIABLE, SECRET_FILE_VARIABLE].find((name) => io.env[name] !== undefined);
+  if (secret !== undefined && !flags.has("join") && !flags.has("rebuild"))
+    throw new CliError(
+      `${secret} is set, but init would create a datacenter with other keys. Start the agent without init, or unset the variable.`,
+    );
   if (!flags.has("join") && io.env[INVITATION_VARIABLE] !== undefined)
     throw new CliError(
       `${INVITATION_VARIABLE} is set, but without -join, init creates a new datacenter. To join, run ` +
@@ -190,6 +201,7 @@ async function invitationText(call: Invocation): Promise<string> {
 /** What an agent with these flags would make of this machine. @throws CliError */
 function configOf({ flags }: Invocation, host: Installer): AgentConfig {
   const words = AGENT_FLAGS.filter((name) => flags.has(name)).map((name) => `-${name}=${String(flags.get(name))}`);
+  words.push(...flags.strings("retry-join").map((entry) => `-retry-join=${entry}`));
   const parsed = parseAgentFlags([...words, `-data-dir=${host.absolute(flags.string("data-dir") || DATA_DIR)}`]);
   if ("error" in parsed) throw new UsageError(parsed.error);
   const result = buildConfig({ sources: [], flags: parsed, hostname: host.hostname, interfaces: host.interfaces });

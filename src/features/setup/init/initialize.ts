@@ -4,24 +4,23 @@ import type { Installer } from "../../../cli/io.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { loadPki } from "../../ca/pki/index.ts";
 import { checkHolder } from "../../ca/signing-request.ts";
-import { AgentAuthority, newAuthority, type SigningHost } from "../agent-ca.ts";
+import { certificateIn, newDatacenterKeys, type SigningHost } from "../agent-ca.ts";
 import { requestFor, type Welcome } from "../join-and-renew-calls.ts";
 import { ADOPTING, CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../init-files.ts";
 import type { InvitationText } from "../invitation-text.ts";
 import type { Rebuild } from "../rebuild/rebuilt-store.ts";
 import { agentFile, type Machine } from "./write-init-hcl.ts";
-import { type JoinClock, pinnedAuthority, welcomeFor } from "./join-by-invitation.ts";
+import { type JoinClock, pinnedAuthority, welcomeFor, withConfiguredServers } from "./join-by-invitation.ts";
 
 /** The settings, in the configuration directory. */
 export const AGENT_FILE = "init.hcl";
 /** The mode of the files in the data directory. */
 export const SECRET = 0o600;
-const PUBLIC = 0o644;
-const KEY_BYTES = 32;
+/** The mode of those in the configuration directory. */
+export const PUBLIC = 0o644;
 
 /** What to set up. */
 export interface InitRequest extends Pick<
@@ -32,6 +31,8 @@ export interface InitRequest extends Pick<
   readonly configDir: string;
   /** Null founds a new datacenter. */
   readonly invitation: InvitationText | null;
+  /** Entries for `retry_join` in init.hcl. */
+  readonly join?: readonly string[];
   /** Without an invitation: brings this datacenter back, instead of founding one. */
   readonly rebuild?: Rebuild | undefined;
 }
@@ -42,17 +43,16 @@ export async function initialize(
   host: Installer,
   clock: JoinClock & SigningHost,
 ): Promise<Machine> {
-  const { config, configDir, invitation } = request;
+  const { config } = request;
   const inData = (name: string): string => `${config.dataDir}/${name}`;
   const isRepeat = await checkUnused(request, host);
   const { machine: first, asCaller } = firstMachine(request, host);
+  const invitation = request.invitation && (await withConfiguredServers(request.invitation, config, host));
   const rebuilt =
     request.rebuild && (await import("../rebuild/rebuilt-files.ts")).rebuiltFiles(request.rebuild, asCaller, clock);
   const pinned = invitation && (await pinnedAuthority(invitation, host, clock));
 
-  await host.makeDir(config.dataDir, 0o700);
-  await host.makeDir(configDir, 0o755);
-  await host.makeDir(`${configDir}/${CA_DIR}`, 0o755);
+  await makeDirs(request, host);
   const key = isRepeat ? await host.read(inData(FILES.unfinished)) : await (await loadPki()).generateKey();
   await host.write(inData(FILES.unfinished), key, SECRET);
   // An earlier attempt may have had another role.
@@ -62,7 +62,7 @@ export async function initialize(
   let welcome: Welcome;
   if (rebuilt) {
     ({ welcome } = rebuilt);
-    await host.write(first.caFile, (await AgentAuthority.open(rebuilt.authority, clock)).certificate, PUBLIC);
+    await host.write(first.caFile, certificateIn(rebuilt.authority), PUBLIC);
     for (const [name, text] of rebuilt.files) await host.write(inData(name), text, SECRET);
   } else if (invitation === null || pinned === null) {
     welcome = await newKeys(first, host, clock);
@@ -82,6 +82,13 @@ export async function initialize(
   return machine;
 }
 
+/** Creates the data directory and the configuration directory. */
+export async function makeDirs({ config, configDir }: InitRequest, host: Installer): Promise<void> {
+  await host.makeDir(config.dataDir, 0o700);
+  await host.makeDir(configDir, 0o755);
+  await host.makeDir(`${configDir}/${CA_DIR}`, 0o755);
+}
+
 /** A machine as far as the request tells. */
 type FirstMachine = InitRequest & Machine;
 
@@ -89,7 +96,7 @@ type FirstMachine = InitRequest & Machine;
 export function firstMachine(request: InitRequest, host: Installer): { machine: FirstMachine; asCaller: AgentConfig } {
   const { config, configDir, invitation } = request;
   checkHolder({ kind: "node", name: config.nodeName });
-  const base = { ...request, caFile: `${configDir}/${CA_FILE}`, join: [], joinWan: [] };
+  const base = { ...request, caFile: `${configDir}/${CA_FILE}`, join: request.join ?? [], joinWan: [] };
   const { datacenter, domain } = invitation ?? request.rebuild?.recovery ?? config;
   const machine = { ...base, isServer: invitation === null, datacenter, primaryDatacenter: datacenter, domain };
   return { machine, asCaller: checked(machine, host) };
@@ -117,11 +124,9 @@ const founds = ({ invitation }: InitRequest, { datacenter }: Welcome): boolean =
 
 /** Makes the keys of a new datacenter, and writes those that a `Welcome` does not hold. */
 async function newKeys({ config, caFile, datacenter }: Machine, host: Installer, clock: SigningHost): Promise<Welcome> {
-  const authority = await AgentAuthority.open(await newAuthority(clock), clock);
-  await host.write(caFile, authority.certificate, PUBLIC);
+  const { gossipKey, ...server } = await newDatacenterKeys(clock);
+  await host.write(caFile, certificateIn(server.authority), PUBLIC);
   await host.write(`${config.dataDir}/${FILES.managementToken}`, `${uuid(clock.random(16))}\n`, SECRET);
-  const [gossipKey = "", caSecret = ""] = [1, 2].map(() => encodeBase64(clock.random(KEY_BYTES)));
-  const server = { authority: authority.pem, caSecrets: [caSecret] };
   return {
     datacenter,
     primaryDatacenter: datacenter,
@@ -135,7 +140,7 @@ async function newKeys({ config, caFile, datacenter }: Machine, host: Installer,
 }
 
 /** Writes the secrets, and then init.hcl. */
-async function writeSettings(
+export async function writeSettings(
   first: FirstMachine,
   welcome: Welcome,
   more: { readonly settings?: object | undefined; readonly tokens?: object },
@@ -154,7 +159,7 @@ async function writeSettings(
     ports: { ...(welcome.grpcPort !== undefined && { grpc: welcome.grpcPort }), ...first.ports },
     datacenter: welcome.datacenter,
     primaryDatacenter,
-    ...(isFounder ? { joinWan: members } : { join: members }),
+    ...(isFounder ? { joinWan: members } : { join: [...first.join, ...members] }),
   };
   checked(machine, host);
   // A founder creates these two once it leads.

@@ -1,6 +1,7 @@
 // Shows an invitation to its servers. The secret goes only to a server that the pinned CA has signed.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Installer } from "../../../cli/io.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
 import type { Peers } from "../../../platform.ts";
 import { type ErrorCode, OperationalError } from "../../../types/error.ts";
 import { equal } from "../../../util/bytes.ts";
@@ -23,13 +24,26 @@ export interface JoinClock {
   sleep(ms: number): Promise<void>;
 }
 
+/** The servers may have moved since the invitation was made, so those of `retry_join` come first. */
+export async function withConfiguredServers(
+  invitation: InvitationText,
+  config: AgentConfig,
+  host: Installer,
+): Promise<InvitationText> {
+  const { found, failures } = await host.serversOf(config);
+  const servers = [...new Set([...found, ...invitation.servers])];
+  if (servers.length > 0) return { ...invitation, servers };
+  throw new OperationalError("unreachable", failures.map(({ text }) => text).join("; "));
+}
+
 /** Finds the pinned CA's certificate in a server's handshake. @throws OperationalError */
 export async function pinnedAuthority(
-  { servers, authorityHash, authority: given }: InvitationText,
+  { servers, authorityHash, authority: given, isSecret }: InvitationText,
   host: Installer,
   clock: JoinClock,
 ): Promise<string> {
   const reasons: string[] = [];
+  let hasMetOther = false;
   for (const address of servers) {
     const chain = await host.chainAt(address).catch((error: unknown) => void reasons.push(messageOf(error)));
     if (chain === undefined) continue;
@@ -39,6 +53,7 @@ export async function pinnedAuthority(
     // This only makes for a clear error. The next connection verifies the server.
     if (authority === undefined || (given && read(chain[0]!).issuerCommonName !== read(given).commonName)) {
       reasons.push(`${address} has a certificate from another CA`);
+      hasMetOther = true;
       continue;
     }
     // The server's own check of the clock comes only after a handshake, which this would fail.
@@ -48,15 +63,16 @@ export async function pinnedAuthority(
     const way = clock.wall() < notBeforeMs ? "behind" : "ahead of";
     reasons.push(`this machine's clock is at least ${Math.ceil(offMs / 1000)} s ${way} that of ${address}`);
   }
+  if (isSecret) throw new OperationalError(hasMetOther ? "permission-denied" : "unreachable", reasons.join("; "));
   throw new OperationalError(
     "unreachable",
-    `Cannot join, and the invitation was not sent: ${reasons.join("; ")}. If the servers have moved, make a new invitation.`,
+    `Cannot join, and the invitation was not sent: ${reasons.join("; ")}. If the servers have moved, name them with -retry-join.`,
   );
 }
 
 /** Asks each server in turn, until one decides. A repeat spends no second use. @throws OperationalError */
 export async function welcomeFor(
-  { servers, secret }: InvitationText,
+  { servers, secret, isSecret }: InvitationText,
   peers: Peers,
   join: Pick<Join, "node" | "csr">,
   clock: JoinClock,
@@ -71,6 +87,8 @@ export async function welcomeFor(
         reasons.push(error.message.includes(address) ? error.message : `${address}: ${error.message}`);
       }
     }
+    // Its agent repeats the whole join, with the addresses that the names have by then.
+    if (isSecret) throw new OperationalError("unreachable", reasons.join("; "));
     if (clock.now() >= untilMs)
       throw new OperationalError(
         "unreachable",

@@ -48,7 +48,7 @@ export function agentFile(machine: Machine): string {
     }),
     retry_join: join.length === 0 ? undefined : join,
     retry_join_wan: joinWan.length === 0 ? undefined : joinWan,
-    addresses: { https: config.bindAddress },
+    addresses: machine.followsAddress === true ? undefined : { https: config.bindAddress },
     ports: { https: HTTPS_PORT, ...machine.ports },
     acl: {
       enabled: true,

@@ -95,7 +95,7 @@ const hasTokens = ({ server, datacenter }: Agent, node: string): boolean =>
   machineTokensOf(server.state, node, datacenter).length > 0;
 
 /** What a machine is, or was. Null if nothing tells. */
-function roleOf(agent: Agent, node: string, last: Rotation | null): "server" | "client" | null {
+export function roleOf(agent: Agent, node: string, last: Rotation | null): "server" | "client" | null {
   const { state } = agent.server;
   const isIt = (name: string): boolean => isAmong([node], name);
   const services = servicesOf(agent, node);

@@ -19,6 +19,7 @@ import {
   identityOf,
   isAfter,
   keysOf,
+  type Listed,
   MACHINE_KEY_TAG,
   overtaken,
   PHASE,
@@ -29,6 +30,7 @@ import {
   rotationForm,
   trustOf,
   whyClosed,
+  withRoster,
 } from "./rotation.ts";
 
 const FIRST_LOOK_MS = 1000;
@@ -143,6 +145,16 @@ export class RotationKeeper implements Part, Follower {
   /** Takes a rotation, unless this agent has a later one. @throws OperationalError if it cannot be saved. */
   adopt(rotation: Rotation): Promise<void> {
     return this.#inTurn(() => this.#adopt(rotation));
+  }
+
+  /** Completes the rotation of a secret, which has no roster. @throws OperationalError if it cannot be saved. */
+  takeRoster(roster: readonly Listed[]): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#rotation?.server?.roster.length !== 0) return;
+      const whole = withRoster(this.#rotation, roster);
+      await this.#agent.platform.blobs.write(FILES.rotation, utf8(JSON.stringify(whole)));
+      this.#rotation = whole;
+    });
   }
 
   /** Fetches a server's rotation, unless this agent has reached `wanted`. @throws OperationalError */

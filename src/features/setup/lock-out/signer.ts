@@ -12,7 +12,7 @@ import { AgentAuthority } from "../agent-ca.ts";
 import { type Renewing, renewing } from "../certificate-renewal.ts";
 import { FILES, type HeldCertificate } from "../init-files.ts";
 import { digestOf } from "../invitation-text.ts";
-import { subjectOf } from "../issue-invitations.ts";
+import { subjectOf } from "../join-and-renew-calls.ts";
 import { machineKeyDigest, type readFetch } from "./catch-up-calls.ts";
 import { RotationKeeper } from "./keeper.ts";
 import { earlierFor, type Listed, PHASE, proofOf, type Rotation, whyClosed } from "./rotation.ts";

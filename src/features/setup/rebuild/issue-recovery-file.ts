@@ -6,6 +6,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { continuousBackups } from "../../backup/status.ts";
 import { conflict } from "../lock-out/rotation.ts";
 import type { Signer } from "../lock-out/signer.ts";
+import { secretsInUse } from "../secrets/secrets-in-use.ts";
 import { changesBetween, fingerprintOf, formatRecovery, losesBackup, type Recovery } from "./recovery-file.ts";
 import type { RecoveryIssuer } from "./routes.ts";
 import { savedMark } from "./saved-mark.ts";
@@ -55,10 +56,11 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
   return {
     status() {
       const mark = savedMark(server.state, datacenter);
-      if (mark === null) return { SavedMs: null, Changed: [] };
       const recovery = recoveryOf(agent, signer);
+      const Secrets = secretsInUse(agent, recovery);
+      if (mark === null) return { SavedMs: null, Changed: [], Secrets };
       const Changed = changesBetween(mark.fingerprint, fingerprintOf(recovery));
-      return { SavedMs: mark.savedMs, Changed, LosesBackup: losesBackup(mark.fingerprint, recovery) };
+      return { SavedMs: mark.savedMs, Changed, LosesBackup: losesBackup(mark.fingerprint, recovery), Secrets };
     },
     issue(asker) {
       // With ACLs off, or by a default policy, anybody has the right.

@@ -1,0 +1,72 @@
+// Reads the secret that an agent was started with, and says whether it fits the agent's data.
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { fileText } from "../../../src/config/file-text.ts";
+import type { SigningHost } from "../../../src/features/setup/agent-ca.ts";
+import { FILES, parseOwn } from "../../../src/features/setup/init-files.ts";
+import type { JoinClock } from "../../../src/features/setup/init/join-by-invitation.ts";
+import { isOfAuthority } from "../../../src/features/setup/invitation-text.ts";
+import { rotationForm } from "../../../src/features/setup/lock-out/rotation.ts";
+import { asInvitation, digestOfSecret, parseSecret, type Secret } from "../../../src/features/setup/secrets/secret.ts";
+import type { SecretRequest } from "../../../src/features/setup/secrets/set-up.ts";
+import { GET_CURRENT, SECRET_VARIABLE } from "../../../src/features/setup/secrets/variables.ts";
+import { refused } from "../../../src/types/error.ts";
+import { messageOf } from "../../../src/util/error-reason.ts";
+import { readableError } from "../file-error.ts";
+import { print } from "../telemetry/log-output.ts";
+
+const FILE_BYTES_MAX = 1024 * 1024;
+/** Stands for the digest, so that `doctor` reports the agent. */
+const UNREADABLE = "unreadable";
+
+/** @param name the variable, whose value is the secret or its path. @throws OperationalError without the secret */
+export function readSecret(name: string, value: string): Secret {
+  try {
+    return parseSecret(name === SECRET_VARIABLE ? value : fileAt(value));
+  } catch (error) {
+    throw refused(`${name}: ${messageOf(error)}`);
+  }
+}
+
+function fileAt(path: string): string {
+  // An error would quote it.
+  if (/pc[a-z]\d+_[\w-]{32}/.test(path)) throw refused(`It takes a path. The secret belongs in ${SECRET_VARIABLE}`);
+  if (path === "") throw refused("It is empty: set it to the path of server.env or client.env");
+  try {
+    const info = statSync(path);
+    if (info.size <= FILE_BYTES_MAX && !info.isCharacterDevice()) return fileText(readFileSync(path));
+  } catch (error) {
+    throw readableError(path, error);
+  }
+  throw refused(`${path} is not the file of a secret: use server.env or client.env`);
+}
+
+/** For an agent that has data. Prints what is wrong with the secret, and returns its digest. */
+export function checkSecret(name: string, value: string, own: { dataDir: string; authorities: string }): string {
+  const warn = (what: string): void =>
+    print(`==> ${what}. This agent uses its data, but could not join again without it. ${GET_CURRENT}.\n`);
+  let secret: Secret;
+  try {
+    secret = readSecret(name, value);
+  } catch (error) {
+    warn(messageOf(error));
+    return UNREADABLE;
+  }
+  const file = `${own.dataDir}/${FILES.rotation}`;
+  const generation = existsSync(file)
+    ? parseOwn(FILES.rotation, readFileSync(file, "utf8"), rotationForm).generation
+    : 0;
+  // A later one is right: this agent was off during that rotation, and catches up.
+  if (secret.generation <= generation && !isOfAuthority(asInvitation(secret), own.authorities))
+    warn(`The secret in ${name} is wrong: it is for another datacenter than the one of ${own.dataDir}`);
+  else if (secret.generation < generation) warn(`The secret in ${name} is outdated by a lock-out or a rotation`);
+  return digestOfSecret(secret);
+}
+
+/** For an agent without data. Returns the secret's digest. @throws OperationalError */
+export async function setUp(secret: Secret, request: SecretRequest, clock: JoinClock & SigningHost): Promise<string> {
+  const { setUpFrom } = await import("../../../src/features/setup/secrets/set-up.ts");
+  const { nodeInstaller } = await import("../cli/init-installer.ts");
+  await setUpFrom(secret, request, nodeInstaller(), clock, (why) => print(`==> Waiting to join: ${why}\n`));
+  if (secret.server === null) print(`==> Joined ${secret.datacenter} as client agent ${request.config.nodeName}.\n`);
+  return digestOfSecret(secret);
+}
