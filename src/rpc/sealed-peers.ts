@@ -151,7 +151,11 @@ export class SealedPeers implements Peers {
     } catch (error) {
       // A probe has no effect, so the real call certainly did not arrive.
       if (target !== null || !(error instanceof OperationalError)) throw error;
-      throw new OperationalError("unreachable", error.message, { cause: error, isRefused: error.isRefused });
+      throw new OperationalError("unreachable", error.message, {
+        cause: error,
+        isRefused: error.isRefused,
+        subcode: error.subcode,
+      });
     }
     const answer = await this.#options.seal.openAnswer(path, request, reply);
     if (answer !== null) return answer;

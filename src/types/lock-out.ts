@@ -43,4 +43,6 @@ export interface LockOutReport {
   readonly DeletedInvitations: readonly string[];
   /** The services that ran on the machine. It still has their tokens. */
   readonly Services: readonly string[];
+  /** Agents were started with a secret, which no longer admits an empty one. */
+  readonly OutdatesSecrets?: boolean;
 }

@@ -37,6 +37,7 @@ export type MachineTokens = Record<"agent" | "dns", string>;
 /** A server from a secret asks the leader to create its tokens. */
 export interface ServerAdmission {
   readonly node: string;
+  readonly nodeId: string;
   readonly tokens: MachineTokens;
   readonly proof: string;
 }

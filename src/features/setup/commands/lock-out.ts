@@ -6,6 +6,7 @@ import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/lock-out.ts";
 import { text, utf8, uuid } from "../../../util/bytes.ts";
 import { digestOf } from "../invitation-text.ts";
+import { GET_CURRENT } from "../secrets/variables.ts";
 
 /** The keys are new, but the operator has more to do. */
 const INCOMPLETE = 2;
@@ -178,6 +179,7 @@ function linesOf(report: LockOutReport, request: LockOutRequest, tokenFile: stri
     ...(ReplaceAuthority && !DryRun
       ? ['Programs with a copy of agent-ca.pem still trust the old CA. "proconsul authority show" prints the new one.']
       : []),
+    ...(report.OutdatesSecrets === true && !DryRun ? [`The agents' secrets are now outdated. ${GET_CURRENT}.`] : []),
   ];
 }
 

@@ -84,6 +84,8 @@ export async function welcomeFor(
         return await askToJoin(peers, address, { ...join, secret, wallMs: clock.wall() });
       } catch (error) {
         if (!(error instanceof OperationalError) || FINAL.has(error.code)) throw error;
+        // Every server passes on the leader's answer.
+        if (reasons.some((reason) => reason.endsWith(`: ${error.message}`))) continue;
         reasons.push(error.message.includes(address) ? error.message : `${address}: ${error.message}`);
       }
     }

@@ -14,6 +14,7 @@ import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { invitationCreateForWorker, type WorkerRequest } from "../endpoints.ts";
 import { openTokens, workerTokens } from "../machine-tokens.ts";
+import { SECRET_TAG } from "../secrets/variables.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
 import {
   createNewToken,
@@ -236,6 +237,7 @@ class LockOut {
       OpenTokens: [...open.values()].slice(0, LISTED_MAX).map(named),
       DeletedInvitations: [...new Set(exposures.flatMap(({ invitations }) => invitations))],
       Services: services.filter((name) => name !== "consul").slice(0, LISTED_MAX),
+      ...(this.#agent.lan.pool.members.some(({ tags }) => SECRET_TAG in tags) && { OutdatesSecrets: true }),
     };
   }
 }

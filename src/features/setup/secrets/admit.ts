@@ -2,8 +2,10 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { isSameSecret } from "../../../agent/acl/secret-cache.ts";
 import type { Agent } from "../../../agent/agent.ts";
+import type { MemberView } from "../../../gossip/types.ts";
 import { malformedCall } from "../../../rpc/errors.ts";
 import { holdsName } from "../../../state/commands/invitation.ts";
+import { fold } from "../../../state/row-key.ts";
 import { OperationalError, refused } from "../../../types/error.ts";
 import { utf8, uuid } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
@@ -21,6 +23,7 @@ const STARTING_MS = 10_000;
 
 const admissionForm = record<ServerAdmission>({
   node: text,
+  nodeId: text,
   tokens: record<MachineTokens>({ agent: text, dns: text }),
   proof: text,
 });
@@ -32,10 +35,19 @@ export const admissionProof = (signer: Signer, node: string, { agent, dns }: Mac
 /** Creates the tokens that a new server has chosen. Returns the roster of the last lock-out. @throws OperationalError */
 export async function admitServer(agent: Agent, signer: Signer, asked: ServerAdmission): Promise<readonly Listed[]> {
   if (admissionForm(asked) !== null) throw malformedCall();
-  const { node, tokens, proof } = asked;
+  const { node, nodeId, tokens, proof } = asked;
   if (!isSameSecret(proof, admissionProof(signer, node, tokens)))
     throw new OperationalError("permission-denied", "Permission denied: only a server may ask for its tokens");
   signer.refuseWhileClosed();
+  const { lan, server } = agent;
+  const earlier = lan.pool.members.find(({ name, tags }) => fold(name) === fold(node) && tags.id !== nodeId);
+  if (earlier?.status === "alive") throw inUse(earlier);
+  if (earlier !== undefined) {
+    // Autopilot would take a minute, in which the group has no server to spare.
+    const voter = server.group.servers.find(({ id }) => id === earlier.tags.id);
+    if (voter !== undefined) await server.group.change({ kind: "remove", id: voter.id });
+    await removeHolder(agent, node, earlier);
+  }
   await replaceTokens(agent, node, proof, tokens);
   return signer.keeper.rotation?.server?.roster ?? [];
 }
@@ -51,8 +63,7 @@ export async function admitClient(agent: Agent, signer: Signer, node: string, ke
   if (roleOf(agent, node, signer.keeper.rotation) === "server")
     throw conflict(`The node name ${quote(node)} belongs to a server: choose another with -node`);
   const holder = await holderOf(agent, node);
-  if (holder?.status === "alive")
-    throw refused(`The node name ${quote(node)} is in use at ${holder.address}. If that agent runs, set another -node`);
+  if (holder?.status === "alive") throw inUse(holder);
   const nowMs = platform.wall();
   const others = machineTokensOf(server.state, node, datacenter).filter(({ AccessorID }) => !own.includes(AccessorID));
   const isStarting =
@@ -62,6 +73,10 @@ export async function admitClient(agent: Agent, signer: Signer, node: string, ke
   await removeHolder(agent, node, holder);
   return replaceTokens(agent, node, request, { agent: uuid(platform.random(16)), dns: uuid(platform.random(16)) });
 }
+
+/** Gossip needs a few seconds to see that a member has died, so the caller tries again. */
+const inUse = ({ name, address }: MemberView): OperationalError =>
+  refused(`The node name ${quote(name)} is in use at ${address}. If that agent runs, set another -node`);
 
 /** The same for each repeat of a request, so that the store itself tells what is done. */
 const accessorOf = (request: string, kind: string): string => uuid(sha256(utf8(`${kind} ${request}`)).slice(0, 16));

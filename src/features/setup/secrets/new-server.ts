@@ -6,7 +6,6 @@ import { whyFailed } from "../../../agent/pool/retry-join.ts";
 import type { JoinFailure } from "../../../gossip/types.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
-import { backoffMs } from "../../../util/backoff.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { type MachineTokens, serverAdmit } from "../endpoints.ts";
 import { FILES, readOwn } from "../init-files.ts";
@@ -15,9 +14,7 @@ import { hasAddress } from "../own-address.ts";
 import { admissionProof } from "./admit.ts";
 import { GET_CURRENT } from "./variables.ts";
 
-const SEARCH_MS = 1000;
-const RETRY_MS = 100;
-const RETRY_MAX_MS = 10_000;
+const PAUSE_MS = 1000;
 
 /** @param managementToken for a datacenter that this server helps to form, or "" if it may only join one */
 export function newServer(agent: Agent, signer: Signer, managementToken: string): ServerPart {
@@ -29,7 +26,7 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
   server.aclDuties.foundingManagement = managementToken;
 
   const search = async (): Promise<void> => {
-    for (let said = ""; server.isVirgin && !signal.aborted; await timers.sleep(SEARCH_MS, signal)) {
+    for (let said = ""; server.isVirgin && !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {
       directory.mayPledge = false;
       const failures = await callAll(agent);
       directory.mayPledge = failures.length === 0 && managementToken !== "";
@@ -39,18 +36,18 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
     }
   };
   const askForTokens = async (): Promise<void> => {
-    const { nodeName: node } = config;
-    for (let failures = 0; !signal.aborted; failures++) {
+    const { nodeName: node, nodeId } = config;
+    for (let said = ""; !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {
       try {
         // The operator's own settings may name other tokens.
         const settings = await readOwn(platform.blobs, FILES.settings);
         const { tokens } = (JSON.parse(settings) as { acl: { tokens: MachineTokens } }).acl;
-        const asked = { node, tokens, proof: admissionProof(signer, node, tokens) };
+        const asked = { node, nodeId, tokens, proof: admissionProof(signer, node, tokens) };
         await signer.keeper.takeRoster(await route.act(newRequest(serverAdmit, asked, askedBy(""))));
         return await platform.blobs.delete(FILES.awaitsAdmission);
       } catch (error) {
-        if (failures > 0 && !signal.aborted) log.warn("failed to get this server's tokens, will retry", { error });
-        await timers.sleep(backoffMs(failures, RETRY_MS, RETRY_MAX_MS), signal);
+        if (messageOf(error) !== said && !signal.aborted) log.warn("waiting for this server's tokens", { error });
+        said = messageOf(error);
       }
     }
   };

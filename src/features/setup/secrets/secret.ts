@@ -36,8 +36,10 @@ export interface Secret {
 
 const PREFIX = "pcs1_";
 const DIGEST_DIGITS = 8;
-/** What stands before the word in its file, or in a shell's script. */
-const ASSIGNMENT = new RegExp(`^[^]*?${SECRET_VARIABLE}[ \\t]*=`);
+const COMMENT = /^[ \t]*#.*/gm;
+/** What stands before the word in its file, and the next variable there. */
+const BEFORE = new RegExp(`^[^]*?${SECRET_VARIABLE}[ \\t]*=`);
+const AFTER = /\n[ \t]*(?:export +)?\w+=[^]*/;
 
 const form = record<Secret>({
   datacenter: string,
@@ -94,7 +96,7 @@ export function formatSecret(secret: Secret): string {
 
 /** Takes the file's text or only its word, wrapped as an invitation may be. @throws OperationalError without the text */
 export function parseSecret(given: string): Secret {
-  const { word } = unwrapped(given.replaceAll(/^[ \t]*#.*/gm, "").replace(ASSIGNMENT, ""));
+  const { word } = unwrapped(given.replaceAll(COMMENT, "").replace(BEFORE, "").replace(AFTER, ""));
   if (!word.startsWith(PREFIX)) throw invalid(whatElse(word));
   const bytes = bytesOf(word.slice(PREFIX.length));
   const body = bytes.subarray(0, -CHECKSUM_BYTES);
