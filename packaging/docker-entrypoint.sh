@@ -66,7 +66,9 @@ address_flag() {
 }
 
 uses_own_data() { holds_own_data $OWN_DATA || is_mounted $OWN_DATA; }
-uses_own_folders() { uses_own_data || has $OWN_CONFIG '*' || [ -n "${PROCONSUL_INVITATION+set}" ]; }
+# An empty value counts too: the agent refuses it, whereas a development agent would be open to all.
+is_secured() { [ -n "${PROCONSUL_INVITATION+set}${PROCONSUL_SECRET+set}${PROCONSUL_SECRET_FILE+set}" ]; }
+uses_own_folders() { uses_own_data || has $OWN_CONFIG '*' || is_secured; }
 
 # Data comes first, wherever it is: an earlier image ignored CONSUL_DATA_DIR.
 default_data_dir() {

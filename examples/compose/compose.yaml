@@ -1,33 +1,57 @@
-# Three servers on one machine. Run "docker compose up -d --wait" here, and open http://localhost:8500.
-# They have no ACLs and no TLS, so the ports are published to this machine only. See docs/containers.md.
-x-server: &server
+# Three servers and a client agent, with ACLs, gossip encryption and mutual TLS. See docs/containers.md. Run this here:
+#
+#   proconsul secrets create secrets
+#   docker compose up -d --wait
+x-agent: &agent
   image: proconsul
-  command: agent -server -bootstrap-expect=3 -ui -client=0.0.0.0 -retry-join=server1 -retry-join=server2 -retry-join=server3
+  user: "8500:8500"
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  healthcheck:
+    test: ["CMD", "curl", "-fsS", "http://127.0.0.1:8500/v1/status/ready"]
+    interval: 5s
+    start_period: 2m
+  stop_grace_period: 30s
+  restart: unless-stopped
+
+x-server: &server
+  <<: *agent
+  command: agent -server -ui -bootstrap-expect=3 -retry-join=server1 -retry-join=server2 -retry-join=server3
+  # Not a mounted file: only you can read it, and the agent runs as another user.
+  env_file: secrets/server.env
   environment:
     CONSUL_BIND_INTERFACE: eth0
-    CONSUL_LOCAL_CONFIG: '{"datacenter": "dc1", "retry_interval": "2s"}'
-  healthcheck:
-    test: ["CMD", "consul", "operator", "raft", "list-peers"]
-    interval: 5s
-    start_period: 30s
-  restart: unless-stopped
+    # Apps call https://server1:8501 and so on, so the certificates need those names.
+    CONSUL_LOCAL_CONFIG: '{"retry_interval": "3s", "tls": {"server_dns_names": ["server1", "server2", "server3"]}}'
 
 services:
   server1:
     <<: *server
     hostname: server1
-    volumes: ["server1:/consul/data"]
-    ports: ["127.0.0.1:8500:8500", "127.0.0.1:8600:8600/tcp", "127.0.0.1:8600:8600/udp"]
+    volumes: ["server1:/var/lib/proconsul"]
+    ports: ["127.0.0.1:8501:8501"]
   server2:
     <<: *server
     hostname: server2
-    volumes: ["server2:/consul/data"]
+    volumes: ["server2:/var/lib/proconsul"]
   server3:
     <<: *server
     hostname: server3
-    volumes: ["server3:/consul/data"]
+    volumes: ["server3:/var/lib/proconsul"]
+  # An app with `network_mode: service:client1` finds this agent at http://127.0.0.1:8500.
+  client1:
+    <<: *agent
+    hostname: client1
+    command: agent -retry-join=server1 -retry-join=server2 -retry-join=server3
+    env_file: secrets/client.env
+    environment:
+      CONSUL_BIND_INTERFACE: eth0
+      CONSUL_LOCAL_CONFIG: '{"retry_interval": "3s"}'
+    volumes: ["client1:/var/lib/proconsul"]
 
 volumes:
   server1:
   server2:
   server3:
+  client1:

@@ -13,6 +13,8 @@ const SUBNETS = 250;
 const HOST = 254;
 /** A server's next address is this much higher. */
 const MOVE = 50;
+/** After this many moves, a server has its first address again. */
+const ADDRESSES = 5;
 
 const made = new Set<Network>();
 process.on("exit", () => {
@@ -74,7 +76,7 @@ export class Network {
   /** Gives a server a new address, and heals all cuts. Nothing answers at its old one. */
   move(server: number): void {
     ip("-n", this.#name(server), "addr", "del", `${this.#address(server)}/24`, "dev", "eth0");
-    this.#hosts[server]! += MOVE;
+    this.#hosts[server] = (this.#hosts[server]! + MOVE) % (MOVE * ADDRESSES);
     this.#giveAddress(server);
     this.heal();
   }

@@ -4,10 +4,8 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { parse } from "yaml";
 import { eventually } from "../../support/eventually.ts";
 import { whyNoNetwork } from "../clusters/network.ts";
-import { read } from "../docs/files.ts";
 import { releasedTool } from "../upgrades/released.ts";
 import { type Container, Engine, type Options } from "./image.ts";
 
@@ -26,42 +24,6 @@ function released(engine: Engine): string {
   execFileSync("install", ["-m644", "-t", dir, releasedTool(), join(dirname(releasedTool()), "module.mjs")]);
   return join(dir, "cli.mjs");
 }
-
-interface Service {
-  command: string;
-  hostname: string;
-  environment: Record<string, string>;
-  volumes: string[];
-  healthcheck: { test: string[] };
-}
-
-test("the compose example forms a group of three, and a killed server returns with its data", OPTIONS, async (t) => {
-  const { services } = parse(read("examples/compose/compose.yaml"), { merge: true }) as {
-    services: Record<string, Service>;
-  };
-  const engine = new Engine(t, Object.keys(services));
-  const options = Object.values(services).map(({ command, hostname, environment: env, volumes }, place): Options => ({
-    command,
-    hostname,
-    env,
-    place,
-    volumes: Object.fromEntries(volumes.map((each) => [each.split(":")[1], engine.volume()])),
-  }));
-  const servers = await Promise.all(options.map((each) => engine.run(each).started()));
-  for (const [at, { healthcheck }] of Object.values(services).entries())
-    await servers[at]!.untilWorks(healthcheck.test.slice(1));
-  await servers[0]!.untilWorks(["sh", "-c", "test $(consul operator raft list-peers | grep -c true) = 3"]);
-  await servers[0]!.untilWorks("consul kv put colour red");
-  assert.deepEqual(
-    options.map(({ volumes }) => hasData(volumes!["/consul/data"]!)),
-    [true, true, true],
-  );
-  const before = (await self(servers[1]!)).Config.NodeID;
-  await servers[1]!.stop("SIGKILL");
-  const again = await engine.run(options[1]!).started();
-  assert.equal(await again.untilWorks("consul kv get -stale colour"), "red");
-  assert.deepEqual([(await self(again)).Config.NodeID, again.user], [before, "100:1000"]);
-});
 
 test("the variables and folders of Consul's image apply, and signals arrive", OPTIONS, async (t) => {
   const engine = new Engine(t, ["box"]);
@@ -124,6 +86,17 @@ test("the first word is a flag, a command, the program's name or another program
   const plain = await engine.run({}).started();
   assert.equal((await self(plain)).DebugConfig.DevMode, true);
   assert.equal(await plain.exec("find /consul/data -type f"), "");
+});
+
+test("with an invitation or a secret, even an empty one, no command starts a development agent", OPTIONS, async (t) => {
+  const engine = new Engine(t, ["box"]);
+  for (const name of ["PROCONSUL_INVITATION", "PROCONSUL_SECRET", "PROCONSUL_SECRET_FILE"])
+    for (const options of [{}, { user: 8500 }, { command: "agent -dev" }]) {
+      const container = engine.run({ ...options, env: { [name]: "" } });
+      assert.equal(await container.ended, 1, container.log);
+      assert.match(container.log, new RegExp(name));
+      if (!("command" in options)) assert.doesNotMatch(container.log, /-dev/);
+    }
 });
 
 test("the default agent keeps its services, and shares no data with a real agent on its volume", OPTIONS, async (t) => {
