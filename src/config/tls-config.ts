@@ -52,7 +52,7 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
   }
   if (tls.isManaged && (rpc.caFile === "" || !rpc.verifyServerHostname || !config.acl.enabled || config.dev))
     errors.push(
-      'tls.managed needs ca_file, verify_server_hostname, ACLs and a data directory: keep the file of "init"',
+      'tls.managed needs ca_file, verify_server_hostname, ACLs and a data directory: keep the file of "init", and leave these on with a secret',
     );
   if (tls.isManaged && mayBootstrap(config) && config.secretDigest === "") errors.push(NO_BOOTSTRAP);
   if (tls.isManaged && tls.enrols)

@@ -167,7 +167,7 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
       return { ...critical("quorum", Problem, "Give that server its old disk back."), Otherwise: recovery(agent) };
     }
     const Remedy = Server
-      ? "Run doctor again, because an election takes a moment. A new group waits for bootstrap_expect servers. Otherwise run doctor on the others, and read this agent's log."
+      ? "Run doctor again, because an election takes a moment. A new group waits for bootstrap_expect servers, and with a secret for every address of retry_join. Otherwise run doctor on the others, and read this agent's log."
       : `Run doctor on ${names(Servers)}.`;
     return critical("quorum", `${Node} reaches no leader, though all servers that it knows answer.`, Remedy);
   }

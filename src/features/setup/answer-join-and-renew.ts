@@ -14,7 +14,7 @@ import { TokenBucket } from "../../util/token-bucket.ts";
 import { checkHolder } from "../ca/signing-request.ts";
 import type { SignedCertificate } from "./agent-ca.ts";
 import { type Join, type Renewal, subjectOf, type Welcome } from "./join-and-renew-calls.ts";
-import { invitationUse } from "./endpoints.ts";
+import { invitationUse, type ServerAdmission, serverAdmit } from "./endpoints.ts";
 import { readFetch, wrapParcel } from "./lock-out/catch-up-calls.ts";
 import { isAfter, PHASE, type Rotation, withRoster } from "./lock-out/rotation.ts";
 import type { Signer } from "./lock-out/signer.ts";
@@ -37,12 +37,13 @@ export class Reception {
     this.#refusals = new TokenBucket(REFUSALS_PER_SECOND, REFUSALS_AT_ONCE, agent.platform.now());
   }
 
-  /** Answers a call to join or renew. Errors become replies, so it never rejects. */
+  /** Answers a call to join, to be admitted or to renew. Errors become replies, so it never rejects. */
   answer(body: Uint8Array, from: string): Promise<Uint8Array> {
     const call = callOf(body);
     const isJoin = call !== null && "secret" in call;
     return this.#reply(from, isJoin, () => {
       if (call === null) throw malformedCall();
+      if ("nodeId" in call) return this.#agent.route.act(newRequest(serverAdmit, call, askedBy("")));
       return isJoin ? this.#join(call, from) : this.#renew(call, from);
     });
   }
@@ -151,10 +152,10 @@ export class Reception {
   }
 }
 
-function callOf(body: Uint8Array): Join | Renewal | null {
+function callOf(body: Uint8Array): Join | Renewal | ServerAdmission | null {
   try {
     const call = decode(body);
-    if (typeof call === "object" && call !== null) return call as Join | Renewal;
+    if (typeof call === "object" && call !== null) return call as Join | Renewal | ServerAdmission;
   } catch {
     // The caller reports it.
   }

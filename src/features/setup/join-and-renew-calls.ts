@@ -1,5 +1,5 @@
-// The two calls of a machine that has no valid certificate: to join, and to renew. They are not sealed, because a new
-// machine has no gossip key. So the caller must have verified the server by TLS.
+// The calls of a machine that is not a full member yet: to join, to be admitted as a server, and to renew. They are not
+// sealed, because a new machine has no gossip key. So the caller must have verified the server by TLS.
 import { decode, encode } from "../../codec/value.ts";
 import type { Peers } from "../../platform.ts";
 import { decodeReply } from "../../rpc/envelope.ts";
@@ -9,7 +9,8 @@ import { invalid } from "../../types/error.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { loadPki, type Subject } from "../ca/pki/index.ts";
 import type { SignedCertificate } from "./agent-ca.ts";
-import type { Rotation } from "./lock-out/rotation.ts";
+import type { ServerAdmission } from "./endpoints.ts";
+import type { Listed, Rotation } from "./lock-out/rotation.ts";
 
 const MARK = utf8("setup/1\n");
 /** Covers an election. */
@@ -60,7 +61,7 @@ export interface Welcome {
 export const callIn = (bytes: Uint8Array): Uint8Array | null =>
   equal(bytes.subarray(0, MARK.length), MARK) ? bytes.subarray(MARK.length) : null;
 
-async function call(peers: Peers, address: string, body: Join | Renewal): Promise<unknown> {
+async function call(peers: Peers, address: string, body: Join | Renewal | ServerAdmission): Promise<unknown> {
   return decode(decodeReply(await peers.call(address, ENROLL_PATH, concat([MARK, encode(body)]), CALL_MS)));
 }
 
@@ -71,6 +72,10 @@ export const askToJoin = (peers: Peers, address: string, join: Join): Promise<We
 /** @throws OperationalError */
 export const askToRenew = (peers: Peers, address: string, renewal: Renewal): Promise<SignedCertificate> =>
   call(peers, address, renewal) as Promise<SignedCertificate>;
+
+/** Returns the roster of the last lock-out. @throws OperationalError */
+export const askToAdmit = (peers: Peers, address: string, asked: ServerAdmission): Promise<readonly Listed[]> =>
+  call(peers, address, asked) as Promise<readonly Listed[]>;
 
 /** A signing request that asks for the machine's address, so that its HTTPS port can be verified. */
 export const requestFor = async (key: string, address: string): Promise<string> =>

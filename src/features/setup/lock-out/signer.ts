@@ -100,7 +100,7 @@ export class Signer {
   async listed({ node, signature, digest, proof }: ReturnType<typeof readFetch>): Promise<Listed> {
     const { server } = this.keeper.rotation ?? {};
     const advice =
-      'If it is yours, stop it, empty its data directory, remove init.hcl and tls/agent-ca.pem, and run "proconsul init -join=-" with a new invitation';
+      'If it is yours, stop it, and empty its data directory. Then start it with the current secret, or remove init.hcl and tls/agent-ca.pem, and run "proconsul init -join=-" with a new invitation';
     const entry = server?.roster.find((each) => fold(each.node) === fold(node));
     if (!server || entry === undefined || !isStillListed(entry, this.#agent.platform.wall()))
       throw denied(`${quote(node)} was locked out, or was not a member at the last lock-out. ${advice}`);

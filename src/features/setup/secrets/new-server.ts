@@ -1,14 +1,16 @@
 // A server that has its keys from a secret, until the leader has given it its tokens. It has everything to gossip, so
 // `bootstrap_expect` forms the group as in any datacenter, or the leader of an existing one adds it.
 import type { Agent } from "../../../agent/agent.ts";
+import { CLUSTER_TAG } from "../../../agent/pool/cluster-id.ts";
 import { splitHostPort } from "../../../agent/pool/member-address.ts";
+import { serverTags } from "../../../agent/pool/member-tags.ts";
 import { whyFailed } from "../../../agent/pool/retry-join.ts";
 import type { JoinFailure } from "../../../gossip/types.ts";
-import { askedBy, newRequest } from "../../../rpc/request.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import { messageOf } from "../../../util/error-reason.ts";
-import { type MachineTokens, serverAdmit } from "../endpoints.ts";
+import type { MachineTokens } from "../endpoints.ts";
 import { FILES, readOwn } from "../init-files.ts";
+import { askToAdmit } from "../join-and-renew-calls.ts";
 import type { Signer } from "../lock-out/signer.ts";
 import { hasAddress } from "../own-address.ts";
 import { admissionProof } from "./admit.ts";
@@ -18,11 +20,10 @@ const PAUSE_MS = 1000;
 
 /** @param managementToken for a datacenter that this server helps to form, or "" if it may only join one */
 export function newServer(agent: Agent, signer: Signer, managementToken: string): ServerPart {
-  const { config, platform, server, timers, log, route } = agent;
+  const { config, platform, server, timers, log } = agent;
   const { directory } = agent.serverRole.forming;
   const stopping = new AbortController();
   const { signal } = stopping;
-  let isAsking = false;
   server.aclDuties.foundingManagement = managementToken;
 
   const search = async (): Promise<void> => {
@@ -37,13 +38,16 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
   };
   const askForTokens = async (): Promise<void> => {
     const { nodeName: node, nodeId } = config;
-    for (let said = ""; !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {
+    for (let turn = 0, said = ""; !signal.aborted; await timers.sleep(PAUSE_MS, signal)) {
+      // It may know no leader, because that adds it only once its dead predecessor has given up the name.
+      const others = formedServers(agent);
+      if (others.length === 0) continue;
       try {
         // The operator's own settings may name other tokens.
         const settings = await readOwn(platform.blobs, FILES.settings);
         const { tokens } = (JSON.parse(settings) as { acl: { tokens: MachineTokens } }).acl;
         const asked = { node, nodeId, tokens, proof: admissionProof(signer, node, tokens) };
-        await signer.keeper.takeRoster(await route.act(newRequest(serverAdmit, asked, askedBy(""))));
+        await signer.keeper.takeRoster(await askToAdmit(platform.peers, others[turn++ % others.length]!, asked));
         return await platform.blobs.delete(FILES.awaitsAdmission);
       } catch (error) {
         if (messageOf(error) !== said && !signal.aborted) log.warn("waiting for this server's tokens", { error });
@@ -52,15 +56,16 @@ export function newServer(agent: Agent, signer: Signer, managementToken: string)
     }
   };
   return {
-    started: () => void timers.after(0, () => void search()),
-    leaderChanged(isKnown) {
-      if (!isKnown || isAsking) return;
-      isAsking = true;
-      void askForTokens();
-    },
+    started: () => void timers.after(0, () => void Promise.all([search(), askForTokens()])),
     stop: () => stopping.abort(),
   };
 }
+
+/** The addresses of the other live servers that are in a cluster. */
+const formedServers = ({ lan, config }: Agent): string[] =>
+  lan.serverMembers
+    .filter(({ status, tags }) => status === "alive" && CLUSTER_TAG in tags && tags.id !== config.nodeId)
+    .flatMap((member) => serverTags(member)?.address ?? []);
 
 /** Joins every address of `retry_join`, and returns those that did not let it. Any of them may have the data. */
 async function callAll(agent: Agent): Promise<JoinFailure[]> {
