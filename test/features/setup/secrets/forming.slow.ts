@@ -109,7 +109,8 @@ test("wiped servers join again, form no second cluster, and bring no deleted tok
   for (const server of empty) fleet.startServer(server);
   for (const server of empty) await untilLogged(server, WAITS);
   assert.equal((await s2.api("PUT", "kv/a", fleet.token)).status, 500);
-  fleet.startServer(s1);
+  // A restarted server without a leader knows no other token.
+  fleet.startServer(s1, fleet.secrets, [`-hcl=acl { tokens { initial_management = "${token}" } }`]);
   await untilLogged(s2, /returned without data, and the data is still on s1/);
   await s1.until("it recovers", async () => (await fleet.run(s1, "operator raft recover", token)).code === 0);
   await fleet.untilVoters(s1, [s1, ...empty], token);
