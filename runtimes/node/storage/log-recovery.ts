@@ -24,8 +24,8 @@ import {
   segmentName,
   segmentSequence,
   SPARE_BYTES,
-  writeZeros,
 } from "./log-segment.ts";
+import { erase } from "./log-space.ts";
 
 /** A log file and the highest entry index in it that may still be needed (0 if none). */
 export interface SegmentFile {
@@ -49,7 +49,7 @@ export interface RecoveredLog {
   end: number;
   /** The checksum of the last record. */
   chain: number;
-  /** The end of the space that is filled with zeros. */
+  /** The file's size. */
   allocated: number;
 }
 
@@ -77,7 +77,7 @@ export async function recoverLog(fs: FileSystem, dir: string, options: RecoveryO
   for (const [i, sequence] of sequences.entries()) {
     before = active;
     active = await readOne(fs, dir, sequence, replay, before);
-    detachLarge(replay.entries, active.bytes.buffer);
+    detachLarge(replay.entries, active);
     const isLast = i === sequences.length - 1;
     if (before !== null) checkSeal(before, active, isLast);
     if (isLast) checkLast(dir, active, sequence);
@@ -244,7 +244,7 @@ async function settleTail(file: OpenFile, segment: ReadSegment, options: Recover
   const { tail, end, lastRecord } = segment;
   await writeAll(file, segment.bytes.subarray(lastRecord, end), lastRecord);
   if (tail.kind === "torn") {
-    await writeZeros((zeros, position) => writeAll(file, zeros, position), end, tail.end);
+    await erase(file, segment.bytes, end, tail.end);
     options.notice(`${segment.path}: cut ${tail.end - end} bytes of a write that had not finished, at offset ${end}`);
   }
   await file.datasync();
@@ -329,10 +329,10 @@ class Replay {
 const DETACHED_BYTES = 64 * 1024;
 
 /** Copies the entries out of a file of mostly large ones. A start would otherwise hold their values twice. */
-function detachLarge(entries: readonly Entry[], file: ArrayBufferLike): void {
-  const read = entries.slice(entries.findLastIndex(({ data }) => data.buffer !== file) + 1);
+function detachLarge(entries: readonly Entry[], { bytes, end }: ReadSegment): void {
+  const read = entries.slice(entries.findLastIndex(({ data }) => data.buffer !== bytes.buffer) + 1);
   const large = read.filter(({ data }) => data.length >= DETACHED_BYTES);
-  if (2 * large.reduce((sum, { data }) => sum + data.length, 0) <= file.byteLength) return;
+  if (2 * large.reduce((sum, { data }) => sum + data.length, 0) <= end) return;
   for (const entry of large) entry.data = new Uint8Array(entry.data);
   tighten(read);
 }

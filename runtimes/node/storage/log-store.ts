@@ -33,7 +33,8 @@ import {
   SEAL_BYTES,
 } from "./log-record.ts";
 import { recoverLog, type SegmentFile } from "./log-recovery.ts";
-import { createSegment, SPARE_BYTES, writeZeros } from "./log-segment.ts";
+import { createSegment, SPARE_BYTES } from "./log-segment.ts";
+import { LogSpace } from "./log-space.ts";
 
 export interface LogStoreOptions {
   fileSystem?: FileSystem;
@@ -94,7 +95,7 @@ class FileLogStore implements LogStore {
   #bodyStart = 0;
   #end = 0;
   #chain = 0;
-  #allocated = 0;
+  #space!: LogSpace;
 
   #scratch: Uint8Array<ArrayBuffer> = new Uint8Array(16 * 1024);
 
@@ -126,7 +127,7 @@ class FileLogStore implements LogStore {
       this.#bodyStart = recovered.bodyStart;
       this.#end = recovered.end;
       this.#chain = recovered.chain;
-      this.#allocated = recovered.allocated;
+      this.#space = new LogSpace(recovered.file, recovered.end, recovered.allocated, this.#options);
       this.#phase = "open";
       this.#deleteSegments();
       if (this.#lost !== undefined) this.#watch();
@@ -230,7 +231,8 @@ class FileLogStore implements LogStore {
       if (isFull || group.state.base !== this.#written.base) await this.#checkPlace();
       if (this.#failure !== null) throw this.#failure;
       if (isFull && this.#place !== "away") await this.#roll();
-      if (this.#hasRoom(size) || (await this.#makeRoom(group, size))) {
+      const end = this.#end + size;
+      if (this.#space.fits(end) || (await this.#space.make(this.#end, end, group.hasEntries))) {
         const file = this.#openFile();
         const crc = this.#encode(group, size);
         step = `Cannot write ${this.#path()}`;
@@ -258,6 +260,7 @@ class FileLogStore implements LogStore {
   }
 
   #flushed(group: Group, size: number, crc: number): void {
+    this.#space.written(this.#end, this.#end + size);
     this.#end += size;
     this.#chain = crc;
     this.#written = group.state;
@@ -269,30 +272,6 @@ class FileLogStore implements LogStore {
     active.lastIndex = Math.max(active.lastIndex, group.lastIndex);
     group.resolve();
     if (this.#segments.length > 1) this.#deleteSegments();
-  }
-
-  #hasRoom(size: number): boolean {
-    return this.#end + size + this.#options.reserveBytes <= this.#allocated;
-  }
-
-  /**
-   * Extends the file with durable zeros until the record and the reserve fit. Returns false on a full disk, unless the
-   * record has no entries (a vote or a compaction) and fits in the reserve.
-   */
-  async #makeRoom(group: Group, size: number): Promise<boolean> {
-    const { reserveBytes, allocateBytes } = this.#options;
-    const wanted = this.#end + size + reserveBytes;
-    const file = this.#openFile();
-    const grown = this.#allocated + Math.ceil((wanted - this.#allocated) / allocateBytes) * allocateBytes;
-    try {
-      await writeZeros((zeros, position) => writeAll(file, zeros, position), this.#allocated, grown);
-    } catch (error) {
-      if (!isDiskFull(error)) throw error;
-      return !group.hasEntries && this.#end + size + SPARE_BYTES <= this.#allocated;
-    }
-    await file.datasync();
-    this.#allocated = grown;
-    return true;
   }
 
   /** Switches to a new segment. Without disk space or a free descriptor, the current segment keeps growing instead. */
@@ -318,7 +297,7 @@ class FileLogStore implements LogStore {
     this.#bodyStart = made.end;
     this.#end = made.end;
     this.#chain = made.chain;
-    this.#allocated = made.allocated;
+    this.#space = new LogSpace(this.#file, made.end, made.allocated, this.#options);
     await old.close();
   }
 
@@ -351,7 +330,7 @@ class FileLogStore implements LogStore {
   /** Writes the record. Returns true at once if one small write was enough. Resolves to false on a full disk. */
   #write(file: OpenFile, size: number): true | Promise<boolean> {
     const record = this.#scratch.subarray(0, size);
-    const failed = (error: unknown): Promise<false> => this.#undoWrite(file, size, error);
+    const failed = (error: unknown): Promise<false> => this.#undoWrite(size, error);
     let done: number;
     try {
       done = size <= ON_LOOP_BYTES ? (file.writeNow?.(record, this.#end) ?? 0) : 0;
@@ -362,10 +341,9 @@ class FileLogStore implements LogStore {
   }
 
   /** On a full disk, erases the partial record and refuses it. Any other error is thrown again. */
-  async #undoWrite(file: OpenFile, size: number, error: unknown): Promise<false> {
+  async #undoWrite(size: number, error: unknown): Promise<false> {
     if (!isDiskFull(error)) throw error;
-    await writeZeros((zeros, position) => writeAll(file, zeros, position), this.#end, this.#end + size);
-    await file.datasync();
+    await this.#space.undo(this.#end, this.#end + size);
     this.#refuse(size);
     return false;
   }
