@@ -43,6 +43,9 @@ export const OUTLIVING_LEVEL = 5;
 /** From this level, a session can have a strict TTL. */
 export const STRICT_TTL_LEVEL = 6;
 
+/** From this level, the history stores a large value once. Servers fetch each other's files. */
+export const STORED_ONCE_LEVEL = 6;
+
 /** From this level, Raft's configuration has the cluster's ID. Every rule that is newer than 0.7.0 starts here. */
 export const CLUSTER_ID_LEVEL = 6;
 

@@ -1,4 +1,4 @@
-// 64-bit FNV-1a (Fowler, Noll, Vo; draft-eastlake-fnv): a small, portable hash for detecting changes. It is not
+// FNV-1a (Fowler, Noll, Vo; draft-eastlake-fnv): a small, portable hash for detecting changes. It is not
 // cryptographically secure.
 
 const OFFSET = 0xcbf2_9ce4_8422_2325n;
@@ -18,4 +18,11 @@ export function fnv1a64(bytes: Uint8Array, before: bigint = OFFSET): bigint {
     low = product >>> 0;
   }
   return (BigInt(high) << 32n) | BigInt(low);
+}
+
+/** Returns the signed 32-bit hash of a string's code units. */
+export function fnv1a32(text: string): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  return hash;
 }

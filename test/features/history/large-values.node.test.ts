@@ -48,6 +48,8 @@ for (const optionsOf of [disk, onTables]) {
     assert.equal(await valueAt(agent, keyOf(59), indexes[59]!), valueOf(59, 30_000));
     assert.equal((await history(agent, `/kv/${keyOf(1)}`)).Rows.length, 3);
     assert.deepEqual(await crowded(agent), ["tf/state/"]);
+    // Without a snapshot, the next start would replay the flood.
+    await agent.advance(60_000);
     await agent.stop();
 
     for (const change of [{ settings: { journal: { exclude: ["tf/"] } } }, { startMs: Date.UTC(2030, 0, 3) }]) {
@@ -117,7 +119,7 @@ test("a flood is neither compressed nor read again, but slow large values are co
   assert.equal(wasCompressed(), false);
   for (const { result } of read.mock.calls) assert.ok(((await result)?.length ?? 0) < 30_000);
   await agent.advance(60_000);
-  await flood(agent, 5, 30_000, (step) => `slow/${step}`);
+  await flood(agent, 10, 30_000, (step) => `slow/${step >> 1}`);
   assert.equal(wasCompressed(), true);
   await agent.stop();
 });
@@ -126,9 +128,9 @@ test("a forgotten value does not return when its file's large values give way", 
   const options = { ...disk(), ...small, config: {} };
   const agent = await startTestAgent(options);
   await put(agent, "tf/0", "hunter2");
-  await flood(agent, 10, 30_000, (step) => `tf/${step}`);
+  await flood(agent, 20, 30_000, (step) => `tf/${step >> 1}`);
   await manage(agent, "DELETE", "history/kv/tf/0");
-  await flood(agent, 60, 30_000, (step) => `tf/${step}`, 10);
+  await flood(agent, 120, 30_000, (step) => `tf/${step >> 1}`, 20);
   assert.equal((await history(agent, "?limit=1")).Begins.Index, 0);
   assert.ok(!(await stored(options.blobs)).includes("hunter2"));
   await agent.stop();
@@ -136,7 +138,7 @@ test("a forgotten value does not return when its file's large values give way", 
 
 test("doctor names the folder only to a token that may list it", async () => {
   const agent = await startTestAgent({ ...small, config: { acl: aclOn() } });
-  await flood(agent, 50, 30_000, (step) => `payroll/${step}`);
+  await flood(agent, 100, 30_000, (step) => `payroll/${step >> 1}`);
   for (const prefix of ["payroll/", "other/"]) {
     const { secret } = await newToken(agent, `${READ_AGENT}\n${readKeys(prefix)}`);
     const reply = await agent.fetch("GET", "/v1/agent/doctor", undefined, as(secret));
@@ -152,10 +154,10 @@ test("a read that is under way while its files are joined misses no row", async 
   const expected: number[] = [];
   for (let round = 0; round < 6; round++) {
     expected.unshift(await put(agent, "setting", `${round}`));
-    await flood(agent, 3, 30_000, (step) => `tf/${step}`, 3 * round);
+    await flood(agent, 6, 30_000, (step) => `tf/${step >> 1}`, 6 * round);
   }
   const view = agent.agent.server.store.recorder.view(after);
-  await flood(agent, 40, 30_000, (step) => `tf/${step}`, 18);
+  await flood(agent, 80, 30_000, (step) => `tf/${step >> 1}`, 36);
   const seen: number[] = [];
   const wants = ({ key }) => key === "setting";
   await view.scan({ after, until: Infinity, wants, take: ({ index }) => seen.push(index) > 0 });
@@ -169,7 +171,7 @@ test("a flood in many folders names real ones, and one without a folder is descr
     ["", /in keys outside any folder/],
   ] as const) {
     const agent = await startTestAgent(small);
-    await flood(agent, 60, 30_000, (step) => `team${step}${suffix}`);
+    await flood(agent, 120, 30_000, (step) => `team${step >> 1}${suffix}`);
     assert.match(crowdedHistory({ CrowdedFolders: await crowded(agent) })[0].Problem, expected);
     await agent.stop();
   }

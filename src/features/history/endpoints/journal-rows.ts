@@ -12,6 +12,7 @@ import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { equal, text } from "../../../util/bytes.ts";
 import { isSecret, isSecretName, shownRecord } from "../../../util/secrets.ts";
 import { isForgotten, without } from "../journal/kept-records.ts";
+import { LeftOut } from "../journal/later-values.ts";
 import type { JournalEntry, JournalHead } from "../journal/rows.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "shown on the row that gave a key its TTL" }>;
@@ -78,7 +79,7 @@ export function rowOf(
 function shownKey(entry: KVEntry, bytesMax: number): object {
   const { Value, ...rest } = entry;
   if (isForgotten(entry)) return { ...rest, Withheld: "forgotten" };
-  const isLarge = Value.length > bytesMax;
+  const isLarge = Value.length > bytesMax || Value instanceof LeftOut;
   const isHidden = isLarge ? isSecretName(entry.Key) : isSecret(entry.Key, text(Value));
   if (isHidden || isLarge) return { ...rest, Size: Value.length, Withheld: isHidden ? "secret" : "size" };
   return { ...entry, Value: Value.length === 0 ? null : encodeBase64(Value) };

@@ -12,11 +12,11 @@ import { OperationalError } from "../../../types/error.ts";
 import type { FailingCheck, JournalRow } from "../../../types/journal.ts";
 import type { HealthCheck, KVEntry } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
+import { OWN_VALUE_BYTES_MAX } from "../journal/later-values.ts";
 import type { JournalPoint, JournalView } from "../journal/rows.ts";
 import { kindOf, RowCollector, rowOf, timeOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
 import { onlySearches, type SearchEndpoint } from "./journal-query.ts";
 
-const VALUE_BYTES_MAX = 4096;
 /** A page ends with the write that reaches this size. */
 const PAGE_BYTES = 512 * 1024;
 /** A folded page ends after this much work. A row counts as 1, and as 1 more for each KiB that is decoded. */
@@ -110,7 +110,7 @@ async function readPage(journal: JournalView, args: PageArgs, state: StateStore)
         oldestKept.Folded = (oldestKept.Folded ?? 0) + 1;
         return true;
       }
-      const row = rowOf(entry, VALUE_BYTES_MAX);
+      const row = rowOf(entry, OWN_VALUE_BYTES_MAX);
       if (row === null) return true;
       page.add(row, bytes);
       run?.push(row);

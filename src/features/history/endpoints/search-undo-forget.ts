@@ -14,7 +14,8 @@ import type { HistorySubject, JournalRow } from "../../../types/journal.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { Uint64 } from "../../../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../../../util/shape-check.ts";
-import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
+import { leftOutBytes, withLaterValues } from "../journal/later-values.ts";
+import { beforeJournal, inRange, type JournalEntry, type JournalHead, type JournalPoint } from "../journal/rows.ts";
 import {
   isAskedFor,
   kindOf,
@@ -163,6 +164,7 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
       checkForm(historyForm(args));
       const { start } = journal;
       const filter = new HistoryFilter(args, state);
+      const present = state.kvSnapshot();
       const until = args.until === "" ? journal.index : await journal.indexOf(args.until);
       if (until < start.index) throw beforeJournal(start);
       const page = new RowCollector();
@@ -172,10 +174,13 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
       let next: number | null = null;
       const skipped = new Set<string>();
       let thinnedUntil = 0;
+      /** The rows whose new values are shown, but left out of the journal. */
+      const lacking = new Map<JournalEntry, JournalRow>();
       await journal.scan({
         after: args.since === "" ? 0 : await journal.indexOf(args.since),
         // The filter follows a service's instances back from the present.
         until: args.of === "health/service" ? journal.index : until,
+        keys: namesKey(args) ? [args.name] : undefined,
         wants: (head) =>
           filter.wants(head) &&
           (hidden.length === 0 || isWorthDecoding(head)) &&
@@ -195,10 +200,18 @@ export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
           if (visibleRow(row, rights, state, namesKey(args)) === null) hidden[0] = row;
           else if (page.startsWrite(row.Index) && (page.rows.length >= args.limit || page.bytes >= PAGE_BYTES))
             next = row.Index;
-          else page.add(row, size);
+          else {
+            const leftOut = leftOutBytes(entry);
+            const isLacking = leftOut > 0 && leftOut <= HISTORY_VALUE_BYTES_MAX;
+            if (isLacking) lacking.set(entry, row);
+            page.add(row, isLacking ? size + leftOut : size);
+          }
           return next === null;
         },
       });
+      const completed = await withLaterValues(journal, present, [...lacking.keys()]);
+      for (const [at, row] of [...lacking.values()].entries())
+        row.After = rowOf(completed[at]!, HISTORY_VALUE_BYTES_MAX)!.After;
       const rows = [...page.rows, ...hidden].sort((a, b) => b.Index - a.Index);
       return { rows, start, next, isThinned: thinnedUntil > (next ?? 0) };
     },

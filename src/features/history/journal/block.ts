@@ -5,6 +5,7 @@ import type { Author } from "../../../state/command.ts";
 import type { KeyFields } from "../../../types/key-fields.ts";
 import type { KVEntry } from "../../../types/records.ts";
 import { LARGE_BYTES, type Pieces } from "../../../util/pieces.ts";
+import { LeftOut } from "./later-values.ts";
 import type { JournalEntry, JournalHead, KeptChange } from "./rows.ts";
 
 declare type _Keys = KeyFields<{ ExpiresAtMs: "stored after a row's two sides, which never have one" }>;
@@ -82,8 +83,9 @@ export class BlockWriter {
   }
 
   /** @param value null if it is forgotten or not kept. */
-  #writeValue(value: Uint8Array | null): void {
+  #writeValue(value: Uint8Array | LeftOut | null): void {
     const bodies = this.#bodies;
+    if (value instanceof LeftOut) return bodies.write(value.length);
     if (value === null || value.length < LARGE_BYTES) return bodies.write(value);
     bodies.writeBinaryHead(value.length);
     this.#pieces.push(bodies.copy(), value);
@@ -107,7 +109,8 @@ function readKey(body: Decoder, Key: string): object | null {
   const LockIndex = body.read();
   if (LockIndex === null) return null;
   const Flags = body.read();
-  const Value = body.read();
+  const stored = body.read();
+  const Value = typeof stored === "number" ? new LeftOut(stored) : stored;
   const Session = body.read();
   const CreateIndex = body.read();
   const ModifyIndex = body.read();

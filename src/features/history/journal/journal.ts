@@ -4,8 +4,10 @@ import type { Timer } from "../../../host/timers.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";
 import type { Change } from "../../../state/change.ts";
 import type { Author, Command } from "../../../state/command.ts";
+import type { StoredTable } from "../../../state/storage/stored-tables.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Chunks } from "../../../util/chunks.ts";
+import { STORED_ONCE_LEVEL } from "../../../version.ts";
 import { JournalFiles } from "./segment-files.ts";
 import { heldBytesMax, type JournalHost, pause } from "./host.ts";
 import { jumpEvent, RESTORE_EVENT } from "./kept-records.ts";
@@ -72,7 +74,7 @@ export class Journal {
     this.files = new JournalFiles(host, { lost: () => filler()?.search(), diskFull: () => this.giveWay() });
     this.#thinner = new Thinner(host, this.files, state);
     this.scrubber = new Scrubber(host, this.files);
-    this.#tail = new JournalTail(journal.exclude, platform.tables?.table("journal"));
+    this.#tail = this.#newTail(platform.tables?.table("journal"));
     this.#isStored = platform.tables !== undefined;
     this.#tailBytes = tailBytes(host);
     this.#writeBytes = Math.min(heldBytesMax(host), journal.bytesMax / 2);
@@ -154,7 +156,7 @@ export class Journal {
     const from = { ...rows.mark.from, atMs: Math.min(rows.mark.from.atMs, to.atMs) };
     const segment: Segment = { from, to, bytes: rows.bytes, forgets: [], source };
     this.files.add(segment);
-    this.#tail = new JournalTail(this.#host.journal.exclude);
+    this.#tail = this.#newTail();
     this.#tail.restart(to);
     void this.files.save();
     void this.upkeep();
@@ -250,7 +252,7 @@ export class Journal {
     to: Boundary,
     by: Author,
   ): Promise<SegmentContent> {
-    const rows = new JournalTail(this.#host.journal.exclude);
+    const rows = this.#newTail();
     const { index, atMs } = to;
     await this.#addInTurns(rows, changes, to, by, this.#writeBytes);
     if (index > previousIndex + 1) rows.add(index, atMs, by, jumpEvent(previousIndex));
@@ -324,6 +326,10 @@ export class Journal {
       void this.files.save();
       void this.upkeep();
     });
+  }
+
+  #newTail(table?: StoredTable): JournalTail {
+    return new JournalTail(this.#host.journal.exclude, () => this.#state().level >= STORED_ONCE_LEVEL, table);
   }
 
   #tailSegment(after: number): Segment {

@@ -196,6 +196,7 @@ async function oldRecords(
   await journal.scan({
     after: index,
     until: journal.index,
+    keys: scope.tables || scope.keys.some(({ recurse }) => recurse) ? undefined : scope.keys.map(({ key }) => key),
     wants({ table, key, index: rowIndex }) {
       // The index just below a write always means the state before it, even if that index was skipped.
       if (table === "jump") return Number(key) < index && index < rowIndex - 1;

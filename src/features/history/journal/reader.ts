@@ -6,6 +6,7 @@ import { readEntry, readHeads } from "./block.ts";
 import type { JournalFiles } from "./segment-files.ts";
 import { type JournalHost, pause, turnRows } from "./host.ts";
 import { withoutValues } from "./kept-records.ts";
+import { leftOutBytes } from "./later-values.ts";
 import type { JournalHead, JournalPoint, JournalScan, JournalView, Thinned } from "./rows.ts";
 import { expand, type Forgetting, isHidden, type Segment } from "./segment.ts";
 
@@ -59,7 +60,7 @@ export class JournalReader implements JournalView {
       const until = Math.min(scan.until, segment.to.index);
       if (until <= scan.after) return;
       if (until <= segment.from.index) continue;
-      const content = await this.#files.read(segment);
+      const content = await (scan.keys ? this.#files.readFor(segment, scan.keys) : this.#files.read(segment));
       for (const [prefix, index] of content.skipped) if (index > scan.after) scan.skipped?.(prefix);
       const thinned = content.thinned?.filter(({ last }) => last > Math.max(scan.after, segment.from.index)) ?? [];
       for (const span of thinned) if (span.first <= until) scan.thinned?.(span, segment.to);
@@ -78,7 +79,8 @@ export class JournalReader implements JournalView {
           work += ROW_WORK + head.bytes / BYTES_A_WORK;
           let entry = readEntry(head, (bodies ??= await expand(content, block[1], compression)));
           if (thinned.some((span) => isIn(span, head))) entry = { ...entry, isThinned: true };
-          if (!scan.take(isHidden(head, hidden) ? withoutValues(entry) : entry, head.bytes)) return;
+          if (isHidden(head, hidden)) entry = withoutValues(entry);
+          if (!scan.take(entry, head.bytes + leftOutBytes(entry))) return;
         }
       }
     }

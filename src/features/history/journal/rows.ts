@@ -12,7 +12,7 @@ export interface JournalPoint {
   readonly atMs: number;
 }
 
-/** A change to one record. A key whose value is forgotten has a null `Value`. */
+/** A change to one record. A key's `Value` is null if it is forgotten, and a new one may be `LeftOut`. */
 export interface KeptChange {
   /** A table of the store, or one of the events "forget", "restore" and "jump". */
   readonly table: string;
@@ -43,8 +43,10 @@ export interface Thinned extends Pick<KeptChange, "table" | "key"> {
 export interface JournalScan {
   readonly after: number;
   readonly until: number;
+  /** Set if no other rows are wanted than those of these keys, and `jump` rows. */
+  readonly keys?: readonly string[] | undefined;
   wants(head: JournalHead): boolean;
-  /** Gets each wanted row with its encoded size. Returns false to stop. */
+  /** Gets each wanted row with its encoded size, as if it left no value out. Returns false to stop. */
   take(entry: JournalEntry, bytes: number): boolean;
   /** Keys under this prefix changed after `after`, but have no rows. */
   skipped?(prefix: string): void;

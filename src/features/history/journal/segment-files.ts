@@ -1,12 +1,14 @@
 // The journal's finished segments: writes them to files, finds them again, and deletes the oldest. Changes to the files
 // run one at a time. A failure is logged, and never reaches the server.
 import { OperationalError } from "../../../types/error.ts";
-import { lengthOf } from "../../../util/bytes.ts";
+import { concat, lengthOf } from "../../../util/bytes.ts";
 import { memoryShare } from "../../../util/memory-budget.ts";
 import { listOf, type Pieces } from "../../../util/pieces.ts";
+import { readHeads } from "./block.ts";
 import { isFlood, lacksRoomToCompress, outlineOf, writePieces } from "./flood.ts";
 import { JournalClock } from "./retention-clock.ts";
-import { heldBytesMax, type JournalHost } from "./host.ts";
+import { heldBytesMax, type JournalHost, pause } from "./host.ts";
+import { keyFilterOf, mayHave } from "./key-filter.ts";
 import { JournalRoom } from "./disk-budget.ts";
 import { notKept } from "./rows.ts";
 import {
@@ -126,12 +128,17 @@ export class JournalFiles {
 
   async #save(segment: Segment): Promise<void> {
     const host = this.#host;
-    const content = await this.read(segment);
+    const content = await this.#withKeyFilter(await this.read(segment));
     const isRaw = isFlood(host, segment, content) || lacksRoomToCompress(host, content);
     const file = await (isRaw ? segmentPieces(content, undefined) : encodeSegment(content, host.platform.compression));
     if (this.isStopped || !this.has(segment)) return;
     await this.write(segment, file);
     if (isRaw) segment.outline = await outlineOf(host, content);
+  }
+
+  async #withKeyFilter(content: SegmentContent): Promise<SegmentContent> {
+    const heads = await readHeads(concat(content.blocks.map((block) => block[0])), () => pause(this.#host));
+    return { ...content, keyFilter: keyFilterOf(heads) };
   }
 
   /** Writes or replaces a segment's file. Call it from `inTurn`. */
@@ -165,6 +172,17 @@ export class JournalFiles {
     throw notKept(`This server no longer has the journal up to index ${segment.to.index}: try again`);
   }
 
+  /** Like `read`, but it may leave out the rows if none is of these keys. */
+  async readFor(segment: Segment, keys: readonly string[]): Promise<SegmentContent> {
+    const lacksAll = ({ keyFilter }: SegmentContent): boolean =>
+      keyFilter !== undefined && !keys.some((key) => mayHave(keyFilter, key));
+    if (segment.header !== undefined && lacksAll(segment.header)) return segment.header;
+    const content = await this.read(segment);
+    if (content.keyFilter === undefined) return content;
+    segment.header = { ...content, blocks: [] };
+    return lacksAll(content) ? segment.header : content;
+  }
+
   /** The newest part of a chain that is within `keep`, `max_size` and the room on the disk. */
   withinBounds(chain: readonly Segment[]): Segment[] {
     let room = this.#host.journal.keepMs === 0 ? -1 : this.room.bytesMax;
@@ -177,7 +195,7 @@ export class JournalFiles {
     const from = { ...old[0]!.from, atMs: Math.min(...old.map((each) => each.from.atMs)) };
     const source = Promise.resolve(content);
     const joined: Segment = { from, to: old.at(-1)!.to, bytes: 0, forgets: content.forgets, source };
-    const file = await encodeSegment(content, compression);
+    const file = await encodeSegment(await this.#withKeyFilter(content), compression);
     if (this.isStopped) return;
     // On a full disk, the old files must go first.
     await this.write(joined, file).catch(ignoreDiskFull);

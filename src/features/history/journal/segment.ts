@@ -47,6 +47,8 @@ export interface SegmentContent {
   readonly skipped: readonly Skipped[];
   readonly forgets: readonly Forgetting[];
   readonly thinned?: readonly Thinned[];
+  /** See key-filter.ts. */
+  readonly keyFilter?: Uint8Array | undefined;
 }
 
 /** What lets the large values of a file give way without reading it. */
@@ -67,6 +69,8 @@ export interface Segment {
   source: string | Promise<SegmentContent>;
   /** Only for the file of a flood that this run has written. */
   outline?: Outline | undefined;
+  /** Its file's content without the rows, once a read of single keys has needed it. */
+  header?: SegmentContent | undefined;
   /** Set once its rows have moved to another segment, for readers that are under way. */
   replacedBy?: Segment;
 }
@@ -108,7 +112,7 @@ export async function encodeSegment(
 
 /** The same file in pieces. Without compression, nothing is copied. */
 export async function segmentPieces(
-  { blocks, skipped, forgets, thinned = [] }: SegmentContent,
+  { blocks, skipped, forgets, thinned = [], keyFilter }: SegmentContent,
   compression: Compression | undefined,
 ): Promise<Uint8Array[]> {
   const oldestFirst = [...blocks].reverse();
@@ -119,7 +123,7 @@ export async function segmentPieces(
   }
   const sizes = columns.map(lengthOf);
   const format = thinned.length === 0 ? { format: FORMAT } : { format: THINNED_FORMAT, thinned };
-  const header = encode({ ...format, isCompressed: compression !== undefined, skipped, forgets, sizes });
+  const header = encode({ ...format, isCompressed: compression !== undefined, skipped, forgets, keyFilter, sizes });
   const pieces = [header, ...columns.flat()];
   const checksum = new Uint8Array(CHECKSUM_BYTES);
   const crc = pieces.reduce((seed, piece) => crc32c(piece, seed), 0);

@@ -8,6 +8,7 @@ import type { KVEntry } from "../../../types/records.ts";
 import { joined } from "../../../util/pieces.ts";
 import { type Block, BlockWriter } from "./block.ts";
 import { forgetEvent, keptChange, withoutValues } from "./kept-records.ts";
+import { withoutLaterValue } from "./later-values.ts";
 import type { KeptChange } from "./rows.ts";
 import type { Boundary, Forgetting, SegmentContent, Skipped } from "./segment.ts";
 
@@ -47,13 +48,16 @@ const emptyMark = (from: Boundary): TailMark => ({
 export class JournalTail {
   mark: TailMark = emptyMark({ index: 0, atMs: 0, hash: "" });
   readonly #exclude: readonly string[];
+  readonly #storesOnce: () => boolean;
   readonly #table: StoredTable | undefined;
   readonly #writer = new BlockWriter();
   #blocks: { lastIndex: number; block: Block }[] = [];
   /** On table storage, `#blocks` has no gap from this index to its end. */
   #loadedAfter = Infinity;
 
-  constructor(exclude: readonly string[], table?: StoredTable) {
+  /** @param storesOnce whether rows may leave out their large new values */
+  constructor(exclude: readonly string[], storesOnce: () => boolean, table?: StoredTable) {
+    this.#storesOnce = storesOnce;
     this.#exclude = exclude;
     this.#table = table;
   }
@@ -88,7 +92,9 @@ export class JournalTail {
         ? this.#skip(prefix, index)
         : withoutValues(change);
     }
-    return bytes + (before?.Value.length ?? 0) + (after?.Value.length ?? 0) > bytesMax ? withoutValues(change) : change;
+    const kept = this.#storesOnce() ? withoutLaterValue(change) : change;
+    const newBytes = kept === change ? (after?.Value.length ?? 0) : 0;
+    return bytes + (before?.Value.length ?? 0) + newBytes > bytesMax ? withoutValues(change) : kept;
   }
 
   forget(index: number, atMs: number, by: Author | undefined, range: KeyRange): void {

@@ -1,0 +1,38 @@
+// A Bloom filter of the keys that a file has rows for, so that a read of a few keys passes over most files.
+import { fnv1a32 } from "../../../util/fnv.ts";
+import type { JournalHead } from "./rows.ts";
+
+/** Together, they make about one file in 300 a false hit. Files store the filter, so its hashes must not change. */
+const BITS_A_KEY = 12;
+const PROBES = 8;
+
+function bitOf({ length }: Uint8Array, hash: number, probe: number): number {
+  const mixed = Math.imul(hash + probe * 0x9e3779b1, 0x85ebca6b);
+  return (Math.imul(mixed ^ (mixed >>> 15), 0xc2b2ae35) >>> 4) % (length * 8);
+}
+
+/** Undefined if there is a `jump` row, which concerns every key. */
+export function keyFilterOf(heads: readonly JournalHead[]): Uint8Array | undefined {
+  const hashes = new Set<number>();
+  for (const { table, key } of heads) {
+    if (table === "jump") return undefined;
+    if (table === "kv") hashes.add(fnv1a32(key));
+  }
+  const filter = new Uint8Array(8 + Math.ceil((hashes.size * BITS_A_KEY) / 8));
+  for (const hash of hashes)
+    for (let probe = 0; probe < PROBES; probe++) {
+      const bit = bitOf(filter, hash, probe);
+      filter[bit >> 3]! |= 1 << (bit & 7);
+    }
+  return filter;
+}
+
+/** False if the file certainly has no row of the key. */
+export function mayHave(filter: Uint8Array, key: string): boolean {
+  const hash = fnv1a32(key);
+  for (let probe = 0; probe < PROBES; probe++) {
+    const bit = bitOf(filter, hash, probe);
+    if ((filter[bit >> 3]! & (1 << (bit & 7))) === 0) return false;
+  }
+  return true;
+}

@@ -1,0 +1,77 @@
+// A row leaves out a large new value. The key's next row has it as its old one, or else the store still has it. So a
+// file needs only newer ones, and the oldest can be deleted.
+import type { OrderedMapSnapshot } from "../../../state/storage/ordered-map.ts";
+import type { KVEntry } from "../../../types/records.ts";
+import type { JournalEntry, JournalView, KeptChange } from "./rows.ts";
+
+/** Up to this size, a row has its new value. Streams show no larger one, so they never look one up. */
+export const OWN_VALUE_BYTES_MAX = 4096;
+
+/** Stands for such a value. */
+export class LeftOut {
+  readonly length: number;
+
+  constructor(length: number) {
+    this.length = length;
+  }
+}
+
+/** The size of the new value that a row leaves out, or 0. */
+export function leftOutBytes({ after }: KeptChange): number {
+  const value = (after as { Value?: unknown } | null)?.Value;
+  return value instanceof LeftOut ? value.length : 0;
+}
+
+/** A change to a key, without its new value if that is large. */
+export function withoutLaterValue(change: KeptChange): KeptChange {
+  const after = change.after as KVEntry | null;
+  if (after === null || after.Value.length <= OWN_VALUE_BYTES_MAX) return change;
+  return { ...change, after: { ...after, Value: new LeftOut(after.Value.length) } };
+}
+
+/**
+ * Completes rows that leave out their new value. One that the journal no longer has counts as forgotten.
+ * @param rows newest first
+ * @param present the keys at the journal's index
+ */
+export async function withLaterValues(
+  journal: JournalView,
+  present: OrderedMapSnapshot<KVEntry>,
+  rows: readonly JournalEntry[],
+): Promise<JournalEntry[]> {
+  if (rows.length === 0) return [];
+  const values = new Map<JournalEntry, Uint8Array>();
+  /** Each key's rows that the scan has not reached, oldest first. */
+  const waiting = new Map(rows.map(({ key }) => [key, [] as JournalEntry[]]));
+  for (const row of rows.toReversed()) waiting.get(row.key)!.push(row);
+  /** What each key was after the row that comes next. */
+  const later = new Map<string, KVEntry | null | undefined>();
+  const keep = (key: string, entry: KVEntry | null | undefined): void =>
+    void later.set(key, isAfterOf(waiting.get(key)!.at(-1), entry) ? entry : null);
+  for (const key of waiting.keys()) keep(key, present.get(key));
+  await journal.scan({
+    after: rows.at(-1)!.index - 1,
+    until: journal.index,
+    keys: [...waiting.keys()],
+    wants: ({ table, key }) => table === "kv" && (waiting.get(key)?.length ?? 0) > 0,
+    take(entry) {
+      const { key, index } = entry;
+      const ofKey = waiting.get(key)!;
+      // A row may have been dropped since it was read.
+      while (index < (ofKey.at(-1)?.index ?? 0)) ofKey.pop();
+      if (index === ofKey.at(-1)?.index && isAfterOf(ofKey.at(-1), entry.after as KVEntry | null)) {
+        const [row, found] = [ofKey.pop()!, later.get(key)];
+        if (isAfterOf(row, found)) values.set(row, found!.Value);
+      }
+      keep(key, entry.before as KVEntry | null);
+      return true;
+    },
+  });
+  return rows.map((row) => ({ ...row, after: { ...row.after, Value: values.get(row) ?? null } }));
+}
+
+/** False if rows between the two were dropped, or if the entry has lost its value. */
+function isAfterOf(row: JournalEntry | undefined, entry: KVEntry | null | undefined): boolean {
+  const after = row?.after as KVEntry | undefined;
+  return after !== undefined && entry?.ModifyIndex === after.ModifyIndex && entry.Value?.length === after.Value.length;
+}

@@ -1,0 +1,97 @@
+// The journal stores a large value once, and a read of one key opens only the files that have it.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { keyFilterOf, mayHave } from "../../../src/features/history/journal/key-filter.ts";
+import { manage } from "../../agent/acl/fixture.ts";
+import { startTestAgent, type TestAgent } from "../../support/agent.ts";
+import { disk, history, onTables, put, stored, valueAt } from "./journal-fixture.ts";
+
+const large = (name: string, bytes = 10_000) => `<${name}>`.padEnd(bytes, ".");
+const flush = ({ agent }: TestAgent) => agent.server.store.recorder.flush();
+const shown = (side) => side && (side.Withheld ?? atob(side.Value).replace(/\.+$/, ""));
+const sides = async (agent: TestAgent, rest: string) =>
+  (await history(agent, rest)).Rows.map(({ Before, After }) => `${shown(Before)} ${shown(After)}`);
+const set = (Key: string, value: string) => ({ KV: { Verb: "set", Key, Value: btoa(value) } });
+
+for (const optionsOf of [disk, onTables])
+  test(`${optionsOf.name}: the history shows every new value, wherever it is stored`, async () => {
+    const options = optionsOf();
+    let agent = await startTestAgent(options);
+    const first = await put(agent, "a/k", large("1"));
+    await put(agent, "a/other", large("x"));
+    await put(agent, "a/k", large("2"));
+    await manage(agent, "PUT", "txn", [set("a/k", large("3")), set("a/k", large("4"))]);
+    await manage(agent, "DELETE", "kv/a/k");
+    await put(agent, "a/k", large("5"));
+    await put(agent, "a/k", large("6", 70_000));
+    await put(agent, "a/k", large("7"));
+    await agent.stop();
+
+    agent = await startTestAgent(options);
+    const expected = ["size <7>", "<5> size", "null <5>", "<4> null", "<3> <4>", "<2> <3>", "<1> <2>", "null <1>"];
+    assert.deepEqual(await sides(agent, "/kv/a/k"), expected);
+    assert.deepEqual(await sides(agent, `/kv/a/?recurse&until=${first + 1}`), ["null <x>", "null <1>"]);
+    assert.equal((await history(agent, "/kv/a/k")).Rows[1].After.Size, 70_000);
+    assert.equal(await valueAt(agent, "a/k", first), large("1"));
+
+    await manage(agent, "DELETE", "history/kv/a/other");
+    assert.deepEqual(await sides(agent, "/kv/a/other"), ["null forgotten"]);
+    await agent.stop();
+  });
+
+for (const [version, copies] of [
+  [6, [1, 1, 0]],
+  [5, [2, 2, 1]],
+] as const)
+  test(`at format version ${version}, the files have ${copies.join(", ")} copies of three values in turn`, async () => {
+    const options = { ...disk(), settings: { max_format_version: version } };
+    const agent = await startTestAgent(options);
+    for (const name of ["1", "2", "3"]) await put(agent, "k", large(name));
+    await flush(agent);
+    const files = (await stored(options.blobs)).toString("latin1");
+    assert.deepEqual(
+      ["1", "2", "3"].map((name) => files.split(`<${name}>....`).length - 1),
+      copies,
+    );
+    await agent.stop();
+  });
+
+test("a new value that went with the later rows of a hot key is forgotten, and never another one", async () => {
+  const agent = await startTestAgent({ ...disk(), config: {}, settings: { journal: { max_size: "1MB" } } });
+  const names = new Map<number, string>();
+  for (let step = 0; step < 300; step++) {
+    names.set(await put(agent, "hot", large(`${step}`)), `<${step}>`);
+    await agent.agent.server.store.recorder.upkeep();
+  }
+  const { Rows } = await history(agent, "/kv/hot?limit=1000");
+  for (const { Index, After } of Rows) assert.ok([names.get(Index), "forgotten"].includes(shown(After)));
+  assert.deepEqual([shown(Rows[0].After), shown(Rows.at(-1).After)], ["<299>", "forgotten"]);
+  await agent.stop();
+});
+
+test("a read of one key opens only the files that have it", async (t) => {
+  const options = { ...disk(), config: {} };
+  const agent = await startTestAgent(options);
+  const index = await put(agent, "mine", "old");
+  for (let file = 0; file < 20; file++) {
+    await put(agent, file === 10 ? "mine" : `other/${file}`, "new");
+    await flush(agent);
+  }
+  assert.equal(await valueAt(agent, "mine", index), "old");
+  const read = t.mock.method(options.blobs, "read");
+  assert.equal(await valueAt(agent, "mine", index), "old");
+  assert.equal(read.mock.callCount(), 2);
+  assert.deepEqual(await sides(agent, "/kv/mine"), ["old new", "null old"]);
+  assert.equal(read.mock.callCount(), 4);
+  await agent.stop();
+});
+
+test("the filter of keys has every key, few others, and a fixed form", () => {
+  const filterOf = (...keys: string[]) => keyFilterOf(keys.map((key) => ({ table: "kv", key, index: 1, atMs: 0 })))!;
+  const keys = Array.from({ length: 20_000 }, (_, at) => `app/${at}`);
+  const filter = filterOf(...keys.slice(0, 10_000));
+  assert.ok(keys.slice(0, 10_000).every((key) => mayHave(filter, key)));
+  assert.ok(keys.slice(10_000).filter((key) => mayHave(filter, key)).length < 60);
+  assert.equal(Buffer.from(filterOf("a", "ü/😀")).toString("hex"), "04040020044004800a4700");
+  assert.equal(keyFilterOf([{ table: "jump", key: "1", index: 9, atMs: 0 }]), undefined);
+});
