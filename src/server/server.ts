@@ -100,6 +100,7 @@ export class Server implements LocalServer {
     const acl = (this.acl = new AclRequests(host));
     const duties = (this.duties = new LeaderDuties(host));
     this.aclDuties = new AclDuties(host);
+    const snapshots = new SnapshotTaker({ ...host, store, taken: (point) => this.#transport.snapshotTaken(point) });
     this.#transport = new RaftTransport({
       ...host,
       metrics,
@@ -107,7 +108,7 @@ export class Server implements LocalServer {
       address: addressOf,
       committed: (logIndex) => store.leaderCommitted(logIndex),
       guard: (from) => group.recovery.guard(from),
-      refreshSnapshot: () => snapshots.refresh(),
+      snapshots,
     });
     this.reads = new Reads({ ...host, blocking: this.#answers.blocking });
     const memory = (this.memory = MemoryGuard.of(host));
@@ -125,8 +126,8 @@ export class Server implements LocalServer {
       reads,
       accessHold,
       keyRefusals,
+      snapshots,
     });
-    const snapshots = new SnapshotTaker({ ...host, store, taken: (point) => this.#transport.snapshotTaken(point) });
     for (const part of [this.#transport, duties, this.aclDuties, group, federation, snapshots]) this.add(part);
     // Readers come last, so that they wake to a server whose other parts know of the change.
     for (const part of [this.#answers, this.reads]) this.add(part);

@@ -33,6 +33,7 @@ import { emptyNode } from "./remove-node-in-steps.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
 import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
+import type { SnapshotTaker } from "./snapshots/snapshot-taker.ts";
 
 /** The server that writes. */
 export interface WritesHost
@@ -46,6 +47,7 @@ export interface WritesHost
   readonly reads: Pick<Reads, "confirmed">;
   readonly keyRefusals: KeyRefusals;
   readonly memory: MemoryGuard | null;
+  readonly snapshots: Pick<SnapshotTaker, "paced">;
   readonly instruments: ServerInstruments;
   consensus(): Consensus;
 }
@@ -173,10 +175,11 @@ export class Writes {
     else if (state.isFrozen && (command.data.length > 0 || command.isLast)) throw refused(FENCED);
     if (command.type !== "server.restore") this.#host.memory?.admit(command);
     const logged = this.#stamped(command, by);
-    const pending: OwnWrite = new PendingWrite(encodeForLog(logged), logged, startedMs, sample);
+    const data = encodeForLog(logged);
+    const pending: OwnWrite = new PendingWrite(data, logged, startedMs, sample);
     instruments.proposals.add(1);
     consensus().propose(pending);
-    return pending.outcome();
+    return this.#host.snapshots.paced(data.length, pending.outcome());
   }
 
   #stamped(command: LoggedCommand, by: Author | undefined): LoggedCommand {

@@ -11,6 +11,7 @@ import { OperationalError } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";
 import { deleteSnapshot, pruneSnapshots } from "../snapshots/snapshot-file-names.ts";
 import { SnapshotDecoder } from "../snapshots/snapshot-store.ts";
+import type { SnapshotTaker } from "../snapshots/snapshot-taker.ts";
 import { SNAPSHOT_PATH, SnapshotReceiver, SnapshotSender } from "../snapshots/snapshot-transfer.ts";
 import { WitnessLink } from "../witness/witness-link.ts";
 import type { Consensus } from "./consensus.ts";
@@ -27,8 +28,7 @@ export interface RaftTransportOptions {
   address(id: string): string | null;
   /** @throws OperationalError if calls from this server must be refused. */
   guard(from: Peer): void;
-  /** A snapshot is about to be sent. */
-  refreshSnapshot?(): Promise<void>;
+  readonly snapshots?: Pick<SnapshotTaker, "refresh" | "paced">;
   /** A leader has reported its commit index. */
   committed(logIndex: number): void;
   log(level: "info" | "warn" | "error", message: string, fields: Record<string, unknown>): void;
@@ -104,7 +104,7 @@ export class RaftTransport {
       timers,
       address,
       isVoter: (id) => isVoter(options.consensus()?.raft.configuration ?? NO_SERVERS, id),
-      refresh: () => options.refreshSnapshot?.(),
+      refresh: () => options.snapshots?.refresh(),
       sent: (to, index, ok) => options.consensus()?.snapshotSent(to, index, ok),
       log,
     });
@@ -136,10 +136,10 @@ export class RaftTransport {
         );
       this.#options.guard(from);
       this.#heard(from);
-      const { platform, metrics } = this.#options;
+      const { platform, metrics, snapshots } = this.#options;
       const startedMs = platform.now();
       const answers = this.#received(from.id, messages);
-      return andThen(answers, (ready) => {
+      return andThen(snapshots?.paced(body.length, answers) ?? answers, (ready) => {
         if (messages[0]?.type === "append-entries") metrics?.appendReceived.add(platform.now() - startedMs);
         return encodeBatch(ready.map(encodeMessage));
       });

@@ -10,7 +10,9 @@ import type { ServerPart } from "../server-part.ts";
 import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";
-import { cacheSize, logBytesMax } from "../../util/memory-budget.ts";
+import { andThen } from "../../util/and-then.ts";
+import { cacheSize, logBytesMax, memoryShare } from "../../util/memory-budget.ts";
+import { LARGE_BYTES } from "../../util/pieces.ts";
 
 /** At this multiple of a threshold, take a snapshot without waiting for the interval. */
 const THRESHOLD_FACTOR_MAX = 8;
@@ -23,10 +25,12 @@ const LOG_BYTES_MIN = 8 * 1024 * 1024;
 const ENTRY_BYTES = 512;
 /** A byte of log costs a follower at least this many times what a byte of a new snapshot costs the leader. */
 const REPLAY_COST = 8;
+/** How long a reply waits for a snapshot. It is well below the time limit of Raft's calls. */
+const PACE_MS = 500;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
-  readonly platform: Pick<Platform, "now" | "blobs" | "memory" | "cacheBytes">;
+  readonly platform: Pick<Platform, "now" | "blobs" | "memory" | "cacheBytes" | "memoryBytes">;
   readonly timers: Timers;
   readonly instruments: ServerInstruments;
   readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
@@ -42,6 +46,8 @@ export class SnapshotTaker implements ServerPart {
   #saving: Promise<void> | null = null;
   /** Bytes applied since the last successful snapshot started. */
   #logBytes = 0;
+  /** What `#logBytes` was when the snapshot in progress started. */
+  #savingBytes = 0;
   /** The size of the last snapshot. */
   #snapshotBytes = 0;
   /** After a failure only the timer retries, because each attempt uses disk space that the log needs. */
@@ -103,6 +109,20 @@ export class SnapshotTaker implements ServerPart {
   }
 
   /**
+   * Delays the reply to large entries while the log outgrows the snapshot that will cut it, which holds up their senders.
+   * A snapshot needs many turns, and in a flood each turn adds megabytes that stay in memory.
+   */
+  paced<T>(bytes: number, reply: T | Promise<T>): T | Promise<T> {
+    if (bytes < LARGE_BYTES) return reply;
+    return andThen(reply, (ready) => {
+      const { platform, timers } = this.#host;
+      const saving = this.#saving;
+      if (saving === null || this.#logBytes - this.#savingBytes < memoryShare(platform, "unsaved")) return ready;
+      return Promise.race([saving, timers.sleep(PACE_MS)]).then(() => ready);
+    });
+  }
+
+  /**
    * Takes a snapshot for a follower, if that spares it a log of large entries. Raft keeps the log for the follower only
    * up to a number of entries, which it counts from the older snapshot. So many small ones are better replayed.
    */
@@ -127,7 +147,7 @@ export class SnapshotTaker implements ServerPart {
   }
 
   async #save(): Promise<void> {
-    const logBytes = this.#logBytes;
+    this.#savingBytes = this.#logBytes;
     const { platform, timers, instruments, store, log } = this.#host;
     try {
       const point = this.#point;
@@ -137,7 +157,7 @@ export class SnapshotTaker implements ServerPart {
       await store.recorder?.flush();
       this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);
       const endedMs = platform.now();
-      this.#logBytes -= logBytes;
+      this.#logBytes -= this.#savingBytes;
       this.#hasFailed = false;
       store.recorder?.snapshotTaken();
       this.#host.taken(point);

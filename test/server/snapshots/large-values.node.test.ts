@@ -7,9 +7,9 @@ import { Cluster, type Node } from "../cluster.ts";
 
 const VALUE_BYTES = 250_000;
 
-async function put(node: Node, key: number): Promise<void> {
+async function put(node: Node, key: number, bytes = VALUE_BYTES): Promise<void> {
   let status = 0;
-  const value = new Uint8Array(VALUE_BYTES).fill(node.server.appliedIndex);
+  const value = new Uint8Array(bytes).fill(node.server.appliedIndex);
   void node.fetch("PUT", `/v1/kv/large/${key}`, value).then((reply) => (status = reply.status));
   await node.cluster.until(() => status !== 0, "a put");
   assert.equal(status, 200);
@@ -70,3 +70,32 @@ test("on small machines, writes beyond Raft's share wait, and one that is larger
     );
   assert.deepEqual(new Set(await cluster.run(Promise.all(Array.from({ length: 10 }, put)))), new Set([true]));
 });
+
+for (const who of ["the leader", "the followers"])
+  test(`while a snapshot of ${who} lags, a flood of large values slows down, and small writes do not`, async (t) => {
+    const memory = { memoryBytes: 48 << 20, cacheBytes: 4 << 20 };
+    const cluster = await Cluster.start(3, { platformOf: () => memory });
+    t.after(() => cluster.stop());
+    const leader = await cluster.untilLeader();
+    const disk = Promise.withResolvers<void>();
+    for (const { blobs } of cluster.nodes.filter((node) => (node === leader) === (who === "the leader"))) {
+      const create = blobs.create.bind(blobs);
+      blobs.create = (name) => disk.promise.then(() => create(name));
+    }
+    const msOf = async (work: () => Promise<unknown>): Promise<number> => {
+      const startedMs = leader.server.timers.now;
+      await work();
+      return leader.server.timers.now - startedMs;
+    };
+    const flood = async (): Promise<void> => {
+      for (let key = 0; key < 20; key++) await put(leader, key % 2);
+    };
+    await flood();
+    assert.ok((await msOf(flood)) >= 2000);
+    await cluster.advance(1000);
+    assert.ok((await msOf(() => put(leader, 0, 100))) < 100);
+    disk.resolve();
+    await cluster.advance(1000);
+    assert.ok((await msOf(flood)) < 2000);
+    assert.equal(await cluster.untilLeader(), leader);
+  });
