@@ -33,7 +33,7 @@ const STEP_NAMES = new Map([
   ["clean", "an empty folder"],
   ["page", "the web UI"],
   ["tsup", "the library, its types and the command (the longest step)"],
-  ["agent-script", "the agent"],
+  ["single-scripts", "the agent and the large commands"],
   ["commonjs", "the client for CommonJS"],
   ["worker", "the Worker"],
   ["licences", "the licences"],

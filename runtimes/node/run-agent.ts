@@ -72,7 +72,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
     if (!IGNORES_LATE_V8_FLAGS) setTimeout(tuneCollector, TUNE_AFTER_MS, read.config.server).unref();
     stopHandling = handleSignals(instance, running, end);
-    // ../package/load-agent.ts saves the compiled code now. V8 would reject code saved after a change of its flags.
+    // ../package/load-script.ts saves the compiled code now. V8 would reject code saved after a change of its flags.
     (process as NodeJS.EventEmitter).emit("proconsul:started");
     const mute = runtime.tellReady();
     if (mute !== null)

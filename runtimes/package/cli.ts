@@ -1,10 +1,20 @@
 #!/usr/bin/env node
-// dist/cli.js, the package's `proconsul` command. It is ../cli.ts with a quicker way to load the agent. See DESIGN.md.
+// dist/cli.js, the package's `proconsul` command. It is ../cli.ts with a quicker way to load the agent and the large
+// commands. See DESIGN.md.
 import { main } from "../main.ts";
 import { explainingFailure } from "../unsupported-runtime.ts";
 import { untilSettled } from "../until-settled.ts";
-import { loadAgent } from "./load-agent.ts";
+import { largeCommand } from "./large-commands.ts";
+import { loadAgent, loadCommand } from "./load-script.ts";
 
-const args = process.argv.slice(2);
-const run = args[0] === "agent" ? loadAgent(import.meta.dirname) : null;
-await untilSettled(run === null ? main(args) : explainingFailure(() => run(args.slice(1), () => main(args))));
+function start(args: readonly string[]): Promise<void> {
+  if (args[0] === "agent") {
+    const run = loadAgent(import.meta.dirname);
+    return run === null ? main(args) : explainingFailure(() => run(args.slice(1), () => main(args)));
+  }
+  const name = largeCommand(args);
+  const ofScript = name === null ? null : loadCommand(import.meta.dirname, name);
+  return (ofScript ?? main)(args);
+}
+
+await untilSettled(start(process.argv.slice(2)));

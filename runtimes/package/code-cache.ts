@@ -2,9 +2,10 @@
 // may be able to. Any failure only means a slower start.
 import type * as Fs from "node:fs";
 
-/** An entry takes about 4 MB, or 13 MB on Bun. */
+/** Of the agent, and as many of commands, which thus never push it out. One takes about 4 MB, or 13 MB on Bun. */
 const ENTRIES_MAX = 8;
-const PREFIX = "code-";
+const AGENT_PREFIX = "code-";
+const COMMAND_PREFIX = "command-";
 const CHECKSUM_BYTES = 4;
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
@@ -13,8 +14,13 @@ const fs = (): typeof Fs => process.getBuiltinModule("node:fs");
 const dirname = (path: string): string => process.getBuiltinModule("node:path").dirname(path);
 const crc32 = (data: string | Uint8Array): number => process.getBuiltinModule("node:zlib").crc32(data);
 
-/** Where the compiled code of this file belongs. Null if there is no safe place. */
-export function cachePath(file: string, source: Uint8Array, env: NodeJS.ProcessEnv = process.env): string | null {
+/** Where the compiled code of this file belongs. Null if there is no safe place. @param command null for the agent */
+export function cachePath(
+  file: string,
+  source: Uint8Array,
+  env: NodeJS.ProcessEnv = process.env,
+  command: string | null = null,
+): string | null {
   // The modes of files say nothing on Windows.
   if (env.NODE_DISABLE_COMPILE_CACHE || process.platform === "win32") return null;
   const base = env.CACHE_DIRECTORY?.split(":")[0] || env.XDG_CACHE_HOME || (env.HOME && `${env.HOME}/.cache`);
@@ -24,14 +30,16 @@ export function cachePath(file: string, source: Uint8Array, env: NodeJS.ProcessE
     // Other flags need other code, and a development agent runs other functions.
     const use = [
       file,
+      command,
       process.versions,
       process.arch,
       process.execArgv,
       env.NODE_OPTIONS,
       process.argv.includes("-dev"),
     ];
+    const prefix = command === null ? AGENT_PREFIX : COMMAND_PREFIX;
     // V8 checks only the source's length, so the name has its checksum.
-    return folder && `${folder}/${PREFIX}${crc32(source)}-${crc32(JSON.stringify(use))}`;
+    return folder && `${folder}/${prefix}${crc32(source)}-${crc32(JSON.stringify(use))}`;
   } catch {
     return null;
   }
@@ -80,12 +88,13 @@ export function writeCache(path: string, compile: () => Uint8Array): void {
   }
 }
 
-/** Removes the oldest entries, if this one is new. @throws Error of the file system */
+/** Removes the oldest entries of its kind, if this one is new. @throws Error of the file system */
 export function makeRoom(path: string): void {
   if (fs().existsSync(path)) return;
   const folder = dirname(path);
+  const prefix = path.startsWith(`${folder}/${COMMAND_PREFIX}`) ? COMMAND_PREFIX : AGENT_PREFIX;
   const names = fs().readdirSync(folder);
-  const entries = names.filter((name) => name.startsWith(PREFIX)).map((name) => `${folder}/${name}`);
+  const entries = names.filter((name) => name.startsWith(prefix)).map((name) => `${folder}/${name}`);
   entries.sort((a, b) => fs().lstatSync(b).mtimeMs - fs().lstatSync(a).mtimeMs);
   for (const old of entries.slice(ENTRIES_MAX - 1)) fs().rmSync(old, { recursive: true, force: true });
 }

@@ -6,6 +6,7 @@
 import type { ClientStorage } from "../../src/client/index.ts";
 import { following } from "../../src/client/redirects.ts";
 import { unproxied } from "../../src/client/unproxied.ts";
+import { importUnbundled } from "../import-unbundled.ts";
 import { openBucket } from "./bucket.ts";
 import { escapeName, withEscaped } from "./escaped-names.ts";
 import type { StoreFetch } from "./request-retries.ts";
@@ -171,7 +172,7 @@ export function withReasons(storage: ClientStorage, connection: Connection): Cli
 
 async function load(module: string, { peer }: Driver): Promise<unknown> {
   try {
-    return await import(module);
+    return await importUnbundled(module);
   } catch (error) {
     const packages = ["unstorage", ...(peer === undefined ? [] : [peer])].join(" ");
     throw new Error(`this storage needs packages that are not installed: npm install ${packages}`, { cause: error });

@@ -1,4 +1,5 @@
 // Runs a user's module, which may be TypeScript.
+import { importUnbundled } from "../../import-unbundled.ts";
 import { builtin } from "../builtin.ts";
 import { IGNORES_QUERY_OF_FILE_URL } from "../workarounds.ts";
 
@@ -14,7 +15,7 @@ export async function importModule(path: string): Promise<Record<string, unknown
   // path.
   const address = IGNORES_QUERY_OF_FILE_URL ? resolve(path) : pathToFileURL(path).href;
   try {
-    return (await import(`${address}?${mtimeMs}-${size}`)) as Record<string, unknown>;
+    return (await importUnbundled(`${address}?${mtimeMs}-${size}`)) as Record<string, unknown>;
   } catch (error) {
     const { code, message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
     if (code === "ERR_UNKNOWN_FILE_EXTENSION" && /"\.m?ts"/.test(message))

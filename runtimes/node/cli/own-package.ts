@@ -7,6 +7,7 @@ import { gzipSync } from "node:zlib";
 import type { PackageSource } from "../../../src/cli/io.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { tarEnd, tarHeader, tarPadding } from "../../../src/util/tar.ts";
+import { importUnbundled } from "../../import-unbundled.ts";
 
 /** What installers add to a package's folder. */
 const NOT_PACKED = /^(?:node_modules$|\.)/;
@@ -23,7 +24,7 @@ export async function ownPackage(file: string = fileURLToPath(import.meta.url)):
   // A clone has the sources, and so has a package that Bun has installed from git.
   const script = join(root, "scripts/archive.ts");
   if (existsSync(script)) {
-    const { buildArchive } = (await import(pathToFileURL(script).href)) as { buildArchive: () => Uint8Array };
+    const { buildArchive } = (await importUnbundled(pathToFileURL(script).href)) as { buildArchive: () => Uint8Array };
     return { archive: buildArchive() };
   }
   if (!existsSync(join(root, "dist/cloudflare.js"))) return null;

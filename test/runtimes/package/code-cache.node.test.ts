@@ -65,6 +65,17 @@ test("a damaged entry is not read, and one that cannot be written is not compile
   assert.equal(compile.mock.callCount(), 0);
 });
 
+test("each command has its own entry, and commands never push out the agent's", (t) => {
+  const HOME = newHome(t);
+  const ofCommands = Array.from({ length: 12 }, (_, at) => cachePath("/a.js", Buffer.from("a"), { HOME }, `${at}`)!);
+  const paths = [pathIn(HOME)!, ...ofCommands];
+  for (const [at, path] of paths.entries()) {
+    writeCache(path, () => CODE);
+    fs.utimesSync(path, at, at);
+  }
+  assert.deepEqual(paths.filter(fs.existsSync), [pathIn(HOME), ...ofCommands.slice(-8)]);
+});
+
 test("only the eight newest entries stay, and other files", (t) => {
   const home = newHome(t);
   const other = join(dirname(pathIn(home)!), "other");
