@@ -1,6 +1,6 @@
 // What a clone gets on other machines: with Git for Windows, with musl, and on other processors.
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import lock from "../../../package-lock.json" with { type: "json" };
@@ -87,4 +87,23 @@ test("the build for `new worker` announces each step before it runs", async () =
   const { out, err } = await runProgram([process.execPath, "scripts/archive.ts"], clone);
   assert.equal(out, "");
   assert.match(err, /^Building .*\n {2}1\/3 the web UI\n {2}2\/3 node scripts\/missing.ts\nCannot build/);
+});
+
+test("the package and the image's build context leave out what `secrets create` writes, in any folder", async () => {
+  const clone = join(folder.path, "with-secrets");
+  for (const name of ["package.json", "docs/containers.md"]) cpSync(join(root, name), join(clone, name));
+  const made = join(folder.path, "secrets");
+  await succeed([process.execPath, "runtimes/cli.ts", "secrets", "create", made], root);
+  const secrets = readdirSync(made).filter((name) => name !== "agent-ca.pem");
+  assert.ok(secrets.includes("server.env"));
+  for (const place of ["secrets", "docs/secrets", "examples/compose/secrets", "examples/compose/saved"])
+    cpSync(made, join(clone, place), { recursive: true });
+  const packed = await succeed(["npm", "pack", "--dry-run", "--json", "--ignore-scripts"], clone);
+  assert.ok(packed.includes("docs/containers.md"));
+  // The last matching line decides.
+  const lastRules = read(".dockerignore").split("\n!").at(-1)!.split("\n");
+  for (const name of secrets) {
+    assert.ok(!packed.includes(name), name);
+    assert.ok(lastRules.includes(`**/${name}`), name);
+  }
 });
